@@ -59,6 +59,7 @@ mark_as_advanced(BOOST_INCLUDE_DIR)
 if(NOT BOOST_INCLUDE_DIR)
   troupe_missing("Boost 1.74 or later" libboost-dev)
 endif()
+include_directories(SYSTEM ${BOOST_INCLUDE_DIR})
 
 find_package(ZLIB QUIET)
 if(NOT ZLIB_FOUND)
@@ -70,14 +71,6 @@ find_library(ISAL_LIBRARY isal)
 mark_as_advanced(ISAL_INCLUDE_DIR ISAL_LIBRARY)
 if(NOT ISAL_INCLUDE_DIR OR NOT ISAL_LIBRARY)
   troupe_missing("ISA-L" libisal-dev)
-endif()
-
-# Decompresses the strings in RDB files.
-find_path(LZF_INCLUDE_DIR liblzf/lzf.h)
-find_library(LZF_LIBRARY lzf)
-mark_as_advanced(LZF_INCLUDE_DIR LZF_LIBRARY)
-if(NOT LZF_INCLUDE_DIR OR NOT LZF_LIBRARY)
-  troupe_missing("LibLZF" liblzf-dev)
 endif()
 
 # Compresses snapshots.
@@ -105,6 +98,14 @@ if(TROUPE_BUILD_SERVER)
   mark_as_advanced(LUA_INCLUDE_DIR LUA_LIBRARY)
   if(NOT LUA_INCLUDE_DIR OR NOT LUA_LIBRARY)
     troupe_missing("Lua 5.1" liblua5.1-0-dev)
+  endif()
+
+  # Decompresses the strings in RDB files.
+  find_path(LZF_INCLUDE_DIR liblzf/lzf.h)
+  find_library(LZF_LIBRARY lzf)
+  mark_as_advanced(LZF_INCLUDE_DIR LZF_LIBRARY)
+  if(NOT LZF_INCLUDE_DIR OR NOT LZF_LIBRARY)
+    troupe_missing("LibLZF" liblzf-dev)
   endif()
 
   find_library(JEMALLOC_LIBRARY jemalloc)

@@ -1,39 +1,22 @@
-# The four actors (network adapter, router, Raft, log store) and their scheduler.
-add_library(troupe_actors STATIC
-  router/exactly_once.cpp
-  log_store/log_store.cpp
-  runtime/loop_scheduler.cpp
-  log_store/memory_storage.cpp
-  network/network_adapter.cpp
-  raft/raft.cpp
-  router/reply_cache.cpp
-  replica.cpp
-  router/replicated_state.cpp
-  router/router.cpp
-  router/server_state_machine.cpp
-  node.cpp
-  raft/commit_queue.cpp
-  server.cpp
-  network/client_network.cpp
-  network/peer_network.cpp
-  router/blocked_requests.cpp
-  router/client_service.cpp
-  router/cluster_monitor.cpp
-  router/leader_service.cpp
-  router/loading_monitor.cpp
-  router/data_exports.cpp
-  router/response_builder.cpp
-  router/script_watchdog.cpp
-  router/server_router.cpp
-  router/timekeeper.cpp
-  router/trace_coordinator.cpp
-  router/write_forwarder.cpp)
-target_link_libraries(troupe_actors
-  PUBLIC troupe_redis troupe_cluster troupe_json troupe_trace CAF::core
-  PRIVATE $<BUILD_INTERFACE:troupe_options>)
-# CAF's headers take a second to parse.
-target_precompile_headers(troupe_actors PRIVATE runtime/caf.hpp)
+# The four actors, their wiring and their scheduler.
+troupe_library(troupe_actors INSTALL PRECOMPILE caf
+  SOURCES
+    network.cpp
+    router.cpp
+    raft.cpp
+    log_store.cpp
+    replica.cpp
+    runtime/node.cpp
+    runtime/commit_queue.cpp
+    runtime/loop_scheduler.cpp
+  PUBLIC troupe_state troupe_disk troupe_json troupe_trace CAF::core)
 
-add_subdirectory(log_store/disk)
-add_subdirectory(network)
+# The event loop and the course replica's socket.
+troupe_library(troupe_event_loop INSTALL PRECOMPILE caf
+  SOURCES runtime/event_loop.cpp json/simulator_socket.cpp
+  PUBLIC troupe_actors)
+
+add_subdirectory(disk)
+add_subdirectory(json)
+add_subdirectory(state)
 add_subdirectory(trace)

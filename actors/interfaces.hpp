@@ -22,7 +22,7 @@ CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::install_snapshot)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::leader_contact)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::lease_expired)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::locate_leader)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::members_changed)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::desired_members)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::outbound)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::proposal_outcomes)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::propose)
@@ -51,7 +51,7 @@ namespace troupe::actors {
 
 /// Drives the Raft core and executes its effects.
 using raft_actor = actor_interface<start, raft::received, propose, advance_time, read_requests, locate_leader,
-                                   snapshot_taken, transfer_leadership, reconfigure, members_changed,
+                                   snapshot_taken, transfer_leadership, reconfigure, desired_members,
                                    write_done, flush, raft_tick, set_log_clock, commit_credit,
                                    storage_stats_request, raft::connection_closed, raft::apply_progress>;
 

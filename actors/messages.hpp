@@ -1,6 +1,6 @@
 #pragma once
 // The in-process messages of the raft and log store actors, and of the course replica's network and router.
-// server_messages.hpp adds those of a server. Wire messages are in protocol/messages.hpp.
+// Wire messages are in protocol/messages.hpp.
 //
 // clang-format off
 //
@@ -10,7 +10,7 @@
 //   router       network     send_reply
 //   network      raft        raft::received
 //   raft         network     outbound, role_changed, follower_lost_entries
-//   router       raft        propose, read_requests, locate_leader, snapshot_taken, members_changed,
+//   router       raft        propose, read_requests, locate_leader, snapshot_taken, desired_members,
 //                            commit_credit, advance_time, set_log_clock, storage_stats_request
 //   raft         router      role_changed, committed, install_snapshot, proposal_outcomes, reads_ready,
 //                            reads_rejected, lease_expired, leader_contact, backpressure_released,
@@ -23,7 +23,6 @@
 // clang-format on
 
 #include "protocol/client_messages.hpp"
-#include "protocol/cluster/cluster_link.hpp"
 #include "protocol/histogram.hpp"
 #include "protocol/messages.hpp"
 #include "protocol/raft/step.hpp"
@@ -80,13 +79,6 @@ struct follower_lost_entries {
     return std::tuple{field{"follower", &follower_lost_entries::follower},
                       field{"match", &follower_lost_entries::match}};
   }
-};
-
-/// The member list has changed. Also sent to the Raft actor, as the target configuration.
-struct members_changed {
-  static constexpr std::string_view type_name = "members_changed";
-  std::vector<cluster::peer_info> members; ///< sorted by id
-  static constexpr auto fields() { return std::tuple{field{"members", &members_changed::members}}; }
 };
 
 // ---- to raft
@@ -154,6 +146,13 @@ struct reconfigure {
   static constexpr std::string_view type_name = "reconfigure";
   raft::configuration configuration;
   static constexpr auto fields() { return std::tuple{field{"configuration", &reconfigure::configuration}}; }
+};
+
+/// Asks the leader to move the configuration towards these members, one change at a time.
+struct desired_members {
+  static constexpr std::string_view type_name = "desired_members";
+  std::vector<replica_id> ids; ///< sorted
+  static constexpr auto fields() { return std::tuple{field{"ids", &desired_members::ids}}; }
 };
 
 /// The router has processed a message that had `returns_credit` set; see credit_window.hpp.

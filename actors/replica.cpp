@@ -1,8 +1,7 @@
 #include "actors/replica.hpp"
 
-#include "actors/network/network_adapter.hpp"
-#include "actors/raft/raft.hpp"
-#include "store/keyspace.hpp"
+#include "actors/raft.hpp"
+#include "actors/state/key_value_store.hpp"
 
 namespace troupe::actors {
 
@@ -24,9 +23,7 @@ raft_setup make_raft_setup(const replica_setup& setup) {
 
 } // namespace
 
-std::unique_ptr<state_machine> make_keyspace() {
-  return std::make_unique<store::keyspace>(store::string_mode::utf8);
-}
+std::unique_ptr<state_machine> make_key_value_store() { return std::make_unique<key_value_store>(); }
 
 replica::replica(caf::actor_system& system, replica_setup& setup, std::shared_ptr<replica_handles> handles)
     : node(system, handles, make_raft_setup(setup), *setup.disk, setup.host), handles_(std::move(handles)) {

@@ -1,9 +1,10 @@
 #pragma once
 // A node that speaks the course's protocol.
 
-#include "actors/node.hpp"
-#include "actors/raft/commit_queue.hpp"
-#include "actors/router/router.hpp"
+#include "actors/network.hpp"
+#include "actors/router.hpp"
+#include "actors/runtime/commit_queue.hpp"
+#include "actors/runtime/node.hpp"
 
 #include <memory>
 #include <optional>
@@ -12,8 +13,8 @@
 namespace troupe::actors {
 
 using state_machine_factory = std::function<std::unique_ptr<state_machine>()>;
-/// Creates the default state machine, the key-value store.
-std::unique_ptr<state_machine> make_keyspace();
+/// Creates the default state machine; see key_value_store.hpp.
+std::unique_ptr<state_machine> make_key_value_store();
 
 struct replica_setup {
   replica_id self;
@@ -25,7 +26,7 @@ struct replica_setup {
   router_options router = {};
   step_observer after_step = nullptr;
   /// Creates the replicated state machine.
-  state_machine_factory make_state = make_keyspace;
+  state_machine_factory make_state = make_key_value_store;
   std::size_t commit_window_bytes = commit_queue::default_window_bytes;
 };
 
@@ -43,8 +44,8 @@ class replica : public node {
   void receive(std::vector<client_request> requests);
 
   const replica_handles& handles() const { return *handles_; }
-  /// See `node_probe`.
-  const actors::router& router() const { return *probe().router; }
+  /// See `inspect`.
+  const actors::router& router() const { return inspect<actors::router>(actor_kind::router); }
 
  private:
   replica(caf::actor_system& system, replica_setup& setup, std::shared_ptr<replica_handles> handles);

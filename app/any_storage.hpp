@@ -1,9 +1,9 @@
 #pragma once
 // Selects the log storage: memory, or an exclusively locked data directory.
 
-#include "actors/log_store/disk/background_storage.hpp"
-#include "actors/log_store/disk/retention.hpp"
-#include "actors/log_store/memory_storage.hpp"
+#include "actors/disk/background_storage.hpp"
+#include "actors/disk/memory_storage.hpp"
+#include "actors/disk/retention.hpp"
 
 #include <optional>
 #include <string>

@@ -5,7 +5,7 @@ foreach(program IN LISTS programs)
   set(page ${CMAKE_CURRENT_BINARY_DIR}/${program}.1.gz)
   add_custom_command(OUTPUT ${page}
     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/manual $<TARGET_FILE:${program}> | gzip -9n > ${page}
-    DEPENDS ${program} manual completion VERBATIM)
+    DEPENDS ${program} troupe-server-tools manual completion VERBATIM)
   list(APPEND pages ${page})
 endforeach()
 add_custom_target(manual DEPENDS ${pages}) # needs help2man

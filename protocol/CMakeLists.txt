@@ -1,30 +1,32 @@
 # Messages and the Raft core. No CAF, socket, clock, thread or random device.
-add_library(troupe_protocol STATIC
-  command.cpp
-  host_port.cpp
-  validation.cpp
-  stable_hasher.cpp
-  raft/core.cpp
-  raft/election.cpp
-  raft/failover.cpp
-  raft/follower.cpp
-  raft/membership.cpp
-  raft/invariants.cpp
-  raft/leader.cpp
-  raft/log.cpp
-  raft/options.cpp
-  raft/progress.cpp
-  raft/read_index.cpp
-  raft/snapshot.cpp
-  raft/snapshots.cpp
-  raft/stall_detector.cpp
-  raft/timeout_backoff.cpp
-  snapshot_format.cpp
-  state_machine.cpp
-  types.cpp
-  utf8.cpp)
-target_link_libraries(troupe_protocol
+troupe_library(troupe_protocol INSTALL
+  SOURCES
+    command.cpp
+    host_port.cpp
+    validation.cpp
+    stable_hasher.cpp
+    raft/core.cpp
+    raft/election.cpp
+    raft/failover.cpp
+    raft/follower.cpp
+    raft/membership.cpp
+    raft/invariants.cpp
+    raft/leader.cpp
+    raft/log.cpp
+    raft/options.cpp
+    raft/progress.cpp
+    raft/read_index.cpp
+    raft/snapshot.cpp
+    raft/snapshots.cpp
+    raft/stall_detector.cpp
+    raft/timeout_backoff.cpp
+    snapshot_format.cpp
+    state_machine.cpp
+    types.cpp
+    utf8.cpp
+    quote.cpp
+    random_source.cpp
+    state_checksum.cpp
+    raft/membership_planner.cpp
   PUBLIC fmt::fmt
-  PRIVATE $<BUILD_INTERFACE:troupe_xxhash> $<BUILD_INTERFACE:troupe_options>)
-
-add_subdirectory(cluster)
+  PRIVATE $<BUILD_INTERFACE:troupe_xxhash>)

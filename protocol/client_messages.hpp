@@ -6,6 +6,7 @@
 #include "protocol/request_id.hpp"
 #include "protocol/types.hpp"
 
+#include <optional>
 #include <string>
 #include <string_view>
 #include <tuple>
@@ -30,8 +31,8 @@ struct client_ok {
   static constexpr std::string_view type_name = "client_ok";
   static constexpr std::uint8_t code = 1;
   request_id id;
-  /// The state machine's reply. Empty for a duplicate request whose reply was too large to cache.
-  std::string result;
+  /// The state machine's reply. Absent for a duplicate request whose reply was too large to cache.
+  std::optional<std::string> result;
   bool operator==(const client_ok&) const = default;
   static constexpr auto fields() {
     return std::tuple{field{"id", &client_ok::id}, field{"result", &client_ok::result}};

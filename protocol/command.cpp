@@ -1,6 +1,6 @@
 #include "protocol/command.hpp"
 
-#include <fmt/format.h>
+#include "protocol/quote.hpp"
 
 #include <algorithm>
 
@@ -13,20 +13,10 @@ std::string to_string(const command& cmd) {
     const auto arg = cmd[n];
     if (n > 0)
       line += ' ';
-    if (!arg.empty() && std::all_of(arg.begin(), arg.end(), is_plain)) {
+    if (!arg.empty() && std::all_of(arg.begin(), arg.end(), is_plain))
       line += arg;
-      continue;
-    }
-    line += '"';
-    for (const char ch : arg) {
-      if (ch == '"' || ch == '\\')
-        (line += '\\') += ch;
-      else if (ch >= ' ' && ch <= '~')
-        line += ch;
-      else
-        line += fmt::format("\\x{:02x}", static_cast<unsigned char>(ch));
-    }
-    line += '"';
+    else
+      line += '"' + escape(arg) + '"';
   }
   return line;
 }

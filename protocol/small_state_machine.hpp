@@ -1,7 +1,6 @@
 #pragma once
-// A base class for custom state machines with little state; see docs/examples/bank.cpp. Snapshots are written
-// and parsed in one step, which blocks the replica. For a large state, implement state_machine directly, as
-// store/ does.
+// A base class for custom state machines with little state; see docs/examples/bank.cpp. The state is saved
+// and loaded in one step, which blocks the replica. For a large state, implement state_machine directly.
 
 #include "protocol/snapshot_format.hpp"
 #include "protocol/state_machine.hpp"
@@ -37,11 +36,14 @@ class small_state_machine : public state_machine {
   small_state_machine() = default;
 
   struct writer : snapshot_writer {
-    bool write_chunk(std::string& out, std::size_t) override {
-      out += data;
-      return true;
+    bool write_chunk(std::string& out, std::size_t bytes) override {
+      const auto chunk = std::string_view(data).substr(offset, bytes);
+      out += chunk;
+      offset += chunk.size();
+      return offset == data.size();
     }
     std::string data;
+    std::size_t offset = 0;
   };
 
   struct reader : raft::snapshot_reader {

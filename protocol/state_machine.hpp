@@ -14,7 +14,7 @@
 namespace troupe {
 
 /// Serializes a point-in-time view of a state in chunks, to avoid long pauses. Equal states must produce
-/// identical chunks, which are valid UTF-8 if all commands were.
+/// identical chunks. Together they are valid UTF-8 if all commands were.
 class snapshot_writer {
  public:
   virtual ~snapshot_writer() = default;
@@ -52,7 +52,7 @@ class state_machine : public snapshottable {
   /// Whether the command is read-only in every state, and so can bypass the log.
   virtual bool is_read(const command& cmd) const = 0;
 
-  /// Applies a committed command and returns a non-empty reply. Must terminate and must not throw: otherwise
+  /// Applies a committed command and returns the reply. Must terminate and must not throw: otherwise
   /// one command would stop every replica, again after each restart.
   virtual std::string apply(const command& cmd, const apply_context& ctx) = 0;
 

@@ -1,5 +1,6 @@
 #include "protocol/utf8.hpp"
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
@@ -59,6 +60,20 @@ bool is_utf8(std::string_view text) {
     offset += bytes;
   }
   return true;
+}
+
+std::size_t utf8_boundary(std::string_view text, std::size_t offset) {
+  while (offset > 0 && offset < text.size() && (static_cast<unsigned char>(text[offset]) & 0xC0U) == 0x80U)
+    --offset;
+  return offset;
+}
+
+std::string to_utf8(std::string_view text) {
+  std::string result(text);
+  if (!is_utf8(text))
+    std::replace_if(
+        result.begin(), result.end(), [](char ch) { return static_cast<unsigned char>(ch) >= 0x80; }, '?');
+  return result;
 }
 
 } // namespace troupe

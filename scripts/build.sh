@@ -4,12 +4,49 @@
 #   build PRESET [TARGET...]       configures if necessary, then builds
 #   handle_help "$@"               on --help, prints the script's header comment and exits
 #
-# TROUPE_JOBS (default: 2) is the number of parallel compile jobs. If CI is set, warnings are errors.
+# `parts` selects what the first two include besides the replica and the simulator: `server`, `tests`, or both (default).
+# `jobs` is the number of parallel jobs: TROUPE_JOBS, or else one per core, as far as the memory allows.
+# If CI is set, warnings are errors.
 
-packages="g++ cmake ninja-build libcaf-dev rapidjson-dev libcli11-dev libfmt-dev libspdlog-dev libxxhash-dev \
-libboost-dev libisal-dev liblzf-dev libzstd-dev libssl-dev zlib1g-dev liblua5.1-0-dev libjemalloc-dev doctest-dev \
-librapidcheck-dev redis-tools"
+base_packages="g++ cmake ninja-build libcaf-dev rapidjson-dev libcli11-dev libfmt-dev libxxhash-dev libboost-dev \
+libisal-dev libzstd-dev zlib1g-dev"
+server_packages="libspdlog-dev liblzf-dev libssl-dev liblua5.1-0-dev libjemalloc-dev redis-tools"
+test_packages="doctest-dev librapidcheck-dev"
+parts="server tests"
 root=$(cd "$(dirname "$0")/.." && pwd)
+
+# Prints the least of the arguments that are positive numbers, or 1 if there is none.
+least_of() {
+  least=
+  for number in "$@"; do
+    if [ "$number" -gt 0 ] 2>/dev/null && [ "$number" -lt "${least:-$((number + 1))}" ]; then
+      least=$number
+    fi
+  done
+  echo "${least:-1}"
+}
+
+# The largest translation units need about 2 GiB. A container's limits count as well as the machine's.
+default_jobs() {
+  quota=max period=1 limit=max
+  { read -r quota period </sys/fs/cgroup/cpu.max; read -r limit </sys/fs/cgroup/memory.max; } 2>/dev/null || true
+  [ "$quota" = max ] || quota=$(((quota + period - 1) / period))
+  [ "$limit" = max ] || limit=$((limit >> 10))
+  available=$(sed -n 's/^MemAvailable: *\([0-9]*\) kB/\1/p' /proc/meminfo 2>/dev/null || true)
+  by_memory=$(($(least_of "$available" "$limit") >> 21))
+  least_of "$(nproc 2>/dev/null || true)" "$quota" $((by_memory > 0 ? by_memory : 1))
+}
+jobs=${TROUPE_JOBS:-$(default_jobs)}
+
+has_part() {
+  case " $parts " in *" $1 "*) ;; *) return 1 ;; esac
+}
+
+required_packages() {
+  echo "$base_packages"
+  ! has_part server || echo "$server_packages"
+  ! has_part tests || echo "$test_packages"
+}
 
 handle_help() {
   case ${1:-} in
@@ -29,7 +66,7 @@ is_installed() {
 ensure_packages() {
   command -v dpkg-query >/dev/null 2>&1 && command -v apt-get >/dev/null 2>&1 || return 0
   missing=""
-  for package in $packages "$@"; do
+  for package in $(required_packages) "$@"; do
     is_installed "$package" || missing="$missing $package"
   done
   [ -n "$missing" ] || return 0
@@ -55,21 +92,37 @@ ensure_packages() {
   rm -f /tmp/troupe-apt.$$
 }
 
+# keep_or_enable OPTION CONDITION...: adds a CMake option to `options`, and clears `is_configured` if it changes.
+keep_or_enable() {
+  option=$1
+  shift
+  if grep -qs "^$option:[A-Z]*=ON$" "$directory/CMakeCache.txt"; then
+    options="$options -D$option=ON"
+  elif "$@"; then
+    options="$options -D$option=ON"
+    is_configured=no
+  else
+    options="$options -D$option=OFF"
+  fi
+}
+
 build() {
   command -v cmake >/dev/null 2>&1 || {
-    echo "Troupe needs CMake 3.22 or later. Its dependencies, by their Debian names: $packages" >&2
+    echo "Troupe needs CMake 3.22 or later. Its dependencies, by their Debian names:" $(required_packages) >&2
     return 1
   }
   preset=$1
   shift
   directory=$root/build/$preset
-  cached=$(sed -n 's/^TROUPE_WERROR:BOOL=//p' "$directory/CMakeCache.txt" 2>/dev/null || true)
-  # Keep the cached setting: changing it would recompile everything.
-  werror=${cached:-OFF}
-  [ -z "${CI:-}" ] || werror=ON
-  if [ ! -f "$directory/build.ninja" ] || [ "$cached" != "$werror" ]; then
-    (cd "$root" && cmake --preset "$preset" -DTROUPE_WERROR=$werror) >&2 || return 1
-  fi
+  # Options are only ever turned on. Turning one off would recompile everything, or drop targets that are in use.
+  options=""
+  is_configured=yes
+  [ -f "$directory/build.ninja" ] || is_configured=no
+  keep_or_enable TROUPE_WERROR [ -n "${CI:-}" ]
+  keep_or_enable TROUPE_BUILD_SERVER has_part server
+  keep_or_enable TROUPE_BUILD_TESTS has_part tests
+  # shellcheck disable=SC2086  # word splitting is intended
+  [ $is_configured = yes ] || (cd "$root" && cmake --preset "$preset" $options) >&2 || return 1
   [ $# -eq 0 ] || set -- --target "$@"
-  (cd "$root" && cmake --build --preset "$preset" -j "${TROUPE_JOBS:-2}" "$@") >&2
+  (cd "$root" && cmake --build --preset "$preset" -j "$jobs" "$@") >&2
 }

@@ -12,7 +12,7 @@ prepare() {
     exit 2
   }
   ensure_packages iproute2 "$@"
-  [ -n "${TROUPE_BIN:-}" ] || build release troupe-server troupe-check
+  [ -n "${TROUPE_BIN:-}" ] || build release troupe-server troupe-check troupe-server-tools
 }
 
 # $isolated COMMAND...: runs it with a private network, mounts and processes, which all end with it. Several clusters can

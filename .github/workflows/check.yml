@@ -6,13 +6,9 @@ on:
 
 jobs:
   check:
-    strategy:
-      fail-fast: false
-      matrix:
-        command: [.ci/run, .ci/integration]
     uses: ./.github/workflows/run.yml
-    with: {command: "${{ matrix.command }}"}
-  # The jobs above use Debian 12: GCC 12 and Redis 7.0. Debian 13 has GCC 14, Clang 19 and Redis 8.0.
+    with: {command: .ci/run}
+  # The job above uses Debian 12: GCC 12 and Redis 7.0. Debian 13 has GCC 14, Clang 19 and Redis 8.0.
   debian-13:
     strategy:
       fail-fast: false

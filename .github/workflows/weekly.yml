@@ -10,7 +10,9 @@ jobs:
       fail-fast: false
       matrix:
         command:
-          - scripts/test units tsan
+          - scripts/test asan
+          - scripts/test tsan
+          - scripts/fuzz 600
           - scripts/lint
           - scripts/mutants
           - scripts/run chaos --runs 100000 --jobs 2

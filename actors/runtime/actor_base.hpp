@@ -2,7 +2,7 @@
 // The common base of a replica's actors.
 
 #include "actors/interfaces.hpp"
-#include "actors/runtime/environment.hpp"
+#include "actors/runtime/host.hpp"
 #include "actors/runtime/instrumented.hpp"
 #include "actors/runtime/tsan.hpp"
 

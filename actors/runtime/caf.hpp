@@ -26,4 +26,10 @@ caf::actor untyped(const Handle& handle) {
   return caf::actor_cast<caf::actor>(handle);
 }
 
+/// The object behind a handle. Precondition: the handle refers to an `Actor`.
+template <class Actor, class Handle>
+const Actor& implementation_of(const Handle& handle) {
+  return static_cast<const Actor&>(*caf::actor_cast<caf::abstract_actor*>(handle));
+}
+
 } // namespace troupe::actors

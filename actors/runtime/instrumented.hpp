@@ -4,7 +4,7 @@
 // socket.
 
 #include "actors/runtime/caf.hpp"
-#include "actors/runtime/environment.hpp"
+#include "actors/runtime/host.hpp"
 #include "actors/runtime/mailbox_gauge.hpp"
 #include "actors/runtime/traced_message.hpp"
 #include "actors/runtime/tsan.hpp"
@@ -25,7 +25,8 @@ template <class Base>
 class instrumented : public Base {
  public:
   instrumented(caf::actor_config& config, std::shared_ptr<mailbox_gauge> gauge, const host& node_host)
-      : Base(config), gauge_(std::move(gauge)), recorder_(node_host.recorder), self_(node_host.self) {}
+      : Base(config), gauge_(std::move(gauge)), recorder_(node_host.recorder), self_(node_host.self),
+        record_(node_host.pack_command) {}
 
   using Base::enqueue;
   /// Runs on the sender's thread.

@@ -1,12 +1,5 @@
 # Trace recorder and reader. No CAF, socket, clock or thread.
-add_library(troupe_trace STATIC
-  clock_alignment.cpp
-  content.cpp
-  json_writer.cpp
-  read_operation.cpp
-  reader.cpp
-  recorder.cpp
-  timeline.cpp)
-target_link_libraries(troupe_trace
-  PUBLIC troupe_protocol troupe_cluster fmt::fmt
-  PRIVATE $<BUILD_INTERFACE:troupe_xxhash> $<BUILD_INTERFACE:troupe_rapidjson> $<BUILD_INTERFACE:troupe_options>)
+troupe_library(troupe_trace INSTALL
+  SOURCES client_records.cpp clock_alignment.cpp content.cpp reader.cpp recorder.cpp timeline.cpp
+  PUBLIC troupe_json
+  PRIVATE $<BUILD_INTERFACE:troupe_xxhash> $<BUILD_INTERFACE:troupe_rapidjson>)

@@ -3,7 +3,8 @@
 // strings truncated); they are formatted as JSON later. Both steps use the message's field list, so new
 // messages need no code here.
 
-#include "actors/trace/json_writer.hpp"
+#include "actors/json/writer.hpp"
+#include "actors/trace/fwd.hpp"
 #include "protocol/added_field.hpp"
 #include "protocol/client_messages.hpp"
 #include "protocol/encoding.hpp"
@@ -28,6 +29,9 @@ inline constexpr std::size_t max_hashed_bytes = 1 << 20;
 /// An append-only binary buffer that keeps its capacity between records.
 class packer {
  public:
+  /// @param pack_command  optional; applied to the command of each `client_request`
+  explicit packer(command_packer pack_command = nullptr) : pack_command_(pack_command) {}
+
   void clear() { size_ = 0; }
   std::string_view bytes() const { return {bytes_.data(), size_}; }
 
@@ -46,7 +50,6 @@ class packer {
     size_ -= short_text_bytes - text.size();
   }
   void text(std::string_view text) { append_text(text); }
-  /// Decodes the payload of a server's log entry, which would be unreadable as bytes.
   void custom(const client_request& request);
   /// Packs an added field like any other, because more data can follow it here.
   template <std::uint8_t Tag, class T>
@@ -87,6 +90,7 @@ class packer {
   }
   void grow(std::size_t bytes);
 
+  command_packer pack_command_;
   std::vector<char> bytes_ = std::vector<char>(256);
   std::size_t size_ = 0;
 };
@@ -222,8 +226,7 @@ struct printer<std::vector<T>> {
 template <>
 struct printer<command> : printer<std::vector<std::string>> {};
 
-/// Prints `id` and `command`. For a server's log entry, `command` is `cluster::to_argv` of its operation, and
-/// `write` holds `session`, `sequence`, `database` and, unless it is a plain command, `operation`.
+/// Prints `id` and `command`; see also `command_packer`.
 template <>
 struct printer<client_request> {
   static void print(unpacker& in, json_writer& writer);

@@ -1,6 +1,5 @@
 #include "actors/trace/reader.hpp"
 
-#include "actors/trace/read_operation.hpp"
 #include "actors/trace/recorder.hpp"
 
 #include <algorithm>
@@ -224,70 +223,6 @@ value parse(const std::string& text) {
   rapidjson::Document document;
   document.Parse<parse_flags>(text.data(), text.size());
   return document.HasParseError() ? value{} : convert(document);
-}
-
-namespace {
-
-value string_value(std::string_view text) { return {std::string(text), true, {}, {}}; }
-value object_value(std::vector<member> members) { return {{}, false, std::move(members), {}}; }
-
-/// The id that labels the log entries of a server's request.
-value request_label(const value& batch, const value& key) {
-  return object_value({{"client", string_value(batch["session"].text + '/' + key["client"].text)},
-                       {"MID", string_value(key["ticket"].text)}});
-}
-
-std::vector<value> server_requests(const value& batch) {
-  std::vector<value> requests;
-  for (const auto& request : batch["requests"].items) {
-    const auto op = read_operation(request["operation"]);
-    if (!op)
-      continue;
-    const auto summary = cluster::to_argv(*op);
-    value args;
-    for (const auto arg : summary.args())
-      args.items.push_back(string_value(arg));
-    requests.push_back(object_value({{"id", request_label(batch, request["key"])},
-                                     {"command", std::move(args)},
-                                     {"database", request["database"]},
-                                     {"operation", request["operation"]}}));
-  }
-  return requests;
-}
-
-/// Whether the router produced this reply in place of the keyspace's.
-bool is_router_error(std::string_view reply) {
-  return reply.starts_with("-TIMEOUT ") || reply.starts_with("-CLUSTERDOWN ") ||
-         reply.starts_with("-ERR This command was executed, but its reply was dropped");
-}
-
-std::vector<value> server_replies(const value& batch) {
-  std::vector<value> replies;
-  for (const auto& response : batch["responses"].items) {
-    if (response["type"].text != "store_reply")
-      continue;
-    const bool has_failed = is_router_error(response["bytes"].text);
-    replies.push_back(object_value({{"type", string_value(has_failed ? "client_fail" : "client_ok")},
-                                    {"id", request_label(batch, response["key"])},
-                                    {has_failed ? "reason" : "result", response["bytes"]}}));
-  }
-  return replies;
-}
-
-} // namespace
-
-std::vector<value> requests_in(const trace_record& record) {
-  if (record.type == "client_request")
-    return {parse(record.content)};
-  if (record.type == "request_batch")
-    return server_requests(parse(record.content));
-  return record.type == "client_requests" ? parse(record.content)["list"].items : std::vector<value>();
-}
-
-std::vector<value> replies_in(const trace_record& record) {
-  if (record.type == "send_reply")
-    return {parse(record.content)["reply"]};
-  return record.type == "response_batch" ? server_replies(parse(record.content)) : std::vector<value>();
 }
 
 trace_record read_line(std::string_view line) {

@@ -1,6 +1,7 @@
 #pragma once
 // Reads trace files (docs/internals/trace_format.md) and merges the files of one run into a timeline.
 
+#include "protocol/command.hpp"
 #include <cstdint>
 #include <stdexcept>
 #include <string>
@@ -71,8 +72,11 @@ value parse(const std::string& json);
 std::vector<value> requests_in(const trace_record& record);
 /// A key that identifies a peer message in both the sender's and the receiver's trace.
 std::string message_key(const std::string& from, const value& message);
-/// The replies to clients in this message, each with `type` and `id`.
+/// The replies to clients in this message, each with `type` and `id`. A `client_ok` has `result`, unless it
+/// was lost. A server's replies also have the `bytes` from which `result` is taken.
 std::vector<value> replies_in(const trace_record& record);
+/// Reads an array of strings.
+command read_command(const value& args);
 
 /// A parsed trace file. See `header` in recorder.hpp for the metadata.
 struct recording {

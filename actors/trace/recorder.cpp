@@ -1,8 +1,8 @@
 #include "actors/trace/recorder.hpp"
 
+#include "actors/json/writer.hpp"
 #include "actors/trace/content.hpp"
 #include "actors/trace/context.hpp"
-#include "actors/trace/json_writer.hpp"
 
 #include <algorithm>
 #include <cerrno>

@@ -1,6 +1,7 @@
 #pragma once
 // Declarations shared by the troupe-check subcommands.
 
+#include "actors/trace/fwd.hpp"
 #include "app/command_line.hpp"
 
 namespace troupe::check {
@@ -14,7 +15,6 @@ using app::usage_error;
 /// `app` and `status` must outlive the parsing.
 void add_history_command(CLI::App& app, exit_status& status);
 void add_trace_command(CLI::App& app, exit_status& status);
-void add_live_command(CLI::App& app, exit_status& status);
-void add_log_command(CLI::App& app, exit_status& status);
+void add_log_command(CLI::App& app, exit_status& status, trace::command_packer pack_command);
 
 } // namespace troupe::check

@@ -1,9 +1,9 @@
 #include "app/check/history_report.hpp"
 
-#include "app/json_writer.hpp"
+#include "actors/json/writer.hpp"
+#include "protocol/quote.hpp"
 #include "protocol/utf8.hpp"
 #include "testkit/check/history/describe.hpp"
-#include "testkit/check/history/quoted.hpp"
 #include "testkit/check/history/write.hpp"
 
 #include <fmt/format.h>
@@ -37,50 +37,50 @@ std::string format_txn_result(const checked_file& file) {
   return text;
 }
 
-using app::json_writer;
+using json::json_writer;
 
 void put(json_writer& out, const transactions::check_result& result, std::size_t transactions) {
-  out.put("format", list_append);
-  out.put("verdict", verdict_of(result));
-  out.put("transactions", transactions);
-  out.put("anomalies", result.anomalies, [&](const transactions::anomaly& anomaly) {
-    out.put("name", anomaly.name);
-    out.put("count", anomaly.count);
-    out.put("description", anomaly.description);
-    out.put("transactions", anomaly.transactions, [&](const auto& txn) {
-      out.put("process", txn.client);
-      out.put("line", txn.invoked_at);
+  out.member("format", list_append);
+  out.member("verdict", verdict_of(result));
+  out.member("transactions", transactions);
+  out.member("anomalies", result.anomalies, [&](const transactions::anomaly& anomaly) {
+    out.member("name", anomaly.name);
+    out.member("count", anomaly.count);
+    out.member("description", anomaly.description);
+    out.member("transactions", anomaly.transactions, [&](const auto& txn) {
+      out.member("process", txn.client);
+      out.member("line", txn.invoked_at);
       if (txn.completed_at != transactions::never)
-        out.put("end", txn.completed_at);
-      out.put("ops", txn.ops);
+        out.member("end", txn.completed_at);
+      out.member("ops", txn.ops);
     });
-    out.put("edges", anomaly.edges);
+    out.member("edges", anomaly.edges);
   });
-  out.put("limit_reached", !result.is_shortest);
+  out.member("limit_reached", !result.is_shortest);
 }
 
 void put(json_writer& out, const history::counterexample& example) {
   const auto put_operation = [&](const history::operation& op) {
-    history::for_each_field(op, [&](std::string_view name, const auto& value) { out.put(name, value); });
-    out.put("line", op.line);
+    history::for_each_field(op, [&](std::string_view name, const auto& value) { out.member(name, value); });
+    out.member("line", op.line);
   };
-  out.put("key", example.key);
-  out.put("message", example.message);
-  out.put("conflict", example.conflict, put_operation);
-  out.put("offending_index", example.offending_index);
-  out.put("matching_writes", example.matching_writes, put_operation);
-  out.put("legal_values", example.legal_values);
-  out.put("limit_reached", example.limit_reached);
+  out.member("key", example.key);
+  out.member("message", example.message);
+  out.member("conflict", example.conflict, put_operation);
+  out.member("offending_index", example.offending_index);
+  out.member("matching_writes", example.matching_writes, put_operation);
+  out.member("legal_values", example.legal_values);
+  out.member("limit_reached", example.limit_reached);
 }
 
 void put_verdict(json_writer& out, const checked_file& file) {
-  out.put("format", to_string(file.format));
-  out.put("verdict", to_string(file.result.verdict));
-  out.put("operations", file.operations);
-  out.put("keys", file.result.keys);
-  out.put("configurations", file.result.configurations);
+  out.member("format", to_string(file.format));
+  out.member("verdict", to_string(file.result.verdict));
+  out.member("operations", file.operations);
+  out.member("keys", file.result.keys);
+  out.member("configurations", file.result.configurations);
   if (!file.result.unknown_reason.empty())
-    out.put("unknown_reason", file.result.unknown_reason);
+    out.member("unknown_reason", file.result.unknown_reason);
   if (file.result.counterexample) {
     out.key("counterexample");
     out.object([&] { put(out, *file.result.counterexample); });
@@ -89,11 +89,11 @@ void put_verdict(json_writer& out, const checked_file& file) {
 
 void put(json_writer& out, const checked_file& file) {
   // A path can contain arbitrary bytes, but JSON must be UTF-8.
-  out.put("file", is_utf8(file.path) ? file.path : history::printable(file.path, file.path.size()));
+  out.member("file", is_utf8(file.path) ? file.path : printable(file.path, file.path.size()));
   if (!file.error.empty()) {
-    out.put("error", file.error);
+    out.member("error", file.error);
     if (file.error_line > 0)
-      out.put("line", file.error_line);
+      out.member("line", file.error_line);
   } else if (file.txn_result) {
     put(out, *file.txn_result, file.operations);
   } else {
@@ -124,9 +124,10 @@ std::string format_error(const checked_file& file) {
 }
 
 std::string format_json(const std::vector<checked_file>& files) {
-  json_writer out;
-  out.object([&] { out.put("files", files, [&](const checked_file& file) { put(out, file); }); });
-  return out.text();
+  std::string text;
+  json_writer out(text, json::layout::indented);
+  out.object([&] { out.member("files", files, [&](const checked_file& file) { put(out, file); }); });
+  return text;
 }
 
 } // namespace troupe::check

@@ -1,9 +1,11 @@
 // troupe-check log: summarizes a data directory and checks it for corruption.
 
-#include "actors/log_store/disk/posix_file_system.hpp"
-#include "actors/log_store/disk/rejoin.hpp"
+#include "actors/disk/posix_file_system.hpp"
+#include "actors/disk/rejoin_marker.hpp"
 #include "actors/trace/content.hpp"
 #include "app/check/command.hpp"
+#include "app/server_tools.hpp"
+#include "protocol/utf8.hpp"
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
@@ -49,9 +51,14 @@ void print_log_summary(const disk::posix_file_system& files, const disk::log_ide
                in_use ? "write in progress" : "torn write from a crash; recovery will truncate it");
 }
 
+bool has_binary_command(const raft::entry_ptr& entry) {
+  const auto* const request = std::get_if<client_request>(&entry->payload);
+  return request && !std::ranges::all_of(request->command.args(), is_utf8);
+}
+
 /// Prints one line of JSON, as in a trace.
-void print_entry(const raft::entry& entry) {
-  trace::packer packed;
+void print_entry(const raft::entry& entry, trace::command_packer pack_command) {
+  trace::packer packed(pack_command);
   encoding::serializer<raft::entry>::write(packed, entry);
   trace::unpacker in(packed.bytes());
   std::string line;
@@ -69,7 +76,8 @@ void require_log(disk::posix_file_system& files, const std::string& directory) {
   throw usage_error(fmt::format("{}: not a data directory: missing file {}", directory, disk::identity_name));
 }
 
-exit_status check_data_directory(const std::string& directory, bool shows_entries) {
+exit_status check_data_directory(const std::string& directory, bool shows_entries,
+                                 trace::command_packer pack_command) {
   try {
     disk::posix_file_system files(directory, disk::posix_file_system::access::unlocked);
     if (const auto marker = disk::read_metadata<disk::rejoin_marker>(files)) {
@@ -79,10 +87,12 @@ exit_status check_data_directory(const std::string& directory, bool shows_entrie
     require_log(files, directory);
     const auto identity = disk::read_identity(files);
     const auto recovered = disk::recover_existing(files, identity.self);
+    if (shows_entries && std::ranges::any_of(recovered.state.entries, has_binary_command))
+      app::hand_over_to_server_tools();
     print_log_summary(files, identity, recovered);
     if (shows_entries)
       for (const auto& entry : recovered.state.entries)
-        print_entry(*entry);
+        print_entry(*entry, pack_command);
     return check_passed;
   } catch (const disk::log_damaged& error) {
     fmt::print("{}\n", error.evidence()); // the advice does not apply to a server, which repairs itself
@@ -94,7 +104,7 @@ exit_status check_data_directory(const std::string& directory, bool shows_entrie
 
 } // namespace
 
-void add_log_command(CLI::App& app, exit_status& status) {
+void add_log_command(CLI::App& app, exit_status& status, trace::command_packer pack_command) {
   auto directory = std::make_shared<std::string>();
   auto* command = app.add_subcommand("log", "Inspects a data directory and reports corruption");
   command->footer(
@@ -103,8 +113,9 @@ void add_log_command(CLI::App& app, exit_status& status) {
   command->add_option("directory", *directory, "Data directory (--data) of a server or replica")->required();
   auto shows_entries = std::make_shared<bool>(false);
   command->add_flag("--entries", *shows_entries, "Also print each entry as a line of JSON");
-  command->callback(
-      [directory, shows_entries, &status] { status = check_data_directory(*directory, *shows_entries); });
+  command->callback([directory, shows_entries, pack_command, &status] {
+    status = check_data_directory(*directory, *shows_entries, pack_command);
+  });
 }
 
 } // namespace troupe::check

@@ -1,6 +1,7 @@
 // troupe-check trace: checks a trace for Raft invariant violations and for linearizability.
 
 #include "app/check/command.hpp"
+#include "app/server_tools.hpp"
 #include "testkit/check/history/linearizable.hpp"
 #include "testkit/check/history/witness.hpp"
 #include "testkit/check/trace/client_history.hpp"
@@ -43,17 +44,21 @@ std::string describe(const trace::trace_record& record, std::int64_t start_time)
 }
 
 /// Log replay also covers commands that the register model does not.
-exit_status check_by_replay(const trace::client_history& clients) {
+exit_status check_by_replay(const trace::timeline& merged, const trace::client_history& clients) {
   if (clients.has_log_gaps) {
     fmt::print("replies: unknown: an installed snapshot contains entries that are in no trace\n");
     return check_unknown;
   }
-  const auto violations = trace::replay_log(clients);
+  const auto violations = trace::replay_log(merged, clients);
+  if (!violations) {
+    fmt::print("replies: unknown: replaying a server's log needs troupe-server-tools\n");
+    return check_unknown;
+  }
   fmt::print("{} client operations: {}\n", clients.observations.size(),
-             violations.empty() ? "linearizable in log order" : "not linearizable");
-  for (const auto& violation : violations)
+             violations->empty() ? "linearizable in log order" : "not linearizable");
+  for (const auto& violation : *violations)
     fmt::print("{}\n", violation);
-  return violations.empty() ? check_passed : check_failed;
+  return violations->empty() ? check_passed : check_failed;
 }
 
 exit_status check_client_history(const trace::timeline& merged, double limit_s) {
@@ -75,7 +80,7 @@ exit_status check_client_history(const trace::timeline& merged, double limit_s) 
     return check_unknown;
   }
   if (clients.has_other_commands)
-    return check_by_replay(clients);
+    return check_by_replay(merged, clients);
   if (!history::find_order_violation(clients.operations, clients.writes_in_log)) {
     fmt::print("{} client operations: linearizable in log order\n", clients.operations.size());
     return check_passed;
@@ -99,6 +104,7 @@ exit_status check_client_history(const trace::timeline& merged, double limit_s) 
 
 exit_status check_traces(const trace_options& options) {
   app::reject_duplicate_inputs(options.files);
+  app::hand_over_server_traces(options.files);
   std::vector<trace::recording> files;
   bool corrupt = false;
   for (const auto& path : options.files) {

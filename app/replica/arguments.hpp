@@ -1,10 +1,11 @@
 #pragma once
 // The command line of troupe-replica.
 
-#include "actors/network/json/directory.hpp"
-#include "actors/network/json/simulator_socket.hpp"
-#include "actors/router/router.hpp"
-#include "actors/runtime/environment.hpp"
+#include "actors/disk/storage.hpp"
+#include "actors/json/directory.hpp"
+#include "actors/json/simulator_socket.hpp"
+#include "actors/router.hpp"
+#include "actors/runtime/host.hpp"
 #include "protocol/raft/options.hpp"
 
 #include <optional>

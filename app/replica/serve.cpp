@@ -1,9 +1,9 @@
 #include "app/replica/serve.hpp"
 
-#include "actors/network/event_loop.hpp"
-#include "actors/network/json/json_transport.hpp"
-#include "actors/network/json/socket_reader.hpp"
+#include "actors/json/json_transport.hpp"
+#include "actors/json/socket_reader.hpp"
 #include "actors/replica.hpp"
+#include "actors/runtime/event_loop.hpp"
 #include "actors/runtime/loop_scheduler.hpp"
 #include "app/any_storage.hpp"
 #include "app/replica/tracing.hpp"

@@ -2,29 +2,29 @@
 find_package(Threads REQUIRED)
 
 # Shared with the tests.
-add_library(troupe_virtual_run STATIC chaos_report.cpp network_tracer.cpp run_result.cpp virtual_run.cpp)
-target_link_libraries(troupe_virtual_run PUBLIC troupe_testkit fmt::fmt PRIVATE troupe_options)
+troupe_library(troupe_child_process
+  SOURCES child_process.cpp udp_socket.cpp watchdog.cpp
+  PUBLIC troupe_protocol)
 
-add_library(troupe_chaos_command STATIC chaos.cpp output_files.cpp stop_signal.cpp terminal.cpp watchdog.cpp)
-target_include_directories(troupe_chaos_command PRIVATE ${PROJECT_BINARY_DIR}/generated)
-target_link_libraries(troupe_chaos_command
-  PUBLIC troupe_virtual_run troupe_web troupe_command_line fmt::fmt Threads::Threads
-  PRIVATE troupe_options)
-target_precompile_headers(troupe_chaos_command REUSE_FROM troupe_command_line)
-
-add_executable(troupe-sim
-  child_process.cpp
-  distribution.cpp
-  json_report.cpp
-  main.cpp
-  options.cpp
-  real_run.cpp
-  replica_socket.cpp
-  runner.cpp
-  scenario_command.cpp
-  summary.cpp
-  udp_socket.cpp)
-target_include_directories(troupe-sim PRIVATE ${PROJECT_BINARY_DIR}/generated)
-target_link_libraries(troupe-sim
-  PRIVATE troupe_chaos_command troupe_scenarios troupe_course troupe_rapidjson troupe_options)
-target_precompile_headers(troupe-sim REUSE_FROM troupe_command_line)
+troupe_library(troupe_sim_program PRECOMPILE caf
+  SOURCES
+    chaos_report.cpp
+    network_tracer.cpp
+    run_result.cpp
+    virtual_run.cpp
+    chaos.cpp
+    output_files.cpp
+    stop_signal.cpp
+    terminal.cpp
+    distribution.cpp
+    json_report.cpp
+    program.cpp
+    options.cpp
+    real_run.cpp
+    replica_socket.cpp
+    runner.cpp
+    scenario_command.cpp
+    summary.cpp
+  PUBLIC troupe_testkit troupe_command_line
+  PRIVATE troupe_child_process troupe_scenarios troupe_web Threads::Threads)
+troupe_program(sim)

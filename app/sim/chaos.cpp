@@ -1,6 +1,7 @@
 #include "app/sim/chaos.hpp"
 
 #include "actors/runtime/loop_scheduler.hpp"
+#include "app/server_tools.hpp"
 #include "app/sim/chaos_report.hpp"
 #include "app/sim/options.hpp"
 #include "app/sim/output_files.hpp"
@@ -141,7 +142,7 @@ void validate_chaos_options(const chaos_options& options) {
 
 class chaos_session {
  public:
-  chaos_session(chaos_options options, const schedule_runner& runner)
+  chaos_session(chaos_options options, const testkit::chaos::target& target, const schedule_runner& runner)
       : options_(std::move(options)), runner_(runner), console_(options_.runs) {
     for (const auto& name : options_.faults) {
       const auto kind = testkit::chaos::parse_fault_kind(name);
@@ -151,7 +152,7 @@ class chaos_session {
         throw usage_error("--faults disk-error requires --durable");
       schedule_options_.faults.insert(kind);
     }
-    schedule_options_.server = options_.server;
+    schedule_options_.target = &target;
     schedule_options_.fault_phase =
         std::chrono::duration_cast<duration>(std::chrono::duration<double>(options_.fault_phase_s));
     schedule_options_.durable = options_.durable;
@@ -360,7 +361,7 @@ class chaos_session {
     for (const auto& fault : schedule.faults)
       text += fmt::format("  {}\n", testkit::chaos::describe(fault));
     for (const auto& request : schedule.requests)
-      text += fmt::format("  {}\n", testkit::chaos::describe(request));
+      text += fmt::format("  {}\n", testkit::chaos::describe(schedule, request));
     text.pop_back();
     console_.line(text);
     report(schedule, runner_(schedule, nullptr, nullptr), testkit::chaos::selection_of(schedule));
@@ -396,15 +397,19 @@ class chaos_session {
 
 } // namespace
 
-void add_chaos_command(CLI::App& app, int& status, const schedule_runner& runner) {
+void add_chaos_command(CLI::App& app, int& status, const testkit::chaos::target* server,
+                       const schedule_runner& runner) {
   const auto arguments = std::make_shared<chaos_options>();
   auto* command =
       app.add_subcommand("chaos", "Runs and checks random clusters, workloads and faults on virtual time");
   add_chaos_options(*command, *arguments);
-  command->callback([arguments, runner, &status] {
+  command->callback([arguments, server, runner, &status] {
+    if (arguments->server && !server)
+      app::require_server_tools("--server");
+    const auto& target = arguments->server ? *server : testkit::chaos::replica_target();
     validate_chaos_options(*arguments);
     try {
-      status = chaos_session(*arguments, runner).run();
+      status = chaos_session(*arguments, target, runner).run();
     } catch (const std::invalid_argument& error) {
       throw usage_error(error.what());
     }

@@ -12,7 +12,8 @@ using schedule_runner = std::function<testkit::chaos::run_result(
     const testkit::chaos::schedule&, const testkit::chaos::event_logger&, trace::recorder*)>;
 
 /// Adds the `chaos` subcommand, which runs during parsing and stores its exit status in `status`.
-void add_chaos_command(CLI::App& app, int& status,
+/// @param server  the target of `--server`; if null, that option hands over to troupe-server-tools
+void add_chaos_command(CLI::App& app, int& status, const testkit::chaos::target* server,
                        const schedule_runner& runner = testkit::chaos::run_schedule);
 
 } // namespace troupe::sim

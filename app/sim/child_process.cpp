@@ -1,4 +1,5 @@
 #include "app/sim/child_process.hpp"
+#include "protocol/quote.hpp"
 
 #include <algorithm>
 #include <cerrno>
@@ -61,14 +62,6 @@ int wait_for_exec(int fd) {
     bytes_read = read(fd, &error_number, sizeof error_number);
   while (bytes_read < 0 && errno == EINTR);
   return bytes_read == sizeof error_number ? error_number : 0;
-}
-
-/// Keeps a replica's escape sequences from reaching the terminal.
-std::string printable(std::string line) {
-  line.resize(std::min(line.size(), max_line_bytes));
-  std::replace_if(
-      line.begin(), line.end(), [](unsigned char c) { return (c < 0x20 && c != '\t') || c == 0x7f; }, '?');
-  return line;
 }
 
 } // namespace
@@ -146,14 +139,14 @@ void child_process::read_stream(output& stream, const line_sink& sink, std::size
     return;
   if (bytes_read <= 0) {
     if (!stream.partial_line.empty())
-      sink(printable(std::exchange(stream.partial_line, {})));
+      sink(printable(std::exchange(stream.partial_line, {}), max_line_bytes));
     stream.pipe.close();
     return;
   }
   std::string_view text(buffer.data(), static_cast<std::size_t>(bytes_read));
   for (auto end = text.find('\n'); end != text.npos; end = text.find('\n')) {
     stream.partial_line.append(text.substr(0, end));
-    sink(printable(std::exchange(stream.partial_line, {})));
+    sink(printable(std::exchange(stream.partial_line, {}), max_line_bytes));
     text.remove_prefix(end + 1);
   }
   if (stream.partial_line.size() < max_line_bytes)

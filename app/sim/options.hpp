@@ -1,6 +1,6 @@
 #pragma once
 
-#include "actors/network/json/transport.hpp"
+#include "actors/json/transport.hpp"
 #include "app/command_line.hpp"
 #include "app/sim/run_result.hpp"
 

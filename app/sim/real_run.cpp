@@ -88,7 +88,7 @@ class real_run {
       sockets.push_back(replica_socket::open(plan_.scenario->transport, ids.back()));
     }
     std::vector<running_replica> replicas;
-    store::random_source rng(plan_.seed, peer_order_stream);
+    random_source rng(plan_.seed, peer_order_stream);
     for (auto id : ids) {
       auto& socket = sockets[id.value];
       child_process process(command_of(id, *socket, ids, rng), config_.guard, environment_of(id));
@@ -99,7 +99,7 @@ class real_run {
 
   /// Shuffles the peers, so that replicas cannot rely on their order.
   std::vector<std::string> command_of(replica_id id, const replica_socket& socket,
-                                      std::vector<replica_id> peers, store::random_source& rng) const {
+                                      std::vector<replica_id> peers, random_source& rng) const {
     std::vector<std::string> args{config_.replica};
     for (auto& arg : socket.arguments())
       args.push_back(std::move(arg));

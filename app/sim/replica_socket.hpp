@@ -2,7 +2,7 @@
 // The simulator's end of a replica's connection. Framing, buffer sizes and addressing match the course's
 // simulator for each transport.
 
-#include "actors/network/json/transport.hpp"
+#include "actors/json/transport.hpp"
 #include "protocol/types.hpp"
 
 #include <functional>

@@ -1,6 +1,6 @@
 #include "app/sim/runner.hpp"
 
-#include "actors/network/json/directory.hpp"
+#include "actors/json/directory.hpp"
 #include "actors/runtime/loop_scheduler.hpp"
 #include "app/sim/output_files.hpp"
 #include "app/sim/parallel.hpp"

@@ -13,11 +13,11 @@ volatile sig_atomic_t exit_on_second_signal = 0;
 /// Atomic because two threads can handle signals concurrently.
 std::atomic<bool> signal_received = false;
 static_assert(std::atomic<bool>::is_always_lock_free);
-constexpr int interrupted = 130;
+constexpr int interrupted_status = 130;
 
 void on_signal(int) {
   if (signal_received.exchange(true) && exit_on_second_signal != 0)
-    ::_exit(interrupted);
+    ::_exit(interrupted_status);
   const int saved = errno;
   [[maybe_unused]] const auto written = write(write_end, "!", 1);
   errno = saved;

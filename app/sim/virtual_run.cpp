@@ -52,7 +52,7 @@ class virtual_run {
       if (level <= actors::log_level::info)
         observer_.on_replica_output(replica, cluster_.now() - start_, text);
     });
-    store::random_source rng(plan.seed, startup_stream);
+    random_source rng(plan.seed, startup_stream);
     for (auto id : cluster_.ids())
       cluster_.schedule_at(
           start_ + std::chrono::microseconds(rng.below(max_startup_delay / std::chrono::microseconds(1))),

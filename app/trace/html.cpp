@@ -1,5 +1,6 @@
 // troupe-trace html: renders a run as an HTML report.
 
+#include "app/server_tools.hpp"
 #include "app/trace/command.hpp"
 #include "app/web/report/page.hpp"
 
@@ -19,6 +20,7 @@ struct html_options {
 
 exit_status html(const html_options& options) {
   app::reject_overwriting_input(options.output_path, options.files);
+  app::hand_over_server_traces(options.files);
   const auto timeline = read_timeline(options.files);
   if (options.output_path == "-")
     web::write(timeline, std::cout);

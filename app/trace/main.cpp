@@ -1,30 +1,3 @@
-// troupe-trace: inspects trace files. Each subcommand has its own source file.
+#include "app/trace/program.hpp"
 
-#include "app/command_line.hpp"
-#include "app/trace/command.hpp"
-
-namespace {
-
-using namespace troupe::trace_app;
-
-exit_status run(int argc, char** argv) {
-  auto status = success;
-  CLI::App app("Inspect and compare the traces that troupe-sim and troupe-replica write with --trace.",
-               "troupe-trace");
-  app.require_subcommand(1);
-  app.footer("Exit status: 0 on success, 1 if nothing matches or the traces differ, 2 on invalid input.");
-  add_show(app, status);
-  add_explain(app, status);
-  add_stats(app, status);
-  add_diff(app, status);
-  add_html(app, status);
-  add_export(app, status);
-  troupe::app::parse_command_line(app, argc, argv);
-  return status;
-}
-
-} // namespace
-
-int main(int argc, char** argv) {
-  return troupe::app::run_program("troupe-trace", bad_input, [&] { return run(argc, argv); });
-}
+int main(int argc, char** argv) { return troupe::trace_app::run_trace_tool(argc, argv); }

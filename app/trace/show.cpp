@@ -1,6 +1,6 @@
 // troupe-trace show: prints a trace as a human-readable log.
 
-#include "actors/network/json/directory.hpp"
+#include "actors/json/directory.hpp"
 #include "app/trace/command.hpp"
 #include "app/trace/filter.hpp"
 

@@ -1,6 +1,6 @@
 // troupe-trace stats: prints summary statistics of a run.
 
-#include "app/json_writer.hpp"
+#include "actors/json/writer.hpp"
 #include "app/trace/command.hpp"
 #include "app/trace/latency.hpp"
 
@@ -158,35 +158,36 @@ void print_text(trace_stats& stats) {
 }
 
 void print_json(trace_stats& stats) {
-  app::json_writer out;
+  std::string text;
+  json::json_writer out(text, json::layout::indented);
   if (!stats.total.samples.empty())
     stats.stages["all"] = stats.total;
   out.object([&] {
-    out.put("messages", stats.messages);
-    out.put("links", stats.links);
+    out.member("messages", stats.messages);
+    out.member("links", stats.links);
     out.key("latency");
     out.object([&] {
       for (const auto& [name, latency] : stats.stages) {
         out.key(name);
         out.object([&, &values = latency] {
-          out.put("requests", values.samples.size());
-          out.put("p50_ns", values.percentile(50));
-          out.put("p99_ns", values.percentile(99));
-          out.put("max_ns", values.percentile(100));
+          out.member("requests", values.samples.size());
+          out.member("p50_ns", values.percentile(50));
+          out.member("p99_ns", values.percentile(99));
+          out.member("max_ns", values.percentile(100));
         });
       }
     });
-    out.put("elections", stats.elections);
-    out.put("leaders", stats.leader_periods, [&](const leader_period& period) {
-      out.put("leader", period.leader);
-      out.put("term", period.term);
-      out.put("from", period.from - stats.start_time);
+    out.member("elections", stats.elections);
+    out.member("leaders", stats.leader_periods, [&](const leader_period& period) {
+      out.member("leader", period.leader);
+      out.member("term", period.term);
+      out.member("from", period.from - stats.start_time);
       if (period.to != 0)
-        out.put("to", period.to - stats.start_time);
+        out.member("to", period.to - stats.start_time);
     });
-    out.put("largest_depths", stats.depths);
+    out.member("largest_depths", stats.depths);
   });
-  fmt::print("{}", out.text());
+  fmt::print("{}", text);
 }
 
 } // namespace

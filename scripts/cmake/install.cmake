@@ -1,26 +1,20 @@
-# Installs the programs, the libraries and a CMake package. find_package(Troupe) provides Troupe::<library> for each
-# library listed below.
+# Installs the programs, the headers and a CMake package. find_package(Troupe) provides the libraries that are marked
+# INSTALL; see library.cmake.
 include(GNUInstallDirs)
 include(CMakePackageConfigHelpers)
 
 set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME troupe-dev)
 set(package_directory ${CMAKE_INSTALL_LIBDIR}/cmake/Troupe)
-set(libraries protocol cluster store trace redis json actors disk event_loop history replay course workload testkit
-    scenarios)
 set(programs troupe-check troupe-replica troupe-sim troupe-trace)
+set(folders protocol actors testkit)
 if(TROUPE_BUILD_SERVER)
-  list(APPEND libraries network)
-  list(APPEND programs troupe-server)
+  list(APPEND programs troupe-server troupe-server-tools)
+  list(APPEND folders server/cluster server/disk server/store server/resp server/net server/peer server/actors
+       server/sim)
 endif()
-foreach(library IN LISTS libraries)
-  set_target_properties(troupe_${library} PROPERTIES EXPORT_NAME ${library})
-  target_compile_features(troupe_${library} PUBLIC cxx_std_20)
-  install(TARGETS troupe_${library} EXPORT Troupe ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR})
-  add_library(Troupe::${library} ALIAS troupe_${library})
-endforeach()
 install(TARGETS ${programs} RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT troupe)
 
-foreach(folder protocol store actors testkit)
+foreach(folder IN LISTS folders)
   install(DIRECTORY ${folder}/ DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/troupe/${folder}
           FILES_MATCHING PATTERN "*.hpp")
 endforeach()

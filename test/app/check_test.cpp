@@ -201,11 +201,4 @@ TEST_CASE("list-append histories are checked for strict serializability") {
   CHECK(file["anomalies"][0]["transactions"][0]["line"].GetInt() == 1);
 }
 
-TEST_CASE("live stops its clients when the fault command fails") {
-  const scratch_dir dir;
-  const auto result = check(dir, {"live", "127.0.0.1:1", "--every", "0.01", "--fault", "false"});
-  CHECK(result.status == 3);
-  CHECK(result.err.find("--fault: command failed") != std::string::npos);
-}
-
 TEST_SUITE_END();

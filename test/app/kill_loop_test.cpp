@@ -1,10 +1,10 @@
 // Repeatedly sends SIGKILL to one or all of three durable replicas under load. TROUPE_CYCLES sets the number
 // of kills (default: 5).
 
-#include "actors/network/json/simulator_codec.hpp"
+#include "actors/json/simulator_codec.hpp"
 #include "app/sim/child_process.hpp"
 #include "app/sim/udp_socket.hpp"
-#include "store/random_source.hpp"
+#include "protocol/random_source.hpp"
 #include "testkit/check/history/linearizable.hpp"
 
 #include <doctest/doctest.h>
@@ -203,7 +203,7 @@ class kill_loop {
 
   sim::watchdog watchdog_;
   sim::udp_socket socket_;
-  store::random_source rng_;
+  random_source rng_;
   std::filesystem::path directory_;
   std::map<replica_id, replica_state> replicas_;
   std::map<replica_id, client> clients_;

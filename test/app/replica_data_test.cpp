@@ -1,7 +1,7 @@
 // End-to-end tests of `troupe-replica --data` and `troupe-check log`.
 
-#include "actors/log_store/disk/disk_log.hpp"
-#include "actors/log_store/disk/posix_file_system.hpp"
+#include "actors/disk/disk_log.hpp"
+#include "actors/disk/posix_file_system.hpp"
 #include "test/app/replica_process.hpp"
 
 using namespace troupe::test;

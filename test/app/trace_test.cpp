@@ -111,7 +111,7 @@ TEST_CASE("trace: equal MIDs from different clients are distinct requests") {
   for (const std::string client : {"C000", "C001"}) {
     const auto id = R"("id":{"client":")" + client + R"(","MID":"1"})";
     add("router", "client_request", "{" + id + R"(,"command":["GET","k"]})");
-    add("network", "send_reply", R"({"reply":{"type":"client_ok",)" + id + R"(,"result":"$-1\r\n"}})");
+    add("network", "send_reply", R"({"reply":{"type":"client_ok",)" + id + R"(,"result":""}})");
   }
   dir.write("t.jsonl", text);
   const auto stats = run_process(dir, {TROUPE_TRACE, "stats", "--json", "t.jsonl"});

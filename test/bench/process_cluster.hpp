@@ -1,7 +1,7 @@
 #pragma once
 // Runs replicas as child processes. This process acts as their network and their clients.
 
-#include "actors/network/json/simulator_codec.hpp"
+#include "actors/json/simulator_codec.hpp"
 #include "app/sim/child_process.hpp"
 #include "app/sim/udp_socket.hpp"
 

@@ -1,7 +1,7 @@
 // Feeds arbitrary bytes to the JSON codec of one of five replicas, with both transport size limits. Every
 // message that decodes must survive an encode/decode round trip.
 
-#include "actors/network/json/codec.hpp"
+#include "actors/json/codec.hpp"
 #include "test/fuzz/fuzz.hpp"
 #include "test/support/same_message.hpp"
 
@@ -50,7 +50,7 @@ class codec_harness {
   /// An accepted request must fit in a peer message, and each of its args in a reply.
   void check(const client_request& request) {
     check_reply(client_redirect{request.id, other});
-    check_reply(client_ok{request.id, "+OK\r\n"});
+    check_reply(client_ok{request.id, ""});
     if (request.command[0] == "GET")
       return;
     constexpr std::uint64_t max_term =
@@ -66,7 +66,7 @@ class codec_harness {
     require(*std::get<append_request>(decoded.message).entries.front() == entry,
             "a round trip preserves the entry");
     for (const auto arg : request.command.args()) {
-      check_reply(client_ok{request.id, fmt::format("${}\r\n{}\r\n", arg.size(), arg)});
+      check_reply(client_ok{request.id, std::string(arg)});
       require(out_.find(R"("reply_lost")") == std::string::npos, "an accepted value can be read again");
     }
   }

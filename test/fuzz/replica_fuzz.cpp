@@ -3,7 +3,7 @@
 //
 // The input is split into lines. `+N` advances the clock by N milliseconds; any other line is a datagram.
 
-#include "actors/log_store/memory_storage.hpp"
+#include "actors/disk/memory_storage.hpp"
 #include "actors/replica.hpp"
 #include "actors/runtime/loop_scheduler.hpp"
 #include "test/fuzz/fuzz.hpp"

@@ -1,8 +1,8 @@
 // Opens arbitrary bytes as a snapshot file, and reads all of its data. The only permitted failures are a
 // rejection when the file is opened, and log_damaged when a block is read.
 
-#include "actors/log_store/disk/recover.hpp"
-#include "actors/log_store/disk/snapshot_file.hpp"
+#include "actors/disk/recover.hpp"
+#include "actors/disk/snapshot_file.hpp"
 #include "protocol/encoding.hpp"
 #include "test/fuzz/fuzz.hpp"
 #include "testkit/cluster/virtual_disk.hpp"

@@ -6,7 +6,7 @@ execute_process(
           --no-warn-unused-cli -DCMAKE_DISABLE_FIND_PACKAGE_OpenSSL=ON -DCMAKE_DISABLE_FIND_PACKAGE_spdlog=ON
   OUTPUT_QUIET COMMAND_ERROR_IS_FATAL ANY)
 
-file(STRINGS ${WORK}/CMakeCache.txt searched REGEX "^(LUA_|OPENSSL_|JEMALLOC_|spdlog_)")
+file(STRINGS ${WORK}/CMakeCache.txt searched REGEX "^(LUA_|OPENSSL_|JEMALLOC_|LZF_|spdlog_)")
 if(searched)
   message(FATAL_ERROR "CMake looked for ${searched}")
 endif()
@@ -17,6 +17,6 @@ execute_process(
 string(REPLACE ${WORK} "" commands "${commands}")
 string(REPLACE ${SOURCE} "" commands "${commands}")
 # Sources that include a dependency's header count too: the headers may be installed in a default directory.
-if(commands MATCHES "lua5|store/lua/|ssl|crypto|network/stream|jemalloc|spdlog")
+if(commands MATCHES "[/ ]server/|lua5|ssl|crypto|jemalloc|spdlog|lzf")
   message(FATAL_ERROR "A compile or link command mentions ${CMAKE_MATCH_0}")
 endif()

@@ -25,7 +25,8 @@ std::string take_snapshot(register_machine& machine) {
   std::string text;
   const auto snapshot = machine.take_snapshot();
   machine.apply({"later"}, {{}, {}, {}, {}}); // not in the snapshot
-  CHECK(snapshot->write_chunk(text, 1));
+  for (std::size_t chunks = 1; !snapshot->write_chunk(text, 1); ++chunks)
+    REQUIRE(text.size() == chunks);
   return text;
 }
 

@@ -2,7 +2,7 @@
 // Tests one actor in isolation, in virtual time. Probes replace the other actors.
 
 #include "actors/interfaces.hpp"
-#include "actors/network/json/json_transport.hpp"
+#include "actors/json/json_transport.hpp"
 #include "actors/runtime/actor_base.hpp"
 #include "actors/runtime/instrumented.hpp"
 #include "actors/runtime/loop_scheduler.hpp"
@@ -39,7 +39,7 @@ using actor_message =
                  actors::storage_stats_request, actors::read_requests, actors::client_requests,
                  actors::locate_leader, actors::snapshot_taken, actors::reconfigure,
                  actors::transfer_leadership, actors::write_done, actors::flush, actors::raft_tick,
-                 actors::write, actors::sync_done, actors::follower_lost_entries, actors::members_changed,
+                 actors::write, actors::sync_done, actors::follower_lost_entries, actors::desired_members,
                  actors::timeouts_extended, actors::set_log_clock, actors::write_snapshot,
                  actors::snapshot_written, raft::connection_closed, raft::apply_progress>;
 
@@ -123,16 +123,13 @@ class actor_fixture {
     (*handles_).*handle = system_.system().spawn<Actor>(handles_, std::move(args)...);
     connect();
   }
-  /// The state of the actor under test.
-  const actors::node_probe& probe() const { return probe_; }
 
   const actors::replica_handles& handles() const { return *handles_; }
 
   /// A host that captures log lines and stop reasons.
   actors::host host() {
     return {.log = [this](actors::log_level, const std::string& line) { log_lines.push_back(line); },
-            .fatal = [this](const std::string& reason) { stop_reasons.push_back(reason); },
-            .probe = &probe_};
+            .fatal = [this](const std::string& reason) { stop_reasons.push_back(reason); }};
   }
   std::vector<std::string> log_lines;
   std::vector<std::string> stop_reasons;
@@ -210,7 +207,6 @@ class actor_fixture {
     handles_->raft_listener = handles_->router;
   }
 
-  actors::node_probe probe_;
   std::vector<captured_message> captured_;
   std::vector<std::string_view> flush_path_;
   actors::loop_system system_{actors::time_source::virtual_time};

@@ -97,7 +97,7 @@ rc::Gen<client_request> write() {
     case 0:
       return {id, {"APPEND", chosen_key, chosen_value}};
     case 1:
-      return {id, {"SET", chosen_key, chosen_value, "IFEQ", *value(), "GET"}};
+      return {id, {"CAS", chosen_key, *value(), chosen_value}};
     case 2:
       return {id, {"DEL", chosen_key}};
     default:

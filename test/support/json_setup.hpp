@@ -1,5 +1,5 @@
 #pragma once
-#include "actors/network/json/json_transport.hpp"
+#include "actors/json/json_transport.hpp"
 #include "actors/replica.hpp"
 
 #include <string>

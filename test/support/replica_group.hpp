@@ -2,7 +2,7 @@
 // Complete replicas in one process, each with its own actor system in virtual time. The fixture routes their
 // JSON messages.
 
-#include "actors/log_store/memory_storage.hpp"
+#include "actors/disk/memory_storage.hpp"
 #include "actors/replica.hpp"
 #include "actors/runtime/loop_scheduler.hpp"
 #include "test/support/json_setup.hpp"

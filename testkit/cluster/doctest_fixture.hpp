@@ -8,7 +8,7 @@
 //     CHECK(get("k") == "v");
 //   }
 //
-// The nodes are course replicas. For servers, include testkit/cluster/server/server_cluster.hpp and pass
+// The nodes are course replicas. For servers, include server/sim/server_cluster.hpp and pass
 // `server_cluster` as the third argument. The destructor fails the test on any invariant violation or wrong
 // reply.
 

@@ -1,8 +1,7 @@
 #include "testkit/cluster/replica_cluster.hpp"
 
-#include "actors/network/json/json_transport.hpp"
-#include "actors/network/json/socket_reader.hpp"
-#include "testkit/check/history/from_command.hpp"
+#include "actors/json/json_transport.hpp"
+#include "actors/json/socket_reader.hpp"
 #include "testkit/cluster/checkers/agreement_checker.hpp"
 
 #include <deque>
@@ -151,7 +150,7 @@ void replica_cluster::trace_drop(replica_id to, std::string_view bytes, std::str
 }
 
 std::string replica_cluster::value(replica_id id, std::string_view key) const {
-  return std::string(history::bulk_payload(state(id).read({"GET", key}, {})).value_or(""));
+  return state(id).read({"GET", key}, {});
 }
 
 instant replica_cluster::router_lease_expiry(const virtual_node& node) const {

@@ -10,7 +10,7 @@
 //
 // The caller provides the network through `on_send` and `deliver`; test_cluster adds a network and clients.
 
-#include "actors/network/json/codec.hpp"
+#include "actors/json/codec.hpp"
 #include "actors/replica.hpp"
 #include "testkit/cluster/checkers/request_checker.hpp"
 #include "testkit/cluster/virtual_cluster.hpp"
@@ -22,7 +22,7 @@ struct replica_settings {
   json::limits transport{};
   bool needs_hello = false; ///< whether replicas send `hello` at startup
   /// Creates the replicated state machine.
-  actors::state_machine_factory make_state = actors::make_keyspace;
+  actors::state_machine_factory make_state = actors::make_key_value_store;
 };
 
 class replica_cluster : public virtual_cluster {
@@ -41,7 +41,9 @@ class replica_cluster : public virtual_cluster {
 
   // ---- inspection, between steps. Precondition: running(id).
 
-  const actors::router& router(replica_id id) const { return *running_node(id).probe().router; }
+  const actors::router& router(replica_id id) const {
+    return running_node(id).inspect<actors::router>(actors::actor_kind::router);
+  }
   /// The state machine, including the cached replies for deduplication.
   actors::exactly_once& state(replica_id id) const { return router(id).state(); }
   /// Reads a key from the replica's local state; "" if it is missing.

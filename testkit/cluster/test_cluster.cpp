@@ -166,8 +166,8 @@ void test_cluster::on_reply(replica_id from, const std::string& bytes) {
     if (!tracked.replied_at) {
       tracked.replied_at = next_timestamp();
       tracked.reply = *reply;
-    } else if (!is_read(tracked.command) && !reply->reply.empty() && !tracked.reply->reply.empty() &&
-               reply->reply != tracked.reply->reply)
+    } else if (!is_read(tracked.command) && reply->value && tracked.reply->value &&
+               reply->value != tracked.reply->value)
       add_violation(fmt::format("applied exactly once: {} of {} got two different replies: {}", tracked.mid,
                                 to_string(tracked.client), bytes));
     return;
@@ -188,13 +188,10 @@ std::optional<std::string> test_cluster::execute(command cmd, duration timeout) 
   const auto request_no = submit(std::move(cmd));
   if (!run_until([&] { return requests_[request_no].replied_at.has_value(); }, now() + timeout))
     return std::nullopt;
-  return requests_[request_no].reply->reply;
+  return requests_[request_no].reply->value.value_or("");
 }
 
-std::optional<std::string> test_cluster::get(const std::string& key) {
-  const auto reply = execute({"GET", key});
-  return reply ? std::optional(std::string(history::bulk_payload(*reply).value_or(""))) : std::nullopt;
-}
+std::optional<std::string> test_cluster::get(const std::string& key) { return execute({"GET", key}); }
 
 bool test_cluster::put(const std::string& key, const std::string& value) {
   return execute({"SET", key, value}).has_value();
@@ -214,11 +211,8 @@ history::operations test_cluster::history() const {
     operation->client = to_string(tracked.client);
     operation->id = tracked.mid;
     operation->call_time = tracked.sent_at.since_start.count();
-    if (tracked.replied_at) {
-      operation->completion = history::completion::ok;
-      operation->return_time = tracked.replied_at->since_start.count();
-      history::record_reply(*operation, tracked.reply->reply);
-    }
+    if (tracked.replied_at)
+      history::record_reply(*operation, tracked.replied_at->since_start.count(), tracked.reply->value);
     result.push_back(std::move(*operation));
   }
   return result;
@@ -239,7 +233,7 @@ std::vector<std::string> test_cluster::verify() {
     operation.call_time = tracked.sent_at.since_start.count();
     if (tracked.replied_at) {
       operation.return_time = tracked.replied_at->since_start.count();
-      operation.reply = tracked.reply->reply;
+      operation.reply = tracked.reply->value;
     }
   }
   for (auto& violation : replay::check(observations, log, *make_state_()))

@@ -12,7 +12,7 @@
 // The same seed and calls produce an identical history. See virtual_cluster.hpp for process control, clocks
 // and inspection, and virtual_network.hpp for links.
 
-#include "actors/network/json/simulator_codec.hpp"
+#include "actors/json/simulator_codec.hpp"
 #include "testkit/check/history/history.hpp"
 #include "testkit/cluster/replica_cluster.hpp"
 #include "testkit/cluster/virtual_network.hpp"
@@ -65,7 +65,7 @@ struct cluster_options {
   duration storage_latency{0};
   bool durable = false;
   trace::recorder* recorder = nullptr;
-  actors::state_machine_factory make_state = actors::make_keyspace;
+  actors::state_machine_factory make_state = actors::make_key_value_store;
 };
 
 class test_cluster : public replica_cluster {
@@ -125,7 +125,7 @@ class test_cluster : public replica_cluster {
   instant next_timestamp();
   bool is_read(const command& cmd) const;
 
-  store::random_source rng_;
+  random_source rng_;
   actors::state_machine_factory make_state_;
   std::unique_ptr<state_machine> machine_; ///< only used to classify commands as reads or writes
   virtual_network network_;

@@ -1,6 +1,6 @@
 #pragma once
 
-#include "actors/runtime/environment.hpp"
+#include "actors/runtime/host.hpp"
 
 #include <cstdint>
 

@@ -14,7 +14,7 @@
 #include "actors/trace/context.hpp"
 #include "actors/trace/recorder.hpp"
 #include "protocol/raft/invariants.hpp"
-#include "store/random_source.hpp"
+#include "protocol/random_source.hpp"
 #include "testkit/cluster/checkers/commit_checker.hpp"
 #include "testkit/cluster/checkers/election_checker.hpp"
 #include "testkit/cluster/checkers/lease_checker.hpp"
@@ -278,8 +278,8 @@ class virtual_cluster {
 
   virtual_cluster_options options_; ///< `members` is set
   std::vector<replica_id> ids_;
-  store::random_source scheduler_rng_;
-  store::random_source seed_rng_;
+  random_source scheduler_rng_;
+  random_source seed_rng_;
   message_hook on_message_;
   log_hook on_log_;
   rejection_hook on_rejection_;

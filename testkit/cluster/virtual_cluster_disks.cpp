@@ -1,6 +1,6 @@
 // The storage of a virtual cluster: disks, their faults and their latency.
 
-#include "actors/log_store/disk/metadata_file.hpp"
+#include "actors/disk/metadata_file.hpp"
 #include "protocol/invariant.hpp"
 #include "testkit/cluster/checkers/recovery_checker.hpp"
 #include "testkit/cluster/virtual_cluster.hpp"
@@ -28,7 +28,7 @@ void virtual_cluster::create_disk(virtual_node& node) {
     return;
   storage.undo_damage = nullptr;
   storage.disk.emplace(
-      store::random_source(options_.seed, disk_rng_stream + node.id.value + 1'000 * storage.disk_count++));
+      random_source(options_.seed, disk_rng_stream + node.id.value + 1'000 * storage.disk_count++));
   if (node.member == no_replica)
     return;
   const auto state = storage.durable.load();

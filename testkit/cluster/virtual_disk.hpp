@@ -2,8 +2,8 @@
 // An in-memory file system with realistic crash semantics and fault injection. After a power loss, each
 // unsynced write may be complete, torn or missing.
 
-#include "actors/log_store/disk/file_system.hpp"
-#include "store/random_source.hpp"
+#include "actors/disk/file_system.hpp"
+#include "protocol/random_source.hpp"
 
 #include <functional>
 #include <map>
@@ -15,7 +15,7 @@ namespace troupe::testkit {
 class virtual_disk : public disk::file_system {
  public:
   /// @param rng  decides which unsynced writes survive
-  explicit virtual_disk(store::random_source rng) : rng_(rng) {}
+  explicit virtual_disk(random_source rng) : rng_(rng) {}
 
   std::vector<std::string> list() override;
   std::string read(const std::string& name) override;
@@ -90,7 +90,7 @@ class virtual_disk : public disk::file_system {
   void sync(const std::string& name, file& inode);
   void change_directory(directory_change change);
 
-  store::random_source rng_;
+  random_source rng_;
   directory_entries entries_;
   directory_entries durable_entries_;
   std::vector<directory_change> unsynced_entries_;

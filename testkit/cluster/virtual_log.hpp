@@ -2,7 +2,7 @@
 // The log store's backend in a virtual_cluster: the volatile part of a node's storage. Writes that are
 // unsynced at a crash may or may not survive.
 
-#include "actors/log_store/disk/disk_log.hpp"
+#include "actors/disk/disk_log.hpp"
 #include "testkit/cluster/virtual_node.hpp"
 
 namespace troupe::testkit {

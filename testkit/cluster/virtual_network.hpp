@@ -2,8 +2,8 @@
 // A simulated network for replicas and clients. Each direction of each link can independently drop,
 // duplicate, delay, reorder and throttle messages, or be cut.
 
+#include "protocol/random_source.hpp"
 #include "protocol/types.hpp"
-#include "store/random_source.hpp"
 
 #include <cstdint>
 #include <functional>
@@ -49,7 +49,7 @@ class virtual_network {
   using status_hook =
       std::function<void(replica_id from, replica_id to, std::string_view bytes, delivery_status)>;
 
-  virtual_network(store::random_source rng, deliver_hook deliver)
+  virtual_network(random_source rng, deliver_hook deliver)
       : rng_(std::move(rng)), deliver_(std::move(deliver)) {}
   void on_delivery_status(status_hook hook) { on_status_ = std::move(hook); }
 
@@ -103,7 +103,7 @@ class virtual_network {
   }
   instant arrival_time(link& state, const link_quality& params, std::size_t bytes, instant now);
 
-  store::random_source rng_;
+  random_source rng_;
   deliver_hook deliver_;
   status_hook on_status_;
   link_quality quality_;

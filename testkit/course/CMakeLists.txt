@@ -14,18 +14,18 @@ add_custom_command(
   COMMENT "Embedding the scenarios" VERBATIM)
 
 # Scenarios, clients, network, events, grades. No socket, clock or thread.
-add_library(troupe_course STATIC
-  clients.cpp
-  cost_model.cpp
-  events.cpp
-  grade.cpp
-  history_hash.cpp
-  lossy_network.cpp
-  run_log.cpp
-  scenario.cpp
-  scenario_fields.cpp
-  simulation.cpp
-  ${CMAKE_CURRENT_BINARY_DIR}/builtin_scenarios.cpp)
-target_link_libraries(troupe_course
-  PUBLIC troupe_json troupe_history troupe_store fmt::fmt
-  PRIVATE $<BUILD_INTERFACE:troupe_rapidjson> $<BUILD_INTERFACE:troupe_xxhash> $<BUILD_INTERFACE:troupe_options>)
+troupe_library(troupe_course INSTALL
+  SOURCES
+    clients.cpp
+    cost_model.cpp
+    events.cpp
+    grade.cpp
+    history_hash.cpp
+    lossy_network.cpp
+    run_log.cpp
+    scenario.cpp
+    scenario_fields.cpp
+    simulation.cpp
+    ${CMAKE_CURRENT_BINARY_DIR}/builtin_scenarios.cpp
+  PUBLIC troupe_json troupe_history
+  PRIVATE $<BUILD_INTERFACE:troupe_rapidjson> $<BUILD_INTERFACE:troupe_xxhash>)

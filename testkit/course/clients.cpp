@@ -1,4 +1,5 @@
 #include "testkit/course/clients.hpp"
+#include "protocol/quote.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
@@ -14,17 +15,13 @@ constexpr std::size_t value_digits = 32;
 /// The probability that a put creates a key instead of overwriting one.
 constexpr double new_key_probability = 0.5;
 
-/// Quotes and truncates a value for the report.
 std::string quote_value(const std::optional<std::string>& text) {
-  if (!text)
-    return "(not a string)";
-  return text->size() <= 40 ? fmt::format("\"{}\"", *text) : fmt::format("\"{}...\"", text->substr(0, 40));
+  return text ? quote(*text) : "(not a string)";
 }
 
 } // namespace
 
-clients::clients(double mix, store::random_source rng, run_log& log)
-    : mix_(mix), rng_(std::move(rng)), log_(log) {
+clients::clients(double mix, random_source rng, run_log& log) : mix_(mix), rng_(std::move(rng)), log_(log) {
   for (std::size_t i = 0; i < count; ++i)
     clients_[i].id = {static_cast<std::uint16_t>(first_client + i)};
 }

@@ -1,8 +1,8 @@
 #pragma once
 // The course's eight simulated clients, which generate requests and validate replies.
 
-#include "actors/network/json/simulator_codec.hpp"
-#include "store/random_source.hpp"
+#include "actors/json/simulator_codec.hpp"
+#include "protocol/random_source.hpp"
 #include "testkit/check/history/history.hpp"
 #include "testkit/course/run_log.hpp"
 
@@ -29,7 +29,7 @@ class clients {
   static constexpr std::uint64_t redirect_loop_retries = 100;
 
   /// `mix` is the probability that a request is a get, from 0 to 1. `log` must outlive this object.
-  clients(double mix, store::random_source rng, run_log& log);
+  clients(double mix, random_source rng, run_log& log);
 
   /// Generates a request from a random client. If the client has no keys yet, a get becomes a put and counts
   /// as not generated. Returns nullopt if no replica is alive.
@@ -86,7 +86,7 @@ class clients {
   std::string new_mid();
 
   double mix_;
-  store::random_source rng_;
+  random_source rng_;
   run_log& log_;
   std::array<client_state, count> clients_;
   std::vector<request_state> requests_;

@@ -2,8 +2,8 @@
 // Models message latency in virtual time, where computation is otherwise free. The values are estimates; see
 // docs/simulator.md.
 
+#include "protocol/random_source.hpp"
 #include "protocol/types.hpp"
-#include "store/random_source.hpp"
 
 #include <vector>
 
@@ -24,7 +24,7 @@ struct cost_model {
 /// and FIFO.
 class delay_model {
  public:
-  delay_model(const cost_model& costs, std::size_t replicas, store::random_source rng)
+  delay_model(const cost_model& costs, std::size_t replicas, random_source rng)
       : costs_(costs), rng_(std::move(rng)), out_(replicas), in_(replicas) {}
 
   /// When the simulator can read a message sent at `sent`.
@@ -38,7 +38,7 @@ class delay_model {
   duration sample_latency();
 
   cost_model costs_;
-  store::random_source rng_;
+  random_source rng_;
   struct batch {
     instant start; ///< start of the latest batch, possibly in the future
     instant end;

@@ -8,7 +8,7 @@ namespace {
 
 /// Adds random replicas until there is a majority.
 std::vector<replica_id> extend_to_majority(std::vector<replica_id> inside, std::size_t replicas,
-                                           store::random_source& rng) {
+                                           random_source& rng) {
   std::vector<replica_id> others;
   for (std::size_t i = 0; i < replicas; ++i)
     if (const replica_id id{static_cast<std::uint16_t>(i)};
@@ -30,17 +30,17 @@ std::optional<replica_id> leader_to_kill(const cluster_view& view) {
   return is_alive ? std::optional(view.leader) : std::nullopt;
 }
 
-std::optional<replica_id> non_leader_to_kill(const cluster_view& view, store::random_source& rng) {
+std::optional<replica_id> non_leader_to_kill(const cluster_view& view, random_source& rng) {
   auto candidates = view.alive;
   std::erase(candidates, view.leader);
   return view.alive.size() > 1 ? std::optional(rng.pick(candidates)) : std::nullopt;
 }
 
-std::vector<replica_id> random_majority(const cluster_view& view, store::random_source& rng) {
+std::vector<replica_id> random_majority(const cluster_view& view, random_source& rng) {
   return extend_to_majority({}, view.replicas, rng);
 }
 
-std::vector<replica_id> majority_with_leader(const cluster_view& view, store::random_source& rng) {
+std::vector<replica_id> majority_with_leader(const cluster_view& view, random_source& rng) {
   return extend_to_majority({view.leader}, view.replicas, rng);
 }
 

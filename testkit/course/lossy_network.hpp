@@ -1,8 +1,8 @@
 #pragma once
 // The simulated network between replicas.
 
+#include "protocol/random_source.hpp"
 #include "protocol/types.hpp"
-#include "store/random_source.hpp"
 
 #include <optional>
 #include <set>
@@ -16,7 +16,7 @@ class lossy_network {
   enum class outcome { delivered, dropped, partitioned };
 
   /// `drops` is the probability that a message is lost, 0 to 1.
-  lossy_network(double drops, store::random_source rng) : drops_(drops), rng_(std::move(rng)) {}
+  lossy_network(double drops, random_source rng) : drops_(drops), rng_(std::move(rng)) {}
 
   /// Decides the outcome of one message.
   outcome decide(replica_id from, replica_id to);
@@ -30,7 +30,7 @@ class lossy_network {
 
  private:
   double drops_;
-  store::random_source rng_;
+  random_source rng_;
   std::optional<std::set<replica_id>> inside_;
 };
 

@@ -2,7 +2,7 @@
 // A course scenario: cluster size, workload, fault schedule and grading thresholds. The file format is
 // described in docs/simulator.md.
 
-#include "actors/network/json/transport.hpp"
+#include "actors/json/transport.hpp"
 #include "protocol/types.hpp"
 
 #include <array>

@@ -1,5 +1,6 @@
 #include "testkit/course/scenario_fields.hpp"
 
+#include "protocol/quote.hpp"
 #include "testkit/course/scenario.hpp"
 
 #include <algorithm>
@@ -13,14 +14,6 @@ namespace {
 
 std::string_view text_of(const rapidjson::Value& string) {
   return {string.GetString(), string.GetStringLength()};
-}
-
-/// Truncates text and replaces control characters, to keep error messages on one line.
-std::string printable(std::string_view text) {
-  std::string result(text.substr(0, 60));
-  std::replace_if(
-      result.begin(), result.end(), [](unsigned char ch) { return ch < 0x20 || ch == 0x7f; }, '?');
-  return result;
 }
 
 } // namespace

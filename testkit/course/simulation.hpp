@@ -10,7 +10,7 @@
 //   }
 //   simulation.finish(now);
 
-#include "store/random_source.hpp"
+#include "protocol/random_source.hpp"
 #include "testkit/course/clients.hpp"
 #include "testkit/course/events.hpp"
 #include "testkit/course/lossy_network.hpp"
@@ -149,7 +149,7 @@ class simulation {
   run_log log_;
   course::clients clients_;
   course::lossy_network network_;
-  store::random_source event_rng_;
+  random_source event_rng_;
   std::vector<peer_info> peers_;
   replica_id leader_ = no_replica;
   replica_id last_known_leader_ = no_replica;

@@ -1,6 +1,6 @@
 #include "app/trace/export/labels.hpp"
 
-#include "actors/trace/json_writer.hpp"
+#include "actors/json/writer.hpp"
 #include "actors/trace/recorder.hpp"
 #include "protocol/utf8.hpp"
 
@@ -62,13 +62,8 @@ std::string title_of(const trace_record& record) {
 }
 
 std::string quote_json(std::string_view text) {
-  std::string readable(text);
-  if (!is_utf8(text))
-    std::replace_if(
-        readable.begin(), readable.end(), [](char ch) { return static_cast<unsigned char>(ch) >= 0x80; },
-        '?');
   std::string quoted;
-  json::json_writer(quoted).string(readable);
+  json::json_writer(quoted).string(to_utf8(text));
   std::string safe;
   safe.reserve(quoted.size());
   for (const char ch : quoted)

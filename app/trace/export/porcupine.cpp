@@ -3,8 +3,8 @@
 #include "app/trace/export/complete_history.hpp"
 #include "app/trace/export/exporter.hpp"
 #include "app/trace/export/labels.hpp"
+#include "protocol/quote.hpp"
 #include "testkit/check/history/linearization.hpp"
-#include "testkit/check/history/quoted.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
@@ -21,7 +21,7 @@ constexpr std::size_t max_label_bytes = 40;
 /// The visualizer needs small timestamps and shifts some by up to 16, so times are ranked and spaced out.
 constexpr std::size_t time_step = 100;
 
-std::string quote_label(const std::string& text) { return history::quote(text, max_label_bytes); }
+std::string quote_label(const std::string& text) { return quote(text, max_label_bytes); }
 
 std::string describe_result(const history::operation& op) {
   if (op.completion == history::completion::unknown)
@@ -186,7 +186,7 @@ class porcupine_exporter : public exporter {
       out_ += fmt::format(
           R"({{"ClientId":0,"Tag":{},"Start":{},"End":{},"OriginalStart":"{}","OriginalEnd":"{}","Description":{},"Details":{},"Annotation":true,"TextColor":"","BackgroundColor":""}})",
           quote_json(key.second), time_of(key.first), time_of(key.first), key.first, key.first,
-          quote_json(history::printable(text, max_label_bytes)), quote_json(escape_html(text)));
+          quote_json(printable(text, max_label_bytes)), quote_json(escape_html(text)));
     }
   }
 

@@ -1,5 +1,4 @@
 #include "app/web/report/tables.hpp"
-#include "testkit/check/history/from_command.hpp"
 
 #include <algorithm>
 #include <map>
@@ -174,7 +173,7 @@ class collector {
     }
     if (attempt != step::ok || !replied_.emplace(op.client, op.mids.front()).second)
       return;
-    op.result = history::strip_resp(reply["result"].text);
+    op.result = reply["result"].text;
     if (!has_client_events_) {
       op.is_done = true;
       op.return_time = record.begin;

@@ -1,5 +1,6 @@
 #include "app/web/report/page.hpp"
 
+#include "actors/json/writer.hpp"
 #include "app/web/report/tables.hpp"
 #include "protocol/invariant.hpp"
 #include "testkit/check/history/linearizable.hpp"
@@ -12,8 +13,6 @@
 #include <cstring>
 #include <fmt/format.h>
 #include <fstream>
-#include <rapidjson/stringbuffer.h>
-#include <rapidjson/writer.h>
 
 namespace troupe::web {
 
@@ -40,11 +39,16 @@ void check_history(const trace::timeline& timeline, std::chrono::nanoseconds lim
   if (observed.is_truncated || trace::find_mid_run_start(timeline) ||
       !trace::missing_members(timeline.files()).empty())
     return mark_incomplete();
-  const auto mismatches = observed.has_other_commands && !observed.has_log_gaps ? trace::replay_log(observed)
-                                                                                : std::vector<std::string>();
-  if (!mismatches.empty()) {
+  const auto mismatches = observed.has_other_commands && !observed.has_log_gaps
+                              ? trace::replay_log(timeline, observed)
+                              : std::vector<std::string>();
+  if (!mismatches) {
+    outcome.summary += "; replies not checked: that needs troupe-server-tools";
+    return;
+  }
+  if (!mismatches->empty()) {
     outcome.state = "violation";
-    outcome.summary = mismatches.front();
+    outcome.summary = mismatches->front();
     return;
   }
   if (observed.has_other_commands && observed.has_log_gaps)
@@ -101,79 +105,43 @@ verdict check_run(const trace::timeline& timeline, std::chrono::nanoseconds limi
   return outcome;
 }
 
-using header_writer = rapidjson::Writer<rapidjson::StringBuffer>;
-
-void put(header_writer& writer, const char* name, const std::string& text) {
-  writer.Key(name);
-  writer.String(text);
-}
-
-void put(header_writer& writer, const char* name, const trace::recording& file) {
-  writer.StartObject();
-  put(writer, name, file.path);
-  put(writer, "mode", file.mode);
-  put(writer, "program", file.program);
-  put(writer, "scenario", file.scenario);
-  put(writer, "replica", file.replica);
-  put(writer, "command", file.command);
-  // JavaScript numbers cannot represent all 64-bit seeds.
-  put(writer, "seed", fmt::format("{}", file.seed));
-  put(writer, "parse_error", file.parse_error);
-  writer.Key("complete");
-  writer.Bool(file.complete);
-  writer.EndObject();
+void write_file(json::json_writer& out, const trace::recording& file) {
+  out.member("path", file.path);
+  out.member("mode", file.mode);
+  out.member("program", file.program);
+  out.member("scenario", file.scenario);
+  out.member("replica", file.replica);
+  out.member("command", file.command);
+  out.member("seed", std::to_string(file.seed)); // JavaScript numbers cannot represent all 64-bit seeds
+  out.member("parse_error", file.parse_error);
+  out.member("complete", file.complete);
 }
 
 std::string format_header(const tables& data, const trace::timeline& timeline, const verdict& outcome,
                           std::size_t chunks) {
-  rapidjson::StringBuffer buffer;
-  header_writer writer(buffer);
-  writer.StartObject();
-  writer.Key("format");
-  writer.Int(1);
-  writer.Key("files");
-  writer.StartArray();
-  for (const auto& file : timeline.files())
-    put(writer, "path", file);
-  writer.EndArray();
-  for (const auto& [name, list] :
-       {std::pair("replicas", &data.replicas), std::pair("strings", &data.strings.all())}) {
-    writer.Key(name);
-    writer.StartArray();
-    for (const auto& text : *list)
-      writer.String(text);
-    writer.EndArray();
-  }
-  writer.Key("zero_ns");
-  writer.Int64(data.zero_ns);
-  writer.Key("columns");
-  writer.StartArray();
-  for (const auto& col : data.columns) {
-    writer.StartObject();
-    put(writer, "name", col.name());
-    writer.Key("count");
-    writer.Uint64(col.count());
-    writer.Key("wide");
-    writer.Bool(col.wide());
-    writer.EndObject();
-  }
-  writer.EndArray();
-  writer.Key("records_per_chunk");
-  writer.Uint64(records_per_chunk);
-  writer.Key("chunks");
-  writer.Uint64(chunks);
-  writer.Key("verdict");
-  writer.StartObject();
-  put(writer, "state", outcome.state);
-  put(writer, "summary", outcome.summary);
-  writer.Key("rows");
-  writer.StartArray();
-  for (const auto row : outcome.rows)
-    writer.Int64(row);
-  writer.EndArray();
-  writer.EndObject();
-  writer.EndObject();
-  return {buffer.GetString(), buffer.GetSize()};
+  std::string text;
+  json::json_writer out(text);
+  out.object([&] {
+    out.member("format", 1);
+    out.member("files", timeline.files(), [&](const auto& file) { write_file(out, file); });
+    out.member("replicas", data.replicas);
+    out.member("strings", data.strings.all());
+    out.member("zero_ns", data.zero_ns);
+    out.member("columns", data.columns, [&](const auto& col) {
+      out.member("name", col.name());
+      out.member("count", col.count());
+      out.member("wide", col.wide());
+    });
+    out.member("records_per_chunk", records_per_chunk);
+    out.member("chunks", chunks);
+    out.key("verdict");
+    out.object([&] {
+      out.member("state", outcome.state);
+      out.member("summary", outcome.summary);
+      out.member("rows", outcome.rows);
+    });
+  });
+  return text;
 }
 
 /// Embeds data in a script element that browsers do not execute.

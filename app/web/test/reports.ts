@@ -67,5 +67,5 @@ export const withWrongEntry = (original: Report) =>
 export const withWrongReply = (original: Report) =>
   corrupt(original, "wrong-reply", (line, r) => {
     const reply = r.type === "send_reply" && r.begin > 20e9 ? r.content.reply.result : undefined;
-    return reply?.startsWith("$") ? line.replace(JSON.stringify(reply), () => JSON.stringify("$5\r\nSTALE\r\n")) : undefined;
+    return reply ? line.replace(JSON.stringify(reply), JSON.stringify("STALE")) : undefined;
   });

@@ -1,6 +1,4 @@
 # Trace recorder and reader.
 troupe_test(test_trace
-  SOURCES trace_dump_test.cpp payload_test.cpp reader_test.cpp recorder_test.cpp
-          ${PROJECT_SOURCE_DIR}/app/replica/tracing.cpp
-  LIBRARIES troupe_actors troupe_trace troupe_command_line troupe_rapidjson)
-target_include_directories(test_trace PRIVATE ${PROJECT_BINARY_DIR}/generated)
+  SOURCES trace_dump_test.cpp reader_test.cpp recorder_test.cpp ${PROJECT_SOURCE_DIR}/app/replica/tracing.cpp
+  LIBRARIES troupe_actors troupe_command_line troupe_rapidjson)

@@ -135,13 +135,13 @@ std::string sample_trace(const std::string& read) {
          line(4, 3, "0001", "raft", "router", "committed", fmt::format(R"({{"entries":[{}]}})", entry),
               R"({"last_index":1,"commit":1})") +
          line(5, 4, "0001", "router", "network", "send_reply",
-              reply_json("A", "client_ok", R"(,"result":"+OK\r\n")")) +
+              reply_json("A", "client_ok", R"(,"result":"")")) +
          line(6, 0, "0002", "network", "router", "client_request", request_json("B", get)) +
          line(7, 6, "0002", "router", "network", "send_reply",
               reply_json("B", "client_redirect", R"(,"leader":"0001")")) +
          line(8, 0, "0001", "network", "router", "client_request", request_json("C", get)) +
          line(9, 8, "0001", "router", "network", "send_reply",
-              reply_json("C", "client_ok", fmt::format(R"(,"result":"${}\r\n{}\r\n")", read.size(), read))) +
+              reply_json("C", "client_ok", fmt::format(R"(,"result":"{}")", read))) +
          "{\"event\":\"fault\",\"id\":10,\"at\":1000020000,\"text\":\"</script><b>\"}\n";
 }
 

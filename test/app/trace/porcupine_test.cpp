@@ -192,9 +192,8 @@ std::string request_line(int id, const std::string& command_name, const std::str
 std::string reply_line(int id, int request, const std::string& value) {
   return message(
       id, "send_reply",
-      fmt::format(
-          R"({{"reply":{{"type":"client_ok","id":{{"client":"C000","MID":"{}"}},"result":"${}\r\n{}\r\n"}}}})",
-          request, value.size(), value));
+      fmt::format(R"({{"reply":{{"type":"client_ok","id":{{"client":"C000","MID":"{}"}},"result":"{}"}}}})",
+                  request, value));
 }
 
 } // namespace
@@ -239,11 +238,14 @@ TEST_CASE("porcupine: a non-linearizable history gets a partial linearization") 
   const auto& run = traced_runs().front();
   auto text = run.text;
   // Make the last get return a value that was never written.
-  const std::string before = R"("result":"$)";
-  const auto reply_offset = text.rfind(before);
-  REQUIRE(reply_offset != text.npos);
-  const auto value = text.find(R"(\r\n)", reply_offset) + 4;
-  text.replace(reply_offset, text.find(R"(\r\n)", value) - reply_offset, before + R"(13\r\nnever written)");
+  const std::string before = R"("result":")";
+  auto value = text.size();
+  do { // the reply to a put is empty
+    value = text.rfind(before, value - 1);
+    REQUIRE(value != text.npos);
+  } while (text[value + before.size()] == '"');
+  value += before.size();
+  text.replace(value, text.find('"', value) - value, "never written");
   const auto timeline = timeline_of(text);
   const auto document = parse_json(export_as(target::porcupine, timeline).text);
   check_schema(document);

@@ -1,5 +1,5 @@
 # The linearizability checker.
-troupe_test(test_history
+troupe_test(test_history OPTIMIZE
   SOURCES
     history_corpus_test.cpp
     history_property_test.cpp
@@ -10,12 +10,12 @@ troupe_test(test_history
   LIBRARIES troupe_history troupe_protocol troupe_test_property)
 
 # The list-append transaction checker.
-troupe_test(test_transactions
+troupe_test(test_transactions OPTIMIZE
   SOURCES transactions_test.cpp
   NO_UNITY transactions_property_test.cpp
   LIBRARIES troupe_transactions troupe_test_property)
 
-# The trace, replay and live checkers, and HTML reports.
+# The trace and replay checkers, and HTML reports.
 troupe_test(test_trace_check
-  SOURCES trace_checker_test.cpp live_test.cpp ${PROJECT_SOURCE_DIR}/test/app/trace/page_test.cpp replay_test.cpp
-  LIBRARIES troupe_live troupe_web troupe_trace_check troupe_actors ZLIB::ZLIB troupe_rapidjson)
+  SOURCES trace_checker_test.cpp ${PROJECT_SOURCE_DIR}/test/app/trace/page_test.cpp replay_test.cpp
+  LIBRARIES troupe_web troupe_trace_check troupe_actors ZLIB::ZLIB troupe_rapidjson)

@@ -2,7 +2,7 @@
 
 #include "testkit/check/replay/replay.hpp"
 
-#include "actors/replica.hpp"
+#include "actors/state/key_value_store.hpp"
 
 #include <doctest/doctest.h>
 
@@ -24,12 +24,13 @@ struct replay_fixture {
         raft::entry{{1}, {log.size() + 1}, client_request{{"C000", mid}, std::move(cmd)}}));
   }
   std::string first_violation() const {
-    const auto found = replay::check(observations, log, *actors::make_keyspace());
+    actors::key_value_store state;
+    const auto found = replay::check(observations, log, state);
     return found.empty() ? "" : found.front().substr(0, found.front().find(':'));
   }
 };
 
-constexpr auto ok = "+OK\r\n";
+constexpr auto ok = "";
 
 } // namespace
 
@@ -38,19 +39,19 @@ TEST_SUITE_BEGIN("replay");
 TEST_CASE("replies that match the log are accepted") {
   replay_fixture fixture;
   fixture.observe("1", {"SET", "k", "a"}, 1, 4, ok);
-  fixture.observe("2", {"GET", "k"}, 2, 3, "_\r\n"); // concurrent with the SET
-  fixture.observe("3", {"GET", "k"}, 5, 6, "$1\r\na\r\n");
-  fixture.observe("4", {"GETSET", "k", "b"}, 7, 9, "$1\r\na\r\n");
-  fixture.observe("5", {"GET", "k"}, 7, 8, "$1\r\nb\r\n");
+  fixture.observe("2", {"GET", "k"}, 2, 3, ""); // concurrent with the SET
+  fixture.observe("3", {"GET", "k"}, 5, 6, "a");
+  fixture.observe("4", {"CAS", "k", "a", "b"}, 7, 9, "a");
+  fixture.observe("5", {"GET", "k"}, 7, 8, "b");
   fixture.commit("1", {"SET", "k", "a"});
-  fixture.commit("4", {"GETSET", "k", "b"});
+  fixture.commit("4", {"CAS", "k", "a", "b"});
   CHECK(fixture.first_violation().empty());
 }
 
 TEST_CASE("a write reply that differs from the replay is a violation") {
   replay_fixture fixture;
-  fixture.observe("1", {"GETSET", "k", "b"}, 1, 2, "$1\r\nx\r\n");
-  fixture.commit("1", {"GETSET", "k", "b"});
+  fixture.observe("1", {"CAS", "k", "a", "b"}, 1, 2, "x");
+  fixture.commit("1", {"CAS", "k", "a", "b"});
   CHECK(fixture.first_violation() == "replies match the log");
 }
 
@@ -66,7 +67,7 @@ TEST_CASE("a stale read is a violation") {
   replay_fixture fixture;
   fixture.observe("1", {"SET", "k", "a"}, 1, 2, ok);
   fixture.observe("2", {"SET", "k", "b"}, 3, 4, ok);
-  fixture.observe("3", {"GET", "k"}, 5, 6, "$1\r\na\r\n");
+  fixture.observe("3", {"GET", "k"}, 5, 6, "a");
   fixture.commit("1", {"SET", "k", "a"});
   fixture.commit("2", {"SET", "k", "b"});
   CHECK(fixture.first_violation() == "linearizable reads");
@@ -77,8 +78,8 @@ TEST_CASE("a stale read is a violation") {
 TEST_CASE("non-monotonic reads are a violation") {
   replay_fixture fixture;
   fixture.observe("1", {"SET", "k", "a"}, 1, 9, ok);
-  fixture.observe("2", {"GET", "k"}, 2, 3, "$1\r\na\r\n");
-  fixture.observe("3", {"GET", "k"}, 4, 5, "_\r\n");
+  fixture.observe("2", {"GET", "k"}, 2, 3, "a");
+  fixture.observe("3", {"GET", "k"}, 4, 5, "");
   fixture.commit("1", {"SET", "k", "a"});
   CHECK(fixture.first_violation() == "linearizable reads");
 }
@@ -94,8 +95,8 @@ TEST_CASE("a log order that contradicts real time is a violation") {
 
 TEST_CASE("a request that is logged twice is applied once") {
   replay_fixture fixture;
-  fixture.observe("1", {"APPEND", "k", "a"}, 1, 2, ":1\r\n");
-  fixture.observe("2", {"GET", "k"}, 3, 4, "$1\r\na\r\n");
+  fixture.observe("1", {"APPEND", "k", "a"}, 1, 2, "");
+  fixture.observe("2", {"GET", "k"}, 3, 4, "a");
   fixture.commit("1", {"APPEND", "k", "a"});
   fixture.commit("1", {"APPEND", "k", "a"});
   CHECK(fixture.first_violation().empty());

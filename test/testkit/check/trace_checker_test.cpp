@@ -173,10 +173,10 @@ TEST_CASE("trace checker: extracts the client history") {
       "0",
       R"({"term":1,"index":1,"payload":{"type":"client_request","id":{"client":"C","MID":"1"},"command":["SET","k","a"]}})");
   builder.add("0", "network", "send_reply",
-              R"({"reply":{"type":"client_ok","id":{"client":"C","MID":"1"},"result":"+OK\r\n"}})");
+              R"({"reply":{"type":"client_ok","id":{"client":"C","MID":"1"},"result":""}})");
   builder.add("0", "router", "client_request", R"({"id":{"client":"C","MID":"2"},"command":["GET","k"]})");
   builder.add("0", "network", "send_reply",
-              R"({"reply":{"type":"client_ok","id":{"client":"C","MID":"2"},"result":"$1\r\nb\r\n"}})");
+              R"({"reply":{"type":"client_ok","id":{"client":"C","MID":"2"},"result":"b"}})");
   const auto clients = trace::history_of(builder.build());
   REQUIRE(clients.operations.size() == 2);
   CHECK(clients.operations[0].kind == history::operation_kind::put);
@@ -192,11 +192,11 @@ TEST_CASE("trace checker: accepts a committed write whose first request is missi
   builder.commit("1", no_op(1, 1) + "," + entry(2, 1, "a"));
   builder.add("1", "router", "client_request", R"({"id":{"client":"D","MID":"1"},"command":["GET","k"]})");
   builder.add("1", "network", "send_reply",
-              R"({"reply":{"type":"client_ok","id":{"client":"D","MID":"1"},"result":"$1\r\na\r\n"}})");
+              R"({"reply":{"type":"client_ok","id":{"client":"D","MID":"1"},"result":"a"}})");
   builder.add("1", "router", "client_request", // retry after a lost reply
               R"({"id":{"client":"C","MID":"a"},"command":["SET","k","a"]})");
   builder.add("1", "network", "send_reply",
-              R"({"reply":{"type":"client_ok","id":{"client":"C","MID":"a"},"result":"+OK\r\n"}})");
+              R"({"reply":{"type":"client_ok","id":{"client":"C","MID":"a"},"result":""}})");
   const auto clients = trace::history_of(builder.build());
   CHECK_FALSE(history::find_order_violation(clients.operations, clients.writes_in_log));
   CHECK(history::check(clients.operations).verdict == history::verdict::linearizable);

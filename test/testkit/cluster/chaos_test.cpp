@@ -1,23 +1,17 @@
 #include "testkit/cluster/chaos/shrink.hpp"
 
 #include "protocol/raft/options.hpp"
+#include "test/support/chaos.hpp"
 
 #include <doctest/doctest.h>
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <cstdlib>
 
 using namespace troupe;
 using namespace std::chrono_literals;
 
 namespace {
-
-/// Set TROUPE_SEEDS for a longer sweep.
-std::uint64_t seeds() {
-  const char* configured = std::getenv("TROUPE_SEEDS");
-  return configured ? std::strtoull(configured, nullptr, 10) : 100;
-}
 
 std::string first_of(const std::vector<std::string>& list) { return list.empty() ? "" : list.front(); }
 
@@ -27,7 +21,7 @@ TEST_CASE("chaos: invariants hold and the cluster recovers under random faults")
   std::uint64_t terms = 0;
   std::size_t completed = 0;
   std::size_t abandoned = 0;
-  for (std::uint64_t seed = 1; seed <= seeds(); ++seed) {
+  for (std::uint64_t seed = 1; seed <= test::chaos_seeds(); ++seed) {
     INFO("troupe-sim chaos --runs 1 --seed ", seed);
     const auto run = testkit::chaos::run_schedule(testkit::chaos::generate_schedule(seed));
     CHECK(first_of(run.violations) == "");
@@ -36,9 +30,9 @@ TEST_CASE("chaos: invariants hold and the cluster recovers under random faults")
     abandoned += run.abandoned;
   }
   // The faults had an effect, and the cluster still made progress.
-  CHECK(terms > 2 * seeds());
-  CHECK(completed > 100 * seeds());
-  CHECK(abandoned > seeds());
+  CHECK(terms > 2 * test::chaos_seeds());
+  CHECK(completed > 100 * test::chaos_seeds());
+  CHECK(abandoned > test::chaos_seeds());
 }
 
 TEST_CASE("chaos: invariants hold under membership changes") {
@@ -46,20 +40,20 @@ TEST_CASE("chaos: invariants hold under membership changes") {
   options.faults = {testkit::chaos::fault_kind::membership, testkit::chaos::fault_kind::crash,
                     testkit::chaos::fault_kind::partition};
   std::uint64_t changes = 0;
-  for (std::uint64_t seed = 1; seed <= seeds(); ++seed) {
+  for (std::uint64_t seed = 1; seed <= test::chaos_seeds(); ++seed) {
     INFO("troupe-sim chaos --faults membership,crash,partition --runs 1 --seed ", seed);
     const auto run = testkit::chaos::run_schedule(testkit::chaos::generate_schedule(seed, options));
     CHECK(first_of(run.violations) == "");
     changes += run.member_changes;
   }
-  CHECK(changes > seeds());
+  CHECK(changes > test::chaos_seeds());
 }
 
 TEST_CASE("chaos: invariants hold with disks that lose unsynced writes") {
   testkit::chaos::schedule_options options;
   options.durable = true;
   std::size_t diverged = 0;
-  for (std::uint64_t seed = 1; seed <= seeds(); ++seed) {
+  for (std::uint64_t seed = 1; seed <= test::chaos_seeds(); ++seed) {
     INFO("troupe-sim chaos --durable --runs 1 --seed ", seed);
     const auto run = testkit::chaos::run_schedule(testkit::chaos::generate_schedule(seed, options));
     CHECK(first_of(run.violations) == "");
@@ -67,40 +61,16 @@ TEST_CASE("chaos: invariants hold with disks that lose unsynced writes") {
         run.hash == testkit::chaos::run_schedule(testkit::chaos::generate_schedule(seed)).hash ? 0 : 1;
   }
   // Virtual disks add no latency, but crashes during writes must change the history of many runs.
-  CHECK(diverged > seeds() / 4);
-}
-
-TEST_CASE("chaos: invariants hold for servers, and runs are deterministic") {
-  std::uint64_t member_changes = 0;
-  std::size_t completed = 0;
-  for (std::uint64_t seed = 1; seed <= seeds() / 2; ++seed) {
-    INFO("troupe-sim chaos --server --runs 1 --seed ", seed);
-    const auto plan = testkit::chaos::generate_schedule(seed, {.faults = {}, .server = true});
-    const auto run = testkit::chaos::run_schedule(plan);
-    CHECK(first_of(run.violations) == "");
-    if (seed % 4 == 0)
-      CHECK(testkit::chaos::run_schedule(plan, [](instant, const std::string&) {}).hash == run.hash);
-    member_changes += run.member_changes;
-    completed += run.completed;
-  }
-  CHECK(member_changes > 0);
-  CHECK(completed > 25 * seeds());
+  CHECK(diverged > test::chaos_seeds() / 4);
 }
 
 TEST_CASE("chaos: a seed produces the same history on every platform") {
-  // Exclude the generated commands, which change with the command table. Their keys never start with `k`.
-  const auto generate = [](std::uint64_t seed) {
-    auto plan = testkit::chaos::generate_schedule(seed);
-    std::erase_if(plan.requests, [](const auto& request) {
-      return request.command.size() < 2 || request.command[1][0] != 'k';
-    });
-    return plan;
-  };
+  const auto generate = [](std::uint64_t seed) { return testkit::chaos::generate_schedule(seed); };
   const auto run = testkit::chaos::run_schedule(generate(42));
   CHECK(testkit::chaos::run_schedule(generate(42)).hash == run.hash);
   CHECK(testkit::chaos::run_schedule(generate(43)).hash != run.hash);
   // Identical in every build. Update it when messages, their timing or schedule generation change.
-  CHECK(fmt::format("{:016x}", run.hash) == "8d62f7691a932b5f");
+  CHECK(fmt::format("{:016x}", run.hash) == "48d1a6807c2432ae");
 }
 
 TEST_CASE("chaos: clock offsets do not affect a run") {
@@ -121,27 +91,10 @@ TEST_CASE("chaos: logging does not affect a run") {
 }
 
 TEST_CASE("chaos: generated schedules have valid timeouts and bounded clock drift") {
-  std::set<testkit::chaos::fault_kind> kinds;
-  for (std::uint64_t seed = 1; seed <= 500; ++seed) {
-    CAPTURE(seed);
-    const auto plan = testkit::chaos::generate_schedule(
-        seed, {.faults = {}, .durable = seed % 2 == 0, .server = seed % 3 == 0});
-    CHECK_FALSE(raft::validate_options(plan.setup.raft).has_value());
-    const auto [slowest, fastest] =
-        std::minmax_element(plan.setup.clock_rates.begin(), plan.setup.clock_rates.end());
-    // The lease on the slowest clock expires before leader stickiness on the fastest.
-    CHECK(plan.setup.raft.lease.count() * *fastest < plan.setup.raft.election_timeout_min.count() * *slowest);
-    CHECK(
-        std::is_sorted(plan.faults.begin(), plan.faults.end(), [](auto& a, auto& b) { return a.at < b.at; }));
-    for (const auto& spec : plan.faults) {
-      kinds.insert(spec.kind);
-      CHECK(spec.at + spec.length <= plan.fault_phase);
-      CHECK_FALSE(spec.targets.empty());
-      for (auto id : spec.targets)
-        CHECK(id.value < plan.setup.replicas);
-    }
-  }
-  CHECK(kinds.size() == testkit::chaos::fault_kind_count);
+  using testkit::chaos::fault_kind;
+  const auto kinds = test::check_generated_schedules(testkit::chaos::replica_target());
+  CHECK(kinds.size() == static_cast<std::size_t>(fault_kind::membership) + 1);
+  CHECK_FALSE(is_server_only(*kinds.rbegin()));
 }
 
 TEST_CASE("chaos: options restrict the generated schedule") {

@@ -23,8 +23,7 @@ TEST_CASE("cluster: writes are readable after failover") {
     }
     CHECK(cluster.execute(command{"APPEND", "colour", "ish"}).has_value());
     CHECK(cluster.get("colour") == "blueish");
-    CHECK(cluster.execute(command{"SET", "colour", "green", "IFEQ", "red", "GET"}).value() ==
-          "$7\r\nblueish\r\n");
+    CHECK(cluster.execute(command{"CAS", "colour", "red", "green"}).value() == "blueish");
     CHECK(cluster.verify() == no_violations);
   }
 }

@@ -1,5 +1,4 @@
 #include "testkit/cluster/doctest_fixture.hpp"
-#include "testkit/cluster/server/server_cluster.hpp"
 
 using namespace troupe;
 using namespace std::chrono_literals;
@@ -9,16 +8,6 @@ TEST_CASE_FIXTURE(testkit::cluster_fixture<5>, "fixture: a crashed leader is rep
   CHECK(put("k", "v"));
   CHECK(crash_leader() != no_replica);
   CHECK(get("k") == "v");
-}
-
-using three_server_fixture = testkit::cluster_fixture<3, 1, testkit::server_cluster>;
-
-TEST_CASE_FIXTURE(three_server_fixture, "fixture: a crashed server is replaced") {
-  elect();
-  CHECK(put("k", "v"));
-  CHECK(crash_leader() != no_replica);
-  CHECK(get("k") == "v");
-  CHECK(execute({"STRLEN", "k"}) == ":1\r\n");
 }
 
 using three_replica_fixture = testkit::cluster_fixture<3, 11>;

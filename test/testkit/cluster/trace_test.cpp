@@ -3,10 +3,10 @@
 #include "actors/trace/recorder.hpp"
 #include "app/sim/chaos_report.hpp"
 #include "app/sim/virtual_run.hpp"
+#include "test/support/recorded_trace.hpp"
 #include "testkit/check/history/witness.hpp"
 #include "testkit/check/trace/invariant_checker.hpp"
 #include "testkit/cluster/chaos/run.hpp"
-#include "testkit/cluster/server/server_cluster.hpp"
 #include "testkit/cluster/test_cluster.hpp"
 
 #include <doctest/doctest.h>
@@ -15,22 +15,10 @@
 
 using namespace troupe;
 using namespace std::chrono_literals;
+using test::load_trace;
+using test::memory_sink;
 
 namespace {
-
-class memory_sink : public trace::sink {
- public:
-  void write(std::string_view records) override { text += trace::print(records); }
-  std::string text = format(trace::header{"0", "virtual", "test", 1, "", "", 0});
-};
-
-trace::timeline load_trace(const memory_sink& sink) {
-  std::vector<trace::recording> files;
-  files.push_back(trace::read(sink.text));
-  REQUIRE(files.back().parse_error == "");
-  REQUIRE(files.back().complete);
-  return trace::timeline(std::move(files));
-}
 
 sim::run_result run_virtual_scenario(const course::scenario& config, std::uint64_t seed,
                                      trace::recorder* recorder) {
@@ -236,55 +224,4 @@ TEST_CASE("trace: the report of a failed chaos run names a trace that contains t
   CHECK(sim::describe_failure(plan, run, {"", "", path, "folder/runs-3.html", ""})
             .ends_with("\ntrace: folder/runs-3.jsonl\nreport: folder/runs-3.html"));
   CHECK(sim::describe_failure(plan, run, {"", "", "", "", ""}).find("\ntrace: ") == std::string::npos);
-}
-
-// docs/architecture.md draws this path.
-TEST_CASE("trace: every hop of a SET through a follower is an actor message") {
-  memory_sink sink;
-  trace::recorder recorder(sink);
-  replica_id leader;
-  {
-    testkit::server_cluster cluster({.recorder = &recorder});
-    REQUIRE(cluster.put("warm", "up"));
-    leader = cluster.leader().value();
-    const auto follower = cluster.ids()[(leader.value + 1U) % 3];
-    cluster.crash(cluster.ids()[(leader.value + 2U) % 3]);
-    cluster.set_storage_latency(follower, 5ms); // so that its acknowledgement commits the entry
-    REQUIRE(cluster.execute({"SET", "warm", "up"}, follower) == "+OK\r\n");
-    REQUIRE(cluster.execute({"SET", "colour", "blue"}, follower) == "+OK\r\n");
-    recorder.end(cluster.now());
-  }
-  const auto merged = load_trace(sink);
-  const auto reply = std::find_if(merged.records().rbegin(), merged.records().rend(),
-                                  [](const auto& record) { return !trace::replies_in(record).empty(); });
-  REQUIRE(reply != merged.records().rend());
-  std::string path;
-  for (const auto* const hop : merged.path_to(*reply)) {
-    if (hop->type == "socket_events")
-      path.clear(); // the client's earlier reply caused its request
-    if (hop->kind == trace::event_kind::message)
-      path +=
-          (hop->replica == to_string(leader) ? "leader " : "follower ") + hop->to + ": " + hop->type + '\n';
-  }
-  CHECK(path == R"(follower network: socket_events
-follower router: request_batch
-follower peer_network: to_peers
-leader peer_network: link_events
-leader router: from_peer
-leader raft: propose
-leader peer_network: outbound
-follower peer_network: link_events
-follower raft: received
-follower log_store: write
-follower log_store: sync_done
-follower raft: write_done
-follower peer_network: outbound
-leader peer_network: link_events
-leader raft: received
-leader peer_network: outbound
-follower peer_network: link_events
-follower raft: received
-follower router: committed
-follower network: response_batch
-)");
 }

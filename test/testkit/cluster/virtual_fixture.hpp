@@ -1,7 +1,7 @@
 #pragma once
 // A virtual cluster with a minimal partitionable network and one client.
 
-#include "actors/network/json/simulator_codec.hpp"
+#include "actors/json/simulator_codec.hpp"
 #include "testkit/cluster/replica_cluster.hpp"
 
 #include <fmt/format.h>

@@ -294,8 +294,7 @@ TEST_CASE("a reply with an unknown, missing or another client's MID is incorrect
   other.client = std::string(request.client == "C000" ? "C001" : "C000");
   fixture.reply(other, "ok", {0});
   CHECK(fixture.log.stats.incorrect == 2);
-  json::envelope without_mid{{0}, *json::parse_id(request.client), {0}, json::message_kind::ok, "ok", {}, {},
-                             {}};
+  json::envelope without_mid{{0}, *json::parse_id(request.client), {0}, json::message_kind::ok, "ok", {}, {}};
   fixture.pool.receive(without_mid, {0}, fixture.alive, {});
   CHECK(fixture.log.stats.incorrect == 3);
   CHECK(fixture.log.errors().at({replica_id{0}, replica_error::unknown_mid}).count == 3);

@@ -17,7 +17,7 @@ TEST_CASE("kill_leader has no target if the leader is unknown or dead") {
 }
 
 TEST_CASE("kill_non_leader picks any live replica except the leader") {
-  store::random_source rng(1, 0);
+  random_source rng(1, 0);
   std::set<replica_id> victims;
   for (int i = 0; i < 200; ++i)
     victims.insert(non_leader_to_kill({5, {{0}, {1}, {2}, {3}}, {2}}, rng).value());
@@ -27,7 +27,7 @@ TEST_CASE("kill_non_leader picks any live replica except the leader") {
 }
 
 TEST_CASE("a partition picks a random majority of all replicas") {
-  store::random_source rng(2, 0);
+  random_source rng(2, 0);
   std::set<std::vector<replica_id>> seen;
   for (int i = 0; i < 300; ++i) {
     const auto inside = random_majority({5, all_replicas, {0}}, rng);
@@ -40,7 +40,7 @@ TEST_CASE("a partition picks a random majority of all replicas") {
 }
 
 TEST_CASE("a partition's majority may include dead replicas") {
-  store::random_source rng(3, 0);
+  random_source rng(3, 0);
   std::set<std::vector<replica_id>> seen;
   for (int i = 0; i < 300; ++i)
     seen.insert(random_majority({5, {{1}, {2}}, no_replica}, rng));
@@ -48,7 +48,7 @@ TEST_CASE("a partition's majority may include dead replicas") {
 }
 
 TEST_CASE("an easy partition has the leader in a random majority") {
-  store::random_source rng(4, 0);
+  random_source rng(4, 0);
   std::set<std::vector<replica_id>> seen;
   for (int i = 0; i < 300; ++i) {
     const auto inside = majority_with_leader({5, all_replicas, {3}}, rng);

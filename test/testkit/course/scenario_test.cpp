@@ -146,7 +146,7 @@ TEST_CASE("scenario errors name the missing, unknown, duplicate or invalid field
 
 TEST_CASE("field names in scenario errors are truncated to one short line") {
   const auto text = error_with_fields("\"a\\nb" + std::string(1000, 'c') + "\": 1");
-  CHECK(text.find("file.json: a?bccc") == 0);
+  CHECK(text.find("file.json: a\\nbccc") == 0);
   CHECK(text.size() < 120);
 }
 

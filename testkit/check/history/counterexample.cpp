@@ -1,7 +1,7 @@
 #include "testkit/check/history/counterexample.hpp"
 
+#include "protocol/quote.hpp"
 #include "testkit/check/history/describe.hpp"
-#include "testkit/check/history/quoted.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>

@@ -1,6 +1,6 @@
 #include "testkit/check/history/describe.hpp"
 
-#include "testkit/check/history/quoted.hpp"
+#include "protocol/quote.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>

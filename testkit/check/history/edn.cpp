@@ -1,6 +1,6 @@
 #include "testkit/check/history/edn.hpp"
 
-#include "testkit/check/history/quoted.hpp"
+#include "protocol/quote.hpp"
 #include "testkit/check/history/read.hpp"
 
 #include <algorithm>

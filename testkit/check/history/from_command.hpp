@@ -1,5 +1,5 @@
 #pragma once
-// Maps Redis commands to the register operations that the checker models.
+// Maps commands to the register operations that the checker models.
 
 #include "protocol/command.hpp"
 #include "testkit/check/history/history.hpp"
@@ -11,8 +11,9 @@
 
 namespace troupe::history {
 
-/// Converts GET, SET, APPEND, single-key DEL and `SET key value IFEQ expected GET`, leaving the timestamps
-/// unset. Returns nullopt for other commands.
+/// Converts GET, SET, APPEND, single-key DEL, and a compare-and-swap: `CAS key expected value`, or Redis's
+/// `SET key value IFEQ expected GET`. Leaves the timestamps unset. Returns nullopt for other commands, and
+/// for an empty `expected`, which a reply cannot tell from a missing key.
 std::optional<operation> from_command(const command& cmd);
 
 /// Keys that cannot be checked because an unmodelled command may have changed them.
@@ -30,12 +31,8 @@ class unmodelled_keys {
   std::set<std::string> args_;
 };
 
-/// Sets `result` and `applied` from the RESP reply to the command that `op` was converted from.
-void record_reply(operation& op, std::string_view reply);
-
-/// The payload of a bulk string such as `$5\r\nhello\r\n`; nullopt for other reply types.
-std::optional<std::string_view> bulk_payload(std::string_view reply);
-/// Strips the RESP framing from a bulk string or single-line reply. Returns other replies unchanged.
-std::string strip_resp(const std::string& reply);
+/// Completes `op` with the value in the reply to its command. A read or a compare-and-swap whose reply was
+/// lost stays incomplete.
+void record_reply(operation& op, std::int64_t return_time, const std::optional<std::string>& reply);
 
 } // namespace troupe::history

@@ -1,7 +1,7 @@
 #include "testkit/check/history/linearizable.hpp"
 
+#include "protocol/quote.hpp"
 #include "testkit/check/history/counterexample.hpp"
-#include "testkit/check/history/quoted.hpp"
 
 #include <fmt/format.h>
 #include <stdexcept>

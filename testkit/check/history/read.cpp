@@ -1,7 +1,7 @@
 #include "testkit/check/history/read.hpp"
 
+#include "protocol/quote.hpp"
 #include "protocol/utf8.hpp"
-#include "testkit/check/history/quoted.hpp"
 #include "testkit/check/history/readers.hpp"
 
 #include <algorithm>

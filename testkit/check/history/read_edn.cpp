@@ -1,5 +1,5 @@
+#include "protocol/quote.hpp"
 #include "testkit/check/history/edn.hpp"
-#include "testkit/check/history/quoted.hpp"
 #include "testkit/check/history/readers.hpp"
 
 #include <algorithm>

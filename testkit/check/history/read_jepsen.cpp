@@ -1,4 +1,4 @@
-#include "testkit/check/history/quoted.hpp"
+#include "protocol/quote.hpp"
 #include "testkit/check/history/readers.hpp"
 
 #include <algorithm>

@@ -1,6 +1,6 @@
 #include "testkit/check/history/write.hpp"
 
-#include "actors/trace/json_writer.hpp"
+#include "actors/json/writer.hpp"
 
 #include <ostream>
 #include <type_traits>

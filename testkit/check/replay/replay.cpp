@@ -1,7 +1,6 @@
 #include "testkit/check/replay/replay.hpp"
 
-#include "store/operations.hpp"
-#include "store/replicated_store.hpp"
+#include "protocol/quote.hpp"
 
 #include <fmt/format.h>
 
@@ -15,10 +14,7 @@ namespace {
 /// Further violations are usually consequences of the first.
 constexpr std::size_t max_violations = 10;
 
-std::string abbreviate(std::string_view text) {
-  constexpr std::size_t max_bytes = 60;
-  return to_string(command{text.substr(0, max_bytes)}) + (text.size() > max_bytes ? "..." : "");
-}
+std::string summary(const observation& op) { return printable(to_string(op.command)); }
 
 /// A course replica's state.
 struct replica_model final : model {
@@ -27,29 +23,11 @@ struct replica_model final : model {
 
   bool is_read(const observation& op) const override { return state.is_read(op.command); }
   bool matches(const observation& op) override { return state.read(op.command, {}) == op.reply; }
-  std::string apply(const raft::entry& entry, bool is_retry) override {
+  std::optional<std::string> apply(const raft::entry& entry, bool is_retry) override {
     const auto* const request = std::get_if<client_request>(&entry.payload);
     if (!request || is_retry)
-      return {};
+      return std::nullopt;
     return state.apply(request->command, {entry.index, entry.term, entry.time, request->id});
-  }
-};
-
-/// A server's state, whose sessions detect retries.
-struct server_model final : model {
-  explicit server_model(store::replicated_store& store) : state(store) {}
-  store::replicated_store& state;
-
-  static cluster::operation operation_of(const observation& op) {
-    return op.operation.value_or(cluster::run_command{op.command});
-  }
-  bool is_read(const observation& op) const override { return store::is_read_only(operation_of(op)); }
-  bool matches(const observation& op) override {
-    return state.read(op.database, operation_of(op), {}, {}).reply == op.reply;
-  }
-  std::string apply(const raft::entry& entry, bool) override {
-    auto outcome = state.apply(entry, cluster::decode_payload(entry), {}).result;
-    return outcome.status == store::blocking_status::done ? std::move(outcome.reply) : std::string();
   }
 };
 
@@ -93,7 +71,7 @@ class log_replayer {
     const auto found = request ? index_by_id_.find(request->id) : index_by_id_.end();
     const bool is_retry = found != index_by_id_.end() && linearized_[found->second];
     const auto reply = state_.apply(entry, is_retry);
-    if (found == index_by_id_.end() || is_retry || reply.empty())
+    if (found == index_by_id_.end() || is_retry || !reply)
       return;
     const auto& op = observations_[found->second];
     if (op.has_no_effect)
@@ -102,11 +80,10 @@ class log_replayer {
     if (!is_ready(op))
       report_real_time_violation(op, entry.index);
     linearize(found->second);
-    if (op.return_time != observation::never_returned && !op.reply.empty() && op.reply != reply)
-      violations_.push_back(
-          fmt::format("replies match the log: {} of {} ({}) returned {}, but entry {} produces {}", op.id.mid,
-                      op.id.client, abbreviate(to_string(op.command)), abbreviate(op.reply),
-                      entry.index.value, abbreviate(reply)));
+    if (op.return_time != observation::never_returned && op.reply.has_value() && op.reply != reply)
+      violations_.push_back(fmt::format(
+          "replies match the log: {} of {} ({}) returned {}, but entry {} produces {}", op.id.mid,
+          op.id.client, summary(op), quote(op.reply.value_or("")), entry.index.value, quote(*reply)));
   }
 
   /// Whether all operations that returned before this one was called are linearized.
@@ -128,7 +105,7 @@ class log_replayer {
         waiting_.push_back(reads_[next_read_]);
       std::erase_if(waiting_, [&](std::size_t op_index) {
         const auto& op = observations_[op_index];
-        if (!op.reply.empty() && !state_.matches(op))
+        if (op.reply.has_value() && !state_.matches(op))
           return false;
         linearize(op_index);
         return progress = true;
@@ -140,8 +117,8 @@ class log_replayer {
     const auto& before = observations_[by_return_[first_unlinearized_]];
     violations_.push_back(fmt::format(
         "log order respects real time: {} of {} is entry {}, but was called after {} of {} ({}) returned {}",
-        op.id.mid, op.id.client, index.value, before.id.mid, before.id.client,
-        abbreviate(to_string(before.command)), abbreviate(before.reply)));
+        op.id.mid, op.id.client, index.value, before.id.mid, before.id.client, summary(before),
+        quote(before.reply.value_or(""))));
   }
 
   void report_unlinearized(std::size_t op_index) {
@@ -149,7 +126,7 @@ class log_replayer {
     if (state_.is_read(op))
       violations_.push_back(
           fmt::format("linearizable reads: {} of {} ({}) returned {}, which matches no state since its call",
-                      op.id.mid, op.id.client, abbreviate(to_string(op.command)), abbreviate(op.reply)));
+                      op.id.mid, op.id.client, summary(op), quote(op.reply.value_or(""))));
     else
       violations_.push_back(fmt::format("acknowledged writes are committed: {} of {} is not in the log",
                                         op.id.mid, op.id.client));
@@ -173,12 +150,6 @@ std::vector<std::string> check(const std::vector<observation>& observations,
                                std::span<const raft::entry_ptr> log, state_machine& state) {
   replica_model replica(state);
   return check(observations, log, replica);
-}
-
-std::vector<std::string> check(const std::vector<observation>& observations,
-                               std::span<const raft::entry_ptr> log, store::replicated_store& state) {
-  server_model server(state);
-  return check(observations, log, server);
 }
 
 std::vector<std::string> check(const std::vector<observation>& observations,

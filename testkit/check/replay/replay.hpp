@@ -2,19 +2,16 @@
 // Checks client replies by replaying the committed log. Works for every command, in a single pass. When no
 // log is available, use the search in testkit/check/history.
 
-#include "protocol/cluster/log_payload.hpp"
 #include "protocol/raft/entry.hpp"
 #include "protocol/state_machine.hpp"
 
+#include <any>
 #include <cstdint>
 #include <limits>
+#include <optional>
 #include <span>
 #include <string>
 #include <vector>
-
-namespace troupe::store {
-class replicated_store;
-}
 
 namespace troupe::replay {
 
@@ -25,11 +22,9 @@ struct observation {
   std::int64_t call_time = 0;
   static constexpr std::int64_t never_returned = std::numeric_limits<std::int64_t>::max();
   std::int64_t return_time = never_returned;
-  std::string reply;          ///< RESP; empty if the content of the reply is unknown
-  bool has_no_effect = false; ///< the client got a definite failure; treated as unanswered
-  // Only for a server:
-  cluster::database_index database = 0;
-  std::optional<cluster::operation> operation{}; ///< if set, `command` only describes it
+  std::optional<std::string> reply; ///< absent if the content of the reply is unknown
+  bool has_no_effect = false;       ///< the client got a definite failure; treated as unanswered
+  std::any details{};               ///< what a `model` needs to know beyond `command`
 };
 
 /// Returns one message per violation, each starting with the name of the invariant.
@@ -41,10 +36,6 @@ struct observation {
 std::vector<std::string> check(const std::vector<observation>& observations,
                                std::span<const raft::entry_ptr> log, state_machine& state);
 
-/// The same for a server's log. An entry belongs to the observation that has the id of its `client_request`.
-std::vector<std::string> check(const std::vector<observation>& observations,
-                               std::span<const raft::entry_ptr> log, store::replicated_store& state);
-
 /// The state on which a log is replayed, for callers that need their own rules.
 class model {
  public:
@@ -53,9 +44,9 @@ class model {
   virtual bool is_read(const observation& op) const = 0;
   /// Whether a read may have returned its reply in the current state.
   virtual bool matches(const observation& op) = 0;
-  /// Called for every entry. Returns the reply, or an empty string if the entry has no effect.
+  /// Called for every entry. Returns the reply, or nullopt if the entry has no effect.
   /// @param is_retry  the entry's request has already taken effect
-  virtual std::string apply(const raft::entry& entry, bool is_retry) = 0;
+  virtual std::optional<std::string> apply(const raft::entry& entry, bool is_retry) = 0;
 };
 
 std::vector<std::string> check(const std::vector<observation>& observations,

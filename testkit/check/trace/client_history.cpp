@@ -1,8 +1,6 @@
 #include "testkit/check/trace/client_history.hpp"
 
-#include "actors/trace/read_operation.hpp"
-#include "store/operations.hpp"
-#include "store/replicated_store.hpp"
+#include "actors/state/key_value_store.hpp"
 #include "testkit/check/history/from_command.hpp"
 
 #include <algorithm>
@@ -21,29 +19,11 @@ bool has_truncated_text(const value& node) {
          std::ranges::any_of(node.members, has_truncated_text, &member::val);
 }
 
-/// Keeps the index of a damaged trace in range.
-cluster::database_index database_of(const value& object) {
-  return static_cast<cluster::database_index>(object["database"].number() % cluster::database_count);
+bool is_from_server(const trace_record& record) {
+  return record.type == "request_batch" || record.to == "peer_network";
 }
 
-/// The command of a log entry, as Raft replicated it.
-command logged_command(const value& request) {
-  auto args = read_command(request["command"]);
-  if (!request.has("write"))
-    return args;
-  const auto& write = request["write"];
-  return cluster::encode_payload({{write["session"].text, write["sequence"].number()},
-                                  database_of(write),
-                                  read_operation(write["operation"]).value_or(cluster::run_command{args})});
-}
-
-/// Whether the reply to a blocking command has no counterpart in a replay: the command timed out or was
-/// unblocked, or it is a read whose ids were resolved at an unknown time.
-bool is_unverifiable(const replay::observation& op, std::string_view reply) {
-  const auto* const single = op.operation ? std::get_if<cluster::run_command>(&*op.operation) : nullptr;
-  return single && single->phase != cluster::blocking_phase::non_blocking &&
-         (store::is_read_only(*op.operation) || reply == "*-1\r\n" || reply.starts_with('-'));
-}
+log_replay server_replay = nullptr;
 
 std::string request_key(const value& id) { return id["client"].text + ' ' + id["MID"].text; }
 
@@ -75,18 +55,15 @@ client_history history_collector::finish() {
   for (std::size_t i = 0; i < observations_.size(); ++i) {
     const auto& observation = observations_[i];
     auto op = history::from_command(observation.command);
-    if (!op || observation.database != 0 || unmodelled.contains(op->key)) {
+    if (!op || in_other_database_.contains(i) || unmodelled.contains(op->key)) {
       result.has_other_commands = true;
       continue;
     }
     op->client = observation.id.client;
     op->id = observation.id.mid;
     op->call_time = observation.call_time;
-    if (observation.return_time != replay::observation::never_returned) {
-      op->completion = history::completion::ok;
-      op->return_time = observation.return_time;
-      history::record_reply(*op, observation.reply);
-    }
+    if (observation.return_time != replay::observation::never_returned)
+      history::record_reply(*op, observation.return_time, observation.reply);
     position[i] = result.operations.size();
     result.operations.push_back(std::move(*op));
   }
@@ -111,8 +88,8 @@ std::size_t history_collector::add_request(const value& request, std::int64_t ca
   op.id = {id["client"].text, id["MID"].text};
   op.command = read_command(request["command"]);
   const auto& details = request.has("write") ? request["write"] : request;
-  op.database = database_of(details);
-  op.operation = read_operation(details["operation"]);
+  if (details["database"].number() != 0)
+    in_other_database_.insert(position->second);
   op.call_time = call_time;
   return position->second;
 }
@@ -124,11 +101,11 @@ void history_collector::on_reply(const trace_record& record, const value& reply)
   auto& op = observations_[found->second];
   if (op.return_time != replay::observation::never_returned)
     return; // duplicate reply
-  if (is_unverifiable(op, reply["result"].text))
-    return;
   op.return_time = std::max(record.begin, op.call_time);
-  op.reply = reply["result"].text;
-  any_truncated_ = any_truncated_ || is_truncated(op.reply);
+  // A server's reply is truncated with its framing, and so differs from the same value in a request.
+  if (reply.has("result") && !is_truncated(reply["bytes"].text))
+    op.reply = reply["result"].text;
+  any_truncated_ = any_truncated_ || has_truncated_text(reply);
 }
 
 /// A committed entry may have no request record, if the process was killed or restarted on existing data. Its
@@ -149,7 +126,7 @@ void history_collector::on_commit(const value& entries) {
     const auto position = add_request(request, *start_time_);
     any_truncated_ =
         any_truncated_ || has_truncated_text(request); // a script's effects are not in its request
-    entry->payload = client_request{observations_[position].id, logged_command(request)};
+    entry->payload = client_request{observations_[position].id, read_command(request["command"])};
     in_writes_.resize(observations_.size());
     if (!in_writes_[position])
       writes_.push_back(position);
@@ -163,28 +140,12 @@ void history_collector::on_snapshot(const value& snapshot) {
   committed_ = std::max(committed_, last);
 }
 
-/// Infers a server's initial members: the nodes that open a session before the first join.
-std::vector<replica_id> initial_members_of(const std::vector<raft::entry_ptr>& log) {
-  std::set<replica_id> members;
-  for (const auto& entry : log) {
-    const auto payload = cluster::decode_payload(*entry);
-    if (!payload)
-      continue;
-    if (const auto* const open = std::get_if<cluster::open_session>(&payload->operation))
-      members.insert(open->member);
-    if (std::holds_alternative<cluster::add_member>(payload->operation))
-      break;
-  }
-  return members.empty() ? std::vector{replica_id{1}} : std::vector(members.begin(), members.end());
-}
+void register_server_replay(log_replay replay) { server_replay = replay; }
 
-std::vector<std::string> replay_log(const client_history& observed) {
-  const auto has_payload = [](const auto& entry) { return cluster::decode_payload(*entry).has_value(); };
-  if (std::ranges::any_of(observed.log, has_payload)) {
-    store::replicated_store server(initial_members_of(observed.log));
-    return replay::check(observed.observations, observed.log, server);
-  }
-  store::keyspace replica(store::string_mode::utf8);
+std::optional<std::vector<std::string>> replay_log(const timeline& timeline, const client_history& observed) {
+  if (std::ranges::any_of(timeline.records(), is_from_server))
+    return server_replay ? std::optional(server_replay(timeline, observed)) : std::nullopt;
+  actors::key_value_store replica;
   return replay::check(observed.observations, observed.log, replica);
 }
 

@@ -6,6 +6,7 @@
 #include "testkit/check/replay/replay.hpp"
 
 #include <optional>
+#include <set>
 #include <string>
 #include <unordered_map>
 #include <vector>
@@ -30,9 +31,13 @@ struct client_history {
 };
 client_history history_of(const timeline& timeline);
 
-/// Replays the log and describes each mismatching reply. Precondition: no truncated values or missing
-/// entries.
-std::vector<std::string> replay_log(const client_history& observed);
+/// Replays the log and describes each mismatching reply. Returns nullopt for a server's trace, unless
+/// `register_server_replay` was called. Precondition: no truncated values or missing entries.
+std::optional<std::vector<std::string>> replay_log(const timeline& timeline, const client_history& observed);
+
+using log_replay = std::vector<std::string> (*)(const timeline&, const client_history&);
+/// Tells `replay_log` how to replay a server's log. Not thread-safe: call it at startup.
+void register_server_replay(log_replay replay);
 
 /// Returns a file that starts mid-run, and whose initial state is therefore unknown, or nullptr.
 const recording* find_mid_run_start(const timeline& timeline);
@@ -51,6 +56,7 @@ class history_collector {
 
   std::vector<replay::observation> observations_;
   std::unordered_map<std::string, std::size_t> positions_; ///< by client and MID
+  std::set<std::size_t> in_other_database_;                ///< a server's observations outside database 0
   std::vector<raft::entry_ptr> log_;
   std::vector<std::size_t> writes_; ///< indexes of committed operations, in log order
   std::vector<bool> in_writes_;     ///< whether an operation is in `writes_`

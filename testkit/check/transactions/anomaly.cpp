@@ -1,6 +1,6 @@
 #include "testkit/check/transactions/anomaly.hpp"
 
-#include "testkit/check/history/quoted.hpp"
+#include "protocol/quote.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
@@ -23,8 +23,8 @@ std::string format_list(const list_append_history& history, symbol key, const st
   if (hidden > 0)
     tail.push_back(fmt::format("({} more)", hidden));
   for (auto n = hidden; n < elements.size(); ++n)
-    tail.push_back(history::printable(history.elements.text(elements[n])));
-  return fmt::format("{} = [{}]", history::printable(history.keys.text(key)), fmt::join(tail, " "));
+    tail.push_back(printable(history.elements.text(elements[n])));
+  return fmt::format("{} = [{}]", printable(history.keys.text(key)), fmt::join(tail, " "));
 }
 
 transaction_summary summarize(const list_append_history& history, std::size_t transaction) {
@@ -36,13 +36,12 @@ transaction_summary summarize(const list_append_history& history, std::size_t tr
       ops.push_back(fmt::format("and {} more", txn.ops.size() - max_shown));
       break;
     } else if (op.is_append())
-      ops.push_back(fmt::format("appends {} to {}",
-                                history::printable(history.elements.text(op.elements.front())),
-                                history::printable(history.keys.text(op.key))));
+      ops.push_back(fmt::format("appends {} to {}", printable(history.elements.text(op.elements.front())),
+                                printable(history.keys.text(op.key))));
     else if (txn.completion == history::completion::ok)
       ops.push_back("reads " + format_list(history, op.key, op.elements));
     else
-      ops.push_back("reads " + history::printable(history.keys.text(op.key)));
+      ops.push_back("reads " + printable(history.keys.text(op.key)));
   return {txn.client, txn.invoked_at, txn.completed_at, fmt::format("{}", fmt::join(ops, ", "))};
 }
 
@@ -51,9 +50,9 @@ std::string describe(const anomaly& found) {
                           found.count > 1 ? fmt::format(" ({} times)", found.count) : "");
   for (std::size_t n = 0; n < found.transactions.size(); ++n) {
     const auto& txn = found.transactions[n];
-    text += fmt::format("  T{}: process {}, line {} to {}: {}\n", n + 1, history::printable(txn.client),
-                        txn.invoked_at, txn.completed_at == never ? "?" : std::to_string(txn.completed_at),
-                        txn.ops);
+    text +=
+        fmt::format("  T{}: process {}, line {} to {}: {}\n", n + 1, printable(txn.client), txn.invoked_at,
+                    txn.completed_at == never ? "?" : std::to_string(txn.completed_at), txn.ops);
   }
   for (std::size_t n = 0; n < found.edges.size(); ++n)
     text += fmt::format("  T{} before T{}: {}\n", n + 1, (n + 1) % found.edges.size() + 1, found.edges[n]);

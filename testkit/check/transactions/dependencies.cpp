@@ -1,6 +1,6 @@
 #include "testkit/check/transactions/dependencies.hpp"
 
-#include "testkit/check/history/quoted.hpp"
+#include "protocol/quote.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
@@ -63,7 +63,7 @@ class graph_builder {
         anomalies_.report("G1b", {reader, last.writer}, [&] {
           return fmt::format("intermediate read: T1 read {}, but T2 appended again after {}",
                              format_list(history_, op.key, op.elements),
-                             history::printable(history_.elements.text(last.element)));
+                             printable(history_.elements.text(last.element)));
         });
     }
     const bool updates = appends(reader, op.key);
@@ -118,7 +118,7 @@ std::string first_append_from(const list_append_history& history, const version_
   const auto& appends = position < list.order.size() ? list.order : list.unobserved;
   const auto from = position < list.order.size() ? appends.begin() + static_cast<std::ptrdiff_t>(position)
                                                  : appends.begin();
-  return history::printable(history.elements.text(std::find_if(from, appends.end(), by_writer)->element));
+  return printable(history.elements.text(std::find_if(from, appends.end(), by_writer)->element));
 }
 
 } // namespace
@@ -139,9 +139,7 @@ std::string explain(const list_append_history& history, const std::vector<versio
         std::find_if(ops.begin(), ops.end(), [&](const micro_op& op) { return op.key == dep.key; });
     return format_list(history, dep.key, found->elements);
   };
-  const auto element = [&](std::size_t n) {
-    return history::printable(history.elements.text(list.order[n].element));
-  };
+  const auto element = [&](std::size_t n) { return printable(history.elements.text(list.order[n].element)); };
   switch (dep.kind) {
   case dependency_kind::write_write:
     return fmt::format(

@@ -1,6 +1,6 @@
 #include "testkit/check/transactions/internal.hpp"
 
-#include "testkit/check/history/quoted.hpp"
+#include "protocol/quote.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
@@ -37,7 +37,7 @@ void check_transaction(const list_append_history& history, std::size_t txn, anom
         anomalies.report("internal", {txn}, [&] {
           return fmt::format("T1 read {} before it appended {}",
                              format_list(history, op.key, known.read->elements),
-                             history::printable(history.elements.text(element)));
+                             printable(history.elements.text(element)));
         });
       known.appended.push_back(element);
       continue;

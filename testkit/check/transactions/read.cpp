@@ -1,7 +1,7 @@
 #include "testkit/check/transactions/read.hpp"
 
+#include "protocol/quote.hpp"
 #include "testkit/check/history/edn.hpp"
-#include "testkit/check/history/quoted.hpp"
 #include "testkit/check/history/readers.hpp"
 
 #include <algorithm>
@@ -13,8 +13,6 @@ namespace {
 
 using history::completion;
 using history::edn_reader;
-using history::printable;
-using history::quote;
 using history::read_error;
 
 /// One history line. The fields are unparsed EDN.

@@ -1,6 +1,6 @@
 #include "testkit/check/transactions/version_order.hpp"
 
-#include "testkit/check/history/quoted.hpp"
+#include "protocol/quote.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
@@ -142,7 +142,7 @@ class version_order_builder {
     }
   }
 
-  std::string text(symbol element) const { return history::printable(history_.elements.text(element)); }
+  std::string text(symbol element) const { return printable(history_.elements.text(element)); }
 
   const list_append_history& history_;
   anomaly_collector& anomalies_;

@@ -1,5 +1,7 @@
 #include "testkit/cluster/chaos/fault_injector.hpp"
 
+#include "testkit/cluster/chaos/target.hpp"
+
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -149,8 +151,8 @@ void fault_injector::repair(const fault& spec, replica_id id) {
     if (cluster_.running(id))
       cluster_.add_violation(fmt::format("unreadable log prevents startup: {} is running", to_string(id)));
     cluster_.clear_disk_faults(id);
-  } else if (spec.number % 3 == 1 && !schedule_.server) { // a corrupt server rejoins, which needs a majority
-    cluster_.flip_bit(id, spec.bit);
+  } else if (spec.number % 3 == 1 && !schedule_.target->is_server()) {
+    cluster_.flip_bit(id, spec.bit); // a corrupt server would rejoin, which needs a majority
   }
   cluster_.start(id);
 }

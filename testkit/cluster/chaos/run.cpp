@@ -1,7 +1,7 @@
 #include "testkit/cluster/chaos/run.hpp"
 
 #include "testkit/cluster/chaos/fault_injector.hpp"
-#include "testkit/cluster/server/server_chaos.hpp"
+#include "testkit/cluster/chaos/target.hpp"
 #include "testkit/course/history_hash.hpp"
 
 #include <fmt/format.h>
@@ -18,9 +18,8 @@ class chaos_run {
  public:
   chaos_run(const schedule& plan, const event_logger& logger, trace::recorder* recorder)
       : schedule_(plan), logger_(logger), recorder_(recorder),
-        driver_(plan.server ? make_server_driver(plan, recorder, notes())
-                            : make_replica_driver(plan, recorder)),
-        cluster_(driver_->cluster()), start_(cluster_.now()), faults_(plan, *driver_, notes()) {
+        driver_(plan.target->make_driver(plan, recorder, notes())), cluster_(driver_->cluster()),
+        start_(cluster_.now()), faults_(plan, *driver_, notes()) {
     driver_->on_delivery_status([this](replica_id from, replica_id to, std::string_view bytes,
                                        delivery_status status) { on_message(from, to, bytes, status); });
     if (logger_)
@@ -30,7 +29,7 @@ class chaos_run {
     for (const auto& request : schedule_.requests)
       cluster_.schedule_at(start_ + request.at, [this, &request] {
         if (logger_)
-          logger_(cluster_.now(), describe(request));
+          logger_(cluster_.now(), describe(schedule_, request));
         driver_->submit(request);
       });
   }
@@ -80,7 +79,7 @@ class chaos_run {
 
   /// The timeout for liveness checks, scaled to this run's election timeout and client retry interval.
   duration liveness_timeout(int retries) const {
-    duration max_retry_interval = schedule_.server ? schedule_.server->timeouts.request : 0s;
+    duration max_retry_interval = schedule_.request_timeout;
     for (const auto& request : schedule_.requests)
       max_retry_interval = std::max(max_retry_interval, request.retry.retry_after);
     return 20 * schedule_.setup.raft.election_timeout_max + retries * max_retry_interval + 10s;

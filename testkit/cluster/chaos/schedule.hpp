@@ -2,9 +2,9 @@
 // The faults and requests of a chaos run, as data: generated from a seed, and shrunk when the run fails.
 
 #include "testkit/cluster/members.hpp"
-#include "testkit/cluster/server/settings.hpp"
 #include "testkit/cluster/test_cluster.hpp"
 
+#include <any>
 #include <cstdint>
 #include <set>
 #include <string>
@@ -76,29 +76,6 @@ struct fault {
   node_thread thread = node_thread::clients; ///< for stall
 };
 
-/// What a request does. For a server, it is a conversation on new connections; see server/workloads.hpp.
-enum class workload_kind {
-  command, ///< one command, for a course replica
-  pipeline,
-  local_commands,
-  counter,
-  lock,
-  read_write,
-  watch,
-  scripts,
-  produce,
-  consume,
-  wait_forever,
-  pause_clients,
-  publish,
-  subscribe,
-  cache,
-  slow_reader,
-  oversized,
-  permissions,
-  disconnect,
-};
-
 struct planned_request {
   std::size_t number = 0; ///< index in the original schedule
   duration at{0};
@@ -106,18 +83,20 @@ struct planned_request {
   replica_id to; ///< `no_replica`: the client's last known leader
   troupe::command command;
   retry_policy retry;
-  workload_kind workload = workload_kind::command;
-  std::vector<troupe::command> pipeline; ///< for pipeline, local_commands and disconnect
-  std::uint64_t seed = 0;                ///< of the workload's own choices
+  std::any workload; ///< for a target whose requests are more than one command
 };
 
+class target;
+/// The course replica; see target.hpp.
+const target& replica_target();
+
 struct schedule {
+  const chaos::target* target = &replica_target();
   std::uint64_t seed = 0;
   cluster_options setup;
-  /// Set if the nodes are servers. Then `setup.raft` follows from its timeouts, and the JSON transport, the
-  /// router options and the state machine of `setup` are unused.
-  std::optional<server_settings> server;
-  duration fault_phase{0}; ///< faults and requests are spread over this period
+  std::any settings;           ///< the target's own configuration, beyond `setup`
+  duration request_timeout{0}; ///< after this long a node fails a request; 0: it never does
+  duration fault_phase{0};     ///< faults and requests are spread over this period
   std::vector<fault> faults;
   std::vector<planned_request> requests;
 };
@@ -127,7 +106,7 @@ struct schedule_options {
   std::set<fault_kind> faults; ///< allowed kinds; empty: all
   duration fault_phase{0};     ///< 0: random
   bool durable = false;        ///< use virtual disks, and also crash during writes
-  bool server = false;         ///< run servers instead of course replicas; implies `durable`
+  const chaos::target* target = &replica_target();
 };
 
 /// Deterministic for a given seed and options.
@@ -135,7 +114,7 @@ schedule generate_schedule(std::uint64_t seed, const schedule_options& options =
 
 /// One-line descriptions.
 std::string describe(const fault& spec);
-std::string describe(const planned_request& request);
+std::string describe(const schedule& plan, const planned_request& request);
 /// Describes the cluster and its timing in several lines, without a trailing newline.
 std::string describe(const schedule& plan);
 

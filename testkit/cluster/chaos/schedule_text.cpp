@@ -1,6 +1,6 @@
 // The text forms of a schedule: names, descriptions and selections.
 
-#include "testkit/cluster/chaos/schedule.hpp"
+#include "testkit/cluster/chaos/target.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -18,27 +18,6 @@ constexpr std::array<std::string_view, fault_kind_count> kind_names{
     "crash",      "pause",         "partition",  "one-way",    "loss",       "duplicate", "delay",
     "throttle",   "transfer",      "slow-disk",  "disk-error", "membership", "stall",     "reconnect",
     "clock-jump", "startup-clock", "slow-fsync", "corruption", "rollback",   "upgrade"};
-
-constexpr std::array<std::string_view, 19> workload_names{"command",
-                                                          "pipeline",
-                                                          "local commands",
-                                                          "counter",
-                                                          "lock",
-                                                          "read and write",
-                                                          "watch",
-                                                          "scripts",
-                                                          "produce",
-                                                          "consume",
-                                                          "wait forever",
-                                                          "pause clients",
-                                                          "publish",
-                                                          "subscribe",
-                                                          "cache",
-                                                          "slow reader",
-                                                          "oversized command",
-                                                          "permissions",
-                                                          "disconnect"};
-static_assert(workload_names.size() == static_cast<std::size_t>(workload_kind::disconnect) + 1);
 
 std::string join_ids(const std::vector<replica_id>& ids) {
   std::string text;
@@ -93,31 +72,6 @@ std::string describe_server_fault(const fault& spec, const std::string& targets)
   default:
     return "upgrade " + targets;
   }
-}
-
-std::string describe_server_request(const planned_request& request) {
-  auto text =
-      fmt::format("r{} at {:.6f} s: {} on {}", request.number, in_seconds(request.at),
-                  workload_names.at(static_cast<std::size_t>(request.workload)), to_string(request.to));
-  for (const auto& next : request.pipeline)
-    text += fmt::format("{} {}", &next == &request.pipeline.front() ? ':' : ';', to_string(next));
-  return text;
-}
-
-std::string describe_servers(const schedule& plan) {
-  const auto& server = *plan.server;
-  const auto start = server.listed_nodes > 0
-                         ? fmt::format("{} in --initial-cluster", server.listed_nodes)
-                         : fmt::format("{} at first", server.is_bootstrapped ? 1 : plan.setup.replicas);
-  return fmt::format("{} servers ({}) of version {}; {} faults and {} requests in {:.3f} s\n"
-                     "election timeout {:.3f} s, heartbeat {:.3f} s, request timeout {:.3f} s, maxmemory {}\n"
-                     "network latency {} to {} us, storage latency {} us; snapshot after {} bytes",
-                     plan.setup.replicas, start, server.version, plan.faults.size(), plan.requests.size(),
-                     in_seconds(plan.fault_phase), in_seconds(server.timeouts.election),
-                     in_seconds(server.timeouts.heartbeat), in_seconds(server.timeouts.request),
-                     server.max_memory, plan.setup.network.delay.count() / 1000,
-                     (plan.setup.network.delay + plan.setup.network.jitter).count() / 1000,
-                     plan.setup.storage_latency.count() / 1000, server.snapshot_after_bytes);
 }
 
 std::size_t parse_number(std::string_view text, std::string_view item) {
@@ -211,34 +165,12 @@ std::string describe(const fault& spec) {
   return spec.scope == link_scope::from_target ? fmt::format("{} {}", text, targets) : text;
 }
 
-std::string describe(const planned_request& request) {
-  if (request.workload != workload_kind::command)
-    return describe_server_request(request);
-  return fmt::format("r{} at {:.6f} s: {} {}{}{}", request.number, in_seconds(request.at),
-                     to_string(request.client), to_string(request.command),
-                     request.to == no_replica ? "" : fmt::format(" at {}", to_string(request.to)),
-                     request.retry.retry_after > duration(0)
-                         ? fmt::format(", retry after {:.6f} s", in_seconds(request.retry.retry_after))
-                         : ", no retry");
+std::string describe(const schedule& plan, const planned_request& request) {
+  return fmt::format("r{} at {:.6f} s: {}", request.number, in_seconds(request.at),
+                     plan.target->describe(request));
 }
 
-std::string describe(const schedule& plan) {
-  if (plan.server)
-    return describe_servers(plan);
-  const auto& options = plan.setup.raft;
-  return fmt::format(
-      "{} replicas; {} faults and {} requests in {:.3f} s\n"
-      "election timeout {:.3f} to {:.3f} s, heartbeat {:.3f} s, lease {:.3f} s, window {}, "
-      "clock rates {} ppm\n"
-      "network latency {} to {} us, storage latency {} us; max datagram {} bytes; snapshot after {} bytes",
-      plan.setup.replicas, plan.faults.size(), plan.requests.size(), in_seconds(plan.fault_phase),
-      in_seconds(options.election_timeout_min), in_seconds(options.election_timeout_max),
-      in_seconds(options.heartbeat_interval), in_seconds(options.lease), options.max_inflight_messages,
-      fmt::join(plan.setup.clock_rates, " "), plan.setup.network.delay.count() / 1000,
-      (plan.setup.network.delay + plan.setup.network.jitter).count() / 1000,
-      plan.setup.storage_latency.count() / 1000, plan.setup.transport.max_datagram_bytes,
-      plan.setup.router.snapshot_after_bytes);
-}
+std::string describe(const schedule& plan) { return plan.target->describe(plan); }
 
 /// A schedule can shrink to nothing, because the checks after the fault phase can fail on their own.
 constexpr std::string_view empty_selection = "none";

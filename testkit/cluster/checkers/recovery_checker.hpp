@@ -1,6 +1,6 @@
 #pragma once
 
-#include "actors/log_store/memory_storage.hpp"
+#include "actors/disk/memory_storage.hpp"
 
 #include <string>
 #include <vector>

@@ -2,7 +2,7 @@
 // Types shared by the invariant checkers. virtual_cluster calls a checker's `on_start` when a replica starts,
 // `on_step` after each Raft step, and `on_send` for each outgoing peer message.
 
-#include "actors/log_store/memory_storage.hpp"
+#include "actors/disk/memory_storage.hpp"
 #include "protocol/raft/core.hpp"
 #include "testkit/cluster/virtual_clock.hpp"
 

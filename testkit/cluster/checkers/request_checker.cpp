@@ -1,6 +1,6 @@
 #include "testkit/cluster/checkers/request_checker.hpp"
 
-#include "actors/network/json/socket_reader.hpp"
+#include "actors/json/socket_reader.hpp"
 
 #include <fmt/format.h>
 

@@ -2,8 +2,6 @@
 
 #include "testkit/cluster/scenarios/runner.hpp"
 
-#include "testkit/check/history/from_command.hpp"
-
 #include <algorithm>
 
 namespace troupe::testkit::scenarios {
@@ -38,13 +36,11 @@ std::string runner::describe_ok(const json::envelope& reply) const {
   const auto* request = cluster_.find_request(reply.mid.value_or(""));
   if (!request)
     return "ok";
-  auto operation = history::from_command(request->command);
-  if (!operation)
-    return "ok " + history::strip_resp(reply.reply);
-  history::record_reply(*operation, reply.reply);
-  if (!operation->applied)
-    return fmt::format("mismatch, found {}", operation->result.value_or(""));
-  return operation->result ? fmt::format("ok {}", *operation->result) : "ok";
+  const auto& sent = request->command;
+  const auto value = reply.value.value_or("");
+  if (sent[0] == "CAS" && value != sent[2])
+    return fmt::format("mismatch, found {}", value);
+  return sent[0] == "GET" ? "ok " + value : "ok";
 }
 
 void runner::on_reply(replica_id from, replica_id, const json::envelope& reply) {

@@ -119,8 +119,8 @@ void runner::execute(const expect_value& step) {
   for (auto id : step.replicas) {
     require_running(id);
     if (const auto actual = cluster_.value(id, step.key); actual != step.value)
-      fail(fmt::format("{} = {} at {}", step.key, in_quotes(step.value), number_of(id)),
-           fmt::format("{} = {} at {}", step.key, in_quotes(actual), number_of(id)));
+      fail(fmt::format("{} = {} at {}", step.key, quote(step.value), number_of(id)),
+           fmt::format("{} = {} at {}", step.key, quote(actual), number_of(id)));
   }
 }
 

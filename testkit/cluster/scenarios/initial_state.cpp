@@ -1,7 +1,7 @@
 #include "testkit/cluster/scenarios/initial_state.hpp"
 
-#include "actors/network/json/codec.hpp"
-#include "actors/router/exactly_once.hpp"
+#include "actors/json/codec.hpp"
+#include "actors/state/exactly_once.hpp"
 
 #include <algorithm>
 
@@ -55,7 +55,7 @@ class log_builder {
   }
 
   raft::snapshot_ptr snapshot(const initial_log& log) const {
-    actors::exactly_once machine(actors::make_keyspace());
+    actors::exactly_once machine(actors::make_key_value_store());
     for (const auto& entry : entries(log, 1, log.snapshot))
       if (const auto* request = std::get_if<client_request>(&entry->payload))
         machine.apply(request->command, {entry->index, entry->term, entry->time, request->id});

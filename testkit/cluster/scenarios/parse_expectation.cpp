@@ -1,6 +1,5 @@
 // Parses `client` and `expect` statements.
 
-#include "store/commands.hpp"
 #include "testkit/cluster/scenarios/parser.hpp"
 
 #include <algorithm>
@@ -109,17 +108,6 @@ action read_rejection(reader& in) {
   return expect_rejection{id, in.accept("none") ? "" : in.text("a substring of the reason")};
 }
 
-/// Parses a command such as `GETSET x 2`, up to `at` or the end of the line.
-command read_raw_command(reader& in) {
-  std::vector<std::string> args{in.word("a command")};
-  while (!in.done() && !in.next_is("at"))
-    args.push_back(in.text("an argument"));
-  const std::vector<std::string_view> all(args.begin(), args.end());
-  if (const auto error = store::validate_command(store::find_command(all), all); !error.empty())
-    in.throw_error(error);
-  return command(all);
-}
-
 struct expectation {
   std::string_view name;
   action (*read)(reader&);
@@ -133,10 +121,8 @@ constexpr expectation property_expectation() {
 } // namespace
 
 command read_command(reader& in) {
-  static constexpr std::array verbs{"gets", "puts", "appends", "swaps", "deletes", "sends"};
+  static constexpr std::array verbs{"gets", "puts", "appends", "swaps", "deletes"};
   const std::string_view verb = verbs[in.one_of(verbs, "client operation (or \"retries\")")];
-  if (verb == "sends")
-    return read_raw_command(in);
   const auto key = in.text("a key");
   if (verb == "gets")
     return {"GET", key};
@@ -146,7 +132,7 @@ command read_command(reader& in) {
     in.require("from");
     const auto before = in.text("the expected value");
     in.require("to");
-    return {"SET", key, in.text("the new value"), "IFEQ", before, "GET"};
+    return {"CAS", key, before, in.text("the new value")};
   }
   in.require("=");
   return {verb == "puts" ? "SET" : "APPEND", key, in.text("a value")};

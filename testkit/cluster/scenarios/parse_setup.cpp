@@ -1,6 +1,5 @@
 // Parses and validates the setup lines between `start` and the first statement.
 
-#include "store/commands.hpp"
 #include "testkit/cluster/scenarios/parser.hpp"
 
 #include <algorithm>
@@ -78,7 +77,7 @@ void read_entry(reader& in, setup& config) {
   in.require("client");
   entry.client = in.word("a client name");
   entry.write = read_command(in);
-  if (!changes_state(*store::find_command(entry.write.args())))
+  if (entry.write[0] == "GET")
     in.throw_error("a log entry cannot be a read-only command");
   config.entries.push_back(std::move(entry));
 }

@@ -2,7 +2,7 @@
 // A parsed scenario: the initial cluster state and a list of statements. docs/internals/scenarios.md
 // describes the language.
 
-#include "actors/router/router.hpp"
+#include "actors/router.hpp"
 #include "protocol/command.hpp"
 #include "protocol/raft/core.hpp"
 #include "testkit/cluster/members.hpp"

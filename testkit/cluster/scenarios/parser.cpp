@@ -178,7 +178,7 @@ class parser {
     if (keyword == "start")
       start(in);
     else if (scenario_.setup.replicas == 0)
-      in.throw_error(fmt::format("{} before \"start N replicas\"", in_quotes(keyword)));
+      in.throw_error(fmt::format("{} before \"start N replicas\"", quote(keyword)));
     else if (!parse_setup_line(keyword, in))
       parse_statement(keyword, in, trimmed(line));
     in.finish();
@@ -228,7 +228,7 @@ class parser {
     if (!read_setup_line(keyword, in, changed))
       return false;
     if (!scenario_.statements.empty())
-      in.throw_error(fmt::format("{} must precede the first statement on line {}", in_quotes(keyword),
+      in.throw_error(fmt::format("{} must precede the first statement on line {}", quote(keyword),
                                  scenario_.statements.front().line));
     scenario_.setup = std::move(changed);
     return true;
@@ -242,7 +242,7 @@ class parser {
       for (const auto& candidate : keywords)
         known += fmt::format("{}, ", candidate.name);
       in.throw_error(fmt::format("unknown statement {}; expected one of: {}or a setup keyword: {}",
-                                 in_quotes(keyword), known, setup_keywords()));
+                                 quote(keyword), known, setup_keywords()));
     }
     scenario_.statements.push_back({line_, std::move(text), found->read(in)});
   }
@@ -256,7 +256,7 @@ class parser {
     const auto check = [this](const std::set<std::string>& names, const std::string& name, std::size_t line,
                               std::string_view what) {
       if (!names.contains(name))
-        throw_error({scenario_.file_name, line}, fmt::format("{} {} yet", what, in_quotes(name)));
+        throw_error({scenario_.file_name, line}, fmt::format("{} {} yet", what, quote(name)));
     };
     for (const auto& stmt : scenario_.statements) {
       if (const auto* step = std::get_if<keep>(&stmt.action))
@@ -355,7 +355,7 @@ message_filter reader::read_simple_filter() {
     do {
       const auto name = word("a field");
       if (!is_field(name))
-        throw_error(fmt::format("no message has a field {}", in_quotes(name)));
+        throw_error(fmt::format("no message has a field {}", quote(name)));
       filter.conditions.push_back({name, accept("yes")  ? 1
                                          : accept("no") ? 0
                                                         : number("a field's value", 0, UINT64_MAX)});

@@ -1,7 +1,7 @@
 #pragma once
 // Executes scenario statements on a test_cluster.
 
-#include "actors/network/json/codec.hpp"
+#include "actors/json/codec.hpp"
 #include "testkit/cluster/scenarios/initial_state.hpp"
 #include "testkit/cluster/scenarios/run_scenario.hpp"
 

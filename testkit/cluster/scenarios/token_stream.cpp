@@ -9,7 +9,6 @@ namespace troupe::testkit::scenarios {
 
 namespace {
 
-constexpr std::size_t max_shown_bytes = 40;
 constexpr duration max_duration = std::chrono::hours(1);
 
 struct time_unit {
@@ -42,18 +41,6 @@ void throw_error(const source_position& where, const std::string& what) {
   throw parse_error(fmt::format("{}:{}: {}", where.file_name, where.line, what));
 }
 
-std::string in_quotes(std::string_view text) {
-  std::string quoted = "\"";
-  for (const char ch : text.substr(0, max_shown_bytes)) {
-    const auto byte = static_cast<unsigned char>(ch);
-    if (byte < 0x20 || byte >= 0x7F)
-      quoted += fmt::format("\\x{:02x}", byte);
-    else
-      quoted += ch;
-  }
-  return quoted + (text.size() > max_shown_bytes ? "...\"" : "\"");
-}
-
 token_stream::token_stream(std::string_view line, source_position where) : where_(std::move(where)) {
   constexpr std::string_view space = " \t\r,";
   constexpr std::string_view punctuation = ":=[]";
@@ -67,7 +54,7 @@ token_stream::token_stream(std::string_view line, source_position where) : where
     if (ch == '"') {
       const auto end = line.find('"', 1);
       if (end == line.npos)
-        throw_error(fmt::format("unterminated string {}", in_quotes(line.substr(1))));
+        throw_error(fmt::format("unterminated string {}", quote(line.substr(1))));
       tokens_.push_back({std::string(line.substr(1, end - 1)), true});
       line.remove_prefix(end + 1);
       continue;
@@ -78,7 +65,7 @@ token_stream::token_stream(std::string_view line, source_position where) : where
     else if (line.starts_with(".."))
       length = 2;
     else if (punctuation.find(ch) == punctuation.npos)
-      throw_error(fmt::format("unexpected character {}", in_quotes(line.substr(0, 1))));
+      throw_error(fmt::format("unexpected character {}", quote(line.substr(0, 1))));
     tokens_.push_back({std::string(line.substr(0, length)), false});
     line.remove_prefix(length);
   }
@@ -99,13 +86,13 @@ void token_stream::require(std::string_view word) {
   if (accept(word))
     return;
   if (done())
-    throw_error(fmt::format("{} is missing at the end of the line", in_quotes(word)));
-  throw_error(fmt::format("expected {}, got {}", in_quotes(word), in_quotes(tokens_[next_].text)));
+    throw_error(fmt::format("{} is missing at the end of the line", quote(word)));
+  throw_error(fmt::format("expected {}, got {}", quote(word), quote(tokens_[next_].text)));
 }
 
 void token_stream::finish() const {
   if (!done())
-    throw_error(fmt::format("unexpected trailing token {}", in_quotes(tokens_[next_].text)));
+    throw_error(fmt::format("unexpected trailing token {}", quote(tokens_[next_].text)));
 }
 
 const token_stream::token& token_stream::take(std::string_view what) {
@@ -119,7 +106,7 @@ std::string token_stream::text(std::string_view what) { return take(what).text; 
 std::string token_stream::word(std::string_view what) {
   const auto& current = take(what);
   if (current.is_quoted || !is_word_char(current.text.front()))
-    throw_error(fmt::format("expected {}, got {}", what, in_quotes(current.text)));
+    throw_error(fmt::format("expected {}, got {}", what, quote(current.text)));
   return current.text;
 }
 
@@ -132,7 +119,7 @@ std::uint64_t token_stream::number(std::string_view what, std::uint64_t min, std
   const auto value = current.is_quoted ? std::nullopt : to_number(current.text);
   if (!value || *value < min || *value > max)
     throw_error(
-        fmt::format("{} must be an integer from {} to {}, not {}", what, min, max, in_quotes(current.text)));
+        fmt::format("{} must be an integer from {} to {}, not {}", what, min, max, quote(current.text)));
   return *value;
 }
 

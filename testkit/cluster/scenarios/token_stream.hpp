@@ -1,6 +1,7 @@
 #pragma once
 // The tokenizer of the scenario language.
 
+#include "protocol/quote.hpp"
 #include "protocol/types.hpp"
 
 #include <cstdint>
@@ -22,9 +23,6 @@ struct source_position {
   std::size_t line = 0;
 };
 [[noreturn]] void throw_error(const source_position& where, const std::string& what);
-
-/// Quotes, truncates and escapes `text` for a one-line error message.
-std::string in_quotes(std::string_view text);
 
 /// The tokens of one line. Consuming a missing or unexpected token throws parse_error.
 ///
@@ -67,7 +65,7 @@ class token_stream {
       ++i;
       known += (known.empty() ? "" : ", ") + std::string(name);
     }
-    throw_error(fmt::format("unknown {} {}; expected one of: {}", what, in_quotes(found), known));
+    throw_error(fmt::format("unknown {} {}; expected one of: {}", what, quote(found), known));
   }
 
  private:

@@ -181,9 +181,7 @@ TEST_CASE("scenario: a syntax error is one line with file and line number") {
   CHECK(line_error("cut 1 2") == "s.txt:2: \"to\" is missing at the end of the line");
   CHECK(line_error("client A puts x 1 at 2") == "s.txt:2: expected \"=\", got \"1\"");
   CHECK(line_error("client A puts x=\"1 at 2") == "s.txt:2: unterminated string \"1 at 2\"");
-  CHECK(has(line_error("client A sends GETSAT x 1 at 2"), "s.txt:2: ERR unknown command 'GETSAT'"));
-  CHECK(has(line_error("client A sends GETSET x at 2"), "s.txt:2: ERR wrong number of arguments"));
-  CHECK(has(line_error("log 1: 1\nentry 1 of term 1: client A sends STRLEN x"), "read-only command"));
+  CHECK(has(line_error("log 1: 1\nentry 1 of term 1: client A gets x"), "read-only command"));
   CHECK(has(line_error("client A wants x at 2"), "s.txt:2: unknown client operation"));
   CHECK(has(line_error("deliver append_requests"), "s.txt:2: unknown message type \"append_requests\""));
   CHECK(line_error("deliver all with colour 3") == "s.txt:2: no message has a field \"colour\"");

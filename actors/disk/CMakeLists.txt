@@ -1,0 +1,17 @@
+# The write-ahead log and snapshot files. No actor, no clock; threads only in background_storage.
+troupe_library(troupe_disk INSTALL
+  SOURCES
+    background_storage.cpp
+    disk_log.cpp
+    durable_paths.cpp
+    log_history.cpp
+    memory_storage.cpp
+    posix_file_system.cpp
+    record.cpp
+    recover.cpp
+    retention.cpp
+    salvage.cpp
+    segment_index.cpp
+    snapshot_file.cpp
+  PUBLIC troupe_protocol troupe_trace
+  PRIVATE ${ISAL_LIBRARY} ${ZSTD_LIBRARY})

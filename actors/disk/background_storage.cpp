@@ -1,0 +1,133 @@
+#include "actors/disk/background_storage.hpp"
+
+#include "protocol/invariant.hpp"
+
+#include <utility>
+
+namespace troupe::disk {
+
+namespace {
+
+template <class Work>
+actors::sync_result catch_io_error(Work&& work) {
+  try {
+    return {{}, work()};
+  } catch (const std::exception& error) {
+    return {error.what()};
+  }
+}
+
+} // namespace
+
+background_storage::background_storage(disk_log& log, std::function<void()> wake, sync_mode mode)
+    : log_(log), wake_(std::move(wake)), mode_(mode) {
+  worker_ = std::thread([this] { run_worker(); });
+  stager_ = std::thread([this] { run_stager(); });
+}
+
+std::string background_storage::stop() {
+  if (!worker_.joinable())
+    return {};
+  {
+    const std::lock_guard lock(mutex_);
+    stopping_ = true;
+  }
+  work_available_.notify_one();
+  part_available_.notify_one();
+  worker_.join();
+  stager_.join();
+  pending_parts_.clear();
+  on_done_ = nullptr;
+  return result_ ? result_->error : std::string();
+}
+
+std::optional<actors::sync_result> background_storage::sync(sync_callback on_done) {
+  {
+    const std::lock_guard lock(mutex_);
+    require(!syncing_, "sync() called while a sync is in progress");
+    on_done_ = std::move(on_done);
+    if (mode_ == sync_mode::caller && !is_worker_busy_) {
+      auto result = catch_io_error([this] { return log_.write_batch(log_.take_batch()); });
+      if (log_.has_compacted_segment())
+        work_available_.notify_one();
+      return result;
+    }
+    syncing_ = true;
+    pending_batch_ = log_.take_batch();
+  }
+  work_available_.notify_one();
+  return std::nullopt;
+}
+
+void background_storage::deliver_result() {
+  std::unique_lock lock(mutex_);
+  if (!result_)
+    return;
+  const auto result = *std::exchange(result_, std::nullopt);
+  syncing_ = false;
+  const auto callback = on_done_;
+  lock.unlock();
+  callback(result);
+}
+
+void background_storage::run_worker() {
+  std::unique_lock lock(mutex_);
+  for (bool ok = true; ok;) {
+    work_available_.wait(lock,
+                         [this] { return pending_batch_ || stopping_ || log_.has_compacted_segment(); });
+    const auto next_batch = std::exchange(pending_batch_, std::nullopt);
+    if (!next_batch && stopping_) // a batch submitted before stop() is still written
+      return;
+    is_worker_busy_ = true;
+    lock.unlock();
+    const auto run = [&](bool reports_success, auto&& work) {
+      auto result = catch_io_error(work);
+      ok = result.error.empty();
+      if (reports_success || !ok)
+        post_result(std::move(result));
+    };
+    if (next_batch)
+      run(true, [&] { return log_.write_batch(*next_batch); });
+    if (log_.has_compacted_segment()) // even if a batch is waiting: under load, one always is
+      run(false, [&] {
+        log_.remove_compacted_segment();
+        return raft::staged_snapshot{};
+      });
+    lock.lock();
+    is_worker_busy_ = false;
+  }
+}
+
+void background_storage::stage_snapshot(raft::snapshot_part part, sync_callback on_done) {
+  {
+    const std::lock_guard lock(mutex_);
+    pending_parts_.emplace_back(std::move(part), std::move(on_done));
+  }
+  part_available_.notify_one();
+}
+
+void background_storage::run_stager() {
+  std::unique_lock lock(mutex_);
+  for (bool ok = true; ok;) {
+    part_available_.wait(lock, [this] { return !pending_parts_.empty() || stopping_; });
+    if (stopping_)
+      return;
+    const auto next = std::move(pending_parts_.front());
+    pending_parts_.pop_front();
+    lock.unlock();
+    const auto result = catch_io_error([&] { return log_.stage_snapshot(next.first); });
+    ok = result.error.empty();
+    next.second(result);
+    lock.lock();
+  }
+}
+
+void background_storage::post_result(actors::sync_result result) {
+  {
+    const std::lock_guard lock(mutex_);
+    result_ = std::move(result);
+  } // unlock first, or the woken thread would block on the mutex
+  wake_();
+}
+
+} // namespace troupe::disk

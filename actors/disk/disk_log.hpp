@@ -1,0 +1,131 @@
+#pragma once
+// The write-ahead log: append-only segment files plus snapshot files. A write is not durable, and must not be
+// acknowledged, until `write_batch` has returned.
+
+#include "actors/disk/recover.hpp"
+#include "actors/disk/snapshot_file.hpp"
+#include "protocol/raft/term_index.hpp"
+
+#include <deque>
+#include <memory>
+
+namespace troupe::disk {
+
+struct log_options {
+  /// The size at which the log rolls over to a new segment.
+  std::size_t segment_bytes = std::size_t{16} << 20U;
+  /// A snapshot file is synced whenever it has grown by this much.
+  std::size_t snapshot_sync_bytes = std::size_t{2} << 20U;
+  /// See `recover`.
+  std::size_t max_recovered_bytes = std::size_t{8} << 20U;
+};
+
+/// The writes applied since the last take_batch(). They share one sync.
+struct batch {
+  std::string records;
+  raft::hard_state hard_state;         ///< after this batch
+  position end;                        ///< the last log position after this batch
+  log_index commit;                    ///< the highest known commit index
+  log_index last_entry;                ///< the highest entry index in this batch; 0 if none
+  std::vector<entry_location> entries; ///< with offsets in `records`
+  /// The snapshots that `records` refer to. All are published, because a crash may tear the batch after any
+  /// of their records.
+  std::vector<raft::snapshot_ptr> snapshots;
+  log_index keep_after; ///< see raft::storage_write; belongs to the last of `snapshots`
+  std::vector<raft::snapshot_part> received_parts;
+};
+
+/// Has three sides, each of which may run on its own thread: `apply` and `take_batch` track the logical log,
+/// `write_batch` and `remove_compacted_segment` do its file I/O, and `stage_snapshot` writes local snapshots.
+class disk_log {
+ public:
+  /// Opens or creates the log. Truncates a torn tail and removes obsolete files.
+  ///
+  /// @throws disk_error if the directory belongs to another replica, has another format version, is damaged
+  ///   or is not writable
+  disk_log(file_system& files, const log_identity& identity, log_options options = {});
+
+  /// Warnings from recovery for the operator, one line each.
+  const std::vector<std::string>& warnings() const { return warnings_; }
+  /// Moves the recovered state out. Call it only once.
+  raft::stored_state take_recovered_state() { return std::move(recovered_state_); }
+
+  // ---- logical log
+
+  /// Adds a write to the next batch. Does no I/O.
+  void apply(raft::storage_write write);
+  bool has_batch() const { return !next_batch_.records.empty() || !next_batch_.received_parts.empty(); }
+  batch take_batch();
+
+  // ---- file I/O
+
+  /// The batch is durable on return. The result has data if the batch completes a received snapshot.
+  /// @throws disk_error, after which all further writes fail
+  raft::staged_snapshot write_batch(const batch& pending);
+  /// Segments are removed one at a time, because hundreds at once would delay the next batch.
+  bool has_compacted_segment() const {
+    return !failed_ && segments_.size() > 1 && segments_.front().last_entry <= keep_after_;
+  }
+  /// Precondition: has_compacted_segment().
+  /// @throws disk_error, after which all further writes fail
+  void remove_compacted_segment();
+  /// Records where the log ends, so that a later loss of its tail is not mistaken for a crash.
+  /// @throws disk_error
+  void mark_clean_shutdown();
+
+  // ---- local snapshots
+
+  /// See `snapshot_stager::write`. A snapshot with the resulting data is published without being copied.
+  raft::staged_snapshot stage_snapshot(const raft::snapshot_part& part) { return local_stager_.write(part); }
+
+  /// The number of syncs since the log was opened. Of a snapshot, only the last sync counts.
+  std::size_t syncs() const { return syncs_; }
+
+ private:
+  /// Returns whether the identity file exists. Throws disk_error if it does not match.
+  bool verify_identity(const log_identity& identity);
+  void check_initialized(const recovery_result& recovery, bool has_identity);
+  void open(recovery_result recovery);
+
+  position end() const { return {terms_.last_index(), terms_.last_term()}; }
+  void apply_snapshot(const raft::snapshot_ptr& snapshot);
+
+  void publish_snapshot(const raft::snapshot& snapshot);
+  void append(const batch& pending);
+  void begin_segment(std::uint64_t number);
+  void mark_durable();
+  void write_atomically(const std::string& name, std::string_view bytes, std::size_t reserved_bytes = 0);
+  void remove_snapshot(position last);
+
+  file_system& files_;
+  log_options options_;
+  replica_id self_;
+  std::vector<std::string> warnings_;
+  raft::stored_state recovered_state_;
+
+  // The logical log, including writes that are not durable yet.
+  batch next_batch_;
+  raft::term_index terms_; ///< its base is the newest snapshot
+  log_index taken_commit_; ///< the highest commit index in any batch taken so far
+
+  // The state on disk.
+  struct segment {
+    std::uint64_t number = 0;
+    log_index last_entry;
+  };
+  std::deque<segment> segments_; ///< the last one is the active segment
+  std::size_t offset_ = 0;       ///< the append offset in the active segment
+  raft::hard_state stored_hard_state_;
+  position stored_base_; ///< the newest snapshot whose file and log record are both durable
+  position stored_end_;
+  log_index stored_commit_;
+  log_index keep_after_; ///< segments without later entries may be removed
+  std::shared_ptr<segment_index> index_;
+  snapshot_stager local_stager_{files_, "local", options_.snapshot_sync_bytes};
+  snapshot_stager received_stager_{files_, "received", options_.snapshot_sync_bytes};
+  snapshot_stager copied_stager_{files_, "copied", options_.snapshot_sync_bytes};
+  bool failed_ = false;
+  std::size_t syncs_ = 0;
+};
+
+} // namespace troupe::disk

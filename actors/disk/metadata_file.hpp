@@ -1,0 +1,64 @@
+#pragma once
+// Small files next to the log. Each holds a CRC32C and one encoded struct, whose `type_name` is the file
+// name.
+
+#include "actors/disk/recover.hpp"
+#include "protocol/added_field.hpp"
+
+#include <algorithm>
+
+namespace troupe::disk {
+
+inline bool file_exists(file_system& files, std::string_view name) {
+  const auto names = files.list();
+  return std::find(names.begin(), names.end(), name) != names.end();
+}
+
+/// Replaces the file atomically and durably.
+/// @throws disk_error
+template <class Metadata>
+void write_metadata(file_system& files, const Metadata& value) {
+  std::string body, header;
+  encoding::write(body, value);
+  encoding::write(header, checksum(body));
+  const std::string name(Metadata::type_name);
+  const auto temporary = name + std::string(temporary_suffix);
+  files.create(temporary, 0);
+  files.write(temporary, 0, header + body);
+  files.sync(temporary);
+  files.rename(temporary, name);
+  files.sync_directory();
+}
+
+/// Returns nothing if the file does not exist.
+/// @throws log_damaged if it is corrupt, disk_error if it cannot be read
+template <class Metadata>
+std::optional<Metadata> read_metadata(file_system& files) {
+  const std::string name(Metadata::type_name);
+  if (!file_exists(files, name))
+    return std::nullopt;
+  const auto bytes = files.read(name);
+  encoding::reader input(bytes);
+  const auto crc = input.raw<std::uint32_t>();
+  if (bytes.size() > sizeof crc && checksum(std::string_view(bytes).substr(sizeof crc)) == crc) {
+    Metadata value;
+    encoding::serializer<Metadata>::read(input, value);
+    if (encoding::skip_added_fields(input))
+      return value;
+  }
+  throw log_damaged(files.path_of(name) + ": is damaged");
+}
+
+/// Where the log ended at the last clean shutdown. Segments are append-only, so this stays a valid lower
+/// bound after later restarts and crashes, and the file is never removed.
+struct shutdown_marker {
+  static constexpr std::string_view type_name = "clean-shutdown";
+  std::uint64_t segment = 0;
+  std::uint64_t durable_bytes = 0;
+  static constexpr auto fields() {
+    return std::tuple{field{"segment", &shutdown_marker::segment},
+                      field{"durable_bytes", &shutdown_marker::durable_bytes}};
+  }
+};
+
+} // namespace troupe::disk

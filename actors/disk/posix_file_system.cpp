@@ -1,0 +1,340 @@
+#include "actors/disk/posix_file_system.hpp"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <chrono>
+#include <cstring>
+#include <filesystem>
+#include <thread>
+
+namespace troupe::disk {
+
+namespace {
+
+constexpr const char* lock_name = "lock";
+constexpr mode_t owner_only = S_IRUSR | S_IWUSR;
+
+/// Whether a file system, a storage appliance or an orchestrator may create this entry on an empty volume.
+bool is_platform_entry(std::string_view name) {
+  constexpr std::array<std::string_view, 6> known{
+      "lost+found", "System Volume Information", "$RECYCLE.BIN", "@eaDir", "#recycle", "#snapshot"};
+  return name.starts_with('.') || std::find(known.begin(), known.end(), name) != known.end();
+}
+
+template <class Call>
+auto retry_on_eintr(Call call) {
+  auto result = call();
+  while (result < 0 && errno == EINTR)
+    result = call();
+  return result;
+}
+
+[[noreturn]] void throw_errno(const std::string& path) {
+  throw disk_error(fmt::format("{}: {}", path, std::strerror(errno)));
+}
+
+/// Returns false and sets errno on failure.
+bool write_all(int descriptor, std::uint64_t offset, std::string_view bytes) {
+  while (!bytes.empty()) {
+    const auto written = retry_on_eintr(
+        [&] { return ::pwrite(descriptor, bytes.data(), bytes.size(), static_cast<off_t>(offset)); });
+    if (written < 0)
+      return false;
+    bytes.remove_prefix(static_cast<std::size_t>(written));
+    offset += static_cast<std::size_t>(written);
+  }
+  return true;
+}
+
+class posix_file final : public file {
+ public:
+  posix_file(std::string path, int descriptor) : path_(std::move(path)), descriptor_(descriptor) {}
+  posix_file(const posix_file&) = delete;
+  posix_file& operator=(const posix_file&) = delete;
+
+  /// The last close of a removed file frees its blocks, which takes too long for an event loop.
+  ~posix_file() override {
+    constexpr off_t large_file_bytes = 32 << 20;
+    struct stat info {};
+    try {
+      if (::fstat(descriptor_, &info) == 0 && info.st_nlink == 0 && info.st_size > large_file_bytes) {
+        std::thread(::close, descriptor_).detach();
+        return;
+      }
+    } catch (const std::exception&) { // NOLINT(bugprone-empty-catch): no thread is available
+    }
+    ::close(descriptor_);
+  }
+
+  std::size_t size() const {
+    struct stat info {};
+    if (::fstat(descriptor_, &info) != 0)
+      throw_errno(path_);
+    return static_cast<std::size_t>(info.st_size);
+  }
+  std::string read(std::uint64_t offset, std::size_t bytes) const override {
+    std::string contents(bytes, '\0');
+    for (std::size_t total = 0; total < contents.size();) {
+      const auto count = retry_on_eintr([&] {
+        return ::pread(descriptor_, contents.data() + total, bytes - total,
+                       static_cast<off_t>(offset + total));
+      });
+      if (count < 0)
+        throw_errno(path_);
+      if (count == 0)
+        contents.resize(total);
+      total += static_cast<std::size_t>(count);
+    }
+    return contents;
+  }
+  void write(std::uint64_t offset, std::string_view bytes) override {
+    if (!write_all(descriptor_, offset, bytes))
+      throw_errno(path_);
+  }
+  void sync() override {
+    if (::fdatasync(descriptor_) != 0)
+      throw_errno(path_);
+  }
+
+ private:
+  std::string path_;
+  int descriptor_;
+};
+
+} // namespace
+
+posix_file_system::posix_file_system(std::string directory, access mode) : directory_(std::move(directory)) {
+  while (directory_.size() > 1 && directory_.back() == '/')
+    directory_.pop_back();
+  if (mode == access::exclusive)
+    make_directory();
+  directory_descriptor_ = ::open(directory_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  if (directory_descriptor_ < 0)
+    throw disk_error(fmt::format("{}: {}", directory_, std::strerror(errno)));
+  if (mode == access::exclusive && posix_file_system::list().empty())
+    sync_parent();
+  mode == access::exclusive ? lock() : probe_lock();
+}
+
+posix_file_system::~posix_file_system() {
+  for (const auto& [name, opened] : open_files_)
+    ::close(opened.descriptor);
+  if (lock_ >= 0)
+    ::close(lock_);
+  if (directory_descriptor_ >= 0)
+    ::close(directory_descriptor_);
+}
+
+void posix_file_system::make_directory() {
+  if (::mkdir(directory_.c_str(), S_IRWXU) != 0 && errno != EEXIST)
+    throw disk_error(fmt::format("{}: {}", directory_, std::strerror(errno)));
+}
+
+/// If a crash lost the directory entry, the replica would restart with an empty log. An existing empty
+/// directory needs this too: its creator may have been killed before the sync.
+void posix_file_system::sync_parent() {
+  const auto parent = std::filesystem::path(directory_) / "..";
+  const int descriptor = ::open(parent.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  if (descriptor < 0 && errno == EACCES)
+    return; // another user created the directory
+  // The parent of a mount point may be on a read-only image, which has no fsync (EINVAL).
+  const bool synced = descriptor >= 0 && (::fsync(descriptor) == 0 || errno == EINVAL);
+  const int error = errno;
+  if (descriptor >= 0)
+    ::close(descriptor);
+  if (!synced)
+    throw disk_error(fmt::format("{}: {}", parent.string(), std::strerror(error)));
+}
+
+void posix_file_system::lock() {
+  lock_ = ::openat(directory_descriptor_, lock_name, O_RDWR | O_CREAT | O_CLOEXEC | O_NONBLOCK, owner_only);
+  if (lock_ < 0)
+    throw_io_error(lock_name);
+  // Retry, because probe_lock() in another process holds the lock briefly.
+  for (int tries = 0; tries < 20; ++tries) {
+    if (::flock(lock_, LOCK_EX | LOCK_NB) == 0)
+      return;
+    if (errno != EWOULDBLOCK)
+      break;
+    std::this_thread::sleep_for(std::chrono::milliseconds(5));
+  }
+  const auto error = errno == EWOULDBLOCK ? "another process uses this directory" : std::strerror(errno);
+  ::close(lock_);
+  ::close(directory_descriptor_);
+  throw disk_error(fmt::format("{}: {}", directory_, error));
+}
+
+void posix_file_system::probe_lock() {
+  const int descriptor = ::openat(directory_descriptor_, lock_name, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+  if (descriptor < 0)
+    return;
+  locked_by_other_process_ = ::flock(descriptor, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK;
+  ::close(descriptor);
+}
+
+int posix_file_system::open_file_descriptor(const std::string& name, int flags) {
+  const int descriptor =
+      ::openat(directory_descriptor_, name.c_str(), flags | O_CLOEXEC | O_NONBLOCK, owner_only);
+  struct stat info {};
+  // Opening a FIFO that has no reader fails with ENXIO.
+  if (descriptor < 0 || ::fstat(descriptor, &info) != 0)
+    throw_io_error(name);
+  if (S_ISREG(info.st_mode))
+    return descriptor;
+  ::close(descriptor);
+  throw disk_error(fmt::format("{}: not a regular file", path_of(name)));
+}
+
+void posix_file_system::throw_io_error(const std::string& name) const {
+  throw_errno(posix_file_system::path_of(name));
+}
+
+std::vector<std::string> posix_file_system::list() {
+  std::vector<std::string> names;
+  std::error_code error;
+  for (std::filesystem::directory_iterator i(directory_, error), end; !error && i != end; i.increment(error))
+    names.push_back(i->path().filename().string());
+  if (error)
+    throw disk_error(fmt::format("{}: {}", directory_, error.message()));
+  std::sort(names.begin(), names.end());
+  std::erase(names, lock_name);
+  std::erase_if(names, is_platform_entry);
+  return names;
+}
+
+std::string posix_file_system::read(const std::string& name) {
+  const posix_file source(path_of(name), open_file_descriptor(name, O_RDONLY));
+  return source.read(0, source.size());
+}
+
+std::unique_ptr<file> posix_file_system::open(const std::string& name) {
+  return std::make_unique<posix_file>(path_of(name), open_file_descriptor(name, O_RDONLY));
+}
+
+std::unique_ptr<file> posix_file_system::open_new(const std::string& name) {
+  return std::make_unique<posix_file>(path_of(name), open_file_descriptor(name, O_RDWR | O_CREAT | O_TRUNC));
+}
+
+posix_file_system::open_file& posix_file_system::open_to_write(const std::string& name) {
+  const auto cached = open_files_.find(name);
+  if (cached != open_files_.end())
+    return cached->second;
+  return cache_descriptor(name, {open_file_descriptor(name, O_WRONLY)});
+}
+
+/// A small cache suffices, because only the newest files are written.
+posix_file_system::open_file& posix_file_system::cache_descriptor(const std::string& name, open_file opened) {
+  constexpr std::size_t max_open_files = 8;
+  if (open_files_.size() == max_open_files)
+    while (!open_files_.empty())
+      close_file(open_files_.begin()->first);
+  return open_files_.emplace(name, opened).first->second;
+}
+
+void posix_file_system::close_file(const std::string& name) {
+  const auto cached = open_files_.find(name);
+  if (cached == open_files_.end())
+    return;
+  ::close(cached->second.descriptor);
+  open_files_.erase(cached);
+}
+
+void posix_file_system::create(const std::string& name, std::size_t reserved_bytes) {
+  close_file(name);
+  const int descriptor = open_file_descriptor(name, O_WRONLY | O_CREAT | O_TRUNC);
+  cache_descriptor(name, {descriptor, reserved_bytes});
+  const auto bytes = static_cast<off_t>(reserved_bytes);
+  if (bytes == 0 || retry_on_eintr([&] { return ::fallocate(descriptor, 0, 0, bytes); }) == 0)
+    return;
+  // Fall back to a sparse file if fallocate is unsupported.
+  if ((errno != EOPNOTSUPP && errno != ENOSYS) ||
+      retry_on_eintr([&] { return ::ftruncate(descriptor, bytes); }) != 0)
+    throw_io_error(name);
+}
+
+/// Zero-fills ahead of small writes. The first write to a preallocated extent changes metadata, which doubles
+/// the cost of the next sync. For a large write that matters less than writing every byte twice.
+void posix_file_system::write(const std::string& name, std::size_t offset, std::string_view bytes) {
+  constexpr std::size_t large_write_bytes = 32 << 10;
+  constexpr std::size_t page_bytes = 4 << 10;
+  constexpr std::size_t fill_bytes = 1 << 20;
+  // Linux caches a large write in large folios, and each later write would then dirty a whole one.
+  static const std::string zeros(16 << 10, '\0');
+  auto& target = open_to_write(name);
+  if (!write_all(target.descriptor, offset, bytes))
+    throw_io_error(name);
+  const auto end = offset + bytes.size();
+  if (bytes.size() >= large_write_bytes) // includes the marker that follows a batch
+    target.filled_bytes = std::max(target.filled_bytes, end + page_bytes);
+  if (end <= target.filled_bytes || end >= target.reserved_bytes)
+    return;
+  target.filled_bytes = std::min(end + fill_bytes, target.reserved_bytes);
+  for (auto next = end; next < target.filled_bytes; next += zeros.size())
+    if (!write_all(target.descriptor, next, std::string_view(zeros).substr(0, target.filled_bytes - next)))
+      throw_io_error(name);
+}
+
+void posix_file_system::truncate(const std::string& name, std::size_t bytes) {
+  auto& target = open_to_write(name);
+  if (retry_on_eintr([&] { return ::ftruncate(target.descriptor, static_cast<off_t>(bytes)); }) != 0)
+    throw_io_error(name);
+  target.reserved_bytes = std::min(target.reserved_bytes, bytes);
+}
+
+/// A failed sync is never retried: the kernel may have dropped the dirty pages and would report success.
+void posix_file_system::sync(const std::string& name) {
+  const int descriptor = open_to_write(name).descriptor;
+  if (::fdatasync(descriptor) != 0)
+    throw_io_error(name);
+  // Data synced to an unlinked file is still lost, and an unlinked lock file no longer excludes other
+  // processes.
+  check_not_unlinked(name, descriptor);
+  if (lock_ >= 0)
+    check_not_unlinked(lock_name, lock_);
+}
+
+/// Requests only the link count. After a file's timestamps are read, Linux gives its next change a
+/// fine-grained timestamp, which made the following sync 40 % slower.
+void posix_file_system::check_not_unlinked(const std::string& name, int descriptor) const {
+  struct statx info {};
+  if (::statx(descriptor, "", AT_EMPTY_PATH, STATX_NLINK, &info) != 0)
+    throw_io_error(name);
+  if (info.stx_nlink == 0)
+    throw disk_error(fmt::format("{}: was removed while it was in use", posix_file_system::path_of(name)));
+}
+
+void posix_file_system::rename(const std::string& from, const std::string& to) {
+  close_file(to);
+  if (::renameat(directory_descriptor_, from.c_str(), directory_descriptor_, to.c_str()) != 0)
+    throw_io_error(from);
+  if (auto cached = open_files_.extract(from)) {
+    cached.key() = to;
+    open_files_.insert(std::move(cached));
+  }
+}
+
+void posix_file_system::move_into(const std::string& subdirectory, const std::string& name) {
+  posix_file_system target(path_of(subdirectory), access::exclusive); // creates it durably
+  file_system::move_into(subdirectory, name);
+  target.sync_directory();
+}
+
+void posix_file_system::remove(const std::string& name) {
+  close_file(name);
+  if (::unlinkat(directory_descriptor_, name.c_str(), 0) != 0)
+    throw_io_error(name);
+}
+
+void posix_file_system::sync_directory() {
+  if (::fsync(directory_descriptor_) != 0)
+    throw disk_error(fmt::format("{}: {}", directory_, std::strerror(errno)));
+}
+
+} // namespace troupe::disk

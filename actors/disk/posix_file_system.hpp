@@ -1,0 +1,71 @@
+#pragma once
+
+#include "actors/disk/file_system.hpp"
+
+#include <map>
+
+namespace troupe::disk {
+
+/// A directory accessed through POSIX calls. A lock file restricts it to one writing process.
+class posix_file_system : public file_system {
+ public:
+  enum class access {
+    exclusive, ///< creates the directory if necessary, and locks it
+    unlocked   ///< takes no lock: a log opened this way must only be read
+  };
+  posix_file_system(std::string directory, access mode);
+  ~posix_file_system() override;
+
+  /// Whether another process held the lock when the directory was opened.
+  bool is_locked_by_other_process() const { return locked_by_other_process_; }
+  posix_file_system(const posix_file_system&) = delete;
+  posix_file_system& operator=(const posix_file_system&) = delete;
+
+  /// Makes this directory's own name durable.
+  void sync_parent();
+
+  /// Skips the lock file, hidden entries, and those that platforms put on a volume, such as `lost+found`.
+  std::vector<std::string> list() override;
+  std::string read(const std::string& name) override;
+  std::unique_ptr<file> open(const std::string& name) override;
+  std::unique_ptr<file> open_new(const std::string& name) override;
+  void create(const std::string& name, std::size_t reserved_bytes) override;
+  void write(const std::string& name, std::size_t offset, std::string_view bytes) override;
+  void truncate(const std::string& name, std::size_t bytes) override;
+  void sync(const std::string& name) override;
+  void rename(const std::string& from, const std::string& to) override;
+  void move_into(const std::string& subdirectory, const std::string& name) override;
+  void remove(const std::string& name) override;
+  void sync_directory() override;
+  std::string path_of(const std::string& name) const override { return directory_ + '/' + name; }
+
+ protected:
+  void close_file(const std::string& name);
+
+ private:
+  struct open_file {
+    int descriptor;
+    std::size_t reserved_bytes = 0;
+    std::size_t filled_bytes = 0; ///< space past this offset is preallocated but unwritten
+  };
+
+  void make_directory();
+  void lock();
+  void probe_lock();
+  /// Opens a regular file. Rejects other file types, without blocking on a FIFO.
+  int open_file_descriptor(const std::string& name, int flags);
+  /// Returns the cached descriptor, or opens and caches one.
+  open_file& open_to_write(const std::string& name);
+  open_file& cache_descriptor(const std::string& name, open_file opened);
+  /// Throws if the open file has been unlinked.
+  void check_not_unlinked(const std::string& name, int descriptor) const;
+  [[noreturn]] void throw_io_error(const std::string& name) const;
+
+  std::string directory_;
+  int directory_descriptor_ = -1;
+  int lock_ = -1;
+  bool locked_by_other_process_ = false;
+  std::map<std::string, open_file> open_files_;
+};
+
+} // namespace troupe::disk

@@ -1,0 +1,35 @@
+#pragma once
+// The interface between the log store actor and the disk.
+
+#include "protocol/raft/step.hpp"
+
+#include <functional>
+#include <optional>
+#include <string>
+
+namespace troupe::actors {
+
+struct sync_result {
+  std::string error; ///< empty on success; otherwise a one-line message, and the replica must stop
+  raft::staged_snapshot staged = {}; ///< has data if the last part of a snapshot was written
+};
+
+/// The log store's backend, on disk or in memory.
+class storage {
+ public:
+  using sync_callback = std::function<void(const sync_result&)>;
+
+  virtual ~storage() = default;
+  /// Loads the state that an earlier run persisted.
+  virtual raft::stored_state load() = 0;
+  /// Buffers a write, which the next sync makes durable.
+  virtual void apply(raft::storage_write update) = 0;
+  /// Makes all buffered writes durable. Either completes synchronously and returns the result, or returns
+  /// nullopt and calls `on_done` later, on the caller's thread. Only one sync runs at a time; writes buffered
+  /// meanwhile wait for the next one. An error in later background work goes to the most recent `on_done`.
+  virtual std::optional<sync_result> sync(sync_callback on_done) = 0;
+  /// Writes the next part of a local snapshot, independently of the log. Calls `on_done` once, on any thread.
+  virtual void stage_snapshot(raft::snapshot_part part, sync_callback on_done) = 0;
+};
+
+} // namespace troupe::actors

@@ -1,0 +1,14 @@
+#pragma once
+// Converts parsed JSON to messages. Private to actors/json.
+
+#include "actors/json/codec.hpp"
+
+#include <rapidjson/document.h>
+
+namespace troupe::json {
+
+using json_value = rapidjson::Value;
+
+decode_result read_message(const json_value& root, const directory& replicas, const limits& transport);
+
+} // namespace troupe::json

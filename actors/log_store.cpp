@@ -1,0 +1,84 @@
+#include "actors/log_store.hpp"
+
+namespace troupe::actors {
+
+log_store::log_store(caf::actor_config& config, handles_ptr<consensus_handles> actors, storage* backend,
+                     host host_callbacks)
+    : actor_base(config, actor_kind::log_store, std::move(actors), std::move(host_callbacks)),
+      storage_(backend) {}
+
+log_store::behavior_type log_store::make_behavior() {
+  return {
+      [this](write& request) { on_write(request); },
+      [this](const sync_done& completion) {
+        on_sync_done({completion.error, completion.received});
+      },
+      [this](write_snapshot& request) { stage_snapshot(std::move(request.part)); },
+      [this](snapshot_written& completion) {
+        if (!stop_on_error(completion.error))
+          send(actors_->raft_listener, std::move(completion));
+      },
+  };
+}
+
+void log_store::on_write(write& request) {
+  applied_.number = request.number;
+  if (request.update.snapshot && request.update.snapshot->last_index > applied_.index) {
+    applied_.index = request.update.snapshot->last_index;
+    applied_.term = request.update.snapshot->last_term;
+  }
+  if (!request.update.entries.empty()) {
+    applied_.index = request.update.entries.back()->index;
+    applied_.term = request.update.entries.back()->term;
+  } else if (request.update.truncate_after && *request.update.truncate_after < applied_.index) {
+    // The log now ends at an older entry whose term this actor does not know. Raft needs no report for it.
+    applied_.index = {};
+    applied_.term = {};
+  }
+  storage_->apply(std::move(request.update));
+  if (!syncing_)
+    begin_sync();
+}
+
+void log_store::begin_sync() {
+  syncing_ = applied_;
+  sync_started_at_ = now();
+  const trace::context cause{trace::current.cause, trace::current.lamport, "disk"};
+  const auto result = storage_->sync([self = log_store_actor{this}, cause](const sync_result& outcome) {
+    const trace::context_scope trace_scope(cause); // the callback may run on another thread
+    caf::anon_send(self, sync_done{outcome.error, outcome.staged});
+  });
+  if (result)
+    on_sync_done(*result);
+}
+
+void log_store::stage_snapshot(raft::snapshot_part part) {
+  const trace::context cause{trace::current.cause, trace::current.lamport, "disk"};
+  storage_->stage_snapshot(std::move(part),
+                           [self = log_store_actor{this}, cause](const sync_result& outcome) {
+                             const trace::context_scope trace_scope(cause);
+                             caf::anon_send(self, snapshot_written{outcome.staged, outcome.error});
+                           });
+}
+
+/// A storage error is fatal: after a failed sync, the contents of the disk are unknown.
+bool log_store::stop_on_error(const std::string& error) {
+  if (error.empty())
+    return false;
+  host_.fatal("storage failure: " + error);
+  quit();
+  return true;
+}
+
+void log_store::on_sync_done(const sync_result& result) {
+  if (stop_on_error(result.error))
+    return;
+  auto stored = *std::exchange(syncing_, std::nullopt);
+  stored.sync_time = now() - sync_started_at_;
+  stored.received = result.staged;
+  send(actors_->raft, stored);
+  if (applied_.number > stored.number)
+    begin_sync();
+}
+
+} // namespace troupe::actors

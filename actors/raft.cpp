@@ -1,0 +1,293 @@
+#include "actors/raft.hpp"
+
+#include "protocol/invariant.hpp"
+#include "protocol/raft/membership_planner.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <iterator>
+
+namespace troupe::actors {
+
+namespace {
+
+std::string describe(const raft::soft_state& state) {
+  switch (state.role) {
+  case raft::role_kind::leader:
+    return fmt::format("term {}: became leader", state.term.value);
+  case raft::role_kind::candidate:
+    return fmt::format("term {}: became candidate", state.term.value);
+  case raft::role_kind::pre_candidate:
+    return fmt::format("term {}: became pre-candidate", state.term.value);
+  case raft::role_kind::follower:
+    break;
+  }
+  if (state.leader == no_replica)
+    return fmt::format("term {}: became follower, leader unknown", state.term.value);
+  return fmt::format("term {}: became follower of {}", state.term.value, to_string(state.leader));
+}
+
+} // namespace
+
+raft_runner::raft_runner(caf::actor_config& config, handles_ptr<consensus_handles> handles, raft_setup setup,
+                         host env)
+    : actor_base(config, actor_kind::raft, std::move(handles), std::move(env)),
+      after_step_(std::move(setup.after_step)),
+      core_(setup.self, std::move(setup.initial_config), setup.options, now(), std::move(setup.recovered)),
+      router_on_other_thread_(setup.router_on_other_thread),
+      commits_(core_.log(), setup.commit_window_bytes) {}
+
+raft_runner::behavior_type raft_runner::make_behavior() {
+  return {
+      [this](raft::received& message) { step(std::move(message)); },
+      [this](propose& proposal) { batch_proposals(proposal); },
+      [this](const write_done& completion) { on_write_done(completion); },
+      [this](advance_time) { step(raft::advance_time{}); },
+      [this](read_requests& request) { step(raft::read_index{std::move(request.ids)}); },
+      [this](locate_leader request) {
+        awaiting_contact_after_ = request.newer_than;
+        report_leader_contact();
+      },
+      [this](snapshot_taken& snapshot) {
+        step(raft::compact{snapshot.last_index, std::move(snapshot.data), snapshot.keep_entries,
+                           snapshot.time});
+      },
+      [this](transfer_leadership request) {
+        if (request.to == no_replica)
+          request.to = raft::pick_transferee(core_, now());
+        if (request.to != no_replica)
+          step(raft::transfer_leadership{request.to});
+      },
+      [this](reconfigure& request) { step(raft::reconfigure{std::move(request.configuration)}); },
+      [this](desired_members& desired) {
+        desired_members_ = std::move(desired.ids);
+        reconcile_membership();
+      },
+      [this](flush) { step(raft::propose{std::exchange(batch_, {})}); },
+      [this](const raft_tick& tick) { on_tick(tick); },
+      [this](set_log_clock update) { log_origin_.emplace(update.origin_us); },
+      [this](commit_credit) {
+        commits_.return_credit();
+        deliver_commits();
+      },
+      [this](storage_stats_request) {
+        send(actors_->raft_listener, storage_stats{core_.stored_index(), sync_latency_});
+      },
+      [this](raft::apply_progress report) { step(report); },
+      [this](raft::connection_closed event) { step(event); },
+      [this](start) { on_start(); },
+  };
+}
+
+void raft_runner::on_start() {
+  send(actors_->peer_network, role_changed{core_.soft_state()});
+  send(actors_->raft_listener, role_changed{core_.soft_state()});
+  step(raft::deadline_passed{});
+}
+
+bool raft_runner::has_queued_requests() const {
+  const auto has_messages = [this](actor_kind kind) { return actors_->mailboxes.depth(kind) > 0; };
+  return has_messages(actor_kind::raft) || (!router_on_other_thread_ && (has_messages(actor_kind::network) ||
+                                                                         has_messages(actor_kind::router)));
+}
+
+/// Batches requests that arrive together into one append. A flush message travels the request path; when it
+/// returns, all earlier requests have arrived. A single request is proposed without waiting.
+void raft_runner::batch_proposals(propose& proposal) {
+  if (proposal.base && !batch_.empty()) // outcomes must stay in proposal order
+    step(raft::propose{std::exchange(batch_, {})});
+  if (proposal.base || (batch_.empty() && !has_queued_requests()))
+    return step(raft::propose{std::move(proposal.requests), proposal.base});
+  if (batch_.empty())
+    send(actors_->request_path, flush{});
+  batch_.insert(batch_.end(), std::make_move_iterator(proposal.requests.begin()),
+                std::make_move_iterator(proposal.requests.end()));
+}
+
+wall_time raft_runner::log_time(instant at) const {
+  using namespace std::chrono;
+  return {log_origin_ ? floor<milliseconds>(*log_origin_ + floor<microseconds>(at.since_start)).count() : 0};
+}
+
+void raft_runner::step(raft::input input) {
+  try {
+    const auto at = now();
+    auto output = core_.step(at, std::move(input), log_time(at));
+    if (after_step_)
+      after_step_(core_, output);
+    apply_effects(output);
+  } catch (const invariant_violation& violation) {
+    host_.fatal(fmt::format("invariant violation: {}", violation.what()));
+    quit();
+  }
+}
+
+void raft_runner::apply_effects(raft::effects& output) {
+  if (output.soft_state) {    // first, because outgoing messages include the leader's id
+    desired_members_.clear(); // the next leader's router sets this again
+    host_.log(log_level::info, describe(*output.soft_state));
+    send(actors_->peer_network, role_changed{*output.soft_state});
+    send(actors_->raft_listener, role_changed{*output.soft_state});
+  }
+  if (output.stall)
+    host_.log(log_level::warning,
+              fmt::format("stepped down: the {} has stalled",
+                          output.stall == raft::stall_kind::storage ? "disk" : "state machine"));
+  // Must precede timeout_now: lease reads are unsafe once the transferee is elected.
+  if (output.lease_expired)
+    send(actors_->raft_listener, lease_expired{});
+  // The router must see a commit, or lose its lease, before the peers see that commit. Otherwise a follower
+  // could acknowledge a write that a later lease read on this node misses.
+  if (output.install_snapshot)
+    commits_.push(
+        install_snapshot{output.install_snapshot, output.install_snapshot == output.write.snapshot});
+  if (output.replay_up_to)
+    commits_.push(core_.log().first_index(), *output.replay_up_to);
+  if (!output.committed.empty()) {
+    flush_outcomes();
+    commits_.push(committed{std::move(output.committed), output.reply_to_clients});
+  }
+  deliver_commits();
+
+  send_to_peers(std::move(output.send_now)); // before the write, so that followers persist in parallel
+  if (!output.write.empty()) {
+    const auto number = gate_.next_write();
+    pending_writes_.emplace_back(number, now());
+    send(actors_->log_store, write{number, std::move(output.write)});
+  }
+  send_to_peers(gate_.hold(std::move(output.send_after_persist)));
+  const bool any_rejected =
+      std::any_of(output.outcomes.begin(), output.outcomes.end(),
+                  [](const auto& outcome) { return outcome.reason != raft::reject_reason::none; });
+  outcomes_.insert(outcomes_.end(), std::make_move_iterator(output.outcomes.begin()),
+                   std::make_move_iterator(output.outcomes.end()));
+  if (any_rejected || !router_on_other_thread_)
+    flush_outcomes();
+  if (!output.ready_reads.empty()) {
+    commits_.push(reads_ready{std::move(output.ready_reads)});
+    deliver_commits();
+  }
+  if (!output.rejected_reads.empty())
+    send(actors_->raft_listener, reads_rejected{std::move(output.rejected_reads)});
+  if (output.backpressure_released)
+    send(actors_->raft_listener, backpressure_released{});
+  if (output.leader_hint)
+    send(actors_->raft_listener, leader_contact{*output.leader_hint, true});
+  if (const auto& lost = output.lost_entries)
+    send(actors_->peer_network, follower_lost_entries{lost->follower, lost->match});
+  if (output.input_error && ++rejected_inputs_ == 1)
+    host_.log(log_level::warning,
+              fmt::format("Raft input rejected: {} (further messages suppressed)", *output.input_error));
+  if (awaiting_contact_after_)
+    report_leader_contact();
+  publish_timeout_extension();
+  arm_timer(output.next_deadline);
+}
+
+void raft_runner::deliver_commits() {
+  while (auto next = commits_.pop())
+    std::visit([this](auto& message) { send(actors_->raft_listener, std::move(message)); }, *next);
+}
+
+void raft_runner::publish_timeout_extension() {
+  const auto extension = core_.response_timeout() - core_.settings().election_timeout_max;
+  if (extension == timeout_extension_)
+    return;
+  if (timeout_extension_ == duration::zero())
+    host_.log(log_level::warning, "slow disk or network: extending timeouts");
+  else if (extension == duration::zero())
+    host_.log(log_level::info, "latency is back to normal: using the configured timeouts");
+  timeout_extension_ = extension;
+  send(actors_->raft_listener, timeouts_extended{extension});
+}
+
+void raft_runner::flush_outcomes() {
+  if (!outcomes_.empty())
+    send(actors_->raft_listener, proposal_outcomes{std::exchange(outcomes_, {})});
+}
+
+void raft_runner::report_leader_contact() {
+  if (core_.role() != raft::role_kind::follower || core_.known_leader() == no_replica ||
+      core_.last_leader_contact() <= *awaiting_contact_after_)
+    return;
+  awaiting_contact_after_.reset();
+  send(actors_->raft_listener, leader_contact{core_.known_leader()});
+}
+
+void raft_runner::send_to_peers(std::vector<raft::outgoing> messages) {
+  if (!messages.empty())
+    send(actors_->peer_network, outbound{std::move(messages)});
+}
+
+void raft_runner::on_write_done(const write_done& completion) {
+  send_to_peers(gate_.release(completion.number));
+  sync_latency_.add(completion.sync_time);
+  const auto latency = pending_writes_.empty() ? duration::zero() : now() - pending_writes_.front().second;
+  while (!pending_writes_.empty() && pending_writes_.front().first <= completion.number)
+    pending_writes_.pop_front();
+  step(raft::stored{completion.index, completion.term, latency, completion.received});
+}
+
+// ---- tracing
+
+raft_view raft_runner::current_view() {
+  raft_view view{core_.role(),
+                 core_.term(),
+                 core_.voted_for(),
+                 core_.known_leader(),
+                 core_.log().last_index(),
+                 core_.log().last_term(),
+                 core_.commit_index(),
+                 {duration(0)}};
+  // A lease counts only after the leader has committed an entry of its term, as in the lease checker.
+  const auto* leader = core_.as_leader();
+  if (!leader || view.commit < leader->term_start || core_.active_configuration().voters.size() < 2)
+    return view;
+  const auto received_at = message_begin();
+  if (const auto until = core_.lease_until();
+      until > (host_.clock ? host_.clock->to_local(received_at) : received_at))
+    view.lease_until = host_.clock ? std::max(host_.clock->from_local(until), received_at) : until;
+  return view;
+}
+
+trace::message_header::print_fn raft_runner::pack_changes(trace::packer& out) {
+  const auto view = current_view();
+  if (last_traced_ && *last_traced_ == view)
+    return [](trace::unpacker&, trace::json_writer&) {};
+  trace::pack_changes(out, last_traced_, view);
+  last_traced_ = view;
+  return [](trace::unpacker& in, trace::json_writer& json) {
+    json.key("raft");
+    trace::print_changes<raft_view>(in, json);
+  };
+}
+
+// ---- deadlines
+
+void raft_runner::arm_timer(instant deadline) {
+  deadline_ = deadline;
+  if (timers_.add(deadline))
+    send_at(deadline, raft_tick{deadline});
+}
+
+void raft_runner::on_tick(const raft_tick& tick) {
+  timers_.on_fired(tick.deadline);
+  if (now() >= deadline_)
+    step(raft::deadline_passed{});
+  else
+    arm_timer(deadline_);
+  reconcile_membership();
+  for (const auto& line : transfers_.poll(core_, now()))
+    host_.log(log_level::info, line);
+}
+
+/// Proposes at most one membership change. The next tick continues.
+void raft_runner::reconcile_membership() {
+  if (desired_members_.empty() || core_.role() != raft::role_kind::leader)
+    return;
+  if (auto change = raft::next_membership_change(desired_members_, core_, now()))
+    step(std::move(*change));
+}
+
+} // namespace troupe::actors

@@ -1,0 +1,108 @@
+#pragma once
+#include "actors/runtime/actor_base.hpp"
+#include "actors/runtime/commit_queue.hpp"
+#include "actors/runtime/deadline_timers.hpp"
+#include "actors/runtime/transfer_reporter.hpp"
+#include "protocol/raft/core.hpp"
+#include "protocol/raft/durability_gate.hpp"
+
+#include <deque>
+#include <vector>
+
+namespace troupe::actors {
+
+/// Called after each Raft step, for invariant checkers. Must not throw.
+using step_observer = std::function<void(const raft::core&, const raft::effects&)>;
+
+/// Constructor arguments of the Raft actor.
+struct raft_setup {
+  replica_id self;
+  raft::configuration initial_config;
+  raft::options options;
+  raft::stored_state recovered;
+  /// Optional hook, called after each step and before its effects are applied.
+  step_observer after_step = nullptr;
+  /// Each message to a router on another thread costs a wakeup, so requests and outcomes are batched.
+  bool router_on_other_thread = false;
+  std::size_t commit_window_bytes = commit_queue::default_window_bytes;
+};
+
+/// The part of the core's state that traces record.
+struct raft_view {
+  static constexpr std::string_view type_name = "raft_view";
+  raft::role_kind role = raft::role_kind::follower;
+  term_number term;
+  replica_id voted_for = no_replica;
+  replica_id leader = no_replica;
+  log_index last_index;
+  term_number last_term;
+  log_index commit;
+  instant lease_until; ///< on the actor system's clock; 0: no lease
+  bool operator==(const raft_view&) const = default;
+  static constexpr auto fields() {
+    return std::tuple{field{"role", &raft_view::role},
+                      field{"term", &raft_view::term},
+                      field{"voted_for", &raft_view::voted_for},
+                      field{"leader", &raft_view::leader},
+                      field{"last_index", &raft_view::last_index},
+                      field{"last_term", &raft_view::last_term},
+                      field{"commit", &raft_view::commit},
+                      field{"lease_until", &raft_view::lease_until}};
+  }
+};
+
+/// The Raft actor: feeds inputs to raft::core and applies its effects in order. Contains no Raft rules.
+class raft_runner : public actor_base<raft_actor, consensus_handles> {
+ public:
+  raft_runner(caf::actor_config& config, handles_ptr<consensus_handles> handles, raft_setup setup, host env);
+  const char* name() const override { return "raft"; }
+  behavior_type make_behavior() override;
+
+  /// For inspection by tests. Only valid while no actor is running.
+  const raft::core& core() const { return core_; }
+
+ protected:
+  trace::message_header::print_fn pack_changes(trace::packer& out) override;
+  void begin_recording() override { last_traced_.reset(); }
+
+ private:
+  raft_view current_view();
+  void on_start();
+  void step(raft::input input);
+  wall_time log_time(instant at) const;
+  void apply_effects(raft::effects& output);
+  void batch_proposals(propose& proposal);
+  void flush_outcomes();
+  void deliver_commits();
+  bool has_queued_requests() const;
+  void report_leader_contact();
+  void publish_timeout_extension();
+  void arm_timer(instant deadline);
+  void on_tick(const raft_tick& tick);
+  void on_write_done(const write_done& completion);
+  void reconcile_membership();
+  void send_to_peers(std::vector<raft::outgoing> messages);
+
+  step_observer after_step_;
+  raft::core core_;
+  raft::durability_gate gate_;
+  std::deque<std::pair<std::uint64_t, instant>> pending_writes_; ///< number and time of issue, oldest first
+  duration timeout_extension_{0};                                ///< as last sent to the router
+  std::optional<std::chrono::microseconds> log_origin_; ///< see set_log_clock; empty: log time stands still
+  bool router_on_other_thread_;
+  std::vector<client_request> batch_;
+  std::vector<raft::proposal_outcome> outcomes_; ///< not yet sent to the router
+  commit_queue commits_;
+  transfer_reporter transfers_;
+  histogram sync_latency_;
+  std::optional<instant> awaiting_contact_after_; ///< the router waits for leader contact after this time
+
+  instant deadline_ = never;
+  deadline_timers timers_;
+  std::uint64_t rejected_inputs_ = 0;
+  std::vector<replica_id> desired_members_; ///< sorted; empty: no change requested
+
+  std::optional<raft_view> last_traced_; ///< baseline for the next trace delta
+};
+
+} // namespace troupe::actors

@@ -1,0 +1,77 @@
+#include "actors/runtime/event_loop.hpp"
+
+#include "actors/trace/context.hpp"
+#include "actors/trace/recorder.hpp"
+
+#include <boost/asio/executor_work_guard.hpp>
+#include <boost/asio/post.hpp>
+
+#include <algorithm>
+
+namespace troupe::network {
+
+namespace {
+
+/// In a pipeline each reply can release the next command, thousands of times. These bounds keep that from
+/// starving sockets, timers and signals.
+constexpr int max_rounds_without_poll = 4;
+constexpr std::size_t max_messages_per_round = 64;
+
+} // namespace
+
+void event_loop::bind_to_this_thread() {
+  actors_.enable_cross_thread_sends([this] { asio::post(io_, [] {}); });
+}
+
+void event_loop::run(std::function<instant()> before_sleep) {
+  const auto work = asio::make_work_guard(io_);
+  before_sleep_ = std::move(before_sleep);
+  while (!stopped_.load(std::memory_order_relaxed)) {
+    const auto next = run_actors();
+    wait(actors_.runnable() > 0 ? actors_.now() : std::min(next, actors_.next_timer()));
+  }
+  actors_.run_jobs(); // drain the messages that arrived before stop()
+  before_sleep_();
+  before_sleep_ = nullptr;
+}
+
+instant event_loop::run_actors() {
+  actors_.fire_due_timers();
+  auto next = never;
+  int rounds = 0;
+  do { // before_sleep may submit new work to the actors
+    actors_.run_jobs(max_messages_per_round);
+    next = before_sleep_();
+  } while (actors_.runnable() > 0 && ++rounds < max_rounds_without_poll);
+  return next;
+}
+
+/// The calling actor is not in the run queue, so it is not entered again.
+bool event_loop::run_nested() {
+  if (stopped_ || !before_sleep_)
+    return false;
+  const trace::context_scope unrelated_to_caller({});
+  const auto callers_record = std::exchange(trace::unfinished, {});
+  wait(actors_.now());
+  run_actors();
+  trace::unfinished = callers_record;
+  return true;
+}
+
+/// Blocks until the next event or the deadline, then handles the other ready events. The batch is bounded so
+/// that I/O cannot starve the actors' timers.
+void event_loop::wait(instant deadline) {
+  const std::chrono::steady_clock::time_point end(deadline.since_start);
+  auto events = deadline == never          ? io_.run_one()
+                : actors_.now() < deadline ? io_.run_one_until(end)
+                                           : io_.poll_one();
+  while (events > 0 && events < max_events_ && io_.poll_one() > 0)
+    ++events;
+}
+
+void event_loop::stop() {
+  stopped_ = true;
+  asio::post(io_, [] {});
+}
+
+} // namespace troupe::network

@@ -1,0 +1,55 @@
+#pragma once
+// A single-threaded loop that runs actors, their timers and Asio handlers (sockets, signals, posted work).
+
+#include "actors/runtime/asio.hpp"
+#include "actors/runtime/loop_scheduler.hpp"
+
+#include <boost/asio/io_context.hpp>
+
+#include <atomic>
+#include <functional>
+
+namespace troupe::network {
+
+class event_loop {
+ public:
+  /// @param max_events  I/O events to handle before the actors run again; each extra poll costs a system call
+  explicit event_loop(actors::loop_scheduler& actors, std::size_t max_events = 1'000)
+      : actors_(actors), max_events_(max_events) {
+    bind_to_this_thread();
+  }
+  /// Clears the wake-up callback, because the actors outlive the loop.
+  ~event_loop() {
+    actors_.enable_cross_thread_sends([] {});
+  }
+  event_loop(const event_loop&) = delete;
+  event_loop& operator=(const event_loop&) = delete;
+
+  asio::io_context& io() { return io_; }
+
+  /// Makes the calling thread the one that runs the actors. Other threads may send them messages.
+  void bind_to_this_thread();
+
+  /// Runs until `stop`, on the thread that the loop is bound to.
+  /// @param before_sleep  called when all actors are idle, and regularly while they are not; returns the
+  /// deadline for its next call
+  void run(std::function<instant()> before_sleep = [] { return never; });
+  /// For an actor that is in the middle of a long message: handles the ready events and timers, and runs the
+  /// other actors, without blocking. Returns false after `stop`.
+  bool run_nested();
+  /// Thread-safe. Call at most once.
+  void stop();
+
+ private:
+  /// Returns the deadline of `before_sleep_`.
+  instant run_actors();
+  void wait(instant deadline);
+
+  actors::loop_scheduler& actors_;
+  std::size_t max_events_;
+  std::function<instant()> before_sleep_;
+  asio::io_context io_{1};
+  std::atomic<bool> stopped_{false};
+};
+
+} // namespace troupe::network

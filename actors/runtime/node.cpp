@@ -1,0 +1,38 @@
+#include "actors/runtime/node.hpp"
+
+#include "actors/log_store.hpp"
+
+namespace troupe::actors {
+
+node::node(caf::actor_system& system, std::shared_ptr<consensus_handles> handles, raft_setup raft,
+           storage& disk, host& node_host)
+    : consensus_(std::move(handles)) {
+  node_host.self = raft.self;
+  // Both of these may throw, so they come before any other actor is spawned.
+  raft.recovered = disk.load();
+  const auto& stored = raft.recovered;
+  startup_ = {stored.snapshot ? stored.snapshot->data->size() : 0, stored.snapshot_index(),
+              std::max(stored.commit, stored.snapshot_index())};
+  consensus_->raft = spawn<raft_runner>(system, actor_kind::raft, consensus_, std::move(raft), node_host);
+  consensus_->log_store = spawn<log_store>(system, actor_kind::log_store, consensus_, &disk, node_host);
+}
+
+void node::start() { caf::anon_send(consensus_->raft, actors::start{}); }
+
+void node::transfer_leadership(replica_id to) {
+  caf::anon_send(consensus_->raft, actors::transfer_leadership{to});
+}
+
+void node::stop() {
+  for (const auto& running : actors())
+    caf::anon_send_exit(running, caf::exit_reason::user_shutdown);
+}
+
+std::vector<caf::actor> node::actors() const {
+  std::vector<caf::actor> spawned;
+  std::copy_if(actors_.begin(), actors_.end(), std::back_inserter(spawned),
+               [](const caf::actor& handle) { return static_cast<bool>(handle); });
+  return spawned;
+}
+
+} // namespace troupe::actors

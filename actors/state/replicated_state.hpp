@@ -1,0 +1,147 @@
+#pragma once
+// Tracks how far a state has applied the log, and takes and loads its snapshots in parts. Used by both
+// routers.
+
+#include "actors/messages.hpp"
+#include "protocol/stable_hasher.hpp"
+#include "protocol/state_checksum.hpp"
+#include "protocol/state_machine.hpp"
+
+#include <memory>
+#include <optional>
+#include <string>
+
+namespace troupe::actors {
+
+/// What the router will load from storage when the node starts.
+struct startup_work {
+  std::uint64_t snapshot_bytes = 0;
+  log_index snapshot_index;
+  log_index commit; ///< the entries up to here follow the snapshot
+};
+
+struct snapshot_options {
+  /// The least amount of entries between two snapshots, in bytes; see `maybe_begin_snapshot`. 0 disables
+  /// snapshots.
+  std::size_t snapshot_after_bytes = 8 << 20;
+  /// Bytes to serialize per step. The default takes about 0.25 ms.
+  std::size_t snapshot_chunk_bytes = 128 << 10;
+  /// False for a node that has neither a disk nor peers. It compacts its log with empty snapshots.
+  bool needs_data = true;
+};
+
+class replicated_state {
+ public:
+  /// @param state  must outlive this object
+  /// @param version  the command version that labels checksums
+  replicated_state(snapshottable& state, snapshot_options options, std::uint32_t version = 1)
+      : state_(state), options_(options), version_(version) {}
+
+  /// Index and term of the last applied entry.
+  log_index applied() const { return applied_; }
+  term_number applied_term() const { return applied_term_; }
+
+  /// Called after each entry has been applied to the state.
+  /// @param allocated_bytes  what applying it has allocated, if that can be much more than its size
+  void record_applied(const raft::entry& entry, std::size_t allocated_bytes = 0);
+
+  // ---- loading. The functions return an error message if the snapshot cannot be parsed, and propagate the
+  // exceptions of `snapshot_data`.
+
+  struct load_progress {
+    raft::snapshot_ptr snapshot;
+    std::uint64_t bytes = 0; ///< parsed so far
+  };
+  /// Aborts any snapshot that is being taken or loaded.
+  void begin_load(const install_snapshot& message);
+  /// Parses one chunk, and replaces the state after the last. Precondition: `loading()` is not null.
+  std::optional<std::string> load_chunk();
+  /// Loads a snapshot in one step.
+  std::optional<std::string> load_snapshot(const install_snapshot& message);
+  /// Null unless a snapshot is being loaded.
+  const load_progress* loading() const { return load_ ? &load_->progress : nullptr; }
+
+  // ---- taking. The caller sends each part to the log store, and passes the responses to `on_part_written`.
+
+  /// Starts a snapshot if the entries since the last one exceed its stored size, and half of its uncompressed
+  /// size. The first rule bounds the disk writes, the second the CPU time.
+  void maybe_begin_snapshot();
+  /// Starts a snapshot that also computes the state checksum. Aborts any snapshot in progress.
+  void begin_checksum();
+  bool is_snapshotting() const { return pending_.has_value(); }
+  /// Whether parts remain, and the log store can take another.
+  bool can_write_part() const {
+    return pending_ && pending_->writer && parts_in_flight_ < max_parts_in_flight;
+  }
+  /// Whether the next part should precede further entries. Every value that is overwritten during a snapshot
+  /// exists twice, so the snapshot must outrun the writes.
+  bool is_part_overdue() const { return can_write_part() && pending_->offset < pending_->due_offset; }
+  /// Whether further entries must wait, because the log store does not keep up with the overdue parts.
+  bool is_far_behind() const {
+    constexpr std::uint64_t max_overdue_parts = 512;
+    return pending_ && pending_->writer &&
+           pending_->due_offset > pending_->offset + max_overdue_parts * options_.snapshot_chunk_bytes;
+  }
+  /// Precondition: can_write_part().
+  write_snapshot write_part();
+  /// Returns the message for Raft once the snapshot is complete.
+  std::optional<snapshot_taken> on_part_written(const snapshot_written& response);
+
+  // ---- hashing: the checksum of a snapshot that is not stored
+
+  /// Replaces any checksum in progress.
+  void begin_hashing();
+  bool is_hashing() const { return hashing_.has_value(); }
+  /// See `is_part_overdue`.
+  bool is_hashing_overdue() const { return hashing_ && hashing_->offset < hashing_->due_offset; }
+  /// Precondition: is_hashing().
+  void hash_part();
+
+  /// The most recent state checksum. Its index is 0 if there is none.
+  const state_checksum& last_checksum() const { return last_checksum_; }
+  void discard_checksum() { last_checksum_ = {}; }
+
+ private:
+  static constexpr std::size_t max_parts_in_flight = 32;
+
+  struct pending_snapshot {
+    snapshot_taken result;                   ///< without data
+    std::unique_ptr<snapshot_writer> writer; ///< null after the last part
+    std::optional<stable_hasher> hasher;     ///< set if a checksum was requested
+    std::uint64_t offset = 0;                ///< the bytes written so far
+    std::uint64_t due_offset = 0;
+  };
+  struct pending_hash {
+    log_index index;
+    std::unique_ptr<snapshot_writer> writer;
+    stable_hasher hasher{};
+    std::uint64_t offset = 0;
+    std::uint64_t due_offset = 0;
+  };
+  struct pending_load {
+    load_progress progress;
+    std::unique_ptr<raft::snapshot_reader> reader;
+    std::optional<stable_hasher> hasher;
+  };
+
+  void begin_snapshot();
+  void finish_load();
+  void set_last_snapshot(const raft::snapshot_data& data);
+
+  snapshottable& state_;
+  snapshot_options options_;
+  std::uint32_t version_;
+  log_index applied_;
+  term_number applied_term_;
+  wall_time applied_time_;
+  log_index snapshot_index_;
+  std::uint64_t applied_bytes_ = 0; ///< since the last snapshot
+  std::uint64_t interval_bytes_ = options_.snapshot_after_bytes;
+  std::optional<pending_snapshot> pending_;
+  std::size_t parts_in_flight_ = 0;
+  std::optional<pending_hash> hashing_;
+  std::optional<pending_load> load_;
+  state_checksum last_checksum_;
+};
+
+} // namespace troupe::actors

@@ -1,0 +1,99 @@
+// Finds the clients' requests and replies in the records of a replica or a server; see
+// docs/internals/trace_format.md.
+
+#include "actors/trace/reader.hpp"
+
+namespace troupe::trace {
+
+namespace {
+
+value string_value(std::string_view text) { return {std::string(text), true, {}, {}}; }
+value object_value(std::vector<member> members) { return {{}, false, std::move(members), {}}; }
+
+/// The id that labels the log entries of a server's request.
+value request_label(const value& batch, const value& key) {
+  return object_value({{"client", string_value(batch["session"].text + '/' + key["client"].text)},
+                       {"MID", string_value(key["ticket"].text)}});
+}
+
+/// The command that stands for a server's operation, as in the records of its log entry.
+value command_of(const value& operation) {
+  const auto& type = operation["type"].text;
+  if (type == "run_command")
+    return operation["command"];
+  auto args = type == "watch_keys" ? operation["keys"] : value();
+  const auto name = type == "watch_keys" ? "WATCH" : type == "run_transaction" ? "EXEC" : type;
+  args.items.insert(args.items.begin(), string_value(name));
+  return args;
+}
+
+std::vector<value> server_requests(const value& batch) {
+  std::vector<value> requests;
+  for (const auto& request : batch["requests"].items)
+    if (request.has("operation"))
+      requests.push_back(object_value({{"id", request_label(batch, request["key"])},
+                                       {"command", command_of(request["operation"])},
+                                       {"database", request["database"]},
+                                       {"operation", request["operation"]}}));
+  return requests;
+}
+
+/// Whether the router produced this reply in place of the keyspace's.
+bool is_router_error(std::string_view reply) {
+  return reply.starts_with("-TIMEOUT ") || reply.starts_with("-CLUSTERDOWN ") ||
+         reply.starts_with("-ERR This command was executed, but its reply was dropped");
+}
+
+/// The text of a string, number or status, and "" for null. Other replies are returned as they are.
+std::string_view without_framing(std::string_view reply) {
+  constexpr std::string_view line_end = "\r\n";
+  const auto first_line = reply.find(line_end);
+  if (first_line == reply.npos)
+    return reply;
+  if (!reply.starts_with('$'))
+    return first_line > 0 && first_line + line_end.size() == reply.size() ? reply.substr(1, first_line - 1)
+                                                                          : reply;
+  reply.remove_prefix(first_line + line_end.size());
+  return reply.substr(0, reply.size() - (reply.ends_with(line_end) ? line_end.size() : 0));
+}
+
+std::vector<value> server_replies(const value& batch) {
+  std::vector<value> replies;
+  for (const auto& response : batch["responses"].items) {
+    if (response["type"].text != "store_reply")
+      continue;
+    const auto& bytes = response["bytes"];
+    const bool has_failed = is_router_error(bytes.text);
+    replies.push_back(
+        object_value({{"type", string_value(has_failed ? "client_fail" : "client_ok")},
+                      {"id", request_label(batch, response["key"])},
+                      {has_failed ? "reason" : "result", string_value(without_framing(bytes.text))},
+                      {"bytes", bytes}}));
+  }
+  return replies;
+}
+
+} // namespace
+
+std::vector<value> requests_in(const trace_record& record) {
+  if (record.type == "client_request")
+    return {parse(record.content)};
+  if (record.type == "request_batch")
+    return server_requests(parse(record.content));
+  return record.type == "client_requests" ? parse(record.content)["list"].items : std::vector<value>();
+}
+
+std::vector<value> replies_in(const trace_record& record) {
+  if (record.type == "send_reply")
+    return {parse(record.content)["reply"]};
+  return record.type == "response_batch" ? server_replies(parse(record.content)) : std::vector<value>();
+}
+
+command read_command(const value& args) {
+  std::vector<std::string_view> views;
+  for (const auto& arg : args.items)
+    views.push_back(arg.text);
+  return command(views);
+}
+
+} // namespace troupe::trace

@@ -1,9 +1,0 @@
-#pragma once
-#include "app/server/arguments.hpp"
-
-namespace troupe::app {
-
-/// Serves until SIGTERM or SIGINT. Returns the exit status.
-int serve(const server_arguments& args);
-
-} // namespace troupe::app

@@ -1,0 +1,123 @@
+#include "protocol/raft/membership_planner.hpp"
+
+#include "protocol/raft/quorum.hpp"
+
+#include <algorithm>
+
+namespace troupe::raft {
+
+namespace {
+
+void insert(std::vector<replica_id>& sorted, replica_id id) {
+  sorted.insert(std::upper_bound(sorted.begin(), sorted.end(), id), id);
+}
+
+bool responded_recently(const progress& peer, const core& leader, instant now) {
+  return peer.acked_sequence.value > 0 && now < peer.acked_sent_at + leader.response_timeout();
+}
+
+class planner {
+ public:
+  planner(const std::vector<replica_id>& desired, const core& leader, instant now)
+      : desired_(desired), leader_(leader), now_(now), current_(leader.active_configuration()) {}
+
+  std::optional<input> next() const {
+    for (const auto id : current_.learners)
+      if (!is_desired(id))
+        return without(id);
+    for (const auto id : current_.voters)
+      if (!is_desired(id))
+        if (auto change = remove_voter(id))
+          return change;
+    for (const auto id : desired_)
+      if (!current_.is_voter(id) && !current_.is_learner(id))
+        return with_learner(id);
+    return promote();
+  }
+
+ private:
+  bool is_desired(replica_id id) const { return std::binary_search(desired_.begin(), desired_.end(), id); }
+
+  const progress* progress_of(replica_id id) const {
+    const auto& followers = leader_.as_leader()->followers;
+    const auto found =
+        std::find_if(followers.begin(), followers.end(), [=](const auto& peer) { return peer.id == id; });
+    return found == followers.end() ? nullptr : &*found;
+  }
+  bool is_reachable(replica_id id) const {
+    const auto* const peer = progress_of(id);
+    return id == leader_.self() || (peer && responded_recently(*peer, leader_, now_));
+  }
+  bool has_caught_up(replica_id id) const {
+    constexpr std::uint64_t max_lag = 1'000; // entries; under load a learner always lags a little
+    const auto* const peer = progress_of(id);
+    return is_reachable(id) && !peer->pending_snapshot &&
+           peer->match + max_lag >= leader_.log().last_index() && peer->match > log_index{};
+  }
+  bool has_reachable_quorum(const configuration& config) const {
+    const auto reachable =
+        std::count_if(config.voters.begin(), config.voters.end(), [&](auto id) { return is_reachable(id); });
+    return static_cast<std::size_t>(reachable) >= quorum_size(config.voters.size());
+  }
+
+  input without(replica_id id) const {
+    auto next = current_;
+    std::erase(next.voters, id);
+    std::erase(next.learners, id);
+    return reconfigure{std::move(next)};
+  }
+  input with_learner(replica_id id) const {
+    auto next = current_;
+    insert(next.learners, id);
+    return reconfigure{std::move(next)};
+  }
+
+  /// The leader transfers leadership before it is removed.
+  std::optional<input> remove_voter(replica_id id) const {
+    if (id == leader_.self()) {
+      const auto transferee = pick_transferee(leader_, now_);
+      return transferee != no_replica ? std::optional<input>(transfer_leadership{transferee}) : std::nullopt;
+    }
+    auto change = without(id);
+    const auto& next = std::get<reconfigure>(change).configuration;
+    return !next.voters.empty() && has_reachable_quorum(next) ? std::optional(std::move(change))
+                                                              : std::nullopt;
+  }
+
+  std::optional<input> promote() const {
+    std::vector<replica_id> ready;
+    std::copy_if(current_.learners.begin(), current_.learners.end(), std::back_inserter(ready),
+                 [&](auto id) { return has_caught_up(id); });
+    const bool makes_odd = current_.voters.size() % 2 == 0;
+    if (ready.empty() || (!makes_odd && ready.size() < 2))
+      return std::nullopt;
+    auto next = current_;
+    std::erase(next.learners, ready.front());
+    insert(next.voters, ready.front());
+    return has_reachable_quorum(next) ? std::optional<input>(reconfigure{std::move(next)}) : std::nullopt;
+  }
+
+  const std::vector<replica_id>& desired_;
+  const core& leader_;
+  instant now_;
+  const configuration& current_;
+};
+
+} // namespace
+
+std::optional<input> next_membership_change(const std::vector<replica_id>& desired, const core& leader,
+                                            instant now) {
+  return leader.reconfigure_error() ? std::nullopt : planner(desired, leader, now).next();
+}
+
+replica_id pick_transferee(const core& leader, instant now) {
+  const progress* transferee = nullptr;
+  if (const auto* const state = leader.as_leader())
+    for (const auto& peer : state->followers)
+      if (leader.active_configuration().is_voter(peer.id) && responded_recently(peer, leader, now) &&
+          (transferee == nullptr || peer.match > transferee->match))
+        transferee = &peer;
+  return transferee == nullptr ? no_replica : transferee->id;
+}
+
+} // namespace troupe::raft

@@ -1,0 +1,25 @@
+#pragma once
+// Moves the Raft configuration towards the desired membership by single-server changes (thesis 4.1).
+
+#include "protocol/raft/core.hpp"
+
+#include <optional>
+#include <vector>
+
+namespace troupe::raft {
+
+/// Returns the leader's next configuration change or leadership transfer, or nullopt if none is needed or
+/// possible yet.
+///
+/// A new node is a learner until it has caught up. It is promoted if that makes the voter count odd, or if a
+/// second learner is ready, because an even count adds no fault tolerance. Every change keeps a quorum
+/// reachable.
+/// @param desired  sorted member ids
+std::optional<input> next_membership_change(const std::vector<replica_id>& desired, const core& leader,
+                                            instant now);
+
+/// The reachable voter with the highest match index. Returns `no_replica` if there is none, or if this node
+/// is not the leader.
+replica_id pick_transferee(const core& leader, instant now);
+
+} // namespace troupe::raft

@@ -1,0 +1,40 @@
+#include "protocol/random_source.hpp"
+
+namespace troupe {
+
+namespace {
+
+/// The splitmix64 finalizer. Decorrelates adjacent seeds.
+std::uint64_t splitmix64(std::uint64_t bits) {
+  bits += 0x9E3779B97F4A7C15u;
+  bits = (bits ^ (bits >> 30)) * 0xBF58476D1CE4E5B9u;
+  bits = (bits ^ (bits >> 27)) * 0x94D049BB133111EBu;
+  return bits ^ (bits >> 31);
+}
+
+} // namespace
+
+random_source::random_source(std::uint64_t seed, std::uint64_t stream)
+    : engine_(splitmix64(splitmix64(seed) + stream)) {}
+
+std::uint64_t random_source::below(std::uint64_t bound) {
+  // Reject the lowest 2^64 mod bound values to avoid modulo bias.
+  const std::uint64_t threshold = (0 - bound) % bound;
+  std::uint64_t drawn = engine_();
+  while (drawn < threshold)
+    drawn = engine_();
+  return drawn % bound;
+}
+
+bool random_source::bernoulli(double probability) {
+  return static_cast<double>(engine_() >> 11) * 0x1p-53 < probability;
+}
+
+std::string random_source::hex_string(std::size_t digits) {
+  std::string text(digits, '0');
+  for (char& digit : text)
+    digit = "0123456789ABCDEF"[below(16)];
+  return text;
+}
+
+} // namespace troupe

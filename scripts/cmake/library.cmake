@@ -1,0 +1,18 @@
+# troupe_library(<target> SOURCES <file>... [PUBLIC <library>...] [PRIVATE <library>...] [PRECOMPILE caf|cli] [INSTALL])
+#
+# Adds a static library with Troupe's compiler options.
+# PRECOMPILE: see troupe_precompile.
+# INSTALL: other projects can link troupe_NAME as Troupe::NAME.
+function(troupe_library target)
+  cmake_parse_arguments(arg "INSTALL" "PRECOMPILE" "SOURCES;PUBLIC;PRIVATE" ${ARGN})
+  add_library(${target} STATIC ${arg_SOURCES})
+  target_link_libraries(${target} PUBLIC ${arg_PUBLIC} PRIVATE ${arg_PRIVATE} $<BUILD_INTERFACE:troupe_options>)
+  troupe_precompile(${target} ${arg_PRECOMPILE})
+  if(arg_INSTALL)
+    string(REGEX REPLACE "^troupe_" "" name ${target})
+    set_target_properties(${target} PROPERTIES EXPORT_NAME ${name})
+    target_compile_features(${target} PUBLIC cxx_std_20)
+    install(TARGETS ${target} EXPORT Troupe ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT troupe-dev)
+    add_library(Troupe::${name} ALIAS ${target})
+  endif()
+endfunction()

@@ -1,0 +1,21 @@
+# The server's network actors and router.
+troupe_library(troupe_server_actors INSTALL PRECOMPILE caf
+  SOURCES
+    server.cpp
+    client_network.cpp
+    peer_network.cpp
+    traced_payload.cpp
+    router/blocked_requests.cpp
+    router/client_service.cpp
+    router/cluster_monitor.cpp
+    router/data_exports.cpp
+    router/leader_service.cpp
+    router/loading_monitor.cpp
+    router/response_builder.cpp
+    router/script_watchdog.cpp
+    router/server_router.cpp
+    router/server_state_machine.cpp
+    router/timekeeper.cpp
+    router/trace_coordinator.cpp
+    router/write_forwarder.cpp
+  PUBLIC troupe_actors troupe_redis)

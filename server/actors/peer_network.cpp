@@ -1,0 +1,77 @@
+#include "server/actors/peer_network.hpp"
+
+namespace troupe::actors {
+
+peer_network::behavior_type peer_network::make_behavior() {
+  return {
+      [this](link_events& batch) {
+        for (auto& event : batch.events)
+          std::visit([this](auto& alternative) { on_event(alternative); }, event);
+      },
+      [this](outbound& batch) {
+        for (auto& envelope : batch.messages)
+          link_.send(envelope.to, std::move(envelope.message));
+      },
+      [this](to_peers& batch) {
+        for (auto& envelope : batch.messages)
+          link_.send(envelope.to, std::move(envelope.message));
+      },
+      [this](const broadcast_status& status) {
+        link_.broadcast(status.report, status.checksum);
+        send(actors_->router, peer_stats{link_.traffic()});
+      },
+      [this](send_notice& message) { link_.send(message.to, std::move(message.notice)); },
+      [this](const members_changed& change) { link_.set_peers(change.members); },
+      [this](const follower_lost_entries& loss) {
+        link_.send(loss.follower, cluster::message(cluster::loss_notice{loss.follower, loss.match}));
+      },
+      [this](const rejoin_result& result) { link_.respond_to_rejoin(result.requester, result.response); },
+      [this](const cluster::bootstrap_response& response) { link_.respond_to_bootstrap(response); },
+      [](const role_changed&) {}, // only the course protocol names the leader in each message
+  };
+}
+
+void peer_network::on_event(raft::received& message) {
+  if (!has_lost_data_)
+    send(actors_->raft, std::move(message));
+}
+
+void peer_network::on_event(cluster::from_peer& message) {
+  if (const auto* const loss = std::get_if<cluster::loss_notice>(&message.message)) {
+    if (loss->member == host_.self)
+      stop_voting(host_.self, fmt::format("it acknowledged entry {} to the leader and no longer has it",
+                                          loss->match.value));
+  } else if (const auto* const kill = std::get_if<cluster::kill_script>(&message.message)) {
+    link_.send(message.from, cluster::message(cluster::kill_response{kill->id, script_->kill(kill->kind)}));
+  } else if (std::holds_alternative<cluster::to_clients>(message.message)) {
+    send(actors_->clients, std::move(message));
+  } else if (!must_drop(message)) {
+    send(actors_->router, std::move(message));
+  }
+}
+
+/// During a long script, retransmitted writes would pile up in the router's mailbox.
+bool peer_network::must_drop(const cluster::from_peer& message) {
+  constexpr duration max_queueing_time = std::chrono::seconds(1);
+  const auto script = script_->get();
+  return script && std::holds_alternative<cluster::forward_request>(message.message) &&
+         now() >= script->started_at + max_queueing_time;
+}
+
+void peer_network::on_event(cluster::id_superseded& notice) {
+  stop_voting(notice.current_id, "its directory dates from when it had id " + to_string(host_.self));
+}
+
+void peer_network::on_event(cluster::peer_disconnected& event) {
+  if (!has_lost_data_)
+    send(actors_->raft, raft::connection_closed{event.peer});
+  send(actors_->router, cluster::peer_disconnected{event});
+  send(actors_->clients, cluster::peer_disconnected{event});
+}
+
+void peer_network::stop_voting(replica_id member, const std::string& evidence) {
+  if (!std::exchange(has_lost_data_, true) && on_data_loss_)
+    on_data_loss_(member, evidence);
+}
+
+} // namespace troupe::actors

@@ -1,0 +1,39 @@
+#pragma once
+
+#include "actors/runtime/actor_base.hpp"
+#include "server/actors/server_hooks.hpp"
+#include "server/actors/server_interfaces.hpp"
+#include "server/resp/running_script.hpp"
+
+namespace troupe::actors {
+
+/// A server's network actor for peers. All traffic between nodes passes through it, in both directions.
+class peer_network : public actor_base<peer_network_actor, server_handles> {
+ public:
+  peer_network(caf::actor_config& config, handles_ptr<server_handles> actors, cluster::cluster_link* link,
+               std::shared_ptr<running_script> script, const server_hooks& hooks, host node_host)
+      : actor_base(config, actor_kind::peer_network, std::move(actors), std::move(node_host)), link_(*link),
+        script_(std::move(script)), on_data_loss_(hooks.on_data_loss) {}
+  const char* name() const override { return "peer_network"; }
+  behavior_type make_behavior() override;
+
+ private:
+  void on_event(raft::received& message);
+  void on_event(cluster::from_peer& message);
+  void on_event(cluster::id_superseded& notice);
+  void on_event(cluster::peer_disconnected& event);
+  /// The remaining events concern monitoring and membership.
+  template <class Event>
+  void on_event(Event& event) {
+    send(actors_->router, std::move(event));
+  }
+  bool must_drop(const cluster::from_peer& message);
+  void stop_voting(replica_id member, const std::string& evidence);
+
+  cluster::cluster_link& link_;
+  std::shared_ptr<running_script> script_;
+  decltype(server_hooks::on_data_loss) on_data_loss_;
+  bool has_lost_data_ = false;
+};
+
+} // namespace troupe::actors

@@ -1,0 +1,222 @@
+#include "server/actors/router/blocked_requests.hpp"
+
+#include "server/store/commands.hpp"
+#include "server/store/commands/blocking.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace troupe::actors {
+
+namespace {
+
+using cluster::blocking_phase;
+
+constexpr std::string_view stream_type = "stream";
+
+bool waits_for_streams(const store::command_info& info) { return info.blocks_on == stream_type; }
+
+/// XREADGROUP. Deleting a stream also deletes its consumer groups, so the command is retried and fails.
+bool reads_for_group(const store::command_info& info) {
+  return waits_for_streams(info) && changes_state(info);
+}
+
+} // namespace
+
+bool blocked_requests::may_block(const cluster::store_request& request) {
+  const auto* const run = std::get_if<cluster::run_command>(&request.operation);
+  return run != nullptr && run->phase != blocking_phase::non_blocking;
+}
+
+/// Starts with a probe unless a key seems to have data, which avoids a useless log entry.
+void blocked_requests::add(cluster::store_request request, instant now) {
+  auto& operation = std::get<cluster::run_command>(request.operation);
+  auto& command = operation.command;
+  const auto& info = *store::find_command(command.args());
+  const auto positions = store::key_positions(info, command.args());
+  const bool may_have_data =
+      !waits_for_streams(info) && std::any_of(positions.begin(), positions.end(), [&](std::size_t position) {
+        return keyspace_.peek(request.database, command[position]).type == info.blocks_on;
+      });
+  const auto& added = waiters_
+                          .emplace(request.key, waiter{request.key, request.database, std::move(command),
+                                                       &info, now, operation.caller})
+                          .first->second;
+  attempt(added, may_have_data ? blocking_phase::first_attempt : blocking_phase::probe);
+}
+
+void blocked_requests::attempt(const waiter& request, blocking_phase phase) {
+  if (phase == blocking_phase::first_attempt) // it must not overtake the requests that have waited
+    serve_ready_keys();
+  attempts_.push_back(
+      {request.key, request.database, cluster::run_command{request.command, phase, request.caller}});
+}
+
+std::vector<cluster::store_request> blocked_requests::take_attempts() {
+  serve_ready_keys();
+  return std::exchange(attempts_, {});
+}
+
+void blocked_requests::serve_ready_keys() {
+  for (; !ready_keys_.empty(); ready_keys_.pop_front()) {
+    const auto& [database, key] = ready_keys_.front();
+    if (const auto found = queues_[database].find(key);
+        found != queues_[database].end() && std::exchange(found->second.is_ready, false))
+      serve(database, key);
+  }
+}
+
+// ---- results
+
+void blocked_requests::on_result(cluster::request_key key, store::result result, instant now) {
+  auto& request = waiters_.at(key);
+  // XREAD keeps waiting, because a stream that was replaced by another type may come back.
+  if (request.has_blocked() && waits_for_streams(*request.info) && !reads_for_group(*request.info) &&
+      result.reply.starts_with("-WRONGTYPE"))
+    result.status = store::blocking_status::would_block;
+  if (result.status == store::blocking_status::done)
+    return finish(request, std::move(result));
+  responses_.add_events(result.events);
+  if (result.status == store::blocking_status::has_data)
+    return attempt(request, request.has_blocked() ? blocking_phase::retry : blocking_phase::first_attempt);
+  if (!result.resolved.empty())
+    request.command = std::move(result.resolved);
+  block(request, now);
+}
+
+void blocked_requests::block(waiter& request, instant now) {
+  if (!request.has_blocked()) {
+    auto [keys, timeout] = store::parse_block_spec(*request.info, request.command.args());
+    request.sequence = ++last_sequence_;
+    request.caller.credentials = 0; // the first attempt has confirmed the login
+    request.keys = std::move(keys);
+    request.deadline = timeout.count() == 0 ? never : request.arrived_at + timeout;
+    responses_.add_blocked(request.key);
+  }
+  if (!request.fallback_reply.empty())
+    return finish(request, {request.fallback_reply});
+  if (request.deadline <= now)
+    return finish(request, {std::string(redis::block_timeout_reply)});
+  request.versions.clear();
+  for (const auto& key : request.keys) {
+    queues_[request.database][key].waiters.emplace(request.sequence, &request);
+    request.versions.push_back(keyspace_.peek(request.database, key).version);
+  }
+  deadlines_.emplace(std::pair(request.deadline, request.sequence), &request);
+  finish_retry(request);
+}
+
+void blocked_requests::finish(waiter& request, store::result result) {
+  responses_.add_result(request.key, std::move(result));
+  remove(request);
+}
+
+void blocked_requests::remove(waiter& request) {
+  leave_queues(request);
+  finish_retry(request);
+  waiters_.erase(cluster::request_key(request.key));
+}
+
+void blocked_requests::unblock(cluster::request_key key, std::string reply) {
+  const auto found = waiters_.find(key);
+  if (found == waiters_.end())
+    return;
+  if (found->second.retry_key || !found->second.has_blocked())
+    found->second.fallback_reply = std::move(reply);
+  else
+    finish(found->second, {std::move(reply)});
+}
+
+void blocked_requests::cancel(cluster::request_key key) {
+  if (const auto found = waiters_.find(key); found != waiters_.end())
+    remove(found->second);
+}
+
+void blocked_requests::handle_timeouts(instant now) {
+  while (next_deadline() <= now)
+    finish(*deadlines_.begin()->second, {std::string(redis::block_timeout_reply)});
+}
+
+// ---- ready keys
+
+void blocked_requests::on_events(const std::vector<store::event>& events) {
+  for (const auto& event : events)
+    if (const auto* const ready = std::get_if<store::key_ready>(&event))
+      signal_key_ready(ready->database, ready->key);
+    else if (std::holds_alternative<store::all_keys_ready>(event))
+      signal_all_keys_ready();
+}
+
+void blocked_requests::signal_key_ready(cluster::database_index database, std::string_view key) {
+  if (const auto found = queues_[database].find(key);
+      found != queues_[database].end() && !std::exchange(found->second.is_ready, true))
+    ready_keys_.emplace_back(database, key);
+}
+
+void blocked_requests::signal_all_keys_ready() {
+  for (std::size_t database = 0; database < queues_.size(); ++database)
+    for (const auto& awaited : queues_[database])
+      signal_key_ready(static_cast<cluster::database_index>(database), awaited.first);
+}
+
+void blocked_requests::set_pause(redis::pause_mode mode) {
+  if (std::exchange(pause_, mode) > mode)
+    signal_all_keys_ready();
+}
+
+void blocked_requests::serve(cluster::database_index database, const std::string& key) {
+  while (auto* const request = next_to_retry(database, key)) {
+    ++queues_[database].at(key).retries;
+    request->retry_key = key;
+    leave_queues(*request);
+    attempt(*request, waits_for_streams(*request->info) ? blocking_phase::probe : blocking_phase::retry);
+  }
+}
+
+/// The next request that should be retried, or null.
+blocked_requests::waiter* blocked_requests::next_to_retry(cluster::database_index database,
+                                                          std::string_view key) {
+  const auto found = queues_[database].find(key);
+  if (found == queues_[database].end())
+    return nullptr;
+  const auto current = keyspace_.peek(database, key);
+  const auto has_data_for = [&](const waiter& request) {
+    if (!waits_for_streams(*request.info))
+      return current.elements > found->second.retries;
+    const auto position = std::find(request.keys.begin(), request.keys.end(), key) - request.keys.begin();
+    return request.versions[static_cast<std::size_t>(position)] != current.version;
+  };
+  for (const auto& [sequence, request] : found->second.waiters)
+    if ((request->info->blocks_on == current.type || reads_for_group(*request->info)) &&
+        has_data_for(*request) && !redis::is_paused(pause_, changes_state(*request->info)))
+      return request;
+  return nullptr;
+}
+
+void blocked_requests::leave_queues(const waiter& request) {
+  auto& by_key = queues_[request.database];
+  for (const auto& key : request.keys)
+    if (const auto found = by_key.find(key); found != by_key.end()) { // a key may be listed twice
+      found->second.waiters.erase(request.sequence);
+      remove_if_unused(by_key, found);
+    }
+  deadlines_.erase({request.deadline, request.sequence});
+}
+
+/// Whatever the result of a retry was, the next request may now retry.
+void blocked_requests::finish_retry(waiter& request) {
+  const auto key = std::exchange(request.retry_key, std::nullopt);
+  if (!key)
+    return;
+  signal_key_ready(request.database, *key);
+  const auto found = queues_[request.database].find(*key);
+  --found->second.retries;
+  remove_if_unused(queues_[request.database], found);
+}
+
+void blocked_requests::remove_if_unused(queues& by_key, queues::iterator position) {
+  if (position->second.waiters.empty() && position->second.retries == 0)
+    by_key.erase(position);
+}
+
+} // namespace troupe::actors

@@ -1,0 +1,96 @@
+#pragma once
+// The requests that wait in BLPOP, XREAD and similar commands (compare blocked.c in Redis; see decision 16).
+
+#include "server/actors/router/response_builder.hpp"
+#include "server/store/keyspace.hpp"
+
+#include <array>
+#include <deque>
+#include <map>
+
+namespace troupe::actors {
+
+/// Each key has a FIFO queue of requests. When a key gains n elements, the first n requests are retried. A
+/// retry goes through the Raft log, so clients of different nodes cannot pop the same element. A request that
+/// loses the race keeps its position in the queue.
+///
+/// It reads the keyspace only between entries. A request is queued at the state in which it found no data, so
+/// no wake-up is lost.
+class blocked_requests {
+ public:
+  blocked_requests(const store::keyspace& keyspace, response_builder& responses)
+      : keyspace_(keyspace), responses_(responses) {}
+
+  /// Whether the request is a blocking command.
+  static bool may_block(const cluster::store_request& request);
+  /// Takes over a blocking command until its final reply. Precondition: may_block(request).
+  void add(cluster::store_request request, instant now);
+  bool contains(cluster::request_key key) const { return !waiters_.empty() && waiters_.contains(key); }
+  bool is_empty() const { return waiters_.empty(); }
+
+  /// The attempts that the caller must execute, including the first ones. Serves the ready keys first.
+  std::vector<cluster::store_request> take_attempts();
+  /// Call immediately after executing an attempt. Precondition: contains(key).
+  void on_result(cluster::request_key key, store::result result, instant now);
+  /// Call for the events of every entry.
+  void on_events(const std::vector<store::event>& events);
+  void signal_all_keys_ready();
+
+  void unblock(cluster::request_key key, std::string reply);
+  void cancel(cluster::request_key key);
+  /// CLIENT PAUSE holds back retries.
+  void set_pause(redis::pause_mode mode);
+  void handle_timeouts(instant now);
+  instant next_deadline() const { return deadlines_.empty() ? never : deadlines_.begin()->first.first; }
+
+ private:
+  struct waiter {
+    cluster::request_key key;
+    cluster::database_index database = 0;
+    troupe::command command;
+    const store::command_info* info = nullptr;
+    instant arrived_at;
+    cluster::caller caller{};
+    // The remaining fields are set when the command first blocks.
+    std::uint64_t sequence = 0;      ///< requests are served in this order
+    std::vector<std::string> keys{}; ///< any one of them can unblock the request
+    /// The key versions at the last attempt. Reading a stream does not consume it, so it waits for a change.
+    std::vector<std::uint64_t> versions{};
+    instant deadline = never;
+    std::optional<std::string> retry_key{}; ///< the ready key, while a retry is in flight
+    std::string fallback_reply{};           ///< sent if the retry finds nothing; if empty, it blocks again
+
+    bool has_blocked() const { return sequence != 0; }
+  };
+  struct queue {
+    std::map<std::uint64_t, waiter*> waiters; ///< by sequence number
+    std::size_t retries = 0;                  ///< in flight; those requests are not in `waiters`
+    bool is_ready = false;                    ///< the key is in `ready_keys_`
+  };
+  using queues = std::map<std::string, queue, std::less<>>;
+
+  void attempt(const waiter& request, cluster::blocking_phase phase);
+  void block(waiter& request, instant now);
+  void finish(waiter& request, store::result result);
+  void remove(waiter& request);
+
+  void signal_key_ready(cluster::database_index database, std::string_view key);
+  void serve_ready_keys();
+  void serve(cluster::database_index database, const std::string& key);
+  waiter* next_to_retry(cluster::database_index database, std::string_view key);
+  void leave_queues(const waiter& request);
+  void finish_retry(waiter& request);
+  static void remove_if_unused(queues& by_key, queues::iterator position);
+
+  const store::keyspace& keyspace_;
+  response_builder& responses_;
+  std::map<cluster::request_key, waiter> waiters_;
+  std::array<queues, redis::database_count> queues_;
+  std::deque<std::pair<cluster::database_index, std::string>> ready_keys_; ///< in the order of their changes
+  std::map<std::pair<instant, std::uint64_t>, waiter*> deadlines_;         ///< of queued requests only
+  std::vector<cluster::store_request> attempts_;
+  std::uint64_t last_sequence_ = 0;
+  redis::pause_mode pause_ = redis::pause_mode::none;
+};
+
+} // namespace troupe::actors

@@ -1,0 +1,90 @@
+#pragma once
+// The requests of this node's own clients, from their arrival until their reply.
+
+#include "server/actors/router/blocked_requests.hpp"
+#include "server/actors/router/data_exports.hpp"
+#include "server/actors/router/timekeeper.hpp"
+#include "server/actors/router/write_forwarder.hpp"
+#include "server/cluster/read_queue.hpp"
+
+namespace troupe::actors {
+
+/// A write is forwarded to the leader, and answered when this node applies it. A read waits until its
+/// client's earlier writes are applied and the applied index has reached the read index (Raft thesis 6.4).
+/// Clients stay connected across leader changes, and their commands execute exactly once and in order.
+class client_service {
+ public:
+  client_service(router_context& context, timekeeper& time);
+
+  response_builder& responses() { return responses_; }
+  blocked_requests& blocked() { return blocked_; }
+  data_exports& exports() { return exports_; }
+  write_forwarder& writes() { return writes_; }
+  /// Latency of writes, from arrival until they are applied here.
+  const histogram& write_latency() const { return write_latency_; }
+  /// Whether no request is pending, except for blocked ones.
+  bool is_idle() const { return writes_.outbox().is_empty() && reads_.is_empty(); }
+
+  void configure(const redis::router_settings& settings);
+  void submit(cluster::store_request request, instant now);
+  /// Retries blocked requests, serves reads, and sends to the leader what is due. Returns whether the caller
+  /// must call it again.
+  bool advance();
+
+  /// Applies the next entry, and replies to the requests that waited for it.
+  applied_entry apply(const raft::entry& entry);
+  /// Call after a series of `apply`.
+  void on_applied(instant now);
+  void on_snapshot_installed();
+
+  void on_leader_changed();
+  void on_read_index(const cluster::read_index_response& response);
+  void on_reads_rejected() { reads_.abandon_request(); }
+  /// Lets reads bypass the leader until then (Raft thesis 6.4.1); nullopt revokes the lease.
+  void set_lease(std::optional<instant> until) { lease_until_ = until; }
+
+  void on_tick();
+  instant next_deadline();
+  /// Fails the requests that arrived before `cutoff`.
+  void fail_pending(instant cutoff);
+
+ private:
+  void start(cluster::store_request request, instant now);
+  void start_read(cluster::store_request request, instant arrived_at);
+  bool can_read() const {
+    return responses_.has_room() && !context_.must_yield() && !context_.state.loading();
+  }
+  bool try_lease_read(const cluster::store_request& request);
+  void serve_reads();
+  void serve_reads_before_next_write(wall_time write_time);
+  std::vector<cluster::store_request> take_reads_before_next_write();
+  void request_read_index(std::uint64_t id);
+  store::result read(const cluster::store_request& request, wall_time time);
+  bool needs_expiry(const cluster::store_request& request, wall_time time) const;
+  const store::settings_ptr& replicated_settings() const {
+    return context_.state.keyspace().state().settings;
+  }
+  store::output_options output_options(bool needs_reply) const;
+
+  void publish_users();
+  void complete(const cluster::store_request& request, store::result result);
+  void fail(cluster::outbox::write pending, bool may_take_effect);
+
+  router_context& context_;
+  timekeeper& time_;
+  redis::router_settings settings_;
+  response_builder responses_;
+  blocked_requests blocked_;
+  data_exports exports_{context_, responses_};
+  write_forwarder writes_;
+  cluster::read_queue reads_;
+  std::optional<instant> lease_until_; ///< on this node's clock
+  instant read_index_sent_at_;
+  bool has_replayed_users_ = false; ///< see `publish_users`
+  instant last_applied_at_;         ///< when an entry or a snapshot was last applied
+  instant next_timeout_check_ = never;
+  std::vector<instant> arrivals_; ///< of the writes applied since `on_applied`
+  histogram write_latency_;
+};
+
+} // namespace troupe::actors

@@ -1,0 +1,77 @@
+#pragma once
+// The status of this node and its peers, for INFO, TROUPE MEMBERS and the metrics.
+
+#include "server/actors/router/router_context.hpp"
+#include "server/cluster/stall_detector.hpp"
+
+#include <map>
+
+namespace troupe::actors {
+
+class cluster_monitor {
+ public:
+  explicit cluster_monitor(const router_context& context);
+
+  /// The caller fills in the write and apply latencies.
+  redis::node_status status();
+  /// Like `status`, but records no memory peak. A script may call it on speculative state.
+  redis::node_status current_status() const;
+  /// Builds the status report for peers. Call once per second.
+  cluster::status_report make_report(const client_stats& clients);
+  /// The last report, with the current term and applied index.
+  cluster::status_report current_report() const;
+  /// The operations that update members whose current address differs from the replicated one. If a member
+  /// advertises no host, nodes may observe different ones, so only the leader updates followers, and only the
+  /// first reachable follower updates the leader.
+  std::vector<cluster::update_address> address_updates() const;
+  /// Returns true if the caller must propose the periodic checksum, which needs new entries since the last
+  /// one. Call once per second.
+  bool take_checksum_request();
+  /// Returns a fatal error message if a majority agrees on a checksum that differs from this node's, else an
+  /// empty string.
+  std::string checksum_mismatch() const;
+
+  /// @param address  the sender's peer address
+  void on_report(replica_id from, const std::string& address, const cluster::status_report& report);
+  void on_checksum(replica_id from, const state_checksum& checksum) { checksums_[from] = checksum; }
+  bool is_reachable(replica_id id) const;
+  void on_leader_changed();
+  void set_loading(bool is_loading) { local_report_.is_loading = is_loading; }
+  /// Keeps the peer's last report.
+  void mark_unreachable(replica_id id);
+  void update(peer_stats stats) { traffic_ = std::move(stats.traffic); }
+  void update(const storage_stats& stats);
+
+ private:
+  struct peer_status {
+    std::string address;
+    cluster::status_report report;
+    instant reachable_until;
+    /// The peer's applied index minus this node's when the report arrived. A later comparison would count the
+    /// report's age as lag.
+    std::int64_t entries_ahead;
+  };
+
+  bool is_reachable(const peer_status& peer) const { return context_.now() < peer.reachable_until; }
+  redis::node_stats node_stats() const;
+  redis::cluster_status::member describe(const cluster::member& node) const;
+  void describe_self(redis::cluster_status::member& status) const;
+  void describe_peer(const peer_status& peer, redis::cluster_status::member& status) const;
+  std::vector<redis::node_endpoint> endpoints() const;
+  void detect_stalls();
+  std::int64_t local_lag() const;
+
+  const router_context& context_;
+  std::map<replica_id, peer_status> peers_;
+  std::map<replica_id, cluster::traffic_stats> traffic_;
+  std::map<replica_id, state_checksum> checksums_;       ///< the latest from each peer
+  std::map<replica_id, cluster::stall_detector> stalls_; ///< of this node and the reachable ones
+  cluster::status_report local_report_;
+  replica_id last_leader_ = no_replica; ///< the current leader, or else the previous one
+  log_index timed_checksum_;            ///< the checksum that `checksum_at_` refers to
+  instant checksum_at_ = context_.now();
+  histogram sync_latency_;
+  std::uint64_t peak_memory_ = 0;
+};
+
+} // namespace troupe::actors

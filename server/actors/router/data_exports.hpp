@@ -1,0 +1,57 @@
+#pragma once
+// The RDB files and backups that this node is sending, to `redis-cli --rdb` and `troupe-server backup`.
+
+#include "server/actors/router/response_builder.hpp"
+#include "server/actors/router/router_context.hpp"
+
+#include <map>
+#include <memory>
+
+namespace troupe::actors {
+
+/// An export begins as a read, and takes its copy-on-write view when that read is served, so it is
+/// linearizable. It produces one chunk for each `continue_export`.
+class data_exports {
+ public:
+  /// Each view can keep a copy of everything that is written while it exists.
+  static constexpr std::size_t max_count = 2;
+  /// How long a client may leave its output unread; `repl-timeout` in Redis.
+  static constexpr duration stall_timeout = std::chrono::seconds(60);
+
+  data_exports(router_context& context, response_builder& responses)
+      : context_(context), responses_(responses) {}
+
+  /// Returns the read to submit, or nullopt if the request has been refused.
+  std::optional<cluster::store_request> add(const redis::export_request& request);
+  bool contains(cluster::request_key key) const { return exports_.contains(key); }
+  /// Precondition: contains(key).
+  void on_read(cluster::request_key key, std::string reply);
+  void resume(cluster::request_key key);
+  void cancel(cluster::request_key key);
+
+  bool has_work() const;
+  /// Does a few milliseconds of work.
+  void step();
+  void check_timeouts();
+  /// The views would keep the old data in memory, beside that of the snapshot.
+  void on_snapshot_load();
+
+ private:
+  struct transfer {
+    redis::export_request request;
+    std::unique_ptr<snapshot_writer> reply{}; ///< null until the read is served
+    bool has_begun = false;                   ///< the first chunk has been sent
+    std::optional<instant> waiting_since{};   ///< for `continue_export`
+
+    bool is_runnable() const { return reply && !waiting_since; }
+  };
+
+  void write_chunk(transfer& current);
+  void abort(const transfer& current, std::string_view reason);
+
+  router_context& context_;
+  response_builder& responses_;
+  std::map<cluster::request_key, transfer> exports_;
+};
+
+} // namespace troupe::actors

@@ -1,0 +1,153 @@
+#include "server/actors/router/leader_service.hpp"
+
+namespace troupe::actors {
+
+namespace {
+
+/// Bounds the undo log of one batch.
+constexpr std::size_t max_batch_bytes = 8 << 20;
+
+} // namespace
+
+void leader_service::on_leader_changed() {
+  waiting_.clear();
+  waiting_scripts_ = 0;
+  log_end_ = {};
+  is_ready_ = false;
+  deferred_.clear();
+  pending_reads_.clear();
+  rejected_rounds_.clear();
+}
+
+void leader_service::advance() {
+  try_become_ready();
+  if (is_drained()) {
+    time_.hold_expiry(!waiting_.empty());
+    if (!waiting_.empty() && !context_.must_yield())
+      evaluate_batch();
+  } else if (!waiting_.empty()) {
+    time_.hold_expiry(true);
+  }
+}
+
+void leader_service::try_become_ready() {
+  const bool is_caught_up = context_.is_leader() && context_.state.applied_term() == context_.soft_state.term;
+  const bool becomes_ready = !is_ready_ && is_caught_up && time_.prepare_to_lead();
+  if (auto offset = time_.take_offset_proposal())
+    enqueue({{context_.self(), 0, {}}, std::move(*offset)});
+  if (!becomes_ready)
+    return;
+  is_ready_ = true;
+  admission_.reset();
+  for (auto& [from, writes] : std::exchange(deferred_, {}))
+    on_message(from, std::move(writes));
+}
+
+// ---- writes
+
+void leader_service::on_message(replica_id from, cluster::forward_request message) {
+  if (!context_.is_leader())
+    return;
+  if (!is_ready_) {
+    std::erase_if(deferred_, [&](const auto& deferred) {
+      return deferred.first == from && deferred.second.round < message.round;
+    });
+    deferred_.emplace_back(from, std::move(message));
+    return;
+  }
+  for (auto& write : message.writes) {
+    auto header = cluster::decode_header(write.command);
+    if (!header)
+      continue;
+    const auto verdict = header->id.sequence == 0 ? cluster::admission_result::admitted
+                                                  : admission_.admit(header->id, context_.state.cluster());
+    if (verdict == cluster::admission_result::duplicate)
+      continue;
+    if (verdict == cluster::admission_result::gap)
+      return reject(from, message.round);
+    time_.before_proposal(write);
+    enqueue({{from, message.round, std::move(header->id)}, std::move(write), header->needs_evaluation});
+  }
+}
+
+void leader_service::enqueue(waiting_write write) {
+  if (waiting_.empty() && !write.needs_evaluation)
+    return propose(std::move(write.origin), std::move(write.request));
+  waiting_scripts_ += write.needs_evaluation ? 1 : 0;
+  waiting_.push_back(std::move(write));
+}
+
+leader_service::waiting_write leader_service::take_waiting() {
+  auto next = std::move(waiting_.front());
+  waiting_.pop_front();
+  waiting_scripts_ -= next.needs_evaluation ? 1 : 0;
+  return next;
+}
+
+bool leader_service::is_drained() const {
+  return pending_proposals_.empty() && context_.state.applied() >= log_end_ && !time_.is_entry_requested();
+}
+
+/// Raft may append an entry of its own meanwhile, such as a configuration. It then rejects the batch.
+void leader_service::evaluate_batch() {
+  auto& state = context_.state;
+  const raft::proposal_base base{state.applied(), context_.soft_state.term,
+                                 std::max(time_.log_time(), state.cluster().time())};
+  context_.output.proposals.base = base;
+  std::size_t bytes = 0;
+  auto index = base.index;
+  auto speculation = state.speculate();
+  do {
+    auto next = take_waiting();
+    index = index + 1;
+    auto evaluated = speculation.execute({index, base.term, base.time}, std::move(next.request));
+    bytes += evaluated.command.total_bytes();
+    propose(std::move(next.origin), std::move(evaluated));
+  } while (waiting_scripts_ > 0 && bytes < max_batch_bytes && !context_.must_yield());
+  while (!waiting_.empty() && !waiting_.front().needs_evaluation) { // no script of this batch depends on them
+    auto next = take_waiting();
+    propose(std::move(next.origin), std::move(next.request));
+  }
+}
+
+void leader_service::propose(pending_proposal origin, client_request write) {
+  pending_proposals_.push_back(std::move(origin));
+  context_.output.proposals.requests.push_back(std::move(write));
+}
+
+void leader_service::on_outcome(const raft::proposal_outcome& outcome) {
+  const auto proposal = std::move(pending_proposals_.front());
+  pending_proposals_.pop_front();
+  if (outcome.term == context_.soft_state.term)
+    log_end_ = std::max(log_end_, outcome.index);
+  if (outcome.reason == raft::reject_reason::none)
+    return;
+  if (proposal.id.sequence != 0)
+    admission_.roll_back(proposal.id);
+  reject(proposal.from, proposal.round);
+}
+
+void leader_service::reject(replica_id from, std::uint64_t round) {
+  if (std::exchange(rejected_rounds_[from], round) != round)
+    context_.send(from, cluster::forward_rejected{round});
+}
+
+// ---- reads
+
+void leader_service::on_message(replica_id from, const cluster::read_index_request& request) {
+  if (!context_.is_leader())
+    return;
+  pending_reads_.emplace_hint(pending_reads_.end(), ++last_read_id_, pending_read{from, request.id});
+  context_.output.reads.ids.push_back(last_read_id_);
+}
+
+bool leader_service::on_read_ready(std::uint64_t id, log_index commit) {
+  const auto found = pending_reads_.extract(id);
+  if (!found)
+    return false;
+  const auto& read = found.mapped();
+  context_.send(read.from, cluster::read_index_response{read.id, commit, time_.log_time()});
+  return read.from == context_.self();
+}
+
+} // namespace troupe::actors

@@ -1,0 +1,76 @@
+#pragma once
+// The leader's side of forwarding: proposes the writes of all nodes, and answers their ReadIndex requests.
+// Scripts are evaluated here, and proposed as their effects: see docs/decisions/0021-script-effects.md.
+
+#include "server/actors/router/timekeeper.hpp"
+#include "server/cluster/admission_filter.hpp"
+
+#include <deque>
+#include <map>
+
+namespace troupe::actors {
+
+class leader_service {
+ public:
+  leader_service(router_context& context, timekeeper& time) : context_(context), time_(time) {}
+
+  /// Whether this node leads, has applied all earlier terms, and knows the time.
+  bool is_ready() const { return is_ready_; }
+  bool has_waiting_scripts() const { return !waiting_.empty(); }
+  void on_leader_changed();
+  /// Becomes ready if possible, and proposes the writes that have waited. Call after each message.
+  void advance();
+
+  /// Both do nothing unless this node is the leader. The sender retries when it learns of the new one.
+  void on_message(replica_id from, cluster::forward_request message);
+  void on_message(replica_id from, const cluster::read_index_request& request);
+
+  void on_outcome(const raft::proposal_outcome& outcome);
+  /// @param commit  the last index that Raft had sent to the router when it confirmed the read
+  /// @return whether the read was this node's own
+  bool on_read_ready(std::uint64_t id, log_index commit);
+  /// The requester will retry.
+  void on_read_rejected(std::uint64_t id) { pending_reads_.erase(id); }
+
+ private:
+  struct pending_proposal {
+    replica_id from;
+    std::uint64_t round;
+    cluster::write_id id;
+  };
+  struct pending_read {
+    replica_id from;
+    std::uint64_t id; ///< chosen by the requester
+  };
+
+  struct waiting_write {
+    pending_proposal origin;
+    client_request request;
+    bool needs_evaluation = false;
+  };
+
+  void try_become_ready();
+  /// Proposes the write, unless it or an earlier one has to wait for the end of the log.
+  void enqueue(waiting_write write);
+  waiting_write take_waiting();
+  /// Whether the applied state is the state at the end of the log, as far as this router knows.
+  bool is_drained() const;
+  void evaluate_batch();
+  void propose(pending_proposal origin, client_request write);
+  void reject(replica_id from, std::uint64_t round);
+
+  router_context& context_;
+  timekeeper& time_;
+  bool is_ready_ = false;
+  cluster::admission_filter admission_;
+  std::vector<std::pair<replica_id, cluster::forward_request>> deferred_; ///< received before it was ready
+  std::deque<waiting_write> waiting_; ///< begins with a script, or is empty
+  std::size_t waiting_scripts_ = 0;
+  log_index log_end_;                              ///< the highest index that Raft has reported in this term
+  std::deque<pending_proposal> pending_proposals_; ///< awaiting an outcome from Raft
+  std::map<replica_id, std::uint64_t> rejected_rounds_; ///< the last one of each node
+  std::map<std::uint64_t, pending_read> pending_reads_; ///< awaiting confirmation from Raft
+  std::uint64_t last_read_id_ = 0;
+};
+
+} // namespace troupe::actors

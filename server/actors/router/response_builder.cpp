@@ -1,0 +1,119 @@
+#include "server/actors/router/response_builder.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace troupe::actors {
+
+namespace {
+
+constexpr std::string_view reply_dropped_error =
+    "-ERR This command was executed, but its reply was dropped: output buffer limit exceeded.\r\n";
+
+/// The size of an event that belongs in a `keyspace_activity`; 0 for other events.
+std::size_t activity_bytes(const store::event& event) {
+  if (const auto* const modified = std::get_if<store::key_modified>(&event))
+    return sizeof event + modified->key.size();
+  if (const auto* const executed = std::get_if<store::command_executed>(&event))
+    return sizeof event + executed->command.total_bytes();
+  const bool is_overflow = std::holds_alternative<store::all_keys_modified>(event) ||
+                           std::holds_alternative<store::commands_omitted>(event);
+  return is_overflow ? sizeof event : 0;
+}
+
+} // namespace
+
+void response_builder::add(redis::response response, std::size_t bytes) {
+  bytes_ += sizeof response + bytes;
+  responses_.push_back(std::move(response));
+}
+
+void response_builder::add_result(cluster::request_key key, store::result result) {
+  const bool has_client = key.client != 0;
+  const bool is_admitted = has_client && admit_reply(key.client, result.reply.size());
+  add_events(result.events, key, is_admitted);
+  if (!has_client)
+    return;
+  for (auto& denial : result.denials) {
+    const auto denial_bytes = denial.object.size() + denial.user.size();
+    add(redis::request_denied{key, std::move(denial)}, denial_bytes);
+  }
+  redis::store_reply reply{key, is_admitted ? std::move(result.reply) : std::string(reply_dropped_error)};
+  const auto bytes = reply.bytes.size();
+  add(std::move(reply), bytes);
+}
+
+/// `has_room` does not hold back the reads that must be served before a write of their client. A few
+/// kilobytes of those can produce gigabytes of replies.
+bool response_builder::admit_reply(std::uint64_t client, std::size_t bytes) {
+  constexpr std::size_t max_small_reply_bytes = 16 << 10;
+  if (bytes <= max_small_reply_bytes)
+    return true;
+  auto& client_bytes = large_reply_bytes_[client];
+  const auto fits = [&](std::size_t used, std::size_t limit) { return used == 0 || used + bytes <= limit; };
+  if (!fits(client_bytes, options_.max_client_reply_batch_bytes) ||
+      !fits(total_large_reply_bytes_, options_.max_reply_batch_bytes))
+    return false;
+  client_bytes += bytes;
+  total_large_reply_bytes_ += bytes;
+  return true;
+}
+
+void response_builder::add_events(std::vector<store::event>& events, cluster::request_key key,
+                                  bool has_reply) {
+  redis::keyspace_activity activity{key, {}};
+  const auto is_publication = [](const auto& event) {
+    return std::holds_alternative<store::publication>(event);
+  };
+  // An empty activity identifies the publisher, so that its reply can precede its own messages.
+  if (key.client != 0 && std::ranges::any_of(events, is_publication))
+    add(activity, 0);
+  for (auto& event : events) {
+    if (auto* const published = std::get_if<store::publication>(&event)) {
+      if (!has_reply)
+        published->count_offset.reset();
+      const auto bytes = published->channel.size() + published->message.size();
+      add(std::move(*published), bytes);
+    } else if (auto* const notified = std::get_if<store::notification>(&event)) {
+      const auto bytes = notified->key.size();
+      add(std::move(*notified), bytes);
+    } else if (auto* const dropped = std::get_if<store::messages_dropped>(&event)) {
+      add(std::move(*dropped), 0);
+    } else if (const auto bytes = activity_bytes(event); bytes > 0) {
+      bytes_ += bytes;
+      activity.events.push_back(std::move(event));
+    }
+  }
+  if (!activity.events.empty())
+    add(std::move(activity), 0);
+  events.clear();
+}
+
+void response_builder::add_status_ready(std::uint64_t client) {
+  request_status();
+  add(redis::status_ready{client}, 0);
+}
+
+void response_builder::add_settings(const store::settings_ptr& current) {
+  settings_ = current;
+  redis::settings_changed changed;
+  std::size_t bytes = 0;
+  for (const auto& [name, value] : current->values()) {
+    changed.settings.push_back({name, value});
+    bytes += sizeof(cluster::setting) + name.size() + value.size();
+  }
+  if (!changed.settings.empty())
+    add(std::move(changed), bytes);
+}
+
+redis::response_batch response_builder::take() {
+  redis::response_batch batch;
+  batch.responses = std::exchange(responses_, {});
+  batch.returns_credit = window_.spend(sizeof batch + std::exchange(bytes_, 0));
+  needs_status_ = false;
+  large_reply_bytes_.clear();
+  total_large_reply_bytes_ = 0;
+  return batch;
+}
+
+} // namespace troupe::actors

@@ -1,0 +1,73 @@
+#pragma once
+// Collects replies and events for the client network actor, and bounds them.
+
+#include "actors/runtime/credit_window.hpp"
+#include "server/actors/router/server_router_options.hpp"
+#include "server/resp/requests.hpp"
+#include "server/store/replicated_settings.hpp"
+
+#include <map>
+
+namespace troupe::actors {
+
+class response_builder {
+ public:
+  explicit response_builder(const server_router_options& options)
+      : options_(options), window_(options.response_window_bytes) {}
+
+  /// False while the router must not produce more, until the batch is taken or credit returns.
+  bool has_room() const { return window_.has_credit() && !window_.would_use_half(bytes_); }
+  void return_credit() { window_.return_credit(); }
+
+  /// Adds the notifications and publications of `result`, and then its reply.
+  void add_result(cluster::request_key key, store::result result);
+  /// Adds the notifications and publications of an operation that gets no reply here.
+  void add_events(std::vector<store::event>& events) { add_events(events, {}, false); }
+  /// Makes the clients that use CLIENT TRACKING drop their caches.
+  void add_all_keys_modified() { add(redis::keyspace_activity{{}, {store::all_keys_modified{}}}, 0); }
+  void add_reply(cluster::request_key key, std::string reply) { add_result(key, {std::move(reply)}); }
+  void add_blocked(cluster::request_key key) { add(redis::request_blocked{key}, 0); }
+  void add_remote_script(const redis::remote_script& script) { add(script, 0); }
+  void add_chunk(redis::export_chunk chunk) {
+    const auto bytes = chunk.bytes.size();
+    add(std::move(chunk), bytes);
+  }
+  void add_abort(redis::export_aborted failure) { add(failure, 0); }
+  void add_status_ready(std::uint64_t client);
+  /// Adds the settings if they have changed since the last call.
+  void update_settings(const store::settings_ptr& current) {
+    if (current != settings_)
+      add_settings(current);
+  }
+  /// Adds the users if they have changed since the last call.
+  void update_users(const store::user_table_ptr& current) {
+    if (current != users_)
+      add(redis::users_changed{users_ = current},
+          current->entries().size() * sizeof(store::user_table::entry));
+  }
+  /// Makes the batch include the node's status.
+  void request_status() { needs_status_ = true; }
+
+  bool is_empty() const { return responses_.empty() && !needs_status_; }
+  bool needs_status() const { return needs_status_; }
+  /// The caller fills in the node's state.
+  redis::response_batch take();
+
+ private:
+  void add(redis::response response, std::size_t bytes);
+  void add_events(std::vector<store::event>& events, cluster::request_key key, bool has_reply);
+  void add_settings(const store::settings_ptr& current);
+  bool admit_reply(std::uint64_t client, std::size_t bytes);
+
+  const server_router_options& options_;
+  credit_window window_;
+  std::vector<redis::response> responses_;
+  std::size_t bytes_ = 0;
+  bool needs_status_ = false;
+  store::user_table_ptr users_;                            ///< known to the client network actor
+  store::settings_ptr settings_;                           ///< known to the client network actor
+  std::map<std::uint64_t, std::size_t> large_reply_bytes_; ///< per client
+  std::size_t total_large_reply_bytes_ = 0;
+};
+
+} // namespace troupe::actors

@@ -1,0 +1,117 @@
+#pragma once
+// What the components of a server's router share. They send nothing themselves: the actor does that after
+// each message, in batches.
+
+#include "actors/runtime/host.hpp"
+#include "protocol/host_port.hpp"
+#include "server/actors/router/server_router_options.hpp"
+#include "server/actors/router/server_state_machine.hpp"
+#include "server/actors/server_hooks.hpp"
+#include "server/actors/server_messages.hpp"
+#include "server/resp/running_script.hpp"
+
+#include <deque>
+#include <functional>
+
+namespace troupe::actors {
+
+/// Constructor arguments of a server's router; see `server_setup`.
+struct router_setup {
+  cluster::peer_info self;
+  std::string session;
+  std::vector<replica_id> initial_members;
+  std::string cluster_name;
+  struct advertised_addresses {
+    host_port clients; ///< the host may be empty
+    std::uint16_t sentinel_port = 0, http_port = 0, peer_port = 0;
+  } advertised;
+  server_router_options options;
+  server_hooks hooks;
+  std::shared_ptr<running_script> script;
+  startup_work startup = {};
+  redis::topology topology = redis::topology::standalone;
+};
+
+/// Messages that the components have produced.
+struct router_output {
+  std::deque<cluster::message> to_self; ///< the leader is its own peer, so its clients take the same path
+  actors::to_peers to_peers;
+  std::vector<send_notice> notices;
+  propose proposals;
+  read_requests reads;
+};
+
+struct router_context {
+  router_context(router_setup router_setup, const actors::host& node_host, std::function<instant()> clock)
+      : setup(std::move(router_setup)), host(node_host), now(std::move(clock)),
+        state(setup.initial_members, setup.options.snapshots, setup.options.max_command_version) {}
+
+  replica_id self() const { return setup.self.id; }
+  bool has_leader() const { return soft_state.leader != no_replica; }
+  bool is_leader() const { return soft_state.leader == self(); }
+  /// Whether this node has applied the entry that opens its session, and so all that preceded its start.
+  bool has_session() const { return state.cluster().find_by_session(setup.session) != nullptr; }
+  /// Whether this node refuses writes, because the cluster has a single voter and is waiting for the listed
+  /// members (decision 32). False until the node has a session, because it may be replaying old entries.
+  bool is_forming() const;
+  /// How long a command waits while nothing commits, including the extension for high latency.
+  duration request_timeout() const { return setup.options.request_timeout + timeout_extension; }
+  /// If so, further scripts and reads wait until the router has handled the messages in its mailbox.
+  bool must_yield() const { return script_time >= std::chrono::milliseconds(10); }
+  /// Sends to the router of any node, including this one.
+  void send(replica_id to, cluster::message message) {
+    if (to == self())
+      output.to_self.push_back(std::move(message));
+    else
+      output.to_peers.messages.push_back({to, std::move(message)});
+  }
+  /// See `server_hooks::on_applying`.
+  void set_applying(const raft::entry* entry) const {
+    if (setup.hooks.on_applying)
+      setup.hooks.on_applying(entry);
+  }
+  /// The members in the applied state.
+  std::vector<cluster::peer_info> members() const;
+  /// All nodes that need a connection, including this one. A removed node stays connected until it has left
+  /// the Raft configuration.
+  std::vector<cluster::peer_info> contacts() const;
+
+  const router_setup setup;
+  const actors::host& host;
+  const std::function<instant()> now;
+  server_state_machine state;
+  raft::soft_state soft_state;
+  bool is_restored = setup.options.is_restored; ///< until the cluster has a second voter
+  duration timeout_extension{0};
+  instant last_busy_at;    ///< when a slow script last delayed the requests, here or on the leader
+  duration script_time{0}; ///< spent in scripts since the last tick
+  router_output output;
+};
+
+inline bool router_context::is_forming() const {
+  const auto& voters = state.configuration().voters;
+  // A sole voter that was not restored is growing or has shrunk, and stays available.
+  if (voters.size() != 1 || (voters.front() == self() && !is_restored))
+    return false;
+  // The second of two members stays a learner.
+  const auto listed = setup.options.listed_members;
+  return (listed > 2 || state.cluster().members().size() < listed) && has_session();
+}
+
+inline std::vector<cluster::peer_info> router_context::members() const {
+  std::vector<cluster::peer_info> nodes;
+  for (const auto& member : state.cluster().members())
+    nodes.push_back({member.id, member.name, member.address});
+  return nodes;
+}
+
+inline std::vector<cluster::peer_info> router_context::contacts() const {
+  auto nodes = members();
+  for (const auto* ids : {&state.configuration().voters, &state.configuration().learners})
+    for (const auto id : *ids)
+      if (state.cluster().find(id) == nullptr)
+        nodes.push_back({id, {}, {}});
+  return nodes;
+}
+
+} // namespace troupe::actors

@@ -1,0 +1,92 @@
+#include "server/actors/router/script_watchdog.hpp"
+
+#include "server/resp/info.hpp"
+
+#include <fmt/format.h>
+
+namespace troupe::actors {
+
+namespace {
+
+constexpr duration script_yield_interval = std::chrono::milliseconds(5);
+/// Limits what the scripts of one request can write to the server's log.
+constexpr std::size_t max_script_log_bytes = 64 << 10;
+
+} // namespace
+
+void script_watchdog::begin_request() {
+  const auto now = context_.now();
+  current_ = {.started_at = now, .next_yield_at = now + script_yield_interval};
+  context_.setup.script->set_heartbeat(++heartbeats_);
+}
+
+void script_watchdog::end_request() {
+  context_.setup.script->set_heartbeat(0);
+  context_.script_time += context_.now() - current_.started_at;
+  if (current_.published == nullptr)
+    return;
+  context_.setup.script->clear();
+  context_.last_busy_at = context_.now();
+  notify_followers(cluster::leader_idle{});
+}
+
+store::script_host::progress script_watchdog::poll(store::lua::arg_span command, std::uint64_t steps) {
+  current_.steps += steps;
+  const auto now = context_.now();
+  if (now >= current_.next_yield_at && !current_.is_killed) {
+    current_.is_killed = !yield(command) || context_.setup.script->is_killed();
+    current_.next_yield_at = context_.now() + script_yield_interval;
+  }
+  return {elapsed(now), current_.is_killed};
+}
+
+duration script_watchdog::elapsed(instant now) const {
+  const auto step_time = context_.setup.options.script_step_time;
+  return step_time ? *step_time * static_cast<std::int64_t>(current_.steps) : now - current_.started_at;
+}
+
+bool script_watchdog::yield(store::lua::arg_span command) {
+  context_.setup.script->set_heartbeat(++heartbeats_);
+  if (std::exchange(current_.published, command.data()) != command.data())
+    context_.setup.script->publish(
+        {store::kind_of_script(command), troupe::command(command), current_.started_at});
+  if (const auto now = context_.now(); now >= current_.next_notice_at) {
+    current_.next_notice_at = now + cluster::leader_busy::interval;
+    notify_followers(cluster::leader_busy{store::kind_of_script(command), now - current_.started_at});
+  }
+  const auto& run_others = context_.setup.hooks.run_other_actors;
+  return !run_others || run_others();
+}
+
+/// The Raft configuration is used because the member list may be speculative.
+void script_watchdog::notify_followers(const cluster::message& message) {
+  if (!context_.is_leader())
+    return;
+  const auto& configuration = context_.state.configuration();
+  for (const auto* const ids : {&configuration.voters, &configuration.learners})
+    for (const auto id : *ids)
+      if (id != context_.self())
+        context_.send(id, message);
+  flush_();
+}
+
+void script_watchdog::log(store::lua::log_level level, std::string_view message) {
+  constexpr std::size_t line_overhead_bytes = 64;
+  using enum store::lua::log_level;
+  if (current_.logged_bytes >= max_script_log_bytes)
+    return;
+  message = message.substr(0, max_script_log_bytes - current_.logged_bytes);
+  current_.logged_bytes += line_overhead_bytes + message.size();
+  context_.host.log(
+      level == warning  ? log_level::warning
+      : level == notice ? log_level::info
+                        : log_level::debug,
+      fmt::format("script: {}{}", to_string(command{message}),
+                  current_.logged_bytes < max_script_log_bytes ? "" : " (further messages suppressed)"));
+}
+
+std::string script_watchdog::info(store::lua::arg_span sections) {
+  return redis::format_script_info(monitor_.current_status(), sections);
+}
+
+} // namespace troupe::actors

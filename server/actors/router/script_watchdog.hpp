@@ -1,0 +1,47 @@
+#pragma once
+// Times the scripts that the router runs, and keeps the node responsive meanwhile.
+
+#include "server/actors/router/cluster_monitor.hpp"
+#include "server/store/script_host.hpp"
+
+namespace troupe::actors {
+
+class script_watchdog final : public store::script_host {
+ public:
+  /// @param flush  sends the context's messages for peers, in the middle of a script
+  script_watchdog(router_context& context, const cluster_monitor& monitor, std::function<void()> flush)
+      : context_(context), monitor_(monitor), flush_(std::move(flush)) {
+    context_.state.set_script_host(*this);
+  }
+
+  void begin_request() override;
+  void end_request() override;
+  progress poll(store::lua::arg_span command, std::uint64_t steps) override;
+  void log(store::lua::log_level level, std::string_view message) override;
+  std::string info(store::lua::arg_span sections) override;
+
+ private:
+  /// Publishes the script, and lets the other actors run. Returns false if the process is stopping.
+  bool yield(store::lua::arg_span command);
+  duration elapsed(instant now) const;
+  void notify_followers(const cluster::message& message);
+
+  /// The state of one request.
+  struct request {
+    instant started_at;
+    instant next_yield_at;
+    instant next_notice_at{}; ///< of `leader_busy`
+    std::uint64_t steps = 0;
+    std::size_t logged_bytes = 0;
+    const std::string_view* published = nullptr; ///< the command that `running_script` describes
+    bool is_killed = false;
+  };
+
+  router_context& context_;
+  const cluster_monitor& monitor_;
+  std::function<void()> flush_;
+  request current_;
+  std::uint64_t heartbeats_ = 0;
+};
+
+} // namespace troupe::actors

@@ -1,0 +1,39 @@
+#pragma once
+
+#include "actors/state/replicated_state.hpp"
+#include "server/actors/server_timeouts.hpp"
+#include "server/cluster/outbox.hpp"
+#include "server/store/command_info.hpp"
+
+namespace troupe::actors {
+
+struct server_router_options {
+  snapshot_options snapshots = {};
+  /// Backpressure: limits the writes in flight to the leader. Further writes queue in the outbox, in order.
+  cluster::outbox::window backpressure_window = {8'192, 32 << 20};
+  /// After this long without a quorum, clients get an error.
+  duration request_timeout = server_timeouts{}.request;
+  /// After this long without a response, requests to the leader are retransmitted.
+  duration retransmit_timeout = std::chrono::seconds(1);
+  /// Backpressure: the replies and Pub/Sub messages that the client network actor has not processed yet. At
+  /// this size the router stops applying entries and serving reads.
+  std::size_t response_window_bytes = 8 << 20;
+  /// Limits one client's large replies per batch. Replies over the limit become errors, except the first.
+  std::size_t max_client_reply_batch_bytes = SIZE_MAX;
+  /// The same for all clients together.
+  std::size_t max_reply_batch_bytes = SIZE_MAX;
+  /// Cluster-wide parameters from the command line. Each is proposed if the cluster has never had it.
+  std::vector<cluster::setting> initial_settings = {};
+  /// The length of `--initial-cluster`; see `router_context::is_forming`.
+  std::size_t listed_members = 0;
+  /// This node was restored from a backup, and has not accepted writes yet.
+  bool is_restored = false;
+  /// How often the leader makes all nodes compare their checksums. 0: never.
+  duration checksum_interval{0};
+  /// If set, scripts are timed by their steps instead of the clock, which stands still in a simulation.
+  std::optional<duration> script_step_time = std::nullopt;
+  /// The highest command version that this node supports. Lowered to simulate an older binary.
+  std::uint32_t max_command_version = store::latest_command_version;
+};
+
+} // namespace troupe::actors

@@ -1,0 +1,60 @@
+#include "server/actors/router/server_state_machine.hpp"
+
+#include "server/store/operations.hpp"
+
+namespace troupe::actors {
+
+server_state_machine::server_state_machine(const std::vector<replica_id>& initial_members,
+                                           snapshot_options snapshots, std::uint32_t max_version)
+    : store_(initial_members, max_version),
+      progress_(store_, snapshots, max_version), configuration_{initial_members, {}} {}
+
+applied_entry server_state_machine::apply(const raft::entry& entry,
+                                          const std::optional<cluster::log_payload>& payload,
+                                          const store::output_options& options) {
+  if (const auto* const config = std::get_if<raft::configuration>(&entry.payload))
+    set_configuration(*config);
+  auto outcome = store_.apply(entry, payload, options);
+  progress_.record_applied(entry, outcome.result.allocated_bytes);
+  if (outcome.is_checksum_requested) {
+    if (std::get<cluster::request_checksum>(payload->operation).takes_snapshot)
+      progress_.begin_checksum();
+    else
+      progress_.begin_hashing();
+  }
+  return outcome;
+}
+
+bool server_state_machine::is_read(const cluster::operation& op) { return store::is_read_only(op); }
+
+void server_state_machine::begin_load(const install_snapshot& message) {
+  progress_.begin_load(message);
+  store_.discard_keys();
+  is_load_from_leader_ = message.is_from_leader;
+}
+
+std::optional<std::string> server_state_machine::load_step() {
+  if (free_step())
+    return std::nullopt;
+  const auto snapshot = loading()->snapshot;
+  if (auto error = progress_.load_chunk(); error || loading())
+    return error;
+  // Another version may have written a snapshot from disk, and may serialize the same state differently.
+  if (!is_load_from_leader_ && !cluster().all_members_run(supported_version()))
+    progress_.discard_checksum();
+  set_configuration(snapshot->configuration);
+  return std::nullopt;
+}
+
+void server_state_machine::maybe_begin_snapshot() {
+  // A node that skipped commands of a newer version must not persist the resulting state.
+  if (!is_version_unsupported())
+    progress_.maybe_begin_snapshot();
+}
+
+void server_state_machine::set_configuration(const raft::configuration& config) {
+  configuration_ = config;
+  ++configuration_changes_;
+}
+
+} // namespace troupe::actors

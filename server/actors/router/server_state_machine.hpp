@@ -1,0 +1,100 @@
+// The replicated state of a server node: the cluster metadata and the keyspace.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "actors/state/replicated_state.hpp"
+#include "server/cluster/cluster_state.hpp"
+#include "server/cluster/log_payload.hpp"
+#include "server/store/replicated_store.hpp"
+#include "server/store/result.hpp"
+
+namespace troupe::actors {
+
+using store::applied_entry;
+
+/// A component that only the router owns. Applying an entry calls nothing outside it.
+class server_state_machine {
+ public:
+  /// @param initial_members  sorted and not empty
+  /// @param max_version  the highest command version that this node supports
+  server_state_machine(const std::vector<replica_id>& initial_members, snapshot_options snapshots = {},
+                       std::uint32_t max_version = store::latest_command_version);
+
+  /// Applies the next entry. Begins a checksum if the entry is a `request_checksum`.
+  /// @param payload  `decode_payload(entry)`
+  applied_entry apply(const raft::entry& entry, const std::optional<cluster::log_payload>& payload,
+                      const store::output_options& options);
+
+  /// The entries that are executed on the result follow `applied()`.
+  store::replicated_store::speculation speculate() { return store::replicated_store::speculation(store_); }
+  void set_script_host(store::script_host& host) { store_.set_script_host(host); }
+
+  /// Whether the operation cannot change the state, and so bypasses the log.
+  static bool is_read(const cluster::operation& op);
+  /// Executes a read against the applied state.
+  /// @param now  current log time, used for TTLs; 0: the time of the last entry
+  store::result read(cluster::database_index database, const cluster::operation& op, wall_time now,
+                     const store::output_options& options) {
+    return store_.read(database, op, now, options);
+  }
+  /// Whether the read would see data that expires at or before `now`. If so, it must wait until an entry with
+  /// that timestamp is applied.
+  bool needs_expiry(cluster::database_index database, const cluster::operation& op, wall_time now) const {
+    return keyspace().needs_expiry(database, op, now);
+  }
+
+  const cluster::cluster_state& cluster() const { return store_.cluster(); }
+  const store::keyspace& keyspace() const { return store_.keyspace(); }
+  /// The committed Raft configuration.
+  const raft::configuration& configuration() const { return configuration_; }
+  /// Changes whenever `configuration` or `cluster().membership_revision()` does.
+  std::uint64_t membership_revision() const {
+    return cluster().membership_revision() + configuration_changes_;
+  }
+  /// Index and term of the last applied entry.
+  log_index applied() const { return progress_.applied(); }
+  term_number applied_term() const { return progress_.applied_term(); }
+  std::uint32_t supported_version() const { return keyspace().supported_version(); }
+  /// Whether this binary is too old for the cluster version.
+  bool is_version_unsupported() const { return cluster().version() > supported_version(); }
+
+  // ---- snapshots: see `replicated_state`
+  /// Discards the keys first, so that the old and the new state do not need memory together. Until
+  /// `loading()` is null again, no entry may be applied and no read executed.
+  void begin_load(const install_snapshot& message);
+  /// Frees some old keys, or parses one chunk.
+  std::optional<std::string> load_step();
+  const replicated_state::load_progress* loading() const { return progress_.loading(); }
+  void maybe_begin_snapshot();
+  store::backup_view take_backup() { return store_.take_backup(applied(), applied_term()); }
+  /// For the functions that write the parts.
+  replicated_state& snapshots() { return progress_; }
+  bool is_snapshotting() const { return progress_.is_snapshotting(); }
+  bool is_hashing() const { return progress_.is_hashing(); }
+  /// See `keyspace::reclaim_expired`.
+  std::vector<store::event> reclaim_expired(const store::output_options& options) {
+    return store_.reclaim_expired(options);
+  }
+  /// Frees some deleted data. Returns false if there was none.
+  bool free_step() { return store_.free_step(); }
+  void lazy_free(store::item_table view) { store_.lazy_free(std::move(view)); }
+  bool has_deleted_data() const { return !keyspace().state().shared.lazy_free.empty(); }
+  /// The result of the last `request_checksum`. Its index is 0 if there is none.
+  const state_checksum& last_checksum() const { return progress_.last_checksum(); }
+  /// Equal for equal states, on every platform. Linear in the size of the state.
+  std::uint64_t checksum() const { return store_.checksum(); }
+
+ private:
+  void set_configuration(const raft::configuration& config);
+
+  store::replicated_store store_;
+  replicated_state progress_;
+  raft::configuration configuration_;
+  std::uint64_t configuration_changes_ = 0;
+  bool is_load_from_leader_ = false;
+};
+
+} // namespace troupe::actors

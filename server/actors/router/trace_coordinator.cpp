@@ -1,0 +1,77 @@
+#include "server/actors/router/trace_coordinator.hpp"
+
+#include "server/cluster/session.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace troupe::actors {
+
+namespace {
+
+/// Generous, because a trace can be hundreds of megabytes and is written at low priority.
+constexpr auto trace_write_timeout = std::chrono::minutes(1);
+
+} // namespace
+
+trace_coordinator::trace_coordinator(router_context& context, response_builder& responses,
+                                     result_sender send_result)
+    : context_(context), responses_(responses), send_result_(std::move(send_result)),
+      trace_id_(cluster::initial_request_id(context.setup.session)) {}
+
+void trace_coordinator::start(const redis::trace_request& request, const redis::cluster_status& cluster) {
+  if (client_)
+    return responses_.add_reply(request.key, "-ERR a trace is already in progress\r\n");
+  client_ = request.key;
+  deadline_ = context_.now() + request.length + trace_write_timeout;
+  participants_.clear();
+  const cluster::record_request record{++trace_id_, request.length};
+  for (const auto& node : cluster.members) {
+    const auto id = parse_replica_id(node.id).value_or(no_replica);
+    participants_.push_back(
+        {id, node.name, node.is_reachable ? std::nullopt : std::optional<std::string>("unreachable")});
+    if (node.is_reachable && id != context_.self())
+      context_.output.notices.push_back({id, record});
+  }
+  on_notice(context_.self(), record);
+}
+
+void trace_coordinator::on_notice(replica_id from, const cluster::record_request& request) {
+  const auto on_done = [send = send_result_, from, id = request.id](std::string path, std::string error) {
+    send(from, {id, std::move(path), std::move(error)});
+  };
+  if (!context_.setup.hooks.record_trace)
+    return on_done("", "this node cannot record traces");
+  std::vector<replica_id> members;
+  for (const auto& member : context_.state.cluster().members())
+    members.push_back(member.id);
+  context_.setup.hooks.record_trace(request.length, std::move(members), on_done);
+}
+
+void trace_coordinator::on_notice(replica_id from, const cluster::record_response& response) {
+  const auto found = std::find_if(participants_.begin(), participants_.end(),
+                                  [&](const auto& node) { return node.id == from; });
+  if (!client_ || response.id != trace_id_ || found == participants_.end())
+    return;
+  found->result =
+      response.path + (response.path.empty() || response.error.empty() ? "" : "  ") + response.error;
+  if (std::all_of(participants_.begin(), participants_.end(),
+                  [](const auto& node) { return node.result.has_value(); }))
+    finish();
+}
+
+void trace_coordinator::check_timeout() {
+  if (client_ && context_.now() >= deadline_)
+    finish();
+}
+
+void trace_coordinator::finish() {
+  store::reply lines;
+  lines.array(participants_.size());
+  for (const auto& node : participants_)
+    lines.bulk(fmt::format("{}  {}", node.name, node.result.value_or("timed out")));
+  responses_.add_reply(*std::exchange(client_, std::nullopt), lines.take());
+}
+
+} // namespace troupe::actors

@@ -1,0 +1,112 @@
+#include "server/actors/server.hpp"
+
+#include "actors/raft.hpp"
+#include "server/actors/client_network.hpp"
+#include "server/actors/peer_network.hpp"
+#include "server/actors/router/server_router.hpp"
+#include "server/actors/traced_payload.hpp"
+
+namespace troupe::actors {
+
+raft::options server_raft_options(const server_timeouts& timeouts) {
+  using namespace std::chrono_literals;
+  constexpr std::size_t mebibyte = 1 << 20;
+  raft::options options;
+  options.election_timeout_min = timeouts.election;
+  options.election_timeout_max = timeouts.election * 13 / 9; // 900 to 1,300 ms by default
+  options.heartbeat_interval = timeouts.heartbeat;
+  // A read waits this long for a dead follower before the leader asks another one.
+  options.retry_min = std::min(timeouts.heartbeat, 250ms);
+  options.lease = 0ms; // leases are unsafe: the clock of a suspended machine may stop
+  options.replicate_to_all = true;
+  options.reliable_transport = true;
+  options.max_timeout_scale = 16;
+  options.failover_stagger = 5ms;
+  // The router reports once per second, and one instruction of a script can overrun the script timeout.
+  options.stall_margin = std::max<duration>(3s, 3 * timeouts.election);
+  // A response counts only while its request is in the window, so heartbeats must not push it out too soon.
+  const auto heartbeats_in_flight = options.max_timeout_scale * timeouts.election / timeouts.heartbeat;
+  options.max_inflight_messages =
+      std::max(options.max_inflight_messages, static_cast<std::size_t>(heartbeats_in_flight));
+  options.max_append_bytes = mebibyte;
+  options.max_entry_bytes = 40 * mebibyte; // the largest command plus overhead
+  options.max_inflight_bytes = 16 * mebibyte;
+  options.max_uncommitted_entries = 1 << 17;
+  options.max_uncommitted_bytes = 320 * mebibyte;
+  options.snapshots_are_text = false;
+  options.max_snapshot_bytes = std::size_t{1} << 40;
+  options.snapshot_rate = 128 * mebibyte;
+  return options;
+}
+
+namespace {
+
+raft_setup make_raft_setup(const server_setup& setup) {
+  raft_setup raft{.self = setup.self.id,
+                  .initial_config = {setup.initial_members, {}},
+                  .options = setup.raft,
+                  .recovered = {},
+                  .after_step = setup.after_step,
+                  .router_on_other_thread = true,
+                  .commit_window_bytes = setup.commit_window_bytes};
+  raft.options.make_snapshot_reader = store::replicated_store::make_snapshot_verifier;
+  return raft;
+}
+
+host& with_traced_payloads(host& node_host) {
+  node_host.pack_command = trace::pack_log_payload;
+  return node_host;
+}
+
+router_setup make_router_setup(const server_setup& setup, const startup_work& startup) {
+  return {.self = setup.self,
+          .session = setup.session,
+          .initial_members = setup.initial_members,
+          .cluster_name = setup.cluster_name,
+          .advertised = {setup.clients.advertised.with_defaults({.port = setup.clients.port}),
+                         setup.sentinel_port, setup.http_port,
+                         setup.clients.advertised_peer.with_defaults({.port = setup.clients.peer_port}).port},
+          .options = setup.router,
+          .hooks = setup.hooks,
+          .script = setup.script,
+          .startup = startup,
+          .topology = setup.clients.topology};
+}
+
+} // namespace
+
+server::server(server_systems systems, server_setup& setup, std::shared_ptr<server_handles> handles)
+    : node(systems.consensus, handles, make_raft_setup(setup), *setup.disk, with_traced_payloads(setup.host)),
+      handles_(std::move(handles)) {
+  handles_->peers = spawn<peer_network>(systems.consensus, actor_kind::peer_network, handles_, setup.link,
+                                        setup.script, setup.hooks, setup.host);
+  handles_->router = spawn<server_router>(systems.router, actor_kind::router, handles_,
+                                          make_router_setup(setup, startup()), setup.host);
+  handles_->clients =
+      spawn<client_network>(systems.clients, actor_kind::network, handles_, setup.sockets, setup.clients,
+                            setup.session, setup.script, setup.hooks, setup.host);
+  handles_->raft_listener = handles_->router;
+  handles_->peer_network = handles_->peers;
+  handles_->request_path = handles_->raft;
+  start();
+  caf::anon_send(handles_->clients, actors::start{});
+}
+
+void server::receive(std::vector<redis::socket_event> events) {
+  send_from_transport(handles_->clients, socket_events{std::move(events)});
+}
+
+void server::receive(std::vector<cluster::link_event> events) {
+  send_from_transport(handles_->peers, link_events{std::move(events)});
+}
+
+void server::set_password(std::string password) {
+  caf::anon_send(handles_->clients, password_changed{std::move(password)});
+}
+
+void server::drain() {
+  transfer_leadership();
+  caf::anon_send(handles_->clients, drain_clients{});
+}
+
+} // namespace troupe::actors

@@ -1,0 +1,72 @@
+#pragma once
+// A node that speaks the Redis protocol.
+
+#include "actors/runtime/commit_queue.hpp"
+#include "actors/runtime/node.hpp"
+#include "server/actors/router/server_router_options.hpp"
+#include "server/actors/server_hooks.hpp"
+#include "server/actors/server_interfaces.hpp"
+#include "server/resp/running_script.hpp"
+
+#include <memory>
+#include <string>
+#include <vector>
+
+namespace troupe::actors {
+
+/// Raft options for a server node. The leader replicates eagerly to every follower, because all nodes serve
+/// clients.
+raft::options server_raft_options(const server_timeouts& timeouts = {});
+
+struct server_setup {
+  cluster::peer_info self;
+  std::vector<replica_id> initial_members; ///< sorted
+  std::string session; ///< unique to this incarnation, and short, because every log entry contains it
+  // These three must outlive the actors.
+  redis::client_sockets* sockets = nullptr;
+  cluster::cluster_link* link = nullptr;
+  storage* disk = nullptr;
+  actors::host host;
+  server_hooks hooks = {};
+  std::shared_ptr<running_script> script = std::make_shared<running_script>();
+  redis::settings clients = {};
+  std::uint16_t sentinel_port = 0; ///< reported to peers; 0: disabled
+  std::uint16_t http_port = 0;     ///< likewise
+  std::string cluster_name = {};
+  raft::options raft = server_raft_options();
+  server_router_options router = {};
+  std::size_t commit_window_bytes = commit_queue::default_window_bytes;
+  /// Hook for invariant checkers.
+  step_observer after_step = nullptr;
+};
+
+/// Where a server's actors run. Any of the systems may be the same.
+struct server_systems {
+  caf::actor_system& clients;   ///< the client network actor, on the thread of its sockets
+  caf::actor_system& router;    ///< the router and its state machine
+  caf::actor_system& consensus; ///< the raft, log store and peer network actors, on the thread of the link
+};
+
+class server : public node {
+ public:
+  /// Spawns and starts the five actors.
+  /// @throws invariant_violation if the stored state is inconsistent; storage exceptions propagate
+  server(server_systems systems, server_setup setup)
+      : server(systems, setup, std::make_shared<server_handles>()) {}
+
+  /// Passes events to the client network actor.
+  void receive(std::vector<redis::socket_event> events);
+  /// Passes events to the peer network actor.
+  void receive(std::vector<cluster::link_event> events);
+  /// Replaces `redis::settings::password`.
+  void set_password(std::string password);
+  /// Begins a graceful shutdown: transfers leadership, and see `drain_clients`.
+  void drain();
+
+ private:
+  server(server_systems systems, server_setup& setup, std::shared_ptr<server_handles> handles);
+
+  std::shared_ptr<server_handles> handles_;
+};
+
+} // namespace troupe::actors

@@ -1,0 +1,59 @@
+#pragma once
+// What a server's actors need from the process that hosts them, beyond `host`.
+
+#include "protocol/raft/entry.hpp"
+#include "server/cluster/cluster_link.hpp"
+#include "server/resp/requests.hpp"
+
+#include <functional>
+
+namespace troupe::redis {
+class server_state;
+class user_directory;
+} // namespace troupe::redis
+
+namespace troupe::actors {
+
+/// Each hook runs on the thread of the actor that calls it, and may be null.
+struct server_hooks {
+  // ---- called by the client network actor
+
+  /// Once per second, with the current status in `server.node()`.
+  std::function<void(redis::server_state& server)> on_status = nullptr;
+  /// At startup; see `user_directory::restore`. If null, the node is new.
+  std::function<store::user_table_ptr()> load_users = nullptr;
+  /// At startup and after each change, before any client learns of it.
+  std::function<void(const redis::user_directory& users)> on_users_changed = nullptr;
+  /// See `drain_clients`.
+  std::function<void()> on_drained = nullptr;
+  /// For checkers: each batch just before it is sent to the router, or before it is processed.
+  std::function<void(const redis::request_batch&)> on_requests = nullptr;
+  std::function<void(const redis::response_batch&)> on_responses = nullptr;
+
+  // ---- called by the peer network actor
+
+  /// The node has lost data that it acknowledged. No further Raft message reaches it. The host must record
+  /// this durably, stop the node and rejoin (decision 19).
+  /// @param member  the id under which the cluster knows this node
+  std::function<void(replica_id member, const std::string& evidence)> on_data_loss = nullptr;
+
+  // ---- called by the router
+
+  /// With each entry just before the state machine applies it, and with null afterwards. If the entry
+  /// throws, the second call is omitted, so that `host::fatal` can name the entry.
+  std::function<void(const raft::entry* entry)> on_applying = nullptr;
+  /// The members in the applied state, once the stored log is replayed and after each change. They exclude
+  /// this node while it applies the entries that precede its join.
+  std::function<void(const std::vector<cluster::peer_info>& members)> on_members_changed = nullptr;
+  /// Called every few milliseconds during a slow script. Runs what is ready on the router's thread, except
+  /// for the router. Returns false if the process is stopping, which aborts the script.
+  std::function<bool()> run_other_actors = nullptr;
+  /// Fills in the version, the operating system, its memory figures and the CPU times.
+  std::function<void(redis::node_stats&)> read_process_stats = nullptr;
+  /// Traces this node's actors for `length`, and then calls `on_done` once, on any thread.
+  using recording_callback = std::function<void(std::string path, std::string error)>;
+  std::function<void(duration length, std::vector<replica_id> members, recording_callback on_done)>
+      record_trace = nullptr;
+};
+
+} // namespace troupe::actors

@@ -1,0 +1,50 @@
+#include "server/actors/traced_payload.hpp"
+
+#include "actors/trace/content.hpp"
+#include "server/cluster/log_payload.hpp"
+
+namespace troupe::trace {
+
+namespace {
+
+struct traced_write {
+  [[maybe_unused]] static constexpr std::string_view type_name = "traced_write";
+  std::string session;
+  std::uint64_t sequence = 0;
+  cluster::database_index database = 0;
+  std::optional<cluster::operation> operation;
+  static constexpr auto fields() {
+    return std::tuple{field{"session", &traced_write::session}, field{"sequence", &traced_write::sequence},
+                      field{"database", &traced_write::database},
+                      field{"operation", &traced_write::operation}};
+  }
+};
+
+bool is_plain_command(const cluster::operation& op) {
+  const auto* const single = std::get_if<cluster::run_command>(&op);
+  return single && single->phase == cluster::blocking_phase::non_blocking &&
+         single->caller.user == cluster::default_user_id;
+}
+
+void print_log_payload(unpacker& in, json_writer& writer) {
+  writer.key("command");
+  printer<command>::print(in, writer);
+  writer.key("write");
+  printer<traced_write>::print(in, writer);
+}
+
+} // namespace
+
+member_printer pack_log_payload(packer& out, const command& bytes) {
+  auto payload = cluster::decode_payload(bytes);
+  if (!payload)
+    return nullptr;
+  encoding::serializer<command>::write(out, cluster::to_argv(payload->operation));
+  traced_write write{std::move(payload->id.session), payload->id.sequence, payload->database, std::nullopt};
+  if (!is_plain_command(payload->operation))
+    write.operation = std::move(payload->operation);
+  encoding::serializer<traced_write>::write(out, write);
+  return print_log_payload;
+}
+
+} // namespace troupe::trace

@@ -1,0 +1,100 @@
+#include "server/app/addresses.hpp"
+
+#include "server/app/listeners.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace troupe::app {
+
+namespace {
+
+/// The first of the addresses that other machines can reach, or else the first. Empty if one is a wildcard.
+std::string specific_host(const std::vector<std::string>& bind) {
+  std::vector<std::string> hosts;
+  std::ranges::transform(bind, std::back_inserter(hosts), host_part);
+  if (hosts.empty() || std::ranges::any_of(hosts, is_wildcard_host))
+    return {};
+  const auto remote = std::ranges::find_if_not(hosts, is_loopback_host);
+  return remote == hosts.end() ? hosts.front() : *remote;
+}
+
+/// A name is checked only when it is resolved.
+bool lacks_peer_certificates(const server_arguments& args, const std::string& host) {
+  return !args.peer_tls && is_ip_address(host) && !is_loopback_host(host);
+}
+
+void add_address_option(CLI::App& app, const std::string& name, const std::string& variable,
+                        host_port& address, const std::string& description) {
+  const auto parse = [name, &address](const std::string& text) {
+    address = parse_reachable_address(fmt::format("{} {}", name, text), text);
+  };
+  app.add_option_function<std::string>(name, parse, description)->type_name("HOST[:PORT]")->envname(variable);
+}
+
+} // namespace
+
+host_port parse_reachable_address(std::string_view source, std::string_view text) {
+  const auto address = parse_host_port(text);
+  if (!address)
+    throw usage_error(fmt::format("{}: expected {}", source, host_port_syntax));
+  if (is_wildcard_host(address->host))
+    throw usage_error(fmt::format(
+        "{}: a wildcard is only for --bind; expected an address that others can connect to", source));
+  return *address;
+}
+
+void add_advertise_options(CLI::App& app, server_arguments& args) {
+  add_address_option(app, "--advertise", "TROUPE_ADVERTISE", args.clients.advertised,
+                     "the address at which clients reach this node (default: from --bind and --port)");
+  add_address_option(
+      app, "--advertise-peer", "TROUPE_ADVERTISE_PEER", args.clients.advertised_peer,
+      "the address at which peers reach this node (default: its entry in --initial-cluster, or "
+      "the host of --advertise and the peer port)");
+  const auto is_port = CLI::Range(1, 65'535).description("");
+  app.add_option("--advertise-sentinel-port", args.advertised_sentinel_port,
+                 "the port that is mapped to --sentinel-port")
+      ->envname("TROUPE_ADVERTISE_SENTINEL_PORT")
+      ->check(is_port);
+  app.add_option("--advertise-http-port", args.advertised_http_port, "the port that is mapped to --http-port")
+      ->envname("TROUPE_ADVERTISE_HTTP_PORT")
+      ->check(is_port);
+}
+
+void complete_advertised_addresses(server_arguments& args) {
+  auto& client = args.clients.advertised;
+  auto& peer = args.clients.advertised_peer;
+  for (const auto& [name, address] : args.initial_cluster)
+    if (name == args.clients.name && peer.host.empty())
+      peer = parse_reachable_address("--initial-cluster", address);
+  if (lacks_peer_certificates(args, peer.host))
+    throw usage_error(
+        fmt::format("the peer address {} is not loopback, so it requires --peer-certs", peer.host));
+  // A single node may advertise a public client address without having certificates.
+  if (peer.host.empty() && !lacks_peer_certificates(args, client.host))
+    peer.host = client.host;
+  if (peer.host.empty())
+    peer.host = specific_host(peer_bind_addresses(args));
+  if (client.host.empty())
+    client.host = specific_host(args.bind);
+  if (client.host.empty() && !is_loopback_host(peer.host))
+    client.host = peer.host;
+  if (args.advertised_sentinel_port && !args.sentinel_port)
+    throw usage_error("--advertise-sentinel-port requires --sentinel-port");
+  if (args.advertised_http_port && !args.http_port)
+    throw usage_error("--advertise-http-port requires --http-port");
+}
+
+std::vector<std::string> peer_bind_addresses(const server_arguments& args) {
+  if (args.peer_tls)
+    return args.bind;
+  auto addresses = args.bind;
+  std::erase_if(addresses, [](const auto& address) { return !is_loopback_host(host_part(address)); });
+  if (!addresses.empty())
+    return addresses;
+  const auto& advertised = args.clients.advertised_peer.host;
+  return is_ip_address(advertised) ? std::vector{advertised} : loopback_addresses;
+}
+
+} // namespace troupe::app

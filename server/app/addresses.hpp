@@ -1,0 +1,24 @@
+#pragma once
+// The addresses that a node gives to its peers and clients.
+
+#include "server/app/arguments.hpp"
+
+namespace troupe::app {
+
+/// Parses an address at which others are to reach a node.
+/// @param source  starts the error message, such as `--advertise 0.0.0.0`
+/// @throws usage_error
+host_port parse_reachable_address(std::string_view source, std::string_view text);
+
+/// Adds --advertise and its relatives.
+void add_advertise_options(CLI::App& app, server_arguments& args);
+
+/// Derives the advertised addresses that were not given from the other options. A host stays empty if only
+/// the other end of a connection can tell it.
+/// @throws usage_error
+void complete_advertised_addresses(server_arguments& args);
+
+/// The addresses that the peer port listens on. Without peer certificates, they are all loopback.
+std::vector<std::string> peer_bind_addresses(const server_arguments& args);
+
+} // namespace troupe::app

@@ -1,0 +1,290 @@
+#include "server/app/arguments.hpp"
+
+#include "app/command_line.hpp"
+#include "server/app/addresses.hpp"
+#include "server/app/bootstrap.hpp"
+#include "server/app/certificates.hpp"
+#include "server/app/memory_limit.hpp"
+#include "server/app/parameter_options.hpp"
+#include "server/app/redis_conf.hpp"
+
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <charconv>
+#include <cstdlib>
+#include <map>
+
+namespace troupe::app {
+
+namespace {
+
+std::string host_name() {
+  char name[256] = "";
+  ::gethostname(name, sizeof name - 1);
+  return name;
+}
+
+/// Adds an option that takes a whole number of milliseconds, from 10 to `max`.
+CLI::Option* add_timeout(CLI::App& app, const std::string& name, std::chrono::milliseconds& value,
+                         std::chrono::milliseconds max, const std::string& description) {
+  const auto parse = [name, max, &value](const std::string& text) {
+    constexpr std::int64_t min_ms = 10;
+    std::int64_t ms = 0;
+    const auto* const end = text.data() + text.size();
+    if (std::from_chars(text.data(), end, ms).ptr != end || ms < min_ms || ms > max.count())
+      throw usage_error(fmt::format("{} {}: expected a number of milliseconds from {} to {}", name, text,
+                                    min_ms, max.count()));
+    value = std::chrono::milliseconds(ms);
+  };
+  return app.add_option_function<std::string>(name, parse, description)
+      ->type_name("MS")
+      ->default_str(std::to_string(value.count()));
+}
+
+void add_timeout_options(CLI::App& app, actors::server_timeouts& timeouts) {
+  using namespace std::chrono_literals;
+  add_timeout(app, "--election-timeout", timeouts.election, 1min,
+              "milliseconds without a message from the leader before a follower may start an election")
+      ->envname("TROUPE_ELECTION_TIMEOUT");
+  add_timeout(app, "--heartbeat-interval", timeouts.heartbeat, 20s,
+              "milliseconds between the leader's heartbeats; at most a third of the election timeout")
+      ->envname("TROUPE_HEARTBEAT_INTERVAL");
+  add_timeout(app, "--request-timeout", timeouts.request, 1h,
+              "milliseconds that a command waits for a majority before it fails")
+      ->envname("TROUPE_REQUEST_TIMEOUT");
+}
+
+/// Has the units of CONFIG SET: 1k is 1,000 bytes, and 1kb is 1,024.
+CLI::Validator size_in_bytes() {
+  const auto convert = [](std::string& text) {
+    const auto bytes = redis::parse_memory(text);
+    if (!bytes)
+      return fmt::format("{} is not a size such as 500mb or 4gb", text);
+    text = std::to_string(*bytes);
+    return std::string();
+  };
+  return {convert, "SIZE"};
+}
+
+void add_retention_options(CLI::App& app, disk::retention_options& retention) {
+  constexpr std::uint64_t day = 86'400;
+  const std::map<std::string, std::uint64_t> units{{"s", 1}, {"m", 60}, {"h", 3'600}, {"d", day}};
+  app.add_option_function<std::uint64_t>(
+         "--retention",
+         [&retention](const std::uint64_t& seconds) { retention.time = std::chrono::seconds(seconds); },
+         "how far back `recover` can restore the state, such as 90m or 7d; 0 keeps no history")
+      ->envname("TROUPE_RETENTION")
+      ->transform(CLI::AsNumberWithUnit(units).description(""))
+      ->check(CLI::Range(std::uint64_t{0}, 3'650 * day).description(""))
+      ->type_name("DURATION")
+      ->default_str("24h");
+  app.add_option_function<std::uint64_t>(
+         "--retention-size", [&retention](const std::uint64_t& bytes) { retention.max_bytes = bytes; },
+         "disk space for that history (default: 1GB, or four times the snapshot if that is more)")
+      ->envname("TROUPE_RETENTION_SIZE")
+      ->transform(size_in_bytes());
+}
+
+void validate_timeouts(const actors::server_timeouts& timeouts) {
+  if (timeouts.election < 3 * timeouts.heartbeat)
+    throw usage_error(
+        fmt::format("--election-timeout ({} ms) must be at least three times --heartbeat-interval ({} ms)",
+                    timeouts.election.count(), timeouts.heartbeat.count()));
+}
+
+void add_startup_options(CLI::App& app, server_arguments& args, std::vector<std::string>& initial_cluster) {
+  app.add_option("--data", args.data_dir, "data directory")->envname("TROUPE_DATA");
+  app.add_option(
+         "--initial-cluster", initial_cluster,
+         "the members that found the cluster together; afterwards the contacts through which a node with "
+         "an empty directory joins. Give all nodes the same list, at every start")
+      ->envname("TROUPE_INITIAL_CLUSTER")
+      ->type_name("NAME=HOST:PEERPORT,...")
+      ->delimiter(',');
+  app.add_flag("--bootstrap", args.bootstrap, "create a new cluster; the data directory must be empty");
+  app.add_option("--join", args.join,
+                 "HOST:PORT of a cluster member to join; with existing data, only used for peer discovery")
+      ->envname("TROUPE_JOIN");
+  app.add_option("--join-user", args.join_user, "ACL user for --join, whose password is in --password-file")
+      ->envname("TROUPE_JOIN_USER");
+}
+
+void add_tls_options(CLI::App& app, tls_files& tls) {
+  auto* certificate =
+      app.add_option("--tls-cert", tls.certificate, "server certificate (PEM); requires clients to use TLS")
+          ->envname("TROUPE_TLS_CERT");
+  auto* key = app.add_option("--tls-key", tls.key, "private key (PEM)")->envname("TROUPE_TLS_KEY");
+  app.add_option("--tls-ca", tls.ca, "CA (PEM) whose client certificates authenticate without a password")
+      ->envname("TROUPE_TLS_CA")
+      ->needs(certificate);
+  certificate->needs(key);
+  key->needs(certificate);
+}
+
+void add_port_options(CLI::App& app, server_arguments& args, std::string& topology) {
+  app.add_option("--peer-port", args.peer_port, "port for peer traffic (default: --port + 10000)")
+      ->envname("TROUPE_PEER_PORT");
+  app.add_option(
+         "--topology", topology,
+         "how the cluster appears to clients: standalone (one primary behind any address), sentinel or "
+         "cluster; default: sentinel with --sentinel-port, else standalone")
+      ->envname("TROUPE_TOPOLOGY")
+      ->check(CLI::IsMember({"standalone", "sentinel", "cluster"}).description(""));
+  app.add_option("--sentinel-port", args.sentinel_port,
+                 "port for the Redis Sentinel protocol; the master name is mymaster")
+      ->envname("TROUPE_SENTINEL_PORT");
+  app.add_option("--http-port", args.http_port,
+                 "port for /livez, /readyz, the dashboard and Prometheus /metrics; remote clients need a "
+                 "password or a certificate, except for the first two")
+      ->envname("TROUPE_HTTP_PORT");
+}
+
+void validate_startup_options(const server_arguments& args) {
+  if (!args.initial_cluster.empty() && args.data_dir.empty())
+    throw usage_error("--initial-cluster requires --data");
+  if (!args.initial_cluster.empty() && (args.bootstrap || !args.join.empty()))
+    throw usage_error("--initial-cluster excludes --bootstrap and --join");
+  if (args.bootstrap && args.data_dir.empty())
+    throw usage_error("--bootstrap requires --data");
+  if (!args.join.empty() && args.data_dir.empty())
+    throw usage_error("--join requires --data");
+  if (args.bootstrap && !args.join.empty())
+    throw usage_error("--bootstrap and --join are mutually exclusive");
+}
+
+/// For a service named `troupe` or `troupe-http`, Kubernetes and Docker links set variables such as
+/// `TROUPE_HTTP_PORT=tcp://10.0.0.1:8080`. Docker also sets `TROUPE_NAME=/container/troupe`.
+bool is_service_link(std::string_view variable, std::string_view value) {
+  if (variable.ends_with("_PORT"))
+    return value.starts_with("tcp://") || value.starts_with("udp://") || value.starts_with("sctp://");
+  return variable.ends_with("_NAME") && value.starts_with('/');
+}
+
+void ignore_service_links(const CLI::App& app) {
+  for (const auto* option : app.get_options()) {
+    const auto variable = option->get_envname();
+    const char* const value = std::getenv(variable.c_str());
+    if (value != nullptr && is_service_link(variable, value))
+      ::unsetenv(variable.c_str());
+  }
+}
+
+} // namespace
+
+std::string read_password(const std::string& path) {
+  if (path.empty())
+    return "";
+  auto text = read_file(path);
+  text.resize(std::min(text.find_first_of("\r\n"), text.size()));
+  if (text.empty())
+    throw usage_error(fmt::format("{}: the first line is empty, expected a password", path));
+  return text;
+}
+
+std::optional<server_arguments> parse_server_arguments(CLI::App& app, int argc, char** argv) {
+  server_arguments args;
+  args.clients.name = host_name();
+  if (const auto limit = process_data_limit())
+    args.clients.max_client_memory = std::min(args.clients.max_client_memory, *limit / 4);
+  args.bind = {"127.0.0.1", "::1"};
+  std::string level = "info";
+  std::string format = "text";
+  std::string topology;
+  tls_files tls;
+  std::string peer_certificates;
+  std::vector<std::string> initial_cluster;
+
+  app.footer("Without a subcommand, runs the server:\n"
+             "  troupe-server                              keeps all data in memory\n"
+             "  troupe-server --data DIR --name NAME --initial-cluster NAME=HOST:PEERPORT,...\n"
+             "                                             founds, joins or reopens, as needed\n"
+             "  troupe-server --data DIR --bootstrap       creates a new cluster\n"
+             "  troupe-server --data DIR --join HOST:PORT  joins an existing cluster\n"
+             "  troupe-server --data DIR                   reopens an existing data directory");
+  add_startup_options(app, args, initial_cluster);
+  app.add_option("--port", args.clients.port, "client port; 0: any free port")
+      ->envname("TROUPE_PORT")
+      ->capture_default_str();
+  app.add_option("--bind", args.bind, "addresses to listen on; 0.0.0.0 and :: mean all interfaces")
+      ->envname("TROUPE_BIND")
+      ->delimiter(',')
+      ->capture_default_str();
+  add_advertise_options(app, args);
+  app.add_option("--name", args.clients.name, "node name, unique within the cluster")
+      ->envname("TROUPE_NAME")
+      ->capture_default_str();
+  app.add_option("--password-file", args.password_file,
+                 "file whose first line is the password of user default, until the cluster has one")
+      ->envname("TROUPE_PASSWORD_FILE");
+  add_tls_options(app, tls);
+  add_port_options(app, args, topology);
+  app.add_option("--peer-certs", peer_certificates,
+                 "directory with NAME.pem, NAME.key and ca.pem from `troupe-server certificates`; without "
+                 "it, the peer port is loopback only")
+      ->envname("TROUPE_PEER_CERTS");
+  app.add_option("--maxmemory", args.clients.limits.maxmemory,
+                 "cluster-wide memory limit for data, such as 500MB or 4GB, unless the cluster already has "
+                 "one; CONFIG SET changes it")
+      ->envname("TROUPE_MAXMEMORY")
+      ->transform(size_in_bytes());
+  add_timeout_options(app, args.timeouts);
+  add_retention_options(app, args.retention);
+  app.add_option("--max-reply-size", args.clients.max_reply_bytes,
+                 "the largest reply to a command or transaction; a larger one becomes an error")
+      ->envname("TROUPE_MAX_REPLY_SIZE")
+      ->transform(size_in_bytes())
+      ->check(CLI::Range(redis::min_reply_limit, std::uint64_t{INT64_MAX}).description(""))
+      ->capture_default_str();
+  app.add_option("--log-level", level, "error, warning, info or debug")
+      ->envname("TROUPE_LOG_LEVEL")
+      ->check(CLI::IsMember({"error", "warning", "info", "debug"}))
+      ->capture_default_str();
+  app.add_option("--log-format", format, "text, or json for one object per line")
+      ->envname("TROUPE_LOG_FORMAT")
+      ->check(CLI::IsMember({"text", "json"}))
+      ->capture_default_str();
+  app.add_option("--checksum-interval", args.checksum_interval_s,
+                 "how often the nodes compare checksums of their data; 0: never")
+      ->envname("TROUPE_CHECKSUM_INTERVAL")
+      ->type_name("SECONDS")
+      ->capture_default_str();
+  const parameter_options parameters(app);
+  reject_redis_conf(app, argc > 1 ? argv[1] : "");
+  // CLI11 reads the environment only after the configuration file.
+  const char* config_env = std::getenv("TROUPE_CONFIG");
+  const std::string file = config_env != nullptr ? config_env : "";
+  app.set_config("--config", file, "configuration file with lines such as: port = 6379", !file.empty())
+      ->envname("TROUPE_CONFIG");
+  app.allow_config_extras(CLI::config_extras_mode::error); // never ignore a misspelt password-file
+  ignore_service_links(app);
+  if (!parse_default_command(app, argc, argv))
+    return std::nullopt;
+
+  static const std::map<std::string, actors::log_level> levels{{"error", actors::log_level::error},
+                                                               {"warning", actors::log_level::warning},
+                                                               {"info", actors::log_level::info},
+                                                               {"debug", actors::log_level::debug}};
+  validate_timeouts(args.timeouts);
+  args.log_level = levels.at(level);
+  args.log_format = format == "json" ? log_format::json : log_format::text;
+  if (topology == "cluster")
+    args.clients.topology = redis::topology::cluster;
+  else if (topology == "sentinel" || (topology.empty() && args.sentinel_port))
+    args.clients.topology = redis::topology::sentinel;
+  args.clients.password = read_password(args.password_file);
+  args.clients.is_durable = !args.data_dir.empty();
+  args.initial_settings = parameters.apply(args.clients);
+  if (const auto maxmemory = args.clients.limits.maxmemory; maxmemory > 0)
+    args.initial_settings.push_back({std::string(store::maxmemory_limit.name), std::to_string(maxmemory)});
+  if (!tls.certificate.empty())
+    args.tls = tls;
+  if (!peer_certificates.empty())
+    args.peer_tls = certificate_files(peer_certificates, args.clients.name);
+  args.initial_cluster = parse_initial_cluster(initial_cluster);
+  validate_startup_options(args);
+  complete_advertised_addresses(args);
+  return args;
+}
+
+} // namespace troupe::app

@@ -1,0 +1,54 @@
+#pragma once
+#include "actors/disk/retention.hpp"
+#include "actors/disk/storage.hpp"
+#include "actors/runtime/host.hpp"
+#include "app/command_line.hpp"
+#include "server/actors/server_timeouts.hpp"
+#include "server/app/logging.hpp"
+#include "server/cluster/bootstrap_messages.hpp"
+#include "server/resp/settings.hpp"
+
+#include <optional>
+#include <string>
+#include <vector>
+
+namespace troupe::app {
+
+struct tls_files {
+  std::string certificate;
+  std::string key;
+  std::string ca; ///< CA that verifies the other side's certificate; may be empty
+};
+
+struct server_arguments {
+  redis::settings clients;
+  actors::server_timeouts timeouts;
+  std::vector<std::string> bind; ///< addresses to listen on
+  std::optional<tls_files> tls;
+  std::optional<tls_files> peer_tls;
+  std::optional<std::uint16_t> peer_port; ///< default: the client port + 10000
+  std::optional<std::uint16_t> sentinel_port;
+  std::optional<std::uint16_t> http_port;
+  std::optional<std::uint16_t> advertised_sentinel_port, advertised_http_port; ///< default: as above
+  std::string data_dir;                                                        ///< empty: in-memory storage
+  disk::retention_options retention{std::chrono::hours(24)};
+  bool bootstrap = false;
+  std::vector<cluster::listed_member> initial_cluster;
+  std::string join;          ///< `HOST:PORT` of a member of the cluster to join; may be empty
+  std::string join_user;     ///< empty for the default user
+  std::string password_file; ///< the source of `clients.password`; may be empty
+  std::vector<cluster::setting> initial_settings; ///< see `server_router_options`
+  std::uint32_t checksum_interval_s = 3'600;      ///< 0: never
+  actors::log_level log_level = actors::log_level::info;
+  app::log_format log_format = log_format::text;
+};
+
+/// Returns the file's first line, or an empty string if `path` is empty. Passwords come from files because
+/// command lines are visible to all local users. Throws usage_error.
+std::string read_password(const std::string& path);
+
+/// Returns nullopt if the program should exit, after --help or a subcommand. Throws usage_error or
+/// CLI::Error.
+std::optional<server_arguments> parse_server_arguments(CLI::App& app, int argc, char** argv);
+
+} // namespace troupe::app

@@ -1,0 +1,38 @@
+#pragma once
+
+#include "actors/disk/recover.hpp"
+#include "app/command_line.hpp"
+#include "server/store/replicated_store.hpp"
+
+namespace troupe::app {
+
+/// Adds the `backup`, `verify` and `restore` subcommands, which run during parsing and store their exit
+/// status in `status`.
+void add_backup_commands(CLI::App& app, int& status);
+
+// ---- the steps of a backup, which `recover` shares. They throw usage_error or disk_error.
+
+void require_empty_target(const std::string& directory);
+
+/// Reads the current log of a data directory, without modifying it. Throws if it is damaged.
+raft::stored_state read_intact_log(disk::file_system& files, replica_id self);
+
+/// Rebuilds the state from a snapshot and the entries that follow it.
+class replayed_state {
+ public:
+  /// @param snapshot  null: the state before entry 1
+  replayed_state(const std::string& directory, const disk::log_identity& owner,
+                 const raft::snapshot_ptr& snapshot);
+  void apply(const raft::entry& entry);
+  /// The result must not outlive this object.
+  store::backup_view take_backup();
+
+ private:
+  store::replicated_store store_;
+  disk::position applied_;
+};
+
+/// Tells the operator how to start a cluster from the directory.
+void print_start_advice(const std::string& directory);
+
+} // namespace troupe::app

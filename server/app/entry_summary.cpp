@@ -1,0 +1,135 @@
+#include "server/app/entry_summary.hpp"
+
+#include "protocol/overloaded.hpp"
+#include "server/store/commands.hpp"
+
+#include <fmt/chrono.h>
+#include <fmt/format.h>
+
+#include <ctime>
+
+namespace troupe::app {
+
+namespace {
+
+struct summary_limits {
+  std::size_t items = SIZE_MAX; ///< commands per transaction, and keys per command
+  std::size_t argument_bytes = SIZE_MAX;
+};
+
+std::string quote_argument(std::string_view argument, summary_limits limits) {
+  return to_string(command{argument.substr(0, limits.argument_bytes)}) +
+         (argument.size() > limits.argument_bytes ? "..." : "");
+}
+
+std::string count_omitted(std::size_t count, summary_limits limits) {
+  return count > limits.items ? fmt::format(" (and {} more)", count - limits.items) : "";
+}
+
+std::string summarize_command(const command& request, summary_limits limits) {
+  const auto* const info = store::find_command(request.args());
+  if (!store::validate_command(info, request.args()).empty())
+    return quote_argument(request[0], limits);
+  std::string text(info->name);
+  const auto keys = store::find_keys(*info, request.args());
+  for (std::size_t n = 0; n < std::min(keys.size(), limits.items); ++n)
+    text += ' ' + quote_argument(request[keys[n].position], limits);
+  return text + count_omitted(keys.size(), limits);
+}
+
+std::string summarize_effects(const cluster::script_effects& script, cluster::database_index database,
+                              summary_limits limits) {
+  const overloaded summarize{
+      [&](const cluster::replay_command& write) {
+        const bool selects = std::exchange(database, write.database) != write.database;
+        return (selects ? fmt::format("SELECT {}, ", database) : "") +
+               summarize_command(write.command, limits);
+      },
+      [](const cluster::cache_script& cached) {
+        return (cached.is_pinned ? "SCRIPT LOAD " : "cached as ") + cached.sha1;
+      },
+      [](const cluster::access_denied& denial) { return fmt::format("{} denied", to_string(denial.reason)); },
+      [](const cluster::register_library& library) { return "FUNCTION LOAD " + library.name; },
+      [&](const cluster::reported_command& called) {
+        return "reports " + summarize_command(called.command, limits);
+      },
+      [](const cluster::report_truncated&) { return std::string("report truncated"); },
+  };
+  std::string text;
+  for (std::size_t n = 0; n < std::min(script.effects.size(), limits.items); ++n)
+    text += (n == 0 ? "" : ", ") + std::visit(summarize, script.effects[n]);
+  return fmt::format("script [{}]{}", text, count_omitted(script.effects.size(), limits));
+}
+
+std::string summarize_transaction(const cluster::run_transaction& transaction,
+                                  cluster::database_index database, summary_limits limits) {
+  std::string text = "EXEC:";
+  for (std::size_t n = 0; n < std::min(transaction.commands.size(), limits.items); ++n) {
+    const auto& queued = transaction.commands[n];
+    text += n == 0 ? " " : "; ";
+    if (std::exchange(database, queued.database) != queued.database)
+      text += fmt::format("SELECT {}; ", database);
+    text += queued.evaluated ? summarize_effects(*queued.evaluated, database, limits)
+                             : summarize_command(queued.command, limits);
+  }
+  return text + (transaction.commands.size() > limits.items ? "; ..." : "") +
+         count_omitted(transaction.commands.size(), limits);
+}
+
+std::string summarize_operation(const cluster::log_payload& payload, summary_limits limits) {
+  if (const auto* const transaction = std::get_if<cluster::run_transaction>(&payload.operation))
+    return summarize_transaction(*transaction, payload.database, limits);
+  if (const auto* const script = std::get_if<cluster::script_effects>(&payload.operation))
+    return summarize_effects(*script, payload.database, limits);
+  return summarize_command(cluster::to_argv(payload.operation), limits);
+}
+
+} // namespace
+
+std::string format_utc(wall_time log_time, std::chrono::milliseconds unix_offset) {
+  const auto seconds = static_cast<std::time_t>((log_time.ms + unix_offset.count()) / 1'000);
+  return fmt::format("{:%Y-%m-%d %H:%M:%S}", fmt::gmtime(seconds));
+}
+
+std::optional<wall_time> parse_time(const std::string& text) {
+  std::tm fields{};
+  const char* rest =
+      ::strptime(text.c_str(), text.size() > 10 && text[10] == 'T' ? "%FT%T" : "%F %T", &fields);
+  if (rest == nullptr)
+    return std::nullopt;
+  std::int64_t ms = 0;
+  if (*rest == '.') {
+    ++rest;
+    for (std::int64_t weight = 100; *rest >= '0' && *rest <= '9'; weight /= 10, ++rest)
+      ms += weight * (*rest - '0');
+  }
+  std::tm zone{};
+  if (*rest != '\0' && std::string_view(rest) != " UTC")
+    if (rest = ::strptime(rest, "%z", &zone); rest == nullptr || *rest != '\0')
+      return std::nullopt;
+  const auto day = fields.tm_mday;
+  const auto seconds = ::timegm(&fields) - zone.tm_gmtoff;
+  return fields.tm_mday == day ? std::optional(wall_time{seconds * 1'000 + ms}) : std::nullopt;
+}
+
+bool is_keyspace_operation(const cluster::log_payload& payload) {
+  if (const auto* const script = std::get_if<cluster::script_effects>(&payload.operation))
+    return !script->effects.empty();
+  return std::visit([]<class Operation>(const Operation&) { return !cluster::is_administrative<Operation>; },
+                    payload.operation);
+}
+
+std::string summarize_entry(const raft::entry& entry, bool is_abridged) {
+  if (std::holds_alternative<raft::no_op>(entry.payload))
+    return "no-op";
+  if (std::holds_alternative<raft::configuration>(entry.payload))
+    return "configuration";
+  const auto payload = cluster::decode_payload(entry);
+  if (!payload)
+    return "invalid payload";
+  const auto limits = is_abridged ? summary_limits{.items = 3, .argument_bytes = 48} : summary_limits{};
+  const auto text = summarize_operation(*payload, limits);
+  return is_keyspace_operation(*payload) ? fmt::format("db {}  {}", payload->database, text) : text;
+}
+
+} // namespace troupe::app

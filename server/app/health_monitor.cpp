@@ -1,0 +1,136 @@
+#include "server/app/health_monitor.hpp"
+
+#include "server/resp/readiness.hpp"
+#include "server/resp/server_state.hpp"
+
+#include <fmt/format.h>
+
+#include <filesystem>
+
+namespace troupe::app {
+
+using namespace std::chrono_literals;
+
+namespace {
+
+/// Twice the default limit of a script.
+constexpr auto max_status_age = 10s;
+
+} // namespace
+
+void health_monitor::set_waiting(std::string reason) {
+  const std::lock_guard lock(mutex_);
+  unready_reason_ = std::move(reason);
+  status_at_.reset();
+  node_metrics_.clear();
+  slow_syncs_ = 0;
+  publish();
+}
+
+void health_monitor::set_draining() {
+  const std::lock_guard lock(mutex_);
+  is_draining_ = true;
+  publish();
+}
+
+void health_monitor::on_status(redis::server_state& clients) {
+  const auto& node = clients.node();
+  const auto skew = std::chrono::milliseconds(host_.wall_clock().ms) - clients.unix_time();
+  auto text = http_ ? redis::metrics(clients) : std::string();
+  const std::lock_guard lock(mutex_);
+  unready_reason_ = redis::unready_reason(node.get_cluster_status(), node.loading().has_value());
+  status_at_ = clock::now();
+  node_metrics_ = std::move(text);
+  metrics_.clock_skew_seconds = std::chrono::duration<double>(skew).count();
+  used_memory_ = node.get_stats().used_memory;
+  if (!node.loading()) // the load logs its own progress
+    check_replication(node.get_cluster_status());
+  check_agreement(node.get_cluster_status());
+  publish();
+}
+
+void health_monitor::check_environment(const credentials& files) {
+  std::error_code error;
+  const auto space = std::filesystem::space(data_dir_, error); // may block, so without the lock
+  const std::lock_guard lock(mutex_);
+  if (!error && space.capacity > 0) {
+    metrics_.disk = redis::health_metrics::disk_space{space.available, space.capacity};
+    check_disk_space();
+  }
+  metrics_.is_reload_successful = !files.has_failed();
+  for (const auto& [role, validity] : files.validity()) {
+    metrics_.certificate_expiry[role] = validity.end;
+    check_expiry(role, validity);
+  }
+  if (status_at_ && clock::now() - *status_at_ > max_status_age)
+    unready_reason_ = fmt::format("the node has been busy for more than {} s", max_status_age.count());
+  publish();
+}
+
+void health_monitor::publish() {
+  if (http_ == nullptr)
+    return;
+  const auto reason = is_draining_ ? "the node is shutting down" : unready_reason_;
+  metrics_.is_ready = reason.empty();
+  http_->publish("/metrics", "text/plain; version=0.0.4; charset=utf-8",
+                 node_metrics_ + redis::metrics(metrics_));
+  http_->publish_probe("/readyz", reason);
+}
+
+void health_monitor::check_replication(const redis::cluster_status& status) {
+  if (const auto total = redis::slow_syncs(status); std::exchange(slow_syncs_, total) < total)
+    warn("sync", 1min,
+         fmt::format("slow disk: a sync of the log took more than a second ({} since the start)", total));
+  for (const auto& member : status.members)
+    if (member.is_reachable && (member.is_stalled || member.lag > redis::max_healthy_lag))
+      warn("lag of " + member.id, 1min,
+           member.is_stalled
+               ? fmt::format("replication lag: {} has stopped storing or applying entries", member.name)
+               : fmt::format("replication lag: {} is {} entries behind", member.name, member.lag));
+}
+
+void health_monitor::check_agreement(const redis::cluster_status& status) {
+  const auto own_topology = redis::topology_name(status.topology);
+  for (const auto& member : status.members) {
+    if (!member.checksum_matches.value_or(true))
+      warn("checksum of " + member.id, 10min,
+           fmt::format("checksum mismatch: the data of {} differs from this node's at index {}", member.name,
+                       status.checksum_index));
+    if (const auto& topology = member.last_report.topology.value;
+        member.is_reachable && !topology.empty() && topology != own_topology)
+      warn("topology of " + member.id, 10min,
+           fmt::format("topology mismatch: {} has --topology {}, but this node has {}", member.name, topology,
+                       own_topology));
+  }
+}
+
+/// The next snapshot can be as large as the data.
+void health_monitor::check_disk_space() {
+  constexpr std::uint64_t mebibyte = 1 << 20;
+  constexpr std::uint64_t ample_bytes = 5'120 * mebibyte;
+  const auto [available, total] = *metrics_.disk;
+  if (available < std::max(std::min(total / 10, ample_bytes), used_memory_))
+    warn("disk", 10min,
+         fmt::format("low disk space: {} MB of {} MB are free in {}; the node exits when the disk is full",
+                     available / mebibyte, total / mebibyte, data_dir_));
+}
+
+/// Short-lived certificates are renewed routinely, by default after two thirds of their lifetime.
+void health_monitor::check_expiry(const std::string& role, validity_period validity) {
+  constexpr std::int64_t notice_seconds = std::chrono::seconds(30 * 24h).count();
+  const auto remaining = validity.end - host_.wall_clock().ms / 1'000;
+  if (remaining >= std::min(notice_seconds, (validity.end - validity.begin) / 4))
+    return;
+  const auto text = fmt::format("the {} certificate {} at {}", role, remaining < 0 ? "expired" : "expires",
+                                format_unix_seconds(validity.end));
+  warn(text, 1h, text);
+}
+
+void health_monitor::warn(const std::string& topic, clock::duration interval, const std::string& text) {
+  const auto now = clock::now();
+  std::erase_if(muted_until_, [now](const auto& muted) { return muted.second <= now; });
+  if (muted_until_.try_emplace(topic, now + interval).second)
+    host_.log(actors::log_level::warning, text);
+}
+
+} // namespace troupe::app

@@ -1,0 +1,58 @@
+#include "server/app/import/connection.hpp"
+
+#include "protocol/quote.hpp"
+#include "server/resp/text.hpp"
+
+#include <fmt/format.h>
+
+namespace troupe::app::migration {
+
+constexpr std::size_t max_argument_bytes = 200; ///< in messages
+
+resp_reply connection::execute(const arg_list& command) {
+  auto reply = client_.call(command);
+  if (reply.is_error())
+    client_.fail(fmt::format("{}: {}", command[0], reply.text));
+  return reply;
+}
+
+reply_list connection::execute_all(const std::vector<arg_list>& commands) {
+  reply_list replies;
+  if (!commands.empty())
+    client_.call(commands, [&replies](reply_list received) { replies = std::move(received); });
+  while (client_.has_pending())
+    client_.wait();
+  return replies;
+}
+
+std::string connection::info_field(const std::string& name) {
+  const auto info = "\n" + execute({"INFO"}).text;
+  const auto line = info.find("\n" + name + ":");
+  if (line == info.npos)
+    return {};
+  const auto begin = line + name.size() + 2;
+  return info.substr(begin, info.find_first_of("\r\n", begin) - begin);
+}
+
+std::vector<std::uint64_t> connection::databases() {
+  std::vector<std::uint64_t> result;
+  const auto info = execute({"INFO", "keyspace"}).text;
+  for (auto at = info.find("\ndb"); at != info.npos; at = info.find("\ndb", at + 1))
+    result.push_back(std::strtoull(info.c_str() + at + 3, nullptr, 10));
+  return result;
+}
+
+std::string describe(const arg_list& command) {
+  const bool has_subcommand = command[0] == "XGROUP" || command[0] == "FUNCTION";
+  const auto shown = std::min<std::size_t>(command.size(), has_subcommand ? 3 : 2);
+  auto text = command[0];
+  for (std::size_t n = 1; n < shown; ++n)
+    text += ' ' + quote_bytes(command[n], max_argument_bytes);
+  return shown < command.size() ? text + " ..." : text;
+}
+
+std::string describe_key(std::uint64_t database, std::string_view key) {
+  return fmt::format("database {}, {}", database, quote_bytes(key, max_argument_bytes));
+}
+
+} // namespace troupe::app::migration

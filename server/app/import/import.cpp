@@ -1,0 +1,84 @@
+#include "server/app/import/import.hpp"
+
+#include "server/app/import/comparison.hpp"
+#include "server/app/import/importer.hpp"
+#include "server/app/import/replication.hpp"
+#include "server/app/login_options.hpp"
+
+#include <fmt/format.h>
+
+namespace troupe::app {
+
+namespace migration {
+namespace {
+
+snapshot open_file(const location_arguments& file) { return {file.name, spool_file::open(file.name)}; }
+
+struct import_arguments {
+  location_arguments source, target;
+  bool replace = false, add = false, follow = false, scan = false;
+};
+
+bool run_import(const import_arguments& arguments) {
+  const auto existing = arguments.replace ? existing_data::remove
+                        : arguments.add   ? existing_data::keep
+                                          : existing_data::reject;
+  const import_options options{arguments.target.server(), existing, arguments.follow, arguments.scan};
+  if (!arguments.source.is_path())
+    return import_server(arguments.source.server(), options);
+  if (arguments.follow || arguments.scan)
+    throw usage_error("--follow and --scan need a running source: expected HOST:PORT");
+  return import_file(open_file(arguments.source), options);
+}
+
+void add_import(CLI::App& app, int& status) {
+  const auto arguments = std::make_shared<import_arguments>();
+  auto* command = app.add_subcommand(
+      "import",
+      "Copies keys and functions from an RDB file, Redis 5 or later, or Valkey, then verifies them");
+  arguments->target.name = "127.0.0.1:6379";
+  command->footer("Exit status: 0 if the target equals the source, 1 if not, 2 on error.");
+  command->add_option("SOURCE", arguments->source.name, "an RDB file, or HOST:PORT of a server; not modified")
+      ->required();
+  command->add_option("--to", arguments->target.name, "any node of the target cluster")
+      ->capture_default_str();
+  auto* replace = command->add_flag("--replace", arguments->replace, "delete all data in the target first");
+  command->add_flag("--add", arguments->add, "keep the target's data, but overwrite keys of the same name")
+      ->excludes(replace);
+  auto* follow = command->add_flag("--follow", arguments->follow,
+                                   "keep applying the source's writes; Ctrl-C or SIGTERM cuts over");
+  command->add_flag("--scan", arguments->scan, "read the source with SCAN and DUMP instead of as a replica")
+      ->excludes(follow);
+  add_login_options(*command, arguments->target, "", "the target");
+  add_login_options(*command, arguments->source, "from-", "the source");
+  command->callback([arguments, &status] { status = run_import(*arguments) ? 0 : 1; });
+}
+
+snapshot snapshot_of(const location_arguments& location) {
+  return location.is_path() ? open_file(location) : take_snapshot(location.server());
+}
+
+void add_compare(CLI::App& app, int& status) {
+  const auto sides = std::make_shared<std::pair<location_arguments, location_arguments>>();
+  auto* command = app.add_subcommand(
+      "compare", "Compares the keys and functions of two RDB files or servers of any kind");
+  command->footer("Exit status: 0 if they are equal, 1 if not, 2 on error.");
+  command->add_option("SOURCE", sides->first.name, "an RDB file, or HOST:PORT of a server")->required();
+  command->add_option("TARGET", sides->second.name, "the same")->required();
+  add_login_options(*command, sides->second, "", "the target");
+  add_login_options(*command, sides->first, "from-", "the source");
+  command->callback([sides, &status] {
+    const auto source = snapshot_of(sides->first);
+    status = compare_snapshots(source, snapshot_of(sides->second), extra_data::differs).is_equal ? 0 : 1;
+  });
+}
+
+} // namespace
+} // namespace migration
+
+void add_import_commands(CLI::App& app, int& status) {
+  migration::add_import(app, status);
+  migration::add_compare(app, status);
+}
+
+} // namespace troupe::app

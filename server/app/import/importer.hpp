@@ -1,0 +1,23 @@
+#pragma once
+// The steps of `troupe-server import`. See "Migrating from Redis" in docs/operating.md.
+
+#include "server/app/import/snapshot.hpp"
+
+namespace troupe::app::migration {
+
+/// What to do if the target is not empty.
+enum class existing_data : unsigned char { reject, remove, keep };
+
+struct import_options {
+  endpoint target;
+  existing_data existing = existing_data::reject;
+  bool follow = false; ///< apply the source's writes until SIGINT or SIGTERM
+  bool scan = false;   ///< do not attach as a replica
+};
+
+// These return whether the target equals the source in the end. They throw if the import fails.
+
+bool import_file(const snapshot& file, const import_options& options);
+bool import_server(const endpoint& source, const import_options& options);
+
+} // namespace troupe::app::migration

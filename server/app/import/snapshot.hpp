@@ -1,0 +1,45 @@
+#pragma once
+// The data of a server at one moment, as an RDB file.
+
+#include "server/app/import/connection.hpp"
+#include "server/app/import/spool_file.hpp"
+#include "server/store/rdb/file_reader.hpp"
+
+#include <functional>
+#include <optional>
+#include <set>
+
+namespace troupe::app::migration {
+
+using store::rdb::key_record;
+using store::rdb::library_record;
+
+/// A point in the replication stream of a Redis server.
+struct replication_position {
+  std::string id;
+  std::uint64_t offset = 0; ///< in bytes
+};
+
+struct snapshot_summary {
+  std::uint64_t stream_database = 0;     ///< selected where the replication stream continues
+  std::set<std::string> skipped_modules; ///< they have data outside keys
+};
+
+struct snapshot {
+  std::string name; ///< the path or the address, for messages
+  spool_file file = {};
+  std::optional<replication_position> position = {}; ///< if it was taken with PSYNC
+
+  /// Reads the whole file. Throws a std::runtime_error if it is corrupt or holds an unsupported type.
+  /// @param activity  for progress lines: `Loading`
+  snapshot_summary read(std::string_view activity, const std::function<void(const key_record&)>& on_key,
+                        const std::function<void(const library_record&)>& on_library) const;
+  /// Whether streams have `entries-added`, `max-deleted-entry-id` and `entries-read`, as since Redis 7.0.
+  bool has_stream_counters() const;
+};
+
+/// Builds a snapshot with SCAN and DUMP, for servers that refuse replicas. It is consistent only if no client
+/// writes meanwhile.
+snapshot scan_snapshot(const endpoint& server);
+
+} // namespace troupe::app::migration

@@ -1,0 +1,77 @@
+#include "server/app/listeners.hpp"
+
+#include "app/command_line.hpp"
+#include "server/app/addresses.hpp"
+#include "server/app/tls.hpp"
+#include "server/peer/join.hpp"
+
+#include <boost/asio/ip/address.hpp>
+#include <fmt/format.h>
+
+#include <cerrno>
+
+namespace troupe::app {
+
+namespace {
+
+/// The default peer port is the client port plus this offset.
+constexpr std::uint16_t peer_port_offset = 10'000;
+
+} // namespace
+
+std::uint16_t listen_on(const std::vector<std::string>& addresses, std::uint16_t port,
+                        const std::function<std::uint16_t(const std::string&, std::uint16_t)>& listen) {
+  for (const auto& address : addresses) {
+    boost::system::error_code parse_error;
+    asio::ip::make_address(address, parse_error);
+    if (parse_error)
+      throw usage_error(fmt::format("--bind {}: invalid IP address", address));
+    try {
+      port = listen(address, port);
+    } catch (const boost::system::system_error& error) {
+      const auto code = error.code().value();
+      const bool has_no_ipv6 = address == "::1" && (code == EADDRNOTAVAIL || code == EAFNOSUPPORT);
+      if (has_no_ipv6 && &address != &addresses.front()) // as in many containers
+        continue;
+      throw usage_error(
+          fmt::format("cannot listen on {}, port {}: {}", address, port, error.code().message()));
+    }
+  }
+  return port;
+}
+
+std::uint16_t listen_for_clients(network::tcp_sockets& sockets, const server_arguments& arguments,
+                                 redis::service service, asio::ssl::context* tls) {
+  const auto port = service == redis::service::sentinel ? *arguments.sentinel_port : arguments.clients.port;
+  return listen_on(arguments.bind, port, [&](const std::string& address, std::uint16_t bind_port) {
+    return sockets.listen(address, bind_port, service, tls);
+  });
+}
+
+void listen_for_peers(network::tcp_transport& transport, const server_arguments& arguments) {
+  transport.raise_peer_timeout(std::chrono::ceil<std::chrono::seconds>(4 * arguments.timeouts.election));
+  transport.advertise(arguments.clients.advertised_peer);
+  const auto client_port = arguments.clients.port;
+  const bool has_default = client_port != 0 && client_port <= UINT16_MAX - peer_port_offset;
+  const auto default_port = static_cast<std::uint16_t>(has_default ? client_port + peer_port_offset : 0);
+  listen_on(peer_bind_addresses(arguments), arguments.peer_port.value_or(default_port),
+            [&](const std::string& address, std::uint16_t port) {
+              transport.listen(address, port);
+              return transport.port();
+            });
+}
+
+void add_contacts(network::tcp_transport& transport, const server_arguments& arguments,
+                  std::function<std::string()> current_password) {
+  transport.use_contacts(arguments.initial_cluster);
+  if (arguments.join.empty())
+    return;
+  transport.use_seed([arguments, get_password = std::move(current_password)] {
+    return [arguments, password = get_password()] {
+      auto tls = join_tls(arguments.tls);
+      return network::query_peer_address(arguments.join, {arguments.join_user, password, pointer_to(tls)});
+    };
+  });
+}
+
+} // namespace troupe::app

@@ -1,0 +1,27 @@
+#pragma once
+// The command-line options of subcommands that connect to a server.
+
+#include "server/app/arguments.hpp"
+#include "server/app/import/connection.hpp"
+
+namespace troupe::app {
+
+/// A server or a path, as given on the command line.
+struct location_arguments {
+  std::string name;
+  std::string user;
+  std::string password_file;
+  tls_files tls;
+
+  /// Whether `name` is not `HOST:PORT`.
+  bool is_path() const;
+  /// Reads the password and the certificates. Throws usage_error.
+  migration::endpoint server() const;
+};
+
+/// @param prefix  prepended to the option names
+/// @param label  what the help calls the server
+void add_login_options(CLI::App& app, location_arguments& server, const std::string& prefix,
+                       const std::string& label);
+
+} // namespace troupe::app

@@ -1,0 +1,39 @@
+#include "server/app/saved_users.hpp"
+
+#include "actors/disk/metadata_file.hpp"
+#include "actors/disk/posix_file_system.hpp"
+
+#include <fmt/format.h>
+
+namespace troupe::app {
+
+namespace {
+
+struct users_file {
+  static constexpr std::string_view type_name = "users";
+  std::string table; ///< see `user_table::encode`
+  static constexpr auto fields() { return std::tuple{field{"table", &users_file::table}}; }
+};
+
+} // namespace
+
+store::user_table_ptr load_users(const std::string& directory) {
+  try {
+    disk::posix_file_system files(directory, disk::posix_file_system::access::unlocked);
+    const auto saved = disk::read_metadata<users_file>(files);
+    return saved ? store::user_table::decode(saved->table) : nullptr;
+  } catch (const disk::disk_error&) {
+    return nullptr;
+  }
+}
+
+void save_users(const std::string& directory, const store::user_table& users, const actors::host& host) {
+  try {
+    disk::posix_file_system files(directory, disk::posix_file_system::access::unlocked);
+    disk::write_metadata(files, users_file{users.encode()});
+  } catch (const disk::disk_error& error) {
+    host.fatal(fmt::format("cannot save the users: {}", error.what()));
+  }
+}
+
+} // namespace troupe::app

@@ -1,0 +1,437 @@
+#include "server/app/serve.hpp"
+
+#include "actors/disk/recover.hpp"
+#include "app/any_storage.hpp"
+#include "app/command_line.hpp"
+#include "app/version.hpp"
+#include "server/actors/server.hpp"
+#include "server/app/backup_directory.hpp"
+#include "server/app/bootstrap.hpp"
+#include "server/app/crash_report.hpp"
+#include "server/app/history_pruner.hpp"
+#include "server/app/identity.hpp"
+#include "server/app/listeners.hpp"
+#include "server/app/logging.hpp"
+#include "server/app/process_services.hpp"
+#include "server/app/process_stats.hpp"
+#include "server/app/recording.hpp"
+#include "server/app/rejoin.hpp"
+#include "server/app/saved_users.hpp"
+#include "server/app/script_stall_guard.hpp"
+#include "server/app/shutdown_latch.hpp"
+#include "server/app/status_history.hpp"
+#include "server/net/actor_thread.hpp"
+#include "server/peer/tcp_transport.hpp"
+#include "server/resp/limits.hpp"
+#include "server/resp/server_state.hpp"
+
+#include <boost/asio/post.hpp>
+#include <boost/asio/signal_set.hpp>
+#include <fmt/format.h>
+#include <sys/resource.h>
+
+#include <cstdlib>
+#include <filesystem>
+#include <random>
+
+namespace troupe::app {
+
+namespace {
+
+using actors::log_level;
+
+constexpr std::size_t mebibyte = 1 << 20;
+
+actors::host make_host(const server_arguments& args) {
+  actors::host host;
+  host.log = make_logger(args.log_level, args.log_format, args.clients.name);
+  host.fatal = [log = host.log](const std::string& reason) {
+    log(log_level::error, "fatal: " + reason);
+    report_crash("fatal error");
+    std::_Exit(70);
+  };
+  // Round up, so that the TTL after an EXPIREAT never appears longer than the client intended.
+  host.wall_clock = [] {
+    using namespace std::chrono;
+    return wall_time{ceil<milliseconds>(system_clock::now().time_since_epoch()).count()};
+  };
+  return host;
+}
+
+/// Returns a session id: unique per incarnation, and short because every log entry contains it.
+std::string new_session() {
+  constexpr std::string_view alphabet = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz-_";
+  std::random_device random;
+  std::string session;
+  for (int n = 0; n < 8; ++n)
+    session += alphabet[random() % alphabet.size()];
+  return session;
+}
+
+actors::server_router_options router_options(const server_arguments& arguments) {
+  const auto& timeouts = arguments.timeouts;
+  // Without a disk, the whole log is in memory, and compacting it is free.
+  const bool has_disk = !arguments.data_dir.empty();
+  return {.snapshots = {.snapshot_after_bytes = (has_disk ? 64 : 4) * mebibyte, .needs_data = has_disk},
+          .request_timeout = timeouts.request,
+          .retransmit_timeout =
+              std::max<duration>(actors::server_router_options{}.retransmit_timeout, timeouts.election),
+          .max_client_reply_batch_bytes = redis::output_hard_limit,
+          .max_reply_batch_bytes = arguments.clients.max_client_memory,
+          .initial_settings = arguments.initial_settings,
+          .listed_members = arguments.initial_cluster.size(),
+          .is_restored = has_restored_marker(arguments.data_dir),
+          .checksum_interval = std::chrono::seconds(arguments.checksum_interval_s)};
+}
+
+/// Raises the open file limit, often 1,024 by default, and lowers maxclients if it still does not fit.
+/// @param ports  the number of listeners, each of which accepts up to maxclients
+void adjust_open_files_limit(redis::settings& settings, rlim_t ports, const actors::host& host) {
+  constexpr rlim_t reserved_fds = 320; // for log files, peers, HTTP and the event loops
+  rlimit files{};
+  ::getrlimit(RLIMIT_NOFILE, &files);
+  files.rlim_cur = files.rlim_max;
+  ::setrlimit(RLIMIT_NOFILE, &files);
+  settings.max_clients_limit = std::clamp<rlim_t>(
+      (std::max(files.rlim_cur, reserved_fds) - reserved_fds) / ports, 1, settings.max_clients_limit);
+  if (settings.max_clients_limit >= settings.max_clients)
+    return;
+  settings.max_clients = settings.max_clients_limit;
+  host.log(log_level::warning,
+           fmt::format("maxclients reduced to {} because the open file limit is {} (ulimit -n)",
+                       settings.max_clients, files.rlim_cur));
+}
+
+/// Whether remote clients have to authenticate.
+bool is_protected(const server_arguments& args) {
+  return !args.clients.password.empty() || (args.tls && !args.tls->ca.empty());
+}
+
+/// Whether the cluster is new, or admits this new node without credentials, so that `default` has no
+/// password.
+bool starts_with_initial_users(const server_arguments& args) {
+  std::error_code error;
+  const bool is_new = !std::filesystem::exists(args.data_dir + '/' + disk::identity_name, error) && !error;
+  return args.data_dir.empty() ||
+         (is_new && (args.bootstrap || (args.clients.password.empty() && !args.tls)));
+}
+
+/// All components of a node, declared in dependency order. The calling thread runs the client sockets, the
+/// client network actor and the router. Raft, the log store and the peers have their own, so that a slow
+/// command does not delay heartbeats.
+class running_server {
+ public:
+  running_server(server_arguments args, process_services& services);
+  /// Runs until shutdown. Returns true if the node stopped because it detected data loss.
+  bool run();
+  /// The arguments that reopen the same directory on the same client and peer ports.
+  server_arguments restart_arguments() const;
+
+ private:
+  disk::log_identity init_identity();
+  void listen_for_clients();
+  actors::server_setup setup();
+  actors::server_hooks hooks();
+  void on_peer_events(std::vector<cluster::link_event> events);
+  void record_trace(duration length, std::vector<replica_id> members,
+                    const recording::done_callback& on_done);
+  void on_status(redis::server_state& clients);
+  void warn_if_alone(const redis::cluster_status& status);
+  void on_script_stall();
+  void on_users_changed(const redis::user_directory& users);
+  void log_startup();
+  void run_loops();
+  void shut_down();
+
+  server_arguments arguments_;
+  process_services& services_;
+  const actors::host& host_ = services_.host();
+  trace::recorder recorder_; ///< active only during TROUPE TRACE; must outlive the actors
+  actors::loop_system client_actors_{actors::time_source::real};
+  network::event_loop loop_{client_actors_.scheduler()};
+  network::actor_thread consensus_;
+  bool is_running_ = false;    ///< destructors still run queued handlers, which must not use the actors
+  bool has_lost_data_ = false; ///< belongs to the consensus thread
+  network::tcp_transport transport_;
+  bool has_initial_users_ = starts_with_initial_users(arguments_); ///< before the directory is created
+  bool has_caught_up_ = false;
+  bool has_restored_marker_ = has_restored_marker(arguments_.data_dir);
+  disk::log_identity identity_;
+  any_storage storage_;
+  history_pruner pruner_{arguments_.data_dir, arguments_.retention, host_};
+  store::user_table_ptr saved_users_ =
+      arguments_.data_dir.empty() ? nullptr : load_users(arguments_.data_dir);
+  recording recording_{loop_.io(), recorder_, arguments_.data_dir};
+  network::tcp_sockets sockets_;
+  std::uint16_t sentinel_port_ = 0;
+  network::http_server* const http_ = services_.http(); ///< may be null
+  status_history history_;
+  std::shared_ptr<actors::running_script> script_ = std::make_shared<actors::running_script>();
+  script_stall_guard stall_guard_{*script_, std::bind_front(&running_server::on_script_stall, this)};
+  std::optional<actors::server> server_;
+  asio::signal_set signals_{loop_.io(), SIGTERM, SIGINT};
+};
+
+running_server::running_server(server_arguments args, process_services& services)
+    : arguments_(std::move(args)), services_(services),
+      transport_(consensus_.io(), services_.peer_tls(),
+                 {std::bind_front(&running_server::on_peer_events, this),
+                  std::bind_front(host_.log, log_level::info)}),
+      identity_(init_identity()), storage_(arguments_.data_dir, identity_, host_,
+                                           disk::background_storage::sync_mode::caller, arguments_.retention),
+      sockets_(loop_.io(), identity_.self, arguments_.clients.max_clients,
+               std::bind_front(host_.log, log_level::warning)) {
+  listen_for_clients();
+  transport_.set_identity({identity_.cluster_name, identity_.self, arguments_.clients.name});
+  auto& clients = client_actors_.system();
+  // A node without a disk never has peers, and saves two thread switches per request.
+  auto& consensus = arguments_.data_dir.empty() ? clients : consensus_.actors().system();
+  server_.emplace(actors::server_systems{clients, clients, consensus}, setup());
+  is_running_ = true;
+  add_contacts(transport_, arguments_, [&services] { return services.password(); });
+  log_startup();
+}
+
+void running_server::on_peer_events(std::vector<cluster::link_event> events) {
+  if (is_running_)
+    server_->receive(std::move(events));
+}
+
+server_arguments running_server::restart_arguments() const {
+  auto arguments = arguments_;
+  arguments.bootstrap = false;
+  arguments.peer_port = transport_.port();
+  return arguments;
+}
+
+/// Listens for peers first, because they connect to a joining node before its JOIN returns.
+disk::log_identity running_server::init_identity() {
+  adjust_open_files_limit(arguments_.clients, arguments_.sentinel_port ? 2 : 1, host_);
+  if (!arguments_.data_dir.empty()) // a node without a disk cannot be a member
+    listen_for_peers(transport_, arguments_);
+  arguments_.clients.peer_port = transport_.port();
+  return resolve_identity(arguments_, transport_);
+}
+
+actors::server_setup running_server::setup() {
+  auto host = host_;
+  host.recorder = &recorder_;
+  // Otherwise the dashboard serves only local clients, and the peers are remote.
+  const bool peers_reach_http = http_ && (is_protected(arguments_) || !arguments_.peer_tls);
+  const auto peer = arguments_.clients.advertised_peer.with_defaults({.port = transport_.port()});
+  const bool has_address = !peer.host.empty() && transport_.port() != 0;
+  return {.self = {identity_.self, arguments_.clients.name, has_address ? to_string(peer) : std::string()},
+          .initial_members = identity_.cluster,
+          .session = new_session(),
+          .sockets = &sockets_,
+          .link = &transport_,
+          .disk = &storage_.get(),
+          .host = std::move(host),
+          .hooks = hooks(),
+          .script = script_,
+          .clients = arguments_.clients,
+          .sentinel_port = arguments_.advertised_sentinel_port.value_or(sentinel_port_),
+          .http_port =
+              peers_reach_http ? arguments_.advertised_http_port.value_or(http_->port()) : std::uint16_t{0},
+          .cluster_name = identity_.cluster_name,
+          .raft = actors::server_raft_options(arguments_.timeouts),
+          .router = router_options(arguments_)};
+}
+
+actors::server_hooks running_server::hooks() {
+  return {.on_status = std::bind_front(&running_server::on_status, this),
+          .load_users = [this] { return has_initial_users_ ? store::user_table::initial() : saved_users_; },
+          .on_users_changed = std::bind_front(&running_server::on_users_changed, this),
+          .on_drained = [this] { loop_.stop(); },
+          .on_data_loss =
+              [this](replica_id member, const std::string& evidence) {
+                disk::rejoin_marker marker{identity_, evidence};
+                marker.identity.self = member;
+                mark_rolled_back(arguments_.data_dir, marker, host_);
+                has_lost_data_ = true;
+                loop_.stop();
+              },
+          .on_applying = set_applying_entry,
+          .on_members_changed =
+              [this](const std::vector<cluster::peer_info>& members) {
+                if (members.size() > 1 || members.front().id != identity_.self)
+                  storage_.use_worker_thread(); // a sync must not block peer traffic
+                save_peers(arguments_.data_dir, identity_, members, host_);
+              },
+          .run_other_actors = [this] { return loop_.run_nested(); },
+          .read_process_stats = read_process_stats,
+          .record_trace = std::bind_front(&running_server::record_trace, this)};
+}
+
+void running_server::on_users_changed(const redis::user_directory& users) {
+  if (http_)
+    http_->set_users(users.table());
+  const auto& current = users.replicated();
+  if (!current || arguments_.data_dir.empty())
+    return;
+  const auto previous = std::exchange(saved_users_, current);
+  if (!previous || previous->revision() != current->revision() || previous->encode() != current->encode())
+    save_users(arguments_.data_dir, *current, host_);
+}
+
+void running_server::on_script_stall() {
+  host_.fatal(
+      fmt::format("a script has been stuck in one operation for {} s and cannot be aborted. It has had no "
+                  "effect; restart this node",
+                  script_stall_guard::max_stall_seconds));
+}
+
+void running_server::record_trace(duration length, std::vector<replica_id> members,
+                                  const recording::done_callback& on_done) {
+  trace::header header{.program = std::string(version),
+                       .mode = "real",
+                       .scenario = "",
+                       .seed = 0,
+                       .command = fmt::format("TROUPE TRACE {}", length / std::chrono::seconds(1)),
+                       .replica = to_string(identity_.self)};
+  header.replicas = members.size();
+  header.members = std::move(members);
+  asio::post(loop_.io(), [=, this] { recording_.start(length, header, on_done); });
+}
+
+void running_server::listen_for_clients() {
+  arguments_.clients.port =
+      app::listen_for_clients(sockets_, arguments_, redis::service::data, services_.client_tls());
+  if (arguments_.sentinel_port)
+    sentinel_port_ =
+        app::listen_for_clients(sockets_, arguments_, redis::service::sentinel, services_.client_tls());
+}
+
+void running_server::log_startup() {
+  const auto& args = arguments_;
+  const auto log_info = [this](const std::string& text) { host_.log(log_level::info, text); };
+  log_info(fmt::format("troupe-server {} \"{}\": {}", version, args.clients.name,
+                       args.data_dir.empty() ? "in-memory storage, data is lost on exit"
+                                             : "data directory " + args.data_dir));
+  if (transport_.port() != 0)
+    log_info(fmt::format("listening for peers on port {}", transport_.port()));
+  if (sentinel_port_ != 0)
+    log_info(fmt::format("listening for Sentinel clients on port {}, master name mymaster", sentinel_port_));
+  log_info(fmt::format("listening for clients on port {}: redis-cli{} -p {}", args.clients.port,
+                       args.tls ? " --tls" : "", args.clients.port));
+}
+
+void running_server::on_status(redis::server_state& clients) {
+  services_.health().on_status(clients);
+  const auto& status = clients.node().get_cluster_status();
+  if (status.has_caught_up && !status.is_forming && std::exchange(has_restored_marker_, false))
+    clear_restored_marker(arguments_.data_dir);
+  if (status.has_caught_up && !std::exchange(has_caught_up_, true))
+    warn_if_alone(status);
+  if (!http_)
+    return;
+  history_.record(status, host_.wall_clock());
+  http_->publish("/live.json", "application/json", history_.json());
+}
+
+/// The Debian package initializes the directory, and such a node would silently stay a cluster of its own.
+void running_server::warn_if_alone(const redis::cluster_status& status) {
+  const bool lists_others = std::ranges::any_of(arguments_.initial_cluster, [this](const auto& member) {
+    return member.name != arguments_.clients.name;
+  });
+  if (status.members.size() > 1 || status.is_forming || (!lists_others && arguments_.join.empty()))
+    return;
+  host_.log(log_level::warning,
+            fmt::format("this node is the only member of its cluster, despite {}. If it was meant to join "
+                        "another cluster, stop it and empty {}, which deletes its data",
+                        lists_others ? "--initial-cluster" : "--join", arguments_.data_dir));
+}
+
+bool running_server::run() {
+  signals_.async_wait([this](boost::system::error_code cancelled, int) {
+    if (cancelled)
+      return;
+    host_.log(log_level::info, "shutting down: draining client requests");
+    services_.health().set_draining();
+    sockets_.stop_listening();
+    server_->drain();
+  });
+  run_loops();
+  shut_down();
+  return has_lost_data_;
+}
+
+void running_server::run_loops() {
+  const auto clients_watch = services_.watch(
+      loop_.io(), "clients", [this](const std::string& password) { server_->set_password(password); });
+  process_services::loop_watch consensus_watch;
+  if (!arguments_.data_dir.empty()) {
+    consensus_.start();
+    consensus_watch = services_.watch(consensus_.io(), "Raft");
+  }
+  loop_.run([this] {
+    if (auto events = sockets_.poll(); !events.empty())
+      server_->receive(std::move(events));
+    return never;
+  });
+}
+
+void running_server::shut_down() {
+  consensus_.stop();
+  is_running_ = false;
+  server_->stop();
+  auto& clients = client_actors_.scheduler();
+  auto& consensus = consensus_.actors().scheduler();
+  do { // exiting actors may still send to each other
+    clients.run_jobs();
+    consensus.run_jobs();
+  } while (clients.runnable() + consensus.runnable() > 0);
+  storage_.stop(host_);
+  storage_.mark_clean_shutdown(host_);
+}
+
+void run_node(server_arguments args, const actors::host& host) {
+  process_services services(args, host);
+  if (!args.data_dir.empty() && !args.bootstrap && adopt_backup(args.data_dir))
+    host.log(log_level::info,
+             "starting a new cluster from a backup; the other nodes must join it with empty directories");
+  shutdown_latch shutdown;
+  while (!shutdown.is_set()) {
+    services.health().set_waiting("the node is starting");
+    args.clients.password = services.password();
+    try {
+      if (must_bootstrap(args)) {
+        shutdown.arm();
+        if (!bootstrap(args, services))
+          break;
+        continue;
+      }
+      if (!args.bootstrap && must_rejoin(args.data_dir)) {
+        shutdown.arm();
+        if (!rejoin(args, services))
+          break;
+        continue;
+      }
+      running_server server(args, services);
+      args = server.restart_arguments();
+      shutdown.arm();
+      if (!server.run())
+        break;
+    } catch (const disk::log_damaged& damage) {
+      mark_damaged(args.data_dir, damage.evidence());
+    }
+  }
+}
+
+} // namespace
+
+int serve(const server_arguments& args) {
+  install_crash_report(args.data_dir);
+  const auto host = make_host(args);
+  try {
+    run_node(args, host);
+  } catch (const std::exception& error) {
+    if (args.log_format == log_format::text)
+      throw;
+    host.log(log_level::error, error.what());
+    return 2;
+  }
+  return 0;
+}
+
+} // namespace troupe::app

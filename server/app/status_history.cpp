@@ -1,0 +1,177 @@
+#include "server/app/status_history.hpp"
+
+#include "actors/json/writer.hpp"
+#include "protocol/host_port.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+namespace troupe::app {
+
+namespace {
+
+using member = redis::cluster_status::member;
+
+constexpr std::size_t max_samples = 180;
+constexpr std::size_t max_events = 40;
+
+template <class List>
+void keep_latest(List& list, std::size_t max) {
+  if (list.size() > max)
+    list.erase(list.begin());
+}
+
+/// The same letters as in the trace viewer.
+char role_letter(const member& node) {
+  if (!node.is_reachable || node.is_stalled)
+    return 'x';
+  return node.is_leader ? 'L' : node.role == "voter" ? 'F' : 'N';
+}
+
+std::string leader_name(const redis::cluster_status& status) {
+  const auto found = std::find_if(status.members.begin(), status.members.end(),
+                                  [](const auto& node) { return node.is_leader; });
+  return found == status.members.end() ? "" : found->name;
+}
+
+std::uint64_t to_microseconds(duration time) {
+  return static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::microseconds>(time).count());
+}
+
+void add_number(json::json_writer& json, std::string_view name, std::uint64_t value) {
+  json.key(name);
+  json.number(value);
+}
+
+template <class List, class Get>
+void add_numbers(json::json_writer& json, std::string_view name, const List& list, Get&& get) {
+  json.key(name);
+  json.start_array();
+  for (const auto& item : list)
+    json.number(get(item));
+  json.end_array();
+}
+
+void add_member(json::json_writer& json, const member& node, const redis::cluster_status& status) {
+  json.member("id", node.id);
+  json.member("name", node.name);
+  json.member("address", node.address);
+  json.member("host", bracketed(node.host));
+  json.member("role", node.role);
+  json.key("is_self");
+  json.boolean(node.id == status.id);
+  add_number(json, "http_port", node.last_report.http_port);
+  add_number(json, "applied", node.last_report.applied.value);
+  add_number(json, "lag", node.lag);
+  add_number(json, "clients", node.last_report.clients);
+  add_number(json, "memory", node.last_report.memory);
+  add_number(json, "round_trip_us", to_microseconds(node.traffic.round_trip));
+}
+
+} // namespace
+
+void status_history::record(const redis::cluster_status& current, wall_time time) {
+  time_ = time;
+  const bool is_member = std::any_of(current.members.begin(), current.members.end(),
+                                     [&](const auto& node) { return node.id == current.id; });
+  if (!is_member) // this node has not applied its own join yet
+    return;
+  if (!members_.empty())
+    detect_events(current);
+  leader_ = leader_name(current);
+  terms_.push_back(current.term);
+  keep_latest(terms_, max_samples);
+  std::vector<member_history> members;
+  for (const auto& node : current.members) {
+    const auto known = std::find_if(members_.begin(), members_.end(),
+                                    [&](const auto& history) { return history.latest.id == node.id; });
+    members.push_back(known == members_.end() ? member_history() : std::move(*known));
+    add_sample(members.back(), node);
+  }
+  members_ = std::move(members);
+  latest_ = current;
+}
+
+void status_history::add_sample(member_history& history, const member& current) const {
+  history.latest = current;
+  history.roles += role_letter(current);
+  history.reports.push_back(current.is_reachable ? current.last_report : cluster::status_report());
+  keep_latest(history.roles, max_samples);
+  keep_latest(history.reports, max_samples);
+}
+
+void status_history::detect_events(const redis::cluster_status& current) {
+  const auto leader = leader_name(current);
+  if (leader.empty() && !leader_.empty())
+    add_event("warning", "no leader");
+  else if (!leader.empty() && (leader != leader_ || current.term != latest_.term))
+    add_event("leader", fmt::format("{} became leader at term {}", leader, current.term));
+  for (auto& history : members_) {
+    const auto found = std::find_if(current.members.begin(), current.members.end(),
+                                    [&](const auto& node) { return node.id == history.latest.id; });
+    if (found == current.members.end())
+      add_event("member", fmt::format("{} was removed", history.latest.name));
+    else
+      detect_events(history, *found);
+  }
+  for (const auto& node : current.members)
+    if (std::none_of(members_.begin(), members_.end(),
+                     [&](const auto& history) { return history.latest.id == node.id; }))
+      add_event("member", fmt::format("{} joined", node.name));
+  while (events_.size() > max_events)
+    events_.pop_back();
+}
+
+void status_history::detect_events(member_history& before, const member& current) {
+  if (before.latest.role != current.role && current.role == "voter")
+    add_event("member", fmt::format("{} was promoted to voter", current.name));
+  if (!before.latest.is_stalled && current.is_stalled)
+    add_event("warning", fmt::format("{} is stalled", current.name));
+  if (before.latest.is_reachable && !current.is_reachable) {
+    add_event("warning", fmt::format("{} is unreachable", current.name));
+    before.became_unreachable = true;
+  } else if (before.became_unreachable && current.is_reachable) {
+    add_event("member", fmt::format("{} is reachable again", current.name));
+    before.became_unreachable = false;
+  }
+}
+
+std::string status_history::json() const {
+  std::string text;
+  json::json_writer json(text);
+  json.start_object();
+  json.member("cluster", latest_.name);
+  add_number(json, "time", static_cast<std::uint64_t>(time_.ms));
+  add_number(json, "span", max_samples);
+  add_numbers(json, "terms", terms_, [](std::uint64_t term) { return term; });
+  json.key("servers");
+  json.start_array();
+  for (const auto& history : members_) {
+    json.start_object();
+    add_member(json, history.latest, latest_);
+    json.member("roles", history.roles);
+    add_numbers(json, "commands", history.reports, [](const auto& report) { return report.commands; });
+    add_numbers(json, "median_us", history.reports,
+                [](const auto& report) { return to_microseconds(report.latency_p50); });
+    add_numbers(json, "tail_us", history.reports,
+                [](const auto& report) { return to_microseconds(report.latency_p99); });
+    json.end_object();
+  }
+  json.end_array();
+  json.key("events");
+  json.start_array();
+  for (const auto& item : events_) {
+    json.start_object();
+    add_number(json, "time", static_cast<std::uint64_t>(item.time.ms));
+    json.member("kind", item.kind);
+    json.member("text", item.text);
+    json.end_object();
+  }
+  json.end_array();
+  json.end_object();
+  return text;
+}
+
+} // namespace troupe::app

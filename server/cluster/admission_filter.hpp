@@ -1,0 +1,52 @@
+#pragma once
+// The leader admits only the next write of each session. cluster_state enforces exactly-once semantics when
+// it applies the log; this filter only keeps retransmissions from filling the log.
+
+#include "server/cluster/cluster_state.hpp"
+
+#include <cstdint>
+#include <string>
+#include <unordered_map>
+
+namespace troupe::cluster {
+
+enum class admission_result {
+  admitted,
+  duplicate, ///< already in the log
+  gap        ///< an earlier write is missing, or the session is unknown
+};
+
+class admission_filter {
+ public:
+  /// Call on becoming leader. Before admit() is called, the state must have applied an entry of the new term,
+  /// and thus all inherited entries.
+  void reset() { next_.clear(); }
+
+  admission_result admit(const write_id& id, const cluster_state& state) {
+    const auto& [session, sequence] = id;
+    auto next = next_.find(session);
+    if (next == next_.end()) {
+      const auto* const owner = state.find_by_session(session);
+      if (owner == nullptr)
+        return admission_result::gap;
+      next = next_.emplace(session, owner->last_sequence + 1).first;
+    }
+    if (sequence != next->second)
+      return sequence < next->second ? admission_result::duplicate : admission_result::gap;
+    ++next->second;
+    return admission_result::admitted;
+  }
+
+  /// Undoes the admission of a write that Raft rejected, and of the session's later writes.
+  void roll_back(const write_id& id) {
+    const auto& [session, sequence] = id;
+    const auto next = next_.find(session);
+    if (next != next_.end() && sequence < next->second)
+      next->second = sequence;
+  }
+
+ private:
+  std::unordered_map<std::string, std::uint64_t> next_;
+};
+
+} // namespace troupe::cluster

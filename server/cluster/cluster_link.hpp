@@ -1,0 +1,95 @@
+#pragma once
+// The interface between a server's peer network actor and its connections, which may be real or simulated.
+
+#include "protocol/ports.hpp"
+#include "protocol/raft/step.hpp"
+#include "protocol/state_checksum.hpp"
+#include "server/cluster/bootstrap_messages.hpp"
+#include "server/cluster/messages.hpp"
+#include "server/cluster/rejoin.hpp"
+#include "server/cluster/status_report.hpp"
+
+#include <map>
+#include <string>
+#include <variant>
+#include <vector>
+
+namespace troupe::cluster {
+
+/// A node's identity and peer address.
+struct peer_info {
+  static constexpr std::string_view type_name = "peer_info";
+  replica_id id;
+  std::string name;
+  std::string address; ///< such as `192.168.1.7:16379`; empty if unknown
+  bool operator==(const peer_info&) const = default;
+  static constexpr auto fields() {
+    return std::tuple{field{"id", &peer_info::id}, field{"name", &peer_info::name},
+                      field{"address", &peer_info::address}};
+  }
+};
+
+/// A message from a peer's router or client network actor.
+struct from_peer {
+  static constexpr std::string_view type_name = "from_peer";
+  replica_id from;
+  cluster::message message;
+  static constexpr auto fields() {
+    return std::tuple{field{"from", &from_peer::from}, field{"message", &from_peer::message}};
+  }
+};
+
+/// A monitoring message from a peer.
+struct notice_received {
+  static constexpr std::string_view type_name = "notice_received";
+  replica_id from;
+  std::string address; ///< the sender's peer address: advertised, or else as this node sees it
+  cluster::notice notice;
+  static constexpr auto fields() {
+    return std::tuple{field{"from", &notice_received::from}, field{"notice", &notice_received::notice}};
+  }
+};
+
+/// The connection on which a peer sends to this node has closed.
+struct peer_disconnected {
+  static constexpr std::string_view type_name = "peer_disconnected";
+  replica_id peer;
+  static constexpr auto fields() { return std::tuple{field{"peer", &peer_disconnected::peer}}; }
+};
+
+/// An authenticated peer has lost data and requests a new id; see `cluster_link::respond_to_rejoin`.
+struct rejoin_requested {
+  static constexpr std::string_view type_name = "rejoin_requested";
+  peer_info requester; ///< with its old id
+  static constexpr auto fields() { return std::tuple{field{"requester", &rejoin_requested::requester}}; }
+};
+
+/// The cluster knows this node under a newer id than the one in its data directory.
+struct id_superseded {
+  replica_id current_id;
+};
+
+/// What a link reports. A Raft message has passed `validate_message`.
+using link_event = std::variant<raft::received, from_peer, notice_received, peer_disconnected,
+                                rejoin_requested, id_superseded, bootstrap_requested>;
+
+/// Carries messages between nodes. Messages to one peer may be lost, but not reordered. No function blocks.
+class cluster_link : public peer_link {
+ public:
+  using peer_link::send;
+  virtual void send(replica_id to, message message) = 0;
+  virtual void send(replica_id to, notice notice) = 0;
+  /// Sends to all peers. Called once per second.
+  /// @param checksum  not sent while its index is 0
+  virtual void broadcast(const status_report& status, const state_checksum& checksum) = 0;
+  /// Answers the pending request of `requester`, if there is one.
+  virtual void respond_to_rejoin(replica_id requester, const rejoin_response& response) = 0;
+  /// Answers the pending request of `response.requester`, if there is one.
+  virtual void respond_to_bootstrap(const bootstrap_response& response) = 0;
+  /// Replaces the member list, which includes this node. A former member that connects must be sent a
+  /// `removed_notice`, or `id_superseded` if a member has its name and address.
+  virtual void set_peers(const std::vector<peer_info>& peers) = 0;
+  virtual std::map<replica_id, traffic_stats> traffic() const = 0;
+};
+
+} // namespace troupe::cluster

@@ -1,0 +1,105 @@
+#include "server/cluster/outbox.hpp"
+
+#include <utility>
+
+namespace troupe::cluster {
+
+void outbox::add(store_request request, instant now, bool needs_evaluation) {
+  const auto bytes = size_of(request.operation);
+  waiting_.push_back({.request = std::move(request),
+                      .bytes = bytes,
+                      .arrived_at = now,
+                      .needs_evaluation = needs_evaluation});
+  last_by_client_.insert_or_assign(waiting_.back().request.key.client, std::prev(waiting_.end()));
+}
+
+outbox::write* outbox::last_write_of(std::uint64_t client) {
+  const auto found = last_by_client_.find(client);
+  return found == last_by_client_.end() ? nullptr : &*found->second;
+}
+
+std::vector<client_request> outbox::next_batch(const window& limits) {
+  std::vector<client_request> batch;
+  while (!waiting_.empty() && in_flight_.size() < limits.entries &&
+         (in_flight_.empty() || in_flight_bytes_ + waiting_.front().bytes <= limits.bytes)) {
+    auto& next = waiting_.front();
+    next.sequence = ++last_sequence_;
+    auto& request = next.request;
+    next.proposal = {
+        {session_ + '/' + std::to_string(request.key.client), std::to_string(request.key.ticket)},
+        encode_payload({{session_, next.sequence},
+                        request.database,
+                        std::exchange(request.operation, {}),
+                        next.needs_evaluation})};
+    in_flight_bytes_ += next.bytes;
+    batch.push_back(next.proposal);
+    in_flight_.splice(in_flight_.end(), waiting_, waiting_.begin());
+  }
+  return batch;
+}
+
+std::vector<client_request> outbox::in_flight() const {
+  std::vector<client_request> requests;
+  requests.reserve(in_flight_.size());
+  for (const auto& pending : in_flight_)
+    requests.push_back(pending.proposal);
+  return requests;
+}
+
+std::size_t outbox::on_leader_lost() {
+  constexpr unsigned max_lost_leaders = 2;
+  std::size_t replaced = 0;
+  for (auto& pending : in_flight_)
+    if (pending.needs_evaluation && (++pending.lost_leaders == max_lost_leaders || pending.timed_out)) {
+      pending.needs_evaluation = false;
+      pending.proposal.command = encode_payload(
+          {{session_, pending.sequence}, 0, script_effects{{}, std::string(abandoned_script_error)}});
+      ++replaced;
+    }
+  return replaced;
+}
+
+outbox::write outbox::take(list& from, list::iterator it) {
+  unindex(it);
+  auto taken = std::move(*it);
+  if (taken.sequence != 0)
+    in_flight_bytes_ -= taken.bytes;
+  from.erase(it);
+  return taken;
+}
+
+/// Removes the write from the per-client index.
+void outbox::unindex(list::iterator it) {
+  const auto last = last_by_client_.find(it->request.key.client);
+  if (last != last_by_client_.end() && last->second == it)
+    last_by_client_.erase(last);
+}
+
+std::vector<outbox::write> outbox::take_timed_out(instant before) {
+  std::vector<write> expired;
+  for (auto pending = in_flight_.begin(); pending != in_flight_.end() && pending->arrived_at < before;
+       ++pending) {
+    if (std::exchange(pending->timed_out, true))
+      continue;
+    unindex(pending);
+    expired.push_back(
+        {.request = pending->request, .arrived_at = pending->arrived_at, .sequence = pending->sequence});
+    expired.back().reads = std::exchange(pending->reads, {});
+  }
+  while (!waiting_.empty() && waiting_.front().arrived_at < before)
+    expired.push_back(take(waiting_, waiting_.begin()));
+  return expired;
+}
+
+std::vector<outbox::write> outbox::take_waiting_data_writes() {
+  const auto is_admin = []<class Operation>(const Operation&) { return is_administrative<Operation>; };
+  std::vector<write> taken;
+  for (auto next = waiting_.begin(); next != waiting_.end();) {
+    const auto pending = next++;
+    if (pending->request.key.client != 0 && !std::visit(is_admin, pending->request.operation))
+      taken.push_back(take(waiting_, pending));
+  }
+  return taken;
+}
+
+} // namespace troupe::cluster

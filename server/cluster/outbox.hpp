@@ -1,0 +1,82 @@
+#pragma once
+// Holds the writes of a node's clients from their arrival until the node has applied them.
+
+#include "protocol/client_messages.hpp"
+#include "server/cluster/request.hpp"
+
+#include <cstddef>
+#include <cstdint>
+#include <list>
+#include <string>
+#include <unordered_map>
+#include <vector>
+
+namespace troupe::cluster {
+
+/// A write gets its sequence number when it is first forwarded, and may commit at any time after that. It is
+/// retransmitted until applied, even after its client has timed out, because a gap would block the session.
+class outbox {
+ public:
+  struct write {
+    store_request request;        ///< its operation moves into `proposal`
+    client_request proposal = {}; ///< empty until the write has a sequence number
+    std::size_t bytes = 0;
+    instant arrived_at;
+    std::uint64_t sequence = 0; ///< 0: waiting for a leader or for window space
+    bool timed_out = false;
+    bool needs_evaluation = false;         ///< see `log_payload`
+    unsigned lost_leaders = 0;             ///< leaders that it was sent to, and that are gone
+    std::vector<store_request> reads = {}; ///< the same client's reads, pipelined after this write
+  };
+  /// Limits on writes that are forwarded but not yet applied.
+  struct window {
+    std::size_t entries;
+    std::size_t bytes;
+  };
+
+  explicit outbox(std::string session) : session_(std::move(session)) {}
+
+  void add(store_request request, instant now, bool needs_evaluation = false);
+  /// The client's latest pending write, or null.
+  write* last_write_of(std::uint64_t client);
+
+  /// Assigns sequence numbers to the waiting writes that fit in the window, and returns them.
+  std::vector<client_request> next_batch(const window& limits);
+  /// All forwarded writes in sequence order, for retransmission.
+  std::vector<client_request> in_flight() const;
+
+  /// Call when the leader that has all forwarded writes is gone. A script might have crashed it. A script
+  /// that has outlived two leaders, or whose client has timed out, is therefore replaced with an error under
+  /// the same sequence number. Whichever commits first decides the reply. Returns the number of scripts
+  /// replaced.
+  std::size_t on_leader_lost();
+
+  bool is_empty() const { return in_flight_.empty() && waiting_.empty(); }
+  bool has_in_flight() const { return !in_flight_.empty(); }
+  /// The oldest forwarded write. Precondition: has_in_flight().
+  const write& front() const { return in_flight_.front(); }
+  write pop_front() { return take(in_flight_, in_flight_.begin()); }
+
+  /// Times out the writes that arrived before `before`, and returns them so that the caller can reply. Those
+  /// with a sequence number stay in flight, and their outcome is unknown.
+  std::vector<write> take_timed_out(instant before);
+  /// Removes and returns the clients' writes to the keyspace that have not been forwarded.
+  std::vector<write> take_waiting_data_writes();
+  /// Restarts sequence numbers at 1. Precondition: no write is in flight.
+  void begin_session() { last_sequence_ = 0; }
+
+ private:
+  using list = std::list<write>;
+
+  write take(list& from, list::iterator it);
+  void unindex(list::iterator it);
+
+  std::string session_;
+  list in_flight_; ///< in sequence order
+  list waiting_;
+  std::size_t in_flight_bytes_ = 0;
+  std::uint64_t last_sequence_ = 0;
+  std::unordered_map<std::uint64_t, list::iterator> last_by_client_;
+};
+
+} // namespace troupe::cluster

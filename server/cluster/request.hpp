@@ -1,0 +1,33 @@
+#pragma once
+// A request of one of a server node's own clients. It never leaves the node.
+
+#include "server/cluster/log_payload.hpp"
+
+namespace troupe::cluster {
+
+/// Routes a reply to its connection, and to its position among that connection's replies.
+struct request_key {
+  static constexpr std::string_view type_name = "request_key";
+  std::uint64_t client = 0; ///< the CLIENT ID; 0: the node itself, which needs no reply
+  std::uint64_t ticket = 0; ///< counts the client's commands
+  auto operator<=>(const request_key&) const = default;
+  static constexpr auto fields() {
+    return std::tuple{field{"client", &request_key::client}, field{"ticket", &request_key::ticket}};
+  }
+};
+
+/// A read or a write. The requests of one client take effect in order.
+struct store_request {
+  static constexpr std::string_view type_name = "store_request";
+  static constexpr std::uint8_t code = 1;
+  request_key key;
+  database_index database = 0;
+  cluster::operation operation;
+  bool needs_status = false; ///< the reply must come with the node's status as of that time
+  static constexpr auto fields() {
+    return std::tuple{field{"key", &store_request::key}, field{"database", &store_request::database},
+                      field{"operation", &store_request::operation}};
+  }
+};
+
+} // namespace troupe::cluster

@@ -1,0 +1,91 @@
+#pragma once
+#include "protocol/added_field.hpp"
+#include "protocol/fields.hpp"
+#include "protocol/state_checksum.hpp"
+#include "protocol/types.hpp"
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <tuple>
+#include <variant>
+
+namespace troupe::cluster {
+
+/// The status that each node broadcasts once per second.
+struct status_report {
+  static constexpr std::string_view type_name = "status_report";
+  static constexpr std::uint8_t code = 5;
+  // The ports are the advertised ones.
+  std::uint16_t client_port = 0;
+  std::uint16_t sentinel_port = 0; ///< 0: disabled
+  std::uint16_t http_port = 0;     ///< 0: disabled, or not reachable from other hosts
+  term_number term;
+  log_index applied; ///< applied index
+  std::uint64_t clients = 0;
+  std::uint64_t memory = 0; ///< dataset size in bytes
+  // In the last second:
+  std::uint64_t commands = 0; ///< commands completed
+  duration latency_p50{0};
+  duration latency_p99{0};
+
+  log_index stored = {};                         ///< last durable index
+  bool is_loading = false;                       ///< its clients get -LOADING
+  std::string client_host = {};                  ///< advertised; empty: the host of its peer address
+  encoding::added<1, std::string> topology = {}; ///< its `--topology`; empty: unknown
+  static constexpr auto fields() {
+    return std::tuple{field{"client_port", &status_report::client_port},
+                      field{"sentinel_port", &status_report::sentinel_port},
+                      field{"http_port", &status_report::http_port},
+                      field{"term", &status_report::term},
+                      field{"applied", &status_report::applied},
+                      field{"clients", &status_report::clients},
+                      field{"memory", &status_report::memory},
+                      field{"commands", &status_report::commands},
+                      field{"latency_p50", &status_report::latency_p50},
+                      field{"latency_p99", &status_report::latency_p99},
+                      field{"stored", &status_report::stored},
+                      field{"is_loading", &status_report::is_loading},
+                      field{"client_host", &status_report::client_host},
+                      field{"topology", &status_report::topology}};
+  }
+};
+
+/// Asks a peer to record its part of a cluster-wide trace.
+struct record_request {
+  static constexpr std::string_view type_name = "record_request";
+  static constexpr std::uint8_t code = 8;
+  std::uint64_t id = 0; ///< echoed in the response
+  duration length{0};
+  static constexpr auto fields() {
+    return std::tuple{field{"id", &record_request::id}, field{"length", &record_request::length}};
+  }
+};
+
+/// Sent when the recording has finished.
+struct record_response {
+  static constexpr std::string_view type_name = "record_response";
+  static constexpr std::uint8_t code = 9;
+  std::uint64_t id = 0;
+  std::string path;  ///< the trace file on the responder's host; empty if none was written
+  std::string error; ///< why the file is missing or incomplete; empty on success
+  static constexpr auto fields() {
+    return std::tuple{field{"id", &record_response::id}, field{"path", &record_response::path},
+                      field{"error", &record_response::error}};
+  }
+};
+
+/// Monitoring messages, which replication does not depend on.
+using notice = std::variant<status_report, record_request, record_response, state_checksum>;
+
+/// Counters for one peer since this node started.
+struct traffic_stats {
+  std::uint64_t sent_messages = 0;
+  std::uint64_t sent_bytes = 0;
+  std::uint64_t dropped_messages = 0; ///< the peer was disconnected, or the send queue was full
+  std::uint64_t received_messages = 0;
+  std::uint64_t received_bytes = 0;
+  duration round_trip{0}; ///< latest sample, including queueing on both nodes; 0: unknown
+};
+
+} // namespace troupe::cluster

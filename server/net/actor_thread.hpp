@@ -1,0 +1,47 @@
+#pragma once
+
+#include "actors/runtime/event_loop.hpp"
+
+#include <latch>
+#include <thread>
+
+namespace troupe::network {
+
+/// An actor system with an event loop on a thread of its own. The actors and sockets are set up on the
+/// calling thread before `start`, and torn down there after `stop`.
+class actor_thread {
+ public:
+  actor_thread() = default;
+  ~actor_thread() { stop(); }
+  actor_thread(const actor_thread&) = delete;
+  actor_thread& operator=(const actor_thread&) = delete;
+
+  actors::loop_system& actors() { return actors_; }
+  asio::io_context& io() { return loop_.io(); }
+
+  /// Returns once the thread has taken over.
+  void start() {
+    thread_ = std::thread([this] {
+      loop_.bind_to_this_thread();
+      started_.count_down();
+      loop_.run();
+    });
+    started_.wait();
+  }
+
+  void stop() {
+    if (!thread_.joinable())
+      return;
+    loop_.stop();
+    thread_.join();
+    loop_.bind_to_this_thread();
+  }
+
+ private:
+  actors::loop_system actors_{actors::time_source::real};
+  event_loop loop_{actors_.scheduler()};
+  std::latch started_{1};
+  std::thread thread_;
+};
+
+} // namespace troupe::network

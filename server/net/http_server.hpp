@@ -1,0 +1,79 @@
+#pragma once
+// The HTTP server for the status page, the Prometheus metrics and the health probes.
+
+#include "actors/runtime/asio.hpp"
+#include "server/net/listener.hpp"
+#include "server/net/pending_handshakes.hpp"
+#include "server/store/acl/user_table.hpp"
+
+#include <boost/asio/executor_work_guard.hpp>
+#include <boost/asio/io_context.hpp>
+
+#include <list>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <string_view>
+#include <thread>
+#include <vector>
+
+namespace troupe::network {
+
+/// Serves the latest published version of each document. It runs on its own low-priority thread, so HTTP load
+/// cannot delay clients or Raft. All connections together use at most a few megabytes.
+///
+/// Loopback clients need no authentication. Remote clients must present a certificate that `tls` trusts, or
+/// use Basic authentication with a password of an ACL user that may run INFO.
+class http_server {
+ public:
+  /// @param tls  null for plaintext; must outlive the server
+  explicit http_server(asio::ssl::context* tls);
+  ~http_server();
+  http_server(const http_server&) = delete;
+  http_server& operator=(const http_server&) = delete;
+
+  /// @throws boost::system::system_error if the address cannot be bound
+  void listen(const std::string& address, std::uint16_t port);
+  /// The port of the first listener.
+  std::uint16_t port() const { return listeners_.front()->port(); }
+
+  /// Sets the document served at `path`. Thread-safe.
+  /// @param content_type  for example `text/html; charset=utf-8`
+  void publish(const std::string& path, std::string_view content_type, std::string body);
+  /// Sets a health probe, which needs no authentication. Thread-safe.
+  /// @param failure  empty for status 200; otherwise the body of status 503
+  void publish_probe(const std::string& path, const std::string& failure);
+  /// Until the first call, remote clients need a certificate. Thread-safe.
+  void set_users(store::user_table_ptr users);
+
+ private:
+  struct document {
+    std::string content_type;
+    std::string body;
+    std::string_view status = "200 OK";
+    bool is_public = false;
+  };
+  using document_ptr = std::shared_ptr<const document>;
+  class http_connection;
+
+  void run();
+  void on_accept(asio::ip::tcp::socket socket);
+  void add_connection(std::unique_ptr<stream> accepted);
+  document_ptr find(const std::string& path);
+  /// @param authorization  the value of that header
+  bool accepts(std::string_view authorization);
+
+  asio::io_context io_{1};
+  asio::executor_work_guard<asio::io_context::executor_type> work_{io_.get_executor()};
+  asio::ssl::context* tls_;
+  std::vector<std::unique_ptr<listener>> listeners_;
+  pending_handshakes handshakes_;
+  std::list<std::weak_ptr<http_connection>> connections_; ///< oldest first
+  std::mutex mutex_;
+  store::user_table_ptr users_ = store::user_table::initial();
+  std::map<std::string, document_ptr> documents_;
+  std::thread thread_;
+};
+
+} // namespace troupe::network

@@ -1,0 +1,37 @@
+#pragma once
+#include "actors/runtime/asio.hpp"
+
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/ip/tcp.hpp>
+#include <boost/asio/steady_timer.hpp>
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+
+namespace troupe::network {
+
+/// Accepts TCP connections on one address until it is destroyed.
+class listener {
+ public:
+  /// @param on_error  called when an accept fails, usually with EMFILE; the listener retries
+  /// @throws boost::system::system_error if the address cannot be bound
+  listener(asio::io_context& io, const std::string& address, std::uint16_t port,
+           std::function<void(asio::ip::tcp::socket)> on_accept,
+           std::function<void(boost::system::error_code)> on_error = nullptr);
+
+  std::uint16_t port() const { return acceptor_.local_endpoint().port(); }
+
+ private:
+  void accept();
+  void accept_later();
+
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true); ///< lifetime token for handlers
+  asio::ip::tcp::acceptor acceptor_;
+  asio::steady_timer retry_timer_;
+  std::function<void(asio::ip::tcp::socket)> on_accept_;
+  std::function<void(boost::system::error_code)> on_error_;
+};
+
+} // namespace troupe::network

@@ -1,0 +1,192 @@
+#include "server/net/resp_client.hpp"
+
+#include "protocol/host_port.hpp"
+#include "server/store/reply.hpp"
+
+#include <boost/asio/connect.hpp>
+#include <fmt/format.h>
+
+#include <stdexcept>
+#include <utility>
+
+namespace troupe::network {
+
+namespace {
+
+constexpr std::size_t read_chunk_bytes = 64 << 10;
+/// Bounds the recursion of the parser.
+constexpr int max_reply_depth = 1'000;
+
+void add_command(std::string& out, const resp_client::arg_list& command) {
+  fmt::format_to(std::back_inserter(out), "*{}\r\n", command.size());
+  for (const auto& arg : command) {
+    fmt::format_to(std::back_inserter(out), "${}\r\n", arg.size());
+    out += arg;
+    out += "\r\n";
+  }
+}
+
+/// Consumes one reply from the front of `text`. Precondition: the reply is complete.
+resp_reply parse_reply(const resp_client& client, std::string_view& text, int depth = 0) {
+  if (depth > max_reply_depth)
+    client.fail("protocol error: the reply is nested too deeply");
+  const auto token = *store::next_token(text);
+  if (token.is_null())
+    return {};
+  resp_reply reply{token.kind, std::string(token.kind == '*' ? "" : token.text), {}};
+  for (auto left = token.elements(); left > 0; --left)
+    reply.elements.push_back(parse_reply(client, text, depth + 1));
+  return reply;
+}
+
+} // namespace
+
+resp_client::resp_client(asio::io_context& io, std::string address, const credentials& login,
+                         client_timeouts timeouts)
+    : address_(std::move(address)), timeouts_(timeouts), io_(io), work_(io.get_executor()) {
+  connect(login.tls);
+  may_be_wrong_port_ = login.tls == nullptr;
+  arg_list auth{"AUTH", login.password};
+  if (!login.user.empty())
+    auth.insert(auth.begin() + 1, login.user);
+  // Without a password, PING detects whether the server requires one.
+  if (const auto reply = call(login.password.empty() ? arg_list{"PING"} : auth); reply.is_error())
+    fail(reply.text);
+  may_be_wrong_port_ = false;
+}
+
+void resp_client::fail(std::string_view reason) const {
+  throw std::runtime_error(fmt::format("{}: {}", address_, reason));
+}
+
+void resp_client::check(const boost::system::error_code& error) const {
+  if (error)
+    fail(error.message());
+}
+
+void resp_client::connect(asio::ssl::context* tls) {
+  const auto address = parse_host_port(address_);
+  if (!address)
+    fail(fmt::format("expected {}", host_port_syntax));
+  if (address->port == 0)
+    fail("missing port: expected HOST:PORT");
+  boost::system::error_code error;
+  const auto endpoints = asio::ip::tcp::resolver(io_).resolve(
+      address->host, std::to_string(address->port), asio::ip::tcp::resolver::numeric_service, error);
+  check(error);
+  asio::ip::tcp::socket socket(io_);
+  error = asio::error::would_block;
+  asio::async_connect(socket, endpoints,
+                      [&error](boost::system::error_code result, const auto&) { error = result; });
+  while (error == asio::error::would_block)
+    if (io_.run_one_for(timeouts_.connect) == 0)
+      fail("connection timed out");
+  check(error);
+  socket.set_option(asio::ip::tcp::no_delay(true));
+  if (tls == nullptr) {
+    stream_ = make_plain_stream(std::move(socket));
+    return;
+  }
+  connect_tls_to_host(std::move(socket), *tls, address->host,
+                      [this, &error](std::unique_ptr<stream> established, boost::system::error_code result) {
+                        stream_ = std::move(established);
+                        error = result;
+                      });
+  while (!stream_ && !error)
+    wait();
+  if (error)
+    fail(fmt::format("TLS: {}", error.message()));
+}
+
+void resp_client::call(const std::vector<arg_list>& commands, std::function<void(reply_list)> on_done) {
+  for (const auto& command : commands)
+    add_command(unsent_, command);
+  pending_.push_back({commands.size(), std::move(on_done), {}});
+  write();
+  read();
+}
+
+resp_reply resp_client::call(const arg_list& command) {
+  reply_list replies;
+  call(std::vector<arg_list>{command}, [&replies](reply_list received) { replies = std::move(received); });
+  while (replies.empty())
+    wait();
+  return std::move(replies.front());
+}
+
+void resp_client::wait() {
+  if (io_.run_one_for(timeouts_.reply) == 0)
+    fail(fmt::format("no reply within {} seconds", timeouts_.reply.count()));
+}
+
+void resp_client::send(const arg_list& command) {
+  add_command(unsent_, command);
+  write();
+}
+
+std::string resp_client::receive(std::chrono::milliseconds timeout) {
+  if (!is_reading_ && input_.empty())
+    start_read();
+  const auto deadline = std::chrono::steady_clock::now() + timeout;
+  while (is_reading_ && io_.run_one_until(deadline) > 0) {
+  }
+  return is_reading_ ? std::string() : std::exchange(input_, {});
+}
+
+void resp_client::write() {
+  if (is_writing_ || unsent_.empty())
+    return;
+  is_writing_ = true;
+  sending_.clear();
+  std::swap(sending_, unsent_);
+  stream_->write_all(asio::buffer(sending_), [this](boost::system::error_code error, std::size_t) {
+    check(error);
+    is_writing_ = false;
+    write();
+  });
+}
+
+void resp_client::read() {
+  if (!is_reading_ && !pending_.empty())
+    start_read();
+}
+
+void resp_client::start_read() {
+  is_reading_ = true;
+  const auto buffered = input_.size();
+  input_.resize(buffered + read_chunk_bytes);
+  stream_->read_some(
+      asio::buffer(input_.data() + buffered, read_chunk_bytes),
+      [this, buffered](boost::system::error_code error, std::size_t bytes) {
+        if (error == asio::error::eof && may_be_wrong_port_)
+          fail("connection closed by the server: it may require TLS, or this is not a client port");
+        if (error == asio::error::eof)
+          fail("connection closed by the server");
+        check(error);
+        input_.resize(buffered + bytes);
+        parse_replies();
+        is_reading_ = false; // cleared last: a callback may send another command
+        read();
+      });
+}
+
+void resp_client::parse_replies() {
+  std::string_view rest = input_;
+  if (!pending_.empty() && std::string_view("+-:$*").find(rest.front()) == std::string_view::npos)
+    fail("protocol error: the reply is not valid RESP");
+  while (!pending_.empty()) {
+    auto encoded = store::next_reply(rest);
+    if (encoded.empty())
+      break;
+    auto& first = pending_.front();
+    first.replies.push_back(parse_reply(*this, encoded));
+    if (first.replies.size() < first.commands)
+      continue;
+    auto done = std::move(first);
+    pending_.pop_front();
+    done.on_done(std::move(done.replies));
+  }
+  input_.erase(0, input_.size() - rest.size());
+}
+
+} // namespace troupe::network

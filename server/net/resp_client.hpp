@@ -1,0 +1,107 @@
+#pragma once
+// A pipelining client for Troupe or Redis.
+
+#include "actors/runtime/asio.hpp"
+#include "server/net/stream.hpp"
+
+#include <boost/asio/executor_work_guard.hpp>
+#include <boost/asio/io_context.hpp>
+
+#include <chrono>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace troupe::network {
+
+/// A parsed RESP2 reply.
+struct resp_reply {
+  char kind = '_'; ///< the RESP type byte, such as `$` or `*`; `_` for null
+  std::string text;
+  std::vector<resp_reply> elements;
+
+  bool is_error() const { return kind == '-'; }
+  friend bool operator==(const resp_reply& a, const resp_reply& b) {
+    return a.kind == b.kind && a.text == b.text && a.elements == b.elements;
+  }
+};
+
+struct client_timeouts {
+  std::chrono::milliseconds connect{10'000};
+  std::chrono::seconds reply{60}; ///< without any progress on the io_context
+};
+
+/// Meant for command-line tools: connection errors propagate out of the io_context as a std::runtime_error
+/// that contains the server's address.
+class resp_client {
+ public:
+  using arg_list = std::vector<std::string>;
+  using reply_list = std::vector<resp_reply>;
+
+  struct credentials {
+    std::string user = {};        ///< empty for the default user
+    std::string password = {};    ///< empty to skip AUTH
+    asio::ssl::context* tls = {}; ///< null for plaintext
+  };
+
+  /// Connects and authenticates.
+  /// @param address  `HOST:PORT`
+  /// @throws std::runtime_error if either fails
+  resp_client(asio::io_context& io, std::string address, const credentials& login,
+              client_timeouts timeouts = {});
+  resp_client(const resp_client&) = delete;
+  resp_client& operator=(const resp_client&) = delete;
+
+  /// Pipelines the commands. `on_done` receives all their replies.
+  void call(const std::vector<arg_list>& commands, std::function<void(reply_list)> on_done);
+  /// Sends one command and blocks until its reply arrives.
+  resp_reply call(const arg_list& command);
+  /// Whether any reply is outstanding.
+  bool has_pending() const { return !pending_.empty(); }
+  /// Runs one handler of the io_context, which may belong to another connection. Throws on timeout.
+  void wait();
+
+  // ---- for replication, which is not a sequence of requests and replies. Precondition: !has_pending().
+
+  /// Sends a command without expecting a reply.
+  void send(const arg_list& command);
+  /// Returns the next bytes, unparsed; empty if none arrive within `timeout`.
+  std::string receive(std::chrono::milliseconds timeout);
+
+  /// `HOST:PORT`
+  const std::string& address() const { return address_; }
+  /// Throws a std::runtime_error, prefixed with the server's address.
+  [[noreturn]] void fail(std::string_view reason) const;
+
+ private:
+  struct pending_batch {
+    std::size_t commands;
+    std::function<void(reply_list)> on_done;
+    reply_list replies;
+  };
+
+  void connect(asio::ssl::context* tls);
+  void check(const boost::system::error_code& error) const;
+  void write();
+  void read();
+  void start_read();
+  void parse_replies();
+
+  std::string address_;
+  client_timeouts timeouts_;
+  asio::io_context& io_;
+  asio::executor_work_guard<asio::io_context::executor_type> work_;
+  std::unique_ptr<stream> stream_;
+  std::deque<pending_batch> pending_;
+  std::string unsent_;
+  std::string sending_;
+  std::string input_;
+  bool is_writing_ = false;
+  bool is_reading_ = false;
+  bool may_be_wrong_port_ = false; ///< a plaintext connection has had no reply yet
+};
+
+} // namespace troupe::network

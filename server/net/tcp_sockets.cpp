@@ -1,0 +1,124 @@
+#include "server/net/tcp_sockets.hpp"
+
+#include "server/net/stream.hpp"
+
+#include <fmt/format.h>
+
+#include <utility>
+
+namespace troupe::network {
+
+namespace {
+
+/// Connections accepted beyond maxclients, in order to send them an error or to replace idle ones.
+constexpr std::size_t max_excess_clients = 64;
+/// How long a dead client can occupy a connection slot.
+constexpr std::chrono::minutes keepalive_timeout(5);
+/// Read buffer sizes. A client that fills the small buffer gets the large one.
+constexpr std::size_t small_buffer_bytes = 4 << 10;
+constexpr std::size_t large_buffer_bytes = 64 << 10;
+
+std::string address_of(const asio::ip::tcp::socket& socket, bool is_local) {
+  boost::system::error_code error;
+  const auto endpoint = is_local ? socket.local_endpoint(error) : socket.remote_endpoint(error);
+  return error ? "?:0" : format_endpoint(endpoint);
+}
+
+} // namespace
+
+/// Pending I/O handlers keep it alive.
+struct tcp_sockets::open_socket {
+  std::unique_ptr<network::stream> stream;
+  redis::service service;
+  std::string input = std::string(small_buffer_bytes, '\0');
+  std::string output{}; ///< the buffer being written
+};
+
+tcp_sockets::~tcp_sockets() {
+  for (const auto& [id, socket] : std::exchange(sockets_, {}))
+    socket->stream->close();
+  listeners_.clear();
+  while (handshakes_.size() > 0)
+    handshakes_.evict_oldest();
+  while (io_.poll() > 0) { // drain the cancelled handlers, which reference this object
+  }
+}
+
+std::uint16_t tcp_sockets::listen(const std::string& address, std::uint16_t port, redis::service service,
+                                  asio::ssl::context* tls) {
+  listeners_.push_back(std::make_unique<listener>(
+      io_, address, port,
+      [this, service, tls](asio::ip::tcp::socket socket) { on_accept(std::move(socket), service, tls); },
+      [this](boost::system::error_code reason) {
+        if (!std::exchange(has_logged_accept_error_, true))
+          warn_(fmt::format("cannot accept a client: {} (further messages suppressed)", reason.message()));
+      }));
+  return listeners_.back()->port();
+}
+
+void tcp_sockets::on_accept(asio::ip::tcp::socket socket, redis::service service, asio::ssl::context* tls) {
+  if (count_of(service) > max_clients_ + max_excess_clients)
+    return;
+  enable_keepalive(socket, keepalive_timeout);
+  if (tls == nullptr)
+    return add(make_plain_stream(std::move(socket)), service);
+  if (handshakes_.size() > 0 && count_of(service) + handshakes_.size() >= max_clients_)
+    handshakes_.evict_oldest();
+  handshakes_.start(std::move(socket), *tls,
+                    [this, service](std::unique_ptr<stream> accepted) { add(std::move(accepted), service); });
+}
+
+void tcp_sockets::add(std::unique_ptr<stream> accepted, redis::service service) {
+  const auto now = std::chrono::system_clock::now().time_since_epoch();
+  const auto id = ids_.next(std::chrono::duration_cast<std::chrono::microseconds>(now));
+  events_.emplace_back(redis::socket_opened{id, address_of(accepted->socket(), false),
+                                            address_of(accepted->socket(), true), service,
+                                            accepted->peer_common_name().has_value()});
+  sockets_.emplace(id, std::make_shared<open_socket>(open_socket{std::move(accepted), service}));
+  ++count_of(service);
+}
+
+std::vector<redis::socket_event> tcp_sockets::poll() {
+  if (events_.empty()) { // otherwise the actors have more work first
+    for (const auto client : requested_reads_)
+      start_read(client);
+    requested_reads_.clear();
+  }
+  return std::exchange(events_, {});
+}
+
+void tcp_sockets::start_read(redis::client_id client) {
+  const auto found = sockets_.find(client);
+  if (found == sockets_.end())
+    return;
+  const auto& socket = found->second;
+  socket->stream->read_some(
+      asio::buffer(socket->input),
+      [this, client, socket](boost::system::error_code error, std::size_t bytes) {
+        events_.emplace_back(redis::socket_read{client, socket->input.substr(0, bytes), error.failed()});
+        if (bytes == socket->input.size() && bytes < large_buffer_bytes)
+          socket->input.resize(large_buffer_bytes);
+      });
+}
+
+bool tcp_sockets::write(redis::client_id client, std::string& bytes) {
+  const auto& socket = sockets_.at(client);
+  const auto written = socket->stream->try_write(asio::buffer(bytes));
+  if (written == bytes.size())
+    return true;
+  socket->output = std::move(bytes);
+  socket->stream->write_all(asio::buffer(socket->output) + written,
+                            [this, client, socket](boost::system::error_code error, std::size_t) {
+                              std::string().swap(socket->output);
+                              events_.emplace_back(redis::socket_written{client, error.failed()});
+                            });
+  return false;
+}
+
+void tcp_sockets::close(redis::client_id client) {
+  const auto socket = std::move(sockets_.extract(client).mapped());
+  socket->stream->close();
+  --count_of(socket->service);
+}
+
+} // namespace troupe::network

@@ -1,0 +1,61 @@
+#pragma once
+// The listeners and TCP or TLS sockets of Redis clients.
+
+#include "actors/runtime/asio.hpp"
+#include "server/net/listener.hpp"
+#include "server/net/pending_handshakes.hpp"
+#include "server/resp/client_sockets.hpp"
+
+#include <functional>
+#include <memory>
+#include <unordered_map>
+#include <vector>
+
+namespace troupe::network {
+
+/// Runs entirely on the thread of its io_context. Its handlers only record events.
+class tcp_sockets : public redis::client_sockets {
+ public:
+  tcp_sockets(asio::io_context& io, replica_id node, std::size_t max_clients,
+              std::function<void(const std::string&)> warn)
+      : io_(io), max_clients_(max_clients), warn_(std::move(warn)), ids_(node) {}
+  ~tcp_sockets() override;
+
+  /// Starts accepting clients, and returns the bound port.
+  /// @param tls  null for plaintext; must outlive this object
+  /// @throws boost::system::system_error if the address cannot be bound
+  std::uint16_t listen(const std::string& address, std::uint16_t port, redis::service service,
+                       asio::ssl::context* tls);
+  void stop_listening() { listeners_.clear(); }
+
+  /// Starts the requested reads, and returns the events since the last call. Call when the actors are idle:
+  /// reading late saves system calls, because a client that has its reply may have sent more by then.
+  std::vector<redis::socket_event> poll();
+
+  void read(redis::client_id client) override { requested_reads_.push_back(client); }
+  bool write(redis::client_id client, std::string& bytes) override;
+  void close(redis::client_id client) override;
+  void set_max_clients(std::size_t count) override { max_clients_ = count; }
+
+ private:
+  struct open_socket;
+
+  void on_accept(asio::ip::tcp::socket socket, redis::service service, asio::ssl::context* tls);
+  void add(std::unique_ptr<stream> accepted, redis::service service);
+  void start_read(redis::client_id client);
+  std::size_t& count_of(redis::service service) { return counts_[static_cast<std::size_t>(service)]; }
+
+  asio::io_context& io_;
+  std::size_t max_clients_; ///< per service
+  std::function<void(const std::string&)> warn_;
+  bool has_logged_accept_error_ = false;
+  std::vector<std::unique_ptr<listener>> listeners_;
+  pending_handshakes handshakes_;
+  std::unordered_map<redis::client_id, std::shared_ptr<open_socket>> sockets_;
+  std::array<std::size_t, 2> counts_{}; ///< open sockets, by service
+  redis::client_id_generator ids_;
+  std::vector<redis::client_id> requested_reads_;
+  std::vector<redis::socket_event> events_;
+};
+
+} // namespace troupe::network

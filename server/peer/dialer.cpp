@@ -1,0 +1,95 @@
+#include "server/peer/dialer.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+namespace troupe::network {
+
+void dialer::start(resolver& names, handler on_done) {
+  // Longer than the 5 seconds after which the C library asks the second name server.
+  constexpr std::chrono::seconds lookup_timeout(6);
+  on_done_ = std::move(on_done);
+  on_resolved_ = std::make_shared<resolver::handler>(
+      [self = shared_from_this()](const resolver::result& found) { self->on_resolved(found); });
+  names.resolve(target_.address.host, on_resolved_);
+  timer_.expires_after(lookup_timeout);
+  timer_.async_wait([self = shared_from_this()](boost::system::error_code cancelled) {
+    if (!cancelled && self->on_resolved_)
+      self->on_resolved({.error = "timed out"});
+  });
+}
+
+void dialer::on_resolved(const resolver::result& found) {
+  on_resolved_ = nullptr;
+  addresses_ = found.addresses;
+  if (addresses_.empty())
+    return finish(nullptr, "cannot resolve the host name: " + found.error);
+  if (tls_ == nullptr)
+    std::erase_if(addresses_, [](const auto& address) { return !address.is_loopback(); });
+  if (addresses_.empty())
+    return finish(nullptr, "an address other than loopback requires --peer-certs");
+  std::ranges::rotate(addresses_,
+                      addresses_.begin() + static_cast<std::ptrdiff_t>(target_.skip % addresses_.size()));
+  connect_next();
+}
+
+void dialer::connect_next() {
+  timer_.expires_after(target_.timeout);
+  timer_.async_wait([self = shared_from_this(), position = position_](boost::system::error_code cancelled) {
+    boost::system::error_code ignored;
+    if (!cancelled && position == self->position_)
+      self->socket_.close(ignored);
+  });
+  socket_.async_connect({addresses_[position_], target_.address.port},
+                        [self = shared_from_this()](boost::system::error_code error) {
+                          if (error && error != asio::error::operation_aborted)
+                            return self->on_failure(error.message());
+                          self->socket_.is_open() ? self->handshake() : self->on_failure("timed out");
+                        });
+}
+
+void dialer::handshake() {
+  boost::system::error_code ignored;
+  socket_.set_option(asio::ip::tcp::no_delay(true), ignored);
+  if (tls_ == nullptr)
+    return finish(make_plain_stream(std::move(socket_)), {});
+  is_handshaking_ = true;
+  connect_tls_to_member(
+      std::move(socket_), *tls_, target_.name,
+      [self = shared_from_this()](std::unique_ptr<stream> established, boost::system::error_code error) {
+        self->is_handshaking_ = false;
+        established ? self->finish(std::move(established), {})
+                    : self->on_failure("TLS handshake failed: " + error.message());
+      });
+}
+
+void dialer::on_failure(const std::string& reason) {
+  if (!on_done_)
+    return;
+  boost::system::error_code ignored;
+  socket_.close(ignored);
+  errors_ += errors_.empty() ? "" : "; ";
+  errors_ += is_ip_address(target_.address.host)
+                 ? reason
+                 : fmt::format("{}: {}", addresses_[position_].to_string(), reason);
+  ++position_ < addresses_.size() ? connect_next() : finish(nullptr, errors_);
+}
+
+void dialer::finish(std::unique_ptr<stream> established, const std::string& error) {
+  const auto on_done = std::exchange(on_done_, nullptr);
+  cancel();
+  if (on_done)
+    on_done(std::move(established), error);
+}
+
+void dialer::cancel() {
+  on_done_ = nullptr;
+  on_resolved_ = nullptr;
+  timer_.cancel();
+  boost::system::error_code ignored;
+  socket_.close(ignored);
+}
+
+} // namespace troupe::network

@@ -1,0 +1,53 @@
+#pragma once
+
+#include "protocol/host_port.hpp"
+#include "server/net/stream.hpp"
+#include "server/peer/resolver.hpp"
+
+#include <boost/asio/steady_timer.hpp>
+
+namespace troupe::network {
+
+/// One attempt to connect to a peer port. It resolves the host, and tries each address in turn until one
+/// completes the handshake.
+class dialer : public std::enable_shared_from_this<dialer> {
+ public:
+  struct target {
+    host_port address;
+    std::string name{}; ///< with TLS, the name that its certificate must have; empty accepts any member
+    std::chrono::seconds timeout{3}; ///< for each IP address
+    std::size_t skip = 0;            ///< moves this many of the IP addresses to the end
+  };
+  /// Receives the stream, or null and a description of the failure.
+  using handler = std::function<void(std::unique_ptr<stream>, const std::string& error)>;
+
+  /// @param tls  null for plaintext, which is restricted to loopback
+  dialer(asio::io_context& io, asio::ssl::context* tls, target peer)
+      : tls_(tls), target_(std::move(peer)), socket_(io), timer_(io) {}
+
+  /// @param on_done  called once, from the io_context, unless `cancel` comes first
+  void start(resolver& names, handler on_done);
+  void cancel();
+  /// Whether a peer has accepted the connection.
+  bool is_handshaking() const { return is_handshaking_; }
+
+ private:
+  void on_resolved(const resolver::result& found);
+  void connect_next();
+  void handshake();
+  void on_failure(const std::string& reason);
+  void finish(std::unique_ptr<stream> established, const std::string& error);
+
+  asio::ssl::context* tls_;
+  target target_;
+  handler on_done_;                                ///< null once finished
+  std::shared_ptr<resolver::handler> on_resolved_; ///< null unless a lookup is awaited
+  std::vector<asio::ip::address> addresses_;
+  std::size_t position_ = 0; ///< in `addresses_`
+  std::string errors_;
+  bool is_handshaking_ = false;
+  asio::ip::tcp::socket socket_;
+  asio::steady_timer timer_;
+};
+
+} // namespace troupe::network

@@ -1,0 +1,46 @@
+#pragma once
+// One request to a peer port and its response, on a connection of their own.
+
+#include "server/peer/dialer.hpp"
+#include "server/peer/frame_reader.hpp"
+
+namespace troupe::network {
+
+class peer_exchange : public std::enable_shared_from_this<peer_exchange> {
+ public:
+  template <class Response>
+  using result = std::variant<Response, std::string>; ///< the response, or a description of the failure
+
+  /// @param timeout  for the whole exchange, including the lookup
+  peer_exchange(asio::io_context& io, resolver& names, std::shared_ptr<dialer> connector,
+                std::chrono::seconds timeout)
+      : names_(names), dialer_(std::move(connector)), deadline_timer_(io, timeout) {}
+
+  /// @param on_done  called once, from the io_context, unless `cancel` comes first
+  template <class Response>
+  void start(const frame& request, std::function<void(result<Response>)> on_done) {
+    connect(request, [done = std::move(on_done)](result<frame> outcome) {
+      auto* const reply = std::get_if<frame>(&outcome);
+      if (auto* const response = reply ? std::get_if<Response>(reply) : nullptr)
+        return done(std::move(*response));
+      done(reply ? std::string("unexpected response") : std::get<std::string>(std::move(outcome)));
+    });
+  }
+  void cancel();
+
+ private:
+  void connect(const frame& request, std::function<void(result<frame>)> on_done);
+  void send(std::unique_ptr<stream> established);
+  void read();
+  void finish(result<frame> outcome);
+
+  resolver& names_;
+  std::shared_ptr<dialer> dialer_;
+  std::function<void(result<frame>)> on_done_; ///< null once finished
+  asio::steady_timer deadline_timer_;
+  std::unique_ptr<stream> stream_;
+  std::string request_;
+  frame_reader response_;
+};
+
+} // namespace troupe::network

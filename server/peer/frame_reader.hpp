@@ -1,0 +1,64 @@
+#pragma once
+
+#include "actors/runtime/asio.hpp"
+#include "server/peer/frames.hpp"
+
+#include <boost/asio/buffer.hpp>
+
+#include <algorithm>
+
+namespace troupe::network {
+
+/// Splits a byte stream into frames. Read into `prepare()`, call `commit`, then call `next` repeatedly.
+class frame_reader {
+ public:
+  asio::mutable_buffer prepare() {
+    if (end_ == buffer_.size())
+      buffer_.resize(std::max(frame_buffer_bytes, buffer_.size() * 2));
+    return asio::buffer(buffer_.data() + end_, buffer_.size() - end_);
+  }
+  void commit(std::size_t bytes) { end_ += bytes; }
+
+  /// Returns nullopt if the next frame is incomplete or invalid. If it is invalid, `error` is set.
+  std::optional<frame> next(std::size_t max_bytes) {
+    frame_length bytes = 0;
+    if (end_ - begin_ >= sizeof bytes)
+      std::memcpy(&bytes, buffer_.data() + begin_, sizeof bytes);
+    constexpr frame_length tls_record_prefix = 0x0316; // TLS handshake record, major version 3
+    if ((bytes & 0xFFFF) == tls_record_prefix && bytes > max_bytes)
+      return fail("the peer uses TLS, but this node was started without --peer-certs");
+    if (bytes > max_bytes)
+      return fail(fmt::format("frame too large: {} bytes", bytes));
+    if (end_ - begin_ < sizeof bytes + bytes) {
+      compact();
+      return std::nullopt;
+    }
+    auto decoded = decode_frame(std::string_view(buffer_).substr(begin_ + sizeof bytes, bytes), error_);
+    if (decoded)
+      begin_ += sizeof bytes + bytes;
+    return decoded;
+  }
+  const std::string& error() const { return error_; }
+
+ private:
+  std::nullopt_t fail(std::string reason) {
+    error_ = std::move(reason);
+    return std::nullopt;
+  }
+  void compact() {
+    if (begin_ == 0 && end_ > 0)
+      return;
+    std::memmove(buffer_.data(), buffer_.data() + begin_, end_ - begin_);
+    end_ -= std::exchange(begin_, 0);
+    if (end_ == 0 && buffer_.size() > frame_buffer_bytes) {
+      buffer_.clear();
+      buffer_.shrink_to_fit();
+    }
+  }
+
+  std::string buffer_;
+  std::size_t begin_ = 0, end_ = 0; ///< the unread range of `buffer_`
+  std::string error_;
+};
+
+} // namespace troupe::network

@@ -1,0 +1,169 @@
+#pragma once
+// The wire format between nodes: a 4-byte length, then a `frame` in the binary encoding that the log uses. A
+// connection starts with `hello`. The golden bytes are in server/test/net/frames_test.cpp.
+
+#include "protocol/added_field.hpp"
+#include "protocol/messages.hpp"
+#include "protocol/validation.hpp"
+#include "server/cluster/cluster_link.hpp"
+#include "server/cluster/messages.hpp"
+#include "server/cluster/rejoin.hpp"
+#include "server/cluster/status_report.hpp"
+
+#include <fmt/format.h>
+
+#include <cstring>
+#include <optional>
+#include <string>
+#include <utility>
+#include <variant>
+#include <vector>
+
+namespace troupe::network {
+
+inline constexpr std::uint32_t peer_protocol_version = 6;
+
+struct hello {
+  static constexpr std::string_view type_name = "hello";
+  static constexpr std::uint8_t code = 1;
+  std::uint32_t version = 0;
+  std::string cluster;
+  replica_id id;
+  std::string name;
+  std::uint16_t port = 0;  ///< of the sender's advertised peer address
+  std::string host = {};   ///< likewise; empty: the address that the connection comes from
+  std::uint32_t group = 0; ///< reserved for several Raft groups in one cluster; other values are rejected
+  bool operator==(const hello&) const = default;
+  static constexpr auto fields() {
+    return std::tuple{field{"version", &hello::version}, field{"cluster", &hello::cluster},
+                      field{"id", &hello::id},           field{"name", &hello::name},
+                      field{"port", &hello::port},       field{"host", &hello::host},
+                      field{"group", &hello::group}};
+  }
+};
+struct raft_frame {
+  static constexpr std::string_view type_name = "raft_frame";
+  static constexpr std::uint8_t code = 2;
+  peer_message message;
+  static constexpr auto fields() { return std::tuple{field{"message", &raft_frame::message}}; }
+};
+struct router_frame {
+  static constexpr std::string_view type_name = "router_frame";
+  static constexpr std::uint8_t code = 3;
+  cluster::message message;
+  static constexpr auto fields() { return std::tuple{field{"message", &router_frame::message}}; }
+};
+/// Rejects a `hello`. It is the last frame on the connection.
+struct rejection {
+  static constexpr std::string_view type_name = "rejection";
+  static constexpr std::uint8_t code = 4;
+  std::string reason;
+  bool is_final = false; ///< the receiver must not retry
+  static constexpr auto fields() {
+    return std::tuple{field{"reason", &rejection::reason}, field{"is_final", &rejection::is_final}};
+  }
+};
+/// Gossips the last known peer addresses. Without it, two nodes that both moved might never reconnect.
+struct peer_addresses {
+  static constexpr std::string_view type_name = "peer_addresses";
+  static constexpr std::uint8_t code = 6;
+  std::vector<cluster::peer_info> peers;
+  static constexpr auto fields() { return std::tuple{field{"peers", &peer_addresses::peers}}; }
+};
+/// Measures the round-trip time. The receiver sends it back unchanged on the same connection.
+struct echo {
+  static constexpr std::string_view type_name = "echo";
+  static constexpr std::uint8_t code = 7;
+  instant sent_at; ///< on the sender's clock
+  static constexpr auto fields() { return std::tuple{field{"sent_at", &echo::sent_at}}; }
+};
+/// Sent instead of `hello` by a node that has lost data. The receiver sends one `rejoin_response` and closes.
+struct rejoin_request {
+  static constexpr std::string_view type_name = "rejoin_request";
+  static constexpr std::uint8_t code = 11;
+  hello sender; ///< with its old id
+  static constexpr auto fields() { return std::tuple{field{"sender", &rejoin_request::sender}}; }
+};
+/// The reply to a `hello` from a node that was rolled back to before its last change of id.
+struct superseded {
+  static constexpr std::string_view type_name = "superseded";
+  static constexpr std::uint8_t code = 13;
+  replica_id current_id;
+  static constexpr auto fields() { return std::tuple{field{"current_id", &superseded::current_id}}; }
+};
+/// Sent instead of `hello` by a node that has no id yet. The receiver sends one `bootstrap_response` and
+/// closes.
+struct bootstrap_hello {
+  static constexpr std::string_view type_name = "bootstrap_hello";
+  static constexpr std::uint8_t code = 20;
+  hello sender; ///< without a cluster and an id
+  cluster::bootstrap_request request;
+  static constexpr auto fields() {
+    return std::tuple{field{"sender", &bootstrap_hello::sender}, field{"request", &bootstrap_hello::request}};
+  }
+};
+/// Sent instead of `hello` by a node that is about to join. The receiver sends an `identify_request` to the
+/// sender's address, then sends one `connect_back_response` and closes.
+struct connect_back_request {
+  static constexpr std::string_view type_name = "connect_back_request";
+  static constexpr std::uint8_t code = 24;
+  hello sender; ///< without a cluster and an id
+  static constexpr auto fields() { return std::tuple{field{"sender", &connect_back_request::sender}}; }
+};
+struct connect_back_response {
+  static constexpr std::string_view type_name = "connect_back_response";
+  static constexpr std::uint8_t code = 25;
+  std::string address; ///< the one that was tried
+  std::string error;   ///< empty if the requester answered there
+  static constexpr auto fields() {
+    return std::tuple{field{"address", &connect_back_response::address},
+                      field{"error", &connect_back_response::error}};
+  }
+};
+/// Sent instead of `hello` to learn who listens at an address. The receiver sends its `hello` and closes.
+struct identify_request {
+  static constexpr std::string_view type_name = "identify_request";
+  static constexpr std::uint8_t code = 26;
+  hello sender;
+  static constexpr auto fields() { return std::tuple{field{"sender", &identify_request::sender}}; }
+};
+using frame =
+    std::variant<hello, raft_frame, router_frame, rejection, cluster::status_report, cluster::record_request,
+                 cluster::record_response, peer_addresses, echo, state_checksum, rejoin_request,
+                 cluster::rejoin_response, superseded, bootstrap_hello, cluster::bootstrap_response,
+                 connect_back_request, connect_back_response, identify_request>;
+
+using frame_length = std::uint32_t;
+/// Large enough for a log entry with the largest command.
+inline constexpr std::size_t max_frame_bytes = 64 << 20;
+inline constexpr std::size_t max_handshake_frame_bytes = 4 << 10;
+inline constexpr std::size_t frame_buffer_bytes = 256 << 10;
+
+inline void append_frame(std::string& out, const frame& message) {
+  const auto begin = out.size();
+  out.append(sizeof(frame_length), '\0');
+  encoding::write(out, message);
+  const auto bytes = static_cast<frame_length>(out.size() - begin - sizeof(frame_length));
+  std::memcpy(out.data() + begin, &bytes, sizeof bytes);
+}
+
+/// Decodes and validates a frame without its length. If it is invalid, returns nullopt and sets `error`.
+inline std::optional<frame> decode_frame(std::string_view bytes, std::string& error) {
+  encoding::reader in(bytes);
+  frame decoded;
+  encoding::serializer<frame>::read(in, decoded);
+  if (!encoding::skip_added_fields(in)) {
+    error = "malformed frame";
+    return std::nullopt;
+  }
+  if (const auto* const raft_payload = std::get_if<raft_frame>(&decoded))
+    if (const auto problem = validate_message(raft_payload->message); !problem.empty()) {
+      const auto type =
+          std::visit([](const auto& payload) { return payload.type_name; }, raft_payload->message);
+      error = fmt::format("invalid {}: {}", type, problem);
+      return std::nullopt;
+    }
+  return decoded;
+}
+
+} // namespace troupe::network

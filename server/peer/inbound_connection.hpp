@@ -1,0 +1,301 @@
+#pragma once
+// A connection accepted from a peer. This node receives the peer's messages on it.
+
+#include "server/peer/exchange.hpp"
+#include "server/peer/outbound_connection.hpp"
+
+#include <fmt/format.h>
+
+namespace troupe::network {
+
+class tcp_transport::inbound_connection : public std::enable_shared_from_this<inbound_connection> {
+ public:
+  inbound_connection(tcp_transport& transport, std::unique_ptr<stream> peer)
+      : transport_(transport), stream_(std::move(peer)), deadline_timer_(transport.io_) {}
+  inbound_connection(const inbound_connection&) = delete;
+  inbound_connection& operator=(const inbound_connection&) = delete;
+
+  void start() {
+    deadline_timer_.expires_after(10s);
+    deadline_timer_.async_wait([self = weak_from_this()](boost::system::error_code cancelled) {
+      if (const auto connection = cancelled ? nullptr : self.lock())
+        connection->close();
+    });
+    read();
+  }
+  void close() {
+    is_closed_ = true;
+    stream_->close();
+    if (probe_)
+      probe_->cancel();
+  }
+  bool is_unauthenticated() const { return peer_id_ == no_replica; }
+  /// Tells the peer that it was removed from the cluster, and closes the connection.
+  void notify_removed() { reject("this node was removed from the cluster", true); }
+
+  void reply_and_close(const frame& reply) {
+    is_closed_ = true;
+    send(reply);
+  }
+
+ private:
+  void read() {
+    stream_->read_some(
+        frames_.prepare(), [self = shared_from_this()](boost::system::error_code error, std::size_t bytes) {
+          self->frames_.commit(bytes);
+          std::uint64_t messages = 0;
+          for (; !self->is_closed_; ++messages) {
+            auto message =
+                self->frames_.next(self->is_unauthenticated() ? max_handshake_frame_bytes : max_frame_bytes);
+            if (!message)
+              break;
+            std::visit([&](auto& payload) { self->on_frame(payload); }, *message);
+          }
+          if (!self->events_.empty())
+            self->transport_.callbacks_.on_events(std::exchange(self->events_, {}));
+          if (auto* const outbound = self->transport_.find_outbound(self->peer_id_))
+            outbound->record_received(messages, bytes);
+          if (!self->frames_.error().empty() && !self->is_closed_) {
+            self->transport_.callbacks_.log(
+                fmt::format("closed connection from {}: {}", self->describe_peer(), self->frames_.error()));
+            self->close();
+          }
+          if (!error && !self->is_closed_)
+            return self->read();
+          self->on_closed();
+        });
+  }
+  std::string describe_peer() const {
+    boost::system::error_code error;
+    const auto endpoint = stream_->socket().remote_endpoint(error);
+    return is_unauthenticated()
+               ? format_endpoint(endpoint)
+               : fmt::format("node {} at {}", to_string(peer_id_), format_endpoint(endpoint));
+  }
+
+  /// Closes the connection and returns false unless the sender speaks this protocol and owns its name.
+  bool verify_sender(const hello& sender) {
+    if (sender.version != peer_protocol_version)
+      reject(fmt::format("peer protocol version mismatch: expected {}, got {}", peer_protocol_version,
+                         sender.version));
+    else if (sender.group != 0)
+      reject(fmt::format("unknown Raft group {}", sender.group));
+    else if (!sender.host.empty() && (host_part(sender.host) != sender.host || is_wildcard_host(sender.host)))
+      reject("invalid advertised address");
+    else if (const auto common_name = stream_->peer_common_name(); common_name && *common_name != sender.name)
+      reject(
+          fmt::format("certificate name mismatch: issued to {}, presented by {}", *common_name, sender.name));
+    return !is_closed_;
+  }
+  /// Closes the connection and returns false unless the sender is another node of this cluster.
+  bool authenticate(const hello& sender) {
+    if (!verify_sender(sender))
+      return false;
+    if (transport_.on_member_seen_)
+      report_member(sender);
+    else if (sender.id == transport_.self_.id) // the seed address points to this node
+      close();
+    else if (sender.cluster != transport_.self_.cluster)
+      reject(fmt::format("cluster name mismatch: expected {}, got {}", transport_.self_.cluster,
+                         sender.cluster));
+    return !is_closed_;
+  }
+  /// After this reply, unlike after a rejection, the sender retries soon. It then also finds a restarted
+  /// node.
+  void report_member(const hello& sender) {
+    if (auto address = peer_address(sender); !address.empty())
+      transport_.on_member_seen_({sender.name, std::move(address)});
+    reply_and_close(cluster::bootstrap_response{});
+  }
+  /// The address that the sender advertises; empty if the connection has closed.
+  std::string peer_address(const hello& sender) const {
+    boost::system::error_code error;
+    const auto source = host_part(format_endpoint(stream_->socket().remote_endpoint(error)));
+    return error ? std::string() : to_string(host_port{sender.host, sender.port}.with_defaults({source}));
+  }
+  /// Checks that the sender answers at `address_`.
+  /// @param on_done  receives an error message for the sender's operator, or an empty string
+  void connect_back(const hello& sender, std::function<void(std::string)> on_done) {
+    constexpr auto timeout = 8s; // within this connection's deadline
+    const auto address = parse_host_port(address_);
+    if (!address)
+      return reject("invalid advertised address");
+    probe_ = transport_.make_exchange({*address, sender.name}, timeout);
+    probe_->start<hello>(
+        identify_request{transport_.make_hello()},
+        [self = shared_from_this(), sender, done = std::move(on_done)](peer_exchange::result<hello> result) {
+          const auto* const found = std::get_if<hello>(&result);
+          if (found && *found == sender)
+            return done({});
+          done(fmt::format("{} cannot connect back to the peer address {} ({}): check --advertise-peer, "
+                           "--bind and the firewall",
+                           self->transport_.self_.name, self->address_,
+                           found ? fmt::format("another node, {}, answers there", found->name)
+                                 : std::get<std::string>(result)));
+        });
+  }
+  /// If a current member has the sender's name and address, the sender is that member, restarted from a stale
+  /// data directory.
+  void reject_former_member(const hello& sender) {
+    const auto address = peer_address(sender);
+    for (const auto& member : transport_.members_)
+      if (member.id > sender.id && member.name == sender.name && member.address == address)
+        return reply_and_close(superseded{member.id});
+    notify_removed();
+  }
+
+  void on_frame(const rejoin_request& request) {
+    const auto& sender = request.sender;
+    if (!is_unauthenticated() || !address_.empty()) // only valid as the first frame
+      return close();
+    address_ = peer_address(sender);
+    if (address_.empty() || !authenticate(sender))
+      return;
+    transport_.rejoining_[sender.id] = weak_from_this();
+    events_.emplace_back(cluster::rejoin_requested{{sender.id, sender.name, address_}});
+  }
+
+  void on_frame(const bootstrap_hello& received) {
+    if (!is_unauthenticated() || !address_.empty()) // only valid as the first frame
+      return close();
+    address_ = peer_address(received.sender);
+    if (address_.empty() || received.request.directory == 0)
+      return close();
+    if (!verify_sender(received.sender))
+      return;
+    cluster::bootstrap_requested event{{received.sender.name, address_}, received.request};
+    transport_.bootstrapping_[received.request.directory] = weak_from_this();
+    if (transport_.on_member_seen_ || transport_.on_rejoin_response_) // this node admits no members
+      return void(events_.emplace_back(std::move(event)));
+    connect_back(received.sender, [this, event](std::string error) {
+      if (error.empty())
+        return transport_.report(event);
+      transport_.respond_to_bootstrap(
+          {event.request.directory, event.request.epoch,
+           cluster::cluster_exists{.cluster = transport_.self_.cluster, .refusal = std::move(error)}});
+    });
+  }
+
+  void on_frame(const connect_back_request& request) {
+    if (!is_unauthenticated() || !address_.empty()) // only valid as the first frame
+      return close();
+    address_ = peer_address(request.sender);
+    if (verify_sender(request.sender))
+      connect_back(request.sender, [this](std::string error) {
+        reply_and_close(connect_back_response{address_, std::move(error)});
+      });
+  }
+
+  void on_frame(const identify_request& request) {
+    if (!is_unauthenticated())
+      return close();
+    if (verify_sender(request.sender))
+      reply_and_close(transport_.make_hello());
+  }
+
+  void on_frame(const connect_back_response&) { close(); }
+  void on_frame(const cluster::bootstrap_response&) { close(); }
+  void on_frame(const cluster::rejoin_response&) { close(); }
+  void on_frame(const superseded&) { close(); }
+  void on_frame(const hello& sender) {
+    if (!is_unauthenticated() || probe_ || !authenticate(sender))
+      return;
+    const bool is_member = std::any_of(transport_.members_.begin(), transport_.members_.end(),
+                                       [&](const auto& member) { return member.id == sender.id; });
+    if (!is_member && sender.id <= transport_.last_id_)
+      return reject_former_member(sender);
+    peer_id_ = sender.id;
+    transport_.close_seed_connections();
+    deadline_timer_.cancel();
+    if (const auto previous = transport_.inbound_.find(sender.id); previous != transport_.inbound_.end())
+      previous->second->close(); // any frames left on the old connection are stale
+    transport_.inbound_[sender.id] = shared_from_this();
+    address_ = peer_address(sender);
+    if (!address_.empty()) {
+      transport_.add_peer_address(sender.id, address_, true);
+      transport_.find_outbound(sender.id)->set_announced_name(sender.name);
+      transport_.gossip_address({sender.id, sender.name, address_});
+    }
+  }
+  void on_frame(const peer_addresses& gossip) {
+    if (is_unauthenticated())
+      return close();
+    for (const auto& peer : gossip.peers)
+      if (transport_.find_outbound(peer.id) != nullptr)
+        transport_.add_peer_address(peer.id, peer.address, false);
+  }
+  void on_frame(raft_frame& received) {
+    if (is_unauthenticated())
+      return close();
+    events_.emplace_back(raft::received{peer_id_, std::move(received.message)});
+  }
+  void on_frame(router_frame& received) {
+    if (is_unauthenticated())
+      return close();
+    events_.emplace_back(cluster::from_peer{peer_id_, std::move(received.message)});
+  }
+  void on_frame(cluster::status_report& notice) { on_notice(std::move(notice)); }
+  void on_frame(cluster::record_request& notice) { on_notice(notice); }
+  void on_frame(cluster::record_response& notice) { on_notice(std::move(notice)); }
+  void on_frame(state_checksum& notice) { on_notice(notice); }
+  void on_notice(cluster::notice notice) {
+    if (is_unauthenticated())
+      return close();
+    events_.emplace_back(cluster::notice_received{peer_id_, address_, std::move(notice)});
+  }
+  void on_frame(const rejection&) { close(); }
+  /// The peer measures the round-trip time. Skipping the echo during a write bounds the send buffer.
+  void on_frame(const echo& probe) {
+    if (is_unauthenticated())
+      return close();
+    if (!is_writing_)
+      send(probe);
+  }
+
+  void reject(std::string reason, bool is_final = false) {
+    transport_.callbacks_.log(fmt::format("rejected connection from {}: {}", describe_peer(),
+                                          is_final ? "it was removed from the cluster" : reason));
+    reply_and_close(rejection{std::move(reason), is_final});
+  }
+  void send(const frame& message) {
+    append_frame(send_queue_, message);
+    if (!is_writing_)
+      write();
+  }
+  void write() {
+    is_writing_ = true;
+    std::swap(write_buffer_, send_queue_);
+    send_queue_.clear();
+    stream_->write_all(asio::buffer(write_buffer_),
+                       [self = shared_from_this()](boost::system::error_code error, std::size_t) {
+                         self->is_writing_ = false;
+                         if (!error && !self->send_queue_.empty())
+                           self->write();
+                         else if (self->is_closed_)
+                           self->stream_->close();
+                       });
+  }
+  void on_closed() {
+    close();
+    deadline_timer_.cancel();
+    const auto connection = transport_.inbound_.find(peer_id_);
+    if (connection == transport_.inbound_.end() || connection->second.get() != this)
+      return;
+    transport_.inbound_.erase(connection);
+    transport_.report(cluster::peer_disconnected{peer_id_});
+  }
+
+  tcp_transport& transport_;
+  std::unique_ptr<stream> stream_;
+  replica_id peer_id_ = no_replica;
+  std::string address_;                  ///< the peer's advertised address
+  std::shared_ptr<peer_exchange> probe_; ///< null unless this node has connected back
+  frame_reader frames_;
+  std::vector<cluster::link_event> events_; ///< from the current read
+  std::string send_queue_, write_buffer_;   ///< encoded responses
+  bool is_writing_ = false;
+  bool is_closed_ = false;
+  asio::steady_timer deadline_timer_;
+};
+
+} // namespace troupe::network

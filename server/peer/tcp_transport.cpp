@@ -1,0 +1,266 @@
+#include "server/peer/tcp_transport.hpp"
+
+#include "server/peer/inbound_connection.hpp"
+#include "server/peer/outbound_connection.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace troupe::network {
+
+namespace {
+
+constexpr std::size_t max_unauthenticated_peers = 32;
+constexpr duration seed_interval = 2s;
+constexpr duration first_seed_delay = 500ms; // gives the peers time to connect at their old addresses
+
+} // namespace
+
+tcp_transport::tcp_transport(asio::io_context& io, asio::ssl::context* tls, callbacks handlers)
+    : io_(io), tls_(tls), callbacks_(std::move(handlers)), resolver_(io), seed_queries_(io), seed_timer_(io) {
+}
+
+tcp_transport::~tcp_transport() {
+  listeners_.clear();
+  make_seed_query_ = nullptr;
+  contacts_.clear();
+  seed_queries_.abandon();
+  seed_timer_.cancel();
+  close_seed_connections();
+  for (const auto& [id, outbound] : outbound_)
+    outbound->close();
+  for (const auto& [id, inbound] : std::exchange(inbound_, {}))
+    inbound->close();
+  for (const auto& pending : unauthenticated_)
+    if (const auto connection = pending.lock())
+      connection->close();
+  while (handshakes_.size() > 0)
+    handshakes_.evict_oldest();
+  while (io_.poll() > 0) { // drain the cancelled handlers, which reference this object
+  }
+}
+
+void tcp_transport::listen(const std::string& address, std::uint16_t port) {
+  listeners_.push_back(std::make_unique<listener>(
+      io_, address, port, [this](asio::ip::tcp::socket socket) { on_accept(std::move(socket)); }));
+}
+
+std::uint16_t tcp_transport::port() const {
+  return listeners_.empty() ? std::uint16_t{0} : listeners_.front()->port();
+}
+
+/// The peer's connection or attempt at the old address must time out first, except on loopback, where it
+/// fails at once. Its backoff of up to a second follows.
+std::chrono::seconds tcp_transport::max_reconnect_time() const {
+  return (tls_ == nullptr ? 0s : peer_timeout_) + 2s;
+}
+
+void tcp_transport::on_accept(asio::ip::tcp::socket socket) {
+  boost::system::error_code error;
+  const auto from = socket.remote_endpoint(error);
+  if (error || (tls_ == nullptr && !from.address().is_loopback()))
+    return;
+  enable_keepalive(socket, peer_timeout_);
+  if (tls_ == nullptr)
+    return add_inbound(make_plain_stream(std::move(socket)));
+  if (handshakes_.size() == max_unauthenticated_peers)
+    handshakes_.evict_oldest();
+  handshakes_.start(std::move(socket), *tls_,
+                    [this](std::unique_ptr<stream> accepted) { add_inbound(std::move(accepted)); });
+}
+
+/// At the limit, closes the oldest unauthenticated connection, so that idle ones cannot lock out peers.
+void tcp_transport::add_inbound(std::unique_ptr<stream> accepted) {
+  unauthenticated_.remove_if(
+      [](const auto& inbound) { return inbound.expired() || !inbound.lock()->is_unauthenticated(); });
+  if (unauthenticated_.size() == max_unauthenticated_peers) {
+    unauthenticated_.front().lock()->close();
+    unauthenticated_.pop_front();
+  }
+  const auto inbound = std::make_shared<inbound_connection>(*this, std::move(accepted));
+  unauthenticated_.push_back(inbound);
+  inbound->start();
+}
+
+tcp_transport::outbound_connection* tcp_transport::find_outbound(replica_id id) {
+  const auto found = outbound_.find(id);
+  return found == outbound_.end() ? nullptr : found->second.get();
+}
+
+void tcp_transport::add_peer_address(replica_id id, const std::string& address, bool is_confirmed) {
+  if (id == self_.id || address.empty())
+    return;
+  auto& outbound = outbound_[id];
+  if (!outbound)
+    outbound = std::make_shared<outbound_connection>(*this, id);
+  outbound->add_address(address, is_confirmed);
+}
+
+void tcp_transport::add_member_addresses(const cluster::peer_info& member) {
+  add_peer_address(member.id, member.address, false);
+  for (const auto& contact : contacts_)
+    if (contact.name == member.name)
+      add_peer_address(member.id, contact.address, false);
+}
+
+void tcp_transport::use_seed(std::function<seed_query()> make_query) {
+  make_seed_query_ = std::move(make_query);
+  schedule_seed_query(first_seed_delay);
+}
+
+void tcp_transport::use_contacts(std::vector<cluster::listed_member> contacts) {
+  contacts_ = std::move(contacts);
+  if (!contacts_.empty())
+    schedule_seed_query(first_seed_delay);
+}
+
+void tcp_transport::schedule_seed_query(duration delay) {
+  seed_timer_.expires_after(delay);
+  seed_timer_.async_wait([this](boost::system::error_code cancelled) {
+    if (cancelled || (!make_seed_query_ && contacts_.empty()))
+      return;
+    if (inbound_.empty() && make_seed_query_)
+      return query_seed();
+    if (inbound_.empty() && seed_connections_.empty())
+      connect_to_contacts();
+    schedule_seed_query(seed_interval);
+  });
+}
+
+/// A node that has received no entries knows no peer, and its peers do not find it if it has moved.
+void tcp_transport::connect_to_contacts() {
+  if (std::ranges::count(members_, self_.id, &cluster::peer_info::id) > 0)
+    return;
+  for (const auto& [name, address] : contacts_)
+    if (name != self_.name && std::ranges::count(members_, name, &cluster::peer_info::name) == 0)
+      add_seed_connection(address);
+}
+
+void tcp_transport::add_seed_connection(const std::string& address) {
+  seed_connections_.push_back(std::make_shared<outbound_connection>(*this, no_replica));
+  seed_connections_.back()->add_address(address, true);
+}
+
+void tcp_transport::query_seed() {
+  const auto query = [this, find_seed = make_seed_query_()]() -> background_calls::completion {
+    try {
+      return [this, address = to_string(find_seed())] {
+        schedule_seed_query(seed_interval);
+        close_seed_connections();
+        if (inbound_.empty())
+          add_seed_connection(address);
+      };
+    } catch (const std::exception& failure) {
+      return [this, error = std::string(failure.what())] {
+        schedule_seed_query(seed_interval);
+        if (std::exchange(last_seed_error_, error) != error)
+          callbacks_.log("cannot find the peers through --join " + error);
+      };
+    }
+  };
+  if (!seed_queries_.start(query))
+    schedule_seed_query(seed_interval);
+}
+
+void tcp_transport::request_rejoin(const std::vector<cluster::peer_info>& peers, rejoin_handler on_response) {
+  on_rejoin_response_ = std::move(on_response);
+  for (const auto& peer : peers)
+    add_member_addresses(peer);
+}
+
+/// A seed connection is temporary: the node that it reaches connects back and sends the peer addresses.
+void tcp_transport::close_seed_connections() {
+  for (const auto& seed : std::exchange(seed_connections_, {}))
+    seed->close();
+}
+
+std::vector<cluster::peer_info> tcp_transport::known_addresses(replica_id except) const {
+  std::vector<cluster::peer_info> result;
+  for (const auto& [id, outbound] : outbound_)
+    if (id != except)
+      result.push_back({id, {}, outbound->address()});
+  return result;
+}
+
+void tcp_transport::gossip_address(const cluster::peer_info& peer) {
+  for (const auto& [id, outbound] : outbound_)
+    if (id != peer.id)
+      outbound->send(peer_addresses{{peer}});
+}
+
+void tcp_transport::send(replica_id to, peer_message message) {
+  if (auto* outbound = find_outbound(to))
+    outbound->send(raft_frame{std::move(message)});
+}
+
+void tcp_transport::send(replica_id to, cluster::message message) {
+  if (auto* outbound = find_outbound(to))
+    outbound->send(router_frame{std::move(message)});
+}
+
+void tcp_transport::broadcast(const cluster::status_report& status, const state_checksum& checksum) {
+  for (const auto& [id, outbound] : outbound_) {
+    outbound->send(status);
+    if (checksum.index != log_index{}) // before the first checksum, peers may be too old to decode the frame
+      outbound->send(checksum);
+    outbound->send_echo();
+  }
+}
+
+void tcp_transport::send(replica_id to, cluster::notice notice) {
+  if (auto* outbound = find_outbound(to))
+    std::visit([outbound](auto& payload) { outbound->send(std::move(payload)); }, notice);
+}
+
+void tcp_transport::respond_to_rejoin(replica_id requester, const cluster::rejoin_response& response) {
+  if (const auto waiting = rejoining_.extract(requester))
+    if (const auto connection = waiting.mapped().lock())
+      connection->reply_and_close(response);
+}
+
+void tcp_transport::respond_to_bootstrap(const cluster::bootstrap_response& response) {
+  if (const auto waiting = bootstrapping_.extract(response.requester))
+    if (const auto connection = waiting.mapped().lock())
+      connection->reply_and_close(response);
+}
+
+hello tcp_transport::make_hello() const {
+  const auto address = advertised_.with_defaults({.port = port()});
+  return {peer_protocol_version, self_.cluster, self_.id, self_.name, address.port, address.host};
+}
+
+std::shared_ptr<peer_exchange> tcp_transport::make_exchange(dialer::target peer,
+                                                            std::chrono::seconds timeout) {
+  return std::make_shared<peer_exchange>(io_, resolver_, std::make_shared<dialer>(io_, tls_, std::move(peer)),
+                                         timeout);
+}
+
+std::map<replica_id, cluster::traffic_stats> tcp_transport::traffic() const {
+  std::map<replica_id, cluster::traffic_stats> result;
+  for (const auto& [id, outbound] : outbound_)
+    result.emplace(id, outbound->traffic());
+  return result;
+}
+
+void tcp_transport::set_peers(const std::vector<cluster::peer_info>& members) {
+  for (const auto& previous : members_) {
+    const bool is_member = std::any_of(members.begin(), members.end(),
+                                       [&](const auto& member) { return member.id == previous.id; });
+    if (is_member)
+      continue;
+    if (auto* outbound = find_outbound(previous.id))
+      outbound->close();
+    outbound_.erase(previous.id);
+    if (const auto inbound = inbound_.find(previous.id); inbound != inbound_.end())
+      inbound->second->notify_removed();
+  }
+  members_ = members;
+  if (!contacts_.empty()) // two connections to one member would keep replacing each other
+    close_seed_connections();
+  for (const auto& member : members) {
+    last_id_ = std::max(last_id_, member.id);
+    add_member_addresses(member);
+  }
+}
+
+} // namespace troupe::network

@@ -1,0 +1,142 @@
+#pragma once
+// The TCP transport between nodes. Each node has an outbound connection to every peer for sending, and an
+// inbound connection from every peer for receiving.
+
+#include "actors/runtime/asio.hpp"
+#include "server/cluster/cluster_link.hpp"
+#include "server/cluster/rejoin.hpp"
+#include "server/cluster/status_report.hpp"
+#include "server/net/listener.hpp"
+#include "server/net/pending_handshakes.hpp"
+#include "server/peer/dialer.hpp"
+
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/steady_timer.hpp>
+
+#include <algorithm>
+#include <chrono>
+#include <functional>
+#include <list>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+namespace troupe::network {
+
+class peer_exchange;
+struct hello;
+
+/// Runs entirely on the thread of its io_context. Delivery is best effort: messages are dropped while a peer
+/// is disconnected or its queue is full, and senders retransmit. An invalid frame closes the connection.
+class tcp_transport : public cluster::cluster_link {
+ public:
+  struct identity {
+    std::string cluster; ///< the unique cluster name
+    replica_id id;
+    std::string name; ///< with TLS, must match the certificate's common name
+  };
+  using rejoin_handler = std::function<void(const cluster::rejoin_response&)>;
+  /// Returns the peer address of a member, or throws. It runs on another thread, and may outlive the
+  /// transport.
+  using seed_query = std::function<host_port()>;
+  struct callbacks {
+    /// Receives the frames of one read, or one change of a connection's state.
+    std::function<void(std::vector<cluster::link_event>)> on_events;
+    std::function<void(const std::string&)> log;
+  };
+
+  /// @param tls  used for both directions; if null, connections are plaintext and restricted to loopback
+  tcp_transport(asio::io_context& io, asio::ssl::context* tls, callbacks handlers);
+  ~tcp_transport() override;
+
+  /// @throws boost::system::system_error if the address cannot be bound
+  void listen(const std::string& address, std::uint16_t port);
+  /// Call before any message is sent or received.
+  void set_identity(identity self) { self_ = std::move(self); }
+  /// Sets the address at which peers reach this node. Without a host they use the address that its
+  /// connections come from, and without a port that of the listener.
+  void advertise(host_port address) { advertised_ = std::move(address); }
+  /// Raises the time after which an unresponsive TCP connection is dropped. Call before connections are made.
+  void raise_peer_timeout(std::chrono::seconds timeout) { peer_timeout_ = std::max(peer_timeout_, timeout); }
+  /// How long a peer with the same settings may need to connect once its name for this node resolves.
+  std::chrono::seconds max_reconnect_time() const;
+  /// The port of the first listener; 0 if there is none.
+  std::uint16_t port() const;
+
+  void send(replica_id to, peer_message message) override;
+  void send(replica_id to, cluster::message message) override;
+  void send(replica_id to, cluster::notice notice) override;
+  void broadcast(const cluster::status_report& status, const state_checksum& checksum) override;
+  void respond_to_rejoin(replica_id requester, const cluster::rejoin_response& response) override;
+  void respond_to_bootstrap(const cluster::bootstrap_response& response) override;
+  void set_peers(const std::vector<cluster::peer_info>& members) override;
+  std::map<replica_id, cluster::traffic_stats> traffic() const override;
+  /// Lets a node find the cluster when the addresses in its log are stale. While no peer is connected, the
+  /// transport periodically makes a query, runs it, and connects to the result.
+  void use_seed(std::function<seed_query()> make_query);
+  /// Sets further addresses to try for the members with these names. They also serve as seeds while this node
+  /// has not learned of its own join. Call before the peers are known.
+  void use_contacts(std::vector<cluster::listed_member> contacts);
+  /// From now on the transport sends only rejoin requests, repeatedly, to `peers` and to every peer that
+  /// connects to it.
+  void request_rejoin(const std::vector<cluster::peer_info>& peers, rejoin_handler on_response);
+  /// For a node without an id: from now on the transport accepts only bootstrap requests, and reports every
+  /// member of any cluster that tries to connect.
+  void await_bootstrap(std::function<void(cluster::listed_member)> on_member_seen) {
+    on_member_seen_ = std::move(on_member_seen);
+  }
+  /// How this node introduces itself.
+  hello make_hello() const;
+  /// Prepares a single request to a peer port. It must finish or be cancelled before the transport ends.
+  /// @param timeout  the default outlasts the receiver's attempt to connect back
+  std::shared_ptr<peer_exchange> make_exchange(dialer::target peer,
+                                               std::chrono::seconds timeout = std::chrono::seconds(15));
+  asio::io_context& io() { return io_; }
+
+ private:
+  class outbound_connection;
+  class inbound_connection;
+
+  outbound_connection* find_outbound(replica_id id);
+  void add_peer_address(replica_id id, const std::string& address, bool is_confirmed);
+  void add_member_addresses(const cluster::peer_info& member);
+  void report(cluster::link_event event) { callbacks_.on_events({std::move(event)}); }
+  void schedule_seed_query(duration delay);
+  void query_seed();
+  void connect_to_contacts();
+  void add_seed_connection(const std::string& address);
+  void close_seed_connections();
+  std::vector<cluster::peer_info> known_addresses(replica_id except) const;
+  void gossip_address(const cluster::peer_info& peer);
+  void on_accept(asio::ip::tcp::socket socket);
+  void add_inbound(std::unique_ptr<stream> accepted);
+
+  asio::io_context& io_;
+  identity self_;
+  host_port advertised_;
+  asio::ssl::context* tls_;
+  callbacks callbacks_;
+  std::chrono::seconds peer_timeout_{4}; ///< each peer sends a report every second
+  rejoin_handler on_rejoin_response_;    ///< null unless this node is rejoining
+  std::vector<std::unique_ptr<listener>> listeners_;
+  std::map<replica_id, std::shared_ptr<outbound_connection>> outbound_; ///< one per peer with a known address
+  std::vector<std::shared_ptr<outbound_connection>> seed_connections_;
+  resolver resolver_;
+  std::function<seed_query()> make_seed_query_;
+  background_calls seed_queries_;
+  std::string last_seed_error_; ///< suppresses repeated log lines
+  asio::steady_timer seed_timer_;
+  std::map<replica_id, std::shared_ptr<inbound_connection>> inbound_;
+  std::map<replica_id, std::weak_ptr<inbound_connection>> rejoining_; ///< awaiting `respond_to_rejoin`
+  std::map<cluster::directory_id, std::weak_ptr<inbound_connection>> bootstrapping_; ///< likewise
+  std::function<void(cluster::listed_member)> on_member_seen_; ///< null unless this node has no id
+  pending_handshakes handshakes_;
+  std::vector<cluster::peer_info> members_;
+  std::vector<cluster::listed_member> contacts_;
+  replica_id last_id_{0}; ///< the highest member id ever seen
+  /// Connections that have not sent `hello` yet, oldest first.
+  std::list<std::weak_ptr<inbound_connection>> unauthenticated_;
+};
+
+} // namespace troupe::network

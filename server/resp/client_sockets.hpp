@@ -1,0 +1,70 @@
+#pragma once
+// The interface between a server's client network actor and its sockets, which may be real or simulated.
+
+#include "protocol/fields.hpp"
+#include "server/resp/client_id.hpp"
+#include "server/resp/settings.hpp"
+
+#include <cstdint>
+#include <string>
+#include <variant>
+
+namespace troupe::redis {
+
+/// A client has connected, and has completed its TLS handshake if there is one.
+struct socket_opened {
+  static constexpr std::string_view type_name = "socket_opened";
+  static constexpr std::uint8_t code = 1;
+  client_id client = 0;      ///< assigned by the sockets, and never reused
+  std::string address;       ///< such as `127.0.0.1:50123`
+  std::string local_address; ///< the address that it connected to
+  redis::service service = service::data;
+  bool has_certificate = false; ///< it presented a trusted certificate
+  static constexpr auto fields() {
+    return std::tuple{field{"client", &socket_opened::client}, field{"address", &socket_opened::address}};
+  }
+};
+
+/// Completes a `client_sockets::read`.
+struct socket_read {
+  static constexpr std::string_view type_name = "socket_read";
+  static constexpr std::uint8_t code = 2;
+  client_id client = 0;
+  std::string bytes;      ///< not traced, because they may contain a password
+  bool is_at_end = false; ///< no further input follows: the client has closed or half-closed
+  static constexpr auto fields() {
+    return std::tuple{field{"client", &socket_read::client}, field{"is_at_end", &socket_read::is_at_end}};
+  }
+};
+
+/// Completes a `client_sockets::write` that returned false.
+struct socket_written {
+  static constexpr std::string_view type_name = "socket_written";
+  static constexpr std::uint8_t code = 3;
+  client_id client = 0;
+  bool has_failed = false;
+  static constexpr auto fields() {
+    return std::tuple{field{"client", &socket_written::client},
+                      field{"has_failed", &socket_written::has_failed}};
+  }
+};
+
+using socket_event = std::variant<socket_opened, socket_read, socket_written>;
+
+/// Each socket has at most one read and one write in progress, which bounds the events in the actor's
+/// mailbox. No function blocks or calls back. Events for a closed socket are ignored.
+class client_sockets {
+ public:
+  virtual ~client_sockets() = default;
+  /// Requests one `socket_read`.
+  virtual void read(client_id client) = 0;
+  /// Returns true if all bytes were written at once. Otherwise a `socket_written` follows.
+  /// @param bytes  may be moved from
+  virtual bool write(client_id client, std::string& bytes) = 0;
+  /// Must be called once for every opened socket. Discards a write in progress.
+  virtual void close(client_id client) = 0;
+  /// The current `maxclients`. The sockets may accept a few more connections, so that these get an error.
+  virtual void set_max_clients(std::size_t /*count*/) {}
+};
+
+} // namespace troupe::redis

@@ -1,0 +1,94 @@
+#pragma once
+// All client connections of a node: the state of the client network actor, without CAF.
+
+#include "server/resp/connection.hpp"
+
+#include <functional>
+#include <memory>
+#include <unordered_map>
+#include <vector>
+
+namespace troupe::redis {
+
+/// For each event, call `update_time`, one of the `on_` functions, and `flush`.
+class frontend {
+ public:
+  using request_sink = std::function<void(request_batch)>;
+
+  /// @param sockets  must outlive every call to `flush`
+  /// @param sink  sends to the router; must not call this object
+  frontend(const settings& config, client_sockets& sockets, request_sink sink, monotonic_micros now,
+           unix_micros unix_now,
+           std::shared_ptr<actors::running_script> script = std::make_shared<actors::running_script>());
+
+  /// Also ends CLIENT PAUSE and closes idle clients. Call at `next_deadline`, and once per second.
+  void update_time(monotonic_micros now);
+  monotonic_micros next_deadline() const {
+    return std::min({data_.next_deadline(), sentinel_.next_deadline(), backend_.next_deadline(),
+                     data_.tracking().next_deadline()});
+  }
+
+  void on_socket_event(socket_event& event);
+  void on_responses(response_batch& batch);
+  /// See `user_directory::set_node_password`. Clients stay logged in, as after CONFIG SET requirepass.
+  void set_node_password(std::string_view password);
+  /// Stops reading from all clients, also from those that connect later.
+  void begin_drain();
+  /// Sends the new requests, writes output, requests input, and closes finished connections.
+  void flush();
+
+  /// Whether all replies have been written.
+  bool is_idle() const;
+  /// The state of the data service, as opposed to the Sentinel port.
+  server_state& server() { return data_; }
+  const server_state& server() const { return data_; }
+
+ private:
+  struct client {
+    client(server_state& server, const socket_opened& socket) : connection(server, socket) {}
+    redis::connection connection;
+    std::string chunk; ///< reused for each write
+    bool is_reading = false;
+    bool is_writing = false;
+  };
+  /// The number of receivers of a PUBLISH, and where it belongs in the next reply.
+  struct receiver_count {
+    std::size_t offset;
+    std::size_t count;
+  };
+
+  client* find(client_id id);
+  void on_event(const socket_opened& socket);
+  void on_event(const socket_read& input);
+  void on_event(const socket_written& completion);
+  void on_response(store_reply& reply);
+  void on_response(const request_blocked& blocked);
+  void on_response(const status_ready& ready);
+  void on_response(const export_chunk& chunk);
+  void on_response(const export_aborted& failure);
+  void on_response(const remote_script& script) { data_.set_remote_script(script); }
+  void on_response(const settings_changed& changed) { apply_changes(data_.settings(), changed.settings); }
+  void on_response(const store::notification& event);
+  void on_response(const store::publication& event);
+  void on_response(const store::messages_dropped& dropped);
+  void on_response(const keyspace_activity& activity);
+  void announce_primary();
+  void on_response(users_changed& change);
+  void on_response(request_denied& denied);
+  void on_users_barrier(bool is_passed);
+  void send_requests();
+  void flush(client_id id);
+
+  client_sockets& sockets_;
+  request_sink sink_;
+  backend backend_;
+  server_state data_;
+  server_state sentinel_;
+  std::unordered_map<client_id, std::unique_ptr<client>> clients_;
+  std::vector<receiver_count> receiver_counts_;
+  router_settings sent_settings_;
+  std::optional<node_endpoint> announced_primary_;
+  bool is_draining_ = false;
+};
+
+} // namespace troupe::redis

@@ -1,0 +1,113 @@
+#pragma once
+// The state of the node and its cluster, for INFO, TROUPE MEMBERS and the metrics.
+
+#include "protocol/histogram.hpp"
+#include "protocol/state_checksum.hpp"
+#include "server/cluster/status_report.hpp"
+#include "server/resp/topology.hpp"
+
+#include <array>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace troupe::redis {
+
+inline constexpr std::size_t database_count = 16;
+
+/// Store and process statistics for INFO and the metrics. Memory sizes are in bytes.
+struct node_stats {
+  struct database {
+    std::uint64_t keys = 0;
+    std::uint64_t expires = 0; ///< keys with an expiry
+    std::uint64_t avg_ttl_ms = 0;
+    std::uint64_t keys_with_field_ttls = 0;
+  };
+  std::string_view version{}; ///< the Troupe version
+  std::string os{};           ///< name, release and architecture
+  std::array<database, database_count> keyspace{};
+  std::uint64_t scripts = 0; ///< the number of cached scripts
+  std::uint64_t libraries = 0;
+  std::uint64_t functions = 0;
+  std::uint64_t used_memory = 0;
+  std::uint64_t peak_memory = 0;
+  std::uint64_t maxmemory = 0; ///< 0: unlimited
+  std::uint64_t resident_memory = 0;
+  bool is_snapshotting = false;
+  std::uint64_t script_memory = 0; ///< the part of `used_memory` for scripts and functions
+  std::uint64_t system_memory = 0; ///< of the machine
+  /// For the whole process. All 0 in a build without jemalloc.
+  struct allocator_stats {
+    std::uint64_t allocated = 0;
+    std::uint64_t active = 0; ///< the pages that hold allocations
+    std::uint64_t resident = 0;
+  } allocator;
+  std::uint64_t lazy_free_objects = 0;
+  /// Since startup.
+  struct keyspace_counters {
+    std::uint64_t hits = 0;
+    std::uint64_t misses = 0;
+    std::uint64_t expired_keys = 0;
+    std::uint64_t expired_fields = 0;
+  } counters;
+  double cpu_seconds_system = 0;
+  double cpu_seconds_user = 0;
+  double main_thread_seconds_system = 0; ///< of the thread that serves clients and applies entries
+  double main_thread_seconds_user = 0;
+};
+
+/// The cluster as seen by this node.
+struct cluster_status {
+  struct member {
+    std::string id;
+    std::string name;
+    std::string address; ///< the peer address; empty if unknown
+    std::string host;    ///< where clients reach it, without brackets; empty if unknown
+    std::string role;    ///< `voter`, `learner` or `joining`
+    bool is_leader = false;
+    bool is_reachable = false; ///< always true for this node
+    bool is_stalled = false;   ///< it responds, but lags and has made no progress for several seconds
+    /// The estimated number of applied entries by which it trails the most advanced node.
+    std::uint64_t lag = 0;
+    std::optional<bool> checksum_matches{}; ///< compared with this node's; nullopt if unknown
+    cluster::status_report last_report;
+    cluster::traffic_stats traffic;
+  };
+  std::string name;    ///< the unique cluster name
+  std::string id;      ///< this node's id
+  std::string last_id; ///< the highest node id assigned so far
+  std::vector<member> members;
+  std::uint64_t term = 0;
+  std::uint64_t applied_index = 0;  ///< on this node
+  std::uint64_t checksum_index = 0; ///< the log index of the last checksum
+
+  // Latencies on this node since startup.
+  histogram write_latency{}; ///< from a write's arrival until it is applied
+  histogram apply_latency{}; ///< per batch of committed entries
+  histogram sync_latency{};  ///< per log sync
+
+  /// This node, and then the peers that have sent it a report. Available during a load, unlike `members`.
+  std::vector<node_endpoint> endpoints{};
+  redis::topology topology = topology::standalone;
+  bool has_caught_up = false; ///< this node has applied all entries that were committed before it started
+  bool is_forming = false;    ///< this node refuses writes until the nodes in `--initial-cluster` have joined
+};
+
+/// The progress of loading a large snapshot or log.
+struct loading_status {
+  std::uint64_t loaded_bytes = 0; ///< of the snapshot
+  std::uint64_t total_bytes = 0;
+  std::uint64_t remaining_entries = 0; ///< to replay after the snapshot
+};
+
+struct node_status {
+  node_stats stats;
+  cluster_status cluster;
+  /// How long a command waits while nothing commits, including the extension for high latency.
+  duration request_timeout{0};
+  std::optional<loading_status> loading = std::nullopt; ///< while set, clients get -LOADING
+};
+
+} // namespace troupe::redis

@@ -1,0 +1,21 @@
+#pragma once
+// Health checks of a node, for /readyz, INFO, the warnings and `troupe-server status`.
+
+#include "server/resp/node_status.hpp"
+
+namespace troupe::redis {
+
+/// A node that trails the most advanced one by more entries is lagging.
+inline constexpr std::uint64_t max_healthy_lag = 10'000;
+
+/// Why clients should avoid this node; empty if it is ready. The text contains no name or address, because
+/// /readyz needs no authentication.
+std::string unready_reason(const cluster_status& status, bool is_loading);
+
+/// The number of log syncs since startup that took 2^20 µs, about a second, or more.
+inline std::uint64_t slow_syncs(const cluster_status& status) {
+  constexpr unsigned exponent = 20;
+  return status.sync_latency.count() - status.sync_latency.count_below(exponent);
+}
+
+} // namespace troupe::redis

@@ -1,0 +1,252 @@
+#pragma once
+// What the client network actor and the router send each other. Both directions are batched.
+
+#include "server/cluster/request.hpp"
+#include "server/resp/node_status.hpp"
+#include "server/store/acl/user_table.hpp"
+#include "server/store/rdb/format.hpp"
+#include "server/store/result.hpp"
+
+#include <chrono>
+#include <memory>
+#include <optional>
+#include <variant>
+#include <vector>
+
+namespace troupe::redis {
+
+// ---- to the router
+
+/// The response is `status_ready`.
+struct status_request {
+  static constexpr std::string_view type_name = "status_request";
+  static constexpr std::uint8_t code = 2;
+  std::uint64_t client = 0;
+  static constexpr auto fields() { return std::tuple{field{"client", &status_request::client}}; }
+};
+
+/// TROUPE TRACE. The reply follows when all trace files are written.
+struct trace_request {
+  static constexpr std::string_view type_name = "trace_request";
+  static constexpr std::uint8_t code = 3;
+  cluster::request_key key;
+  duration length{0};
+  static constexpr auto fields() {
+    return std::tuple{field{"key", &trace_request::key}, field{"length", &trace_request::length}};
+  }
+};
+
+/// Ends a blocking command with `reply`. If a retry is in flight and finds data, the client gets that
+/// instead.
+struct unblock_request {
+  static constexpr std::string_view type_name = "unblock_request";
+  static constexpr std::uint8_t code = 4;
+  cluster::request_key key;
+  std::string reply;
+  static constexpr auto fields() {
+    return std::tuple{field{"key", &unblock_request::key}, field{"reply", &unblock_request::reply}};
+  }
+};
+
+/// The client of a blocking command has gone, and must not consume any more data.
+struct cancel_request {
+  static constexpr std::string_view type_name = "cancel_request";
+  static constexpr std::uint8_t code = 5;
+  cluster::request_key key;
+  static constexpr auto fields() { return std::tuple{field{"key", &cancel_request::key}}; }
+};
+
+/// SCRIPT KILL or FUNCTION KILL, if this node runs no script.
+struct kill_request {
+  static constexpr std::string_view type_name = "kill_request";
+  static constexpr std::uint8_t code = 6;
+  cluster::request_key key;
+  cluster::script_kind kind = cluster::script_kind::script;
+  static constexpr auto fields() {
+    return std::tuple{field{"key", &kill_request::key}, field{"kind", &kill_request::kind}};
+  }
+};
+
+/// The response follows the events of all entries that are committed by now.
+struct read_barrier_request {
+  static constexpr std::string_view type_name = "read_barrier_request";
+  static constexpr std::uint8_t code = 7;
+  std::uint64_t client = 0;
+  static constexpr auto fields() { return std::tuple{field{"client", &read_barrier_request::client}}; }
+};
+/// Marks the `store_reply` that responds to a `read_barrier_request`. No command has this ticket.
+inline constexpr std::uint64_t read_barrier_ticket = 0;
+
+/// SYNC, PSYNC or TROUPE BACKUP. The response is an error in a `store_reply`, or a series of `export_chunk`.
+/// A `cancel_request` ends it.
+struct export_request {
+  static constexpr std::string_view type_name = "export_request";
+  static constexpr std::uint8_t code = 40;
+  cluster::request_key key{};
+  store::rdb::dialect dialect = store::rdb::dialect::portable;
+  bool is_functions_only = false;
+  bool is_psync = false;
+  bool is_backup = false; ///< a snapshot instead of an RDB file; see server/cluster/backup_stream.hpp
+  static constexpr auto fields() { return std::tuple{field{"key", &export_request::key}}; }
+};
+
+/// The socket has taken the last `export_chunk`.
+struct continue_export {
+  static constexpr std::string_view type_name = "continue_export";
+  static constexpr std::uint8_t code = 41;
+  cluster::request_key key;
+  static constexpr auto fields() { return std::tuple{field{"key", &continue_export::key}}; }
+};
+
+/// A `store_request` blocks if its operation is a `run_command` in the phase `first_attempt`.
+using request = std::variant<cluster::store_request, status_request, read_barrier_request, trace_request,
+                             unblock_request, cancel_request, kill_request, export_request, continue_export>;
+
+/// The commands that CLIENT PAUSE holds back.
+enum class pause_mode : std::uint8_t { none, writes, all };
+
+constexpr bool is_paused(pause_mode mode, bool is_write) {
+  return mode == pause_mode::all || (mode == pause_mode::writes && is_write);
+}
+
+/// The part of the client settings that the router acts on.
+struct router_settings {
+  pause_mode pause = pause_mode::none;
+  std::size_t max_reply_bytes = store::reply::default_limit;
+  bool wants_modified_keys = false; ///< a client uses CLIENT TRACKING
+  bool operator==(const router_settings&) const = default;
+};
+
+struct request_batch {
+  static constexpr std::string_view type_name = "request_batch";
+  router_settings settings; ///< in force from this batch on
+  std::vector<request> requests;
+  std::string session{}; ///< lets a trace match the requests with their log entries
+  static constexpr auto fields() {
+    return std::tuple{field{"session", &request_batch::session}, field{"requests", &request_batch::requests}};
+  }
+};
+
+// ---- from the router
+
+/// The reply to a request with a key, in the format of server/store/reply.hpp.
+struct store_reply {
+  static constexpr std::string_view type_name = "store_reply";
+  static constexpr std::uint8_t code = 4;
+  cluster::request_key key;
+  std::string bytes;
+  static constexpr auto fields() {
+    return std::tuple{field{"key", &store_reply::key}, field{"bytes", &store_reply::bytes}};
+  }
+};
+
+/// A blocking command found no data, and waits.
+struct request_blocked {
+  static constexpr std::string_view type_name = "request_blocked";
+  static constexpr std::uint8_t code = 5;
+  cluster::request_key key;
+  static constexpr auto fields() { return std::tuple{field{"key", &request_blocked::key}}; }
+};
+
+/// The batch's `status` was taken after this client's `status_request`.
+struct status_ready {
+  static constexpr std::string_view type_name = "status_ready";
+  static constexpr std::uint8_t code = 6;
+  std::uint64_t client = 0;
+  static constexpr auto fields() { return std::tuple{field{"client", &status_ready::client}}; }
+};
+
+/// The leader, which is another node, is running a slow script.
+struct remote_script {
+  static constexpr std::string_view type_name = "remote_script";
+  static constexpr std::uint8_t code = 7;
+  cluster::script_kind kind = cluster::script_kind::script;
+  instant started_at;
+  instant valid_until; ///< the script has ended by then, unless another message follows
+  static constexpr auto fields() {
+    return std::tuple{field{"kind", &remote_script::kind}, field{"started_at", &remote_script::started_at},
+                      field{"valid_until", &remote_script::valid_until}};
+  }
+};
+
+/// All cluster-wide settings that have been set. The responses that follow were produced with these.
+struct settings_changed {
+  static constexpr std::string_view type_name = "settings_changed";
+  static constexpr std::uint8_t code = 24;
+  std::vector<cluster::setting> settings;
+  static constexpr auto fields() { return std::tuple{field{"settings", &settings_changed::settings}}; }
+};
+
+/// The users as of this position among the responses.
+struct users_changed {
+  static constexpr std::string_view type_name = "users_changed";
+  static constexpr std::uint8_t code = 30;
+  store::user_table_ptr users;
+  static constexpr auto fields() { return std::tuple{}; }
+};
+
+/// The store has denied a command of the request. Precedes the reply.
+struct request_denied {
+  static constexpr std::string_view type_name = "request_denied";
+  static constexpr std::uint8_t code = 31;
+  cluster::request_key key;
+  cluster::access_denied denial;
+  static constexpr auto fields() {
+    return std::tuple{field{"key", &request_denied::key}, field{"denial", &request_denied::denial}};
+  }
+};
+
+/// The next bytes of the response to an `export_request`; never empty.
+struct export_chunk {
+  static constexpr std::string_view type_name = "export_chunk";
+  static constexpr std::uint8_t code = 40;
+  cluster::request_key key;
+  std::string bytes; ///< not traced
+  bool is_last = false;
+  static constexpr auto fields() {
+    return std::tuple{field{"key", &export_chunk::key}, field{"is_last", &export_chunk::is_last}};
+  }
+};
+
+/// An export has failed after its first chunk. Closing the connection is the only way to tell the client.
+struct export_aborted {
+  static constexpr std::string_view type_name = "export_aborted";
+  static constexpr std::uint8_t code = 41;
+  cluster::request_key key;
+  static constexpr auto fields() { return std::tuple{field{"key", &export_aborted::key}}; }
+};
+
+/// What one operation means for CLIENT TRACKING and MONITOR. It precedes the operation's `store_reply`, and
+/// follows the replies to all reads that were executed before the operation.
+struct keyspace_activity {
+  static constexpr std::string_view type_name = "keyspace_activity";
+  static constexpr std::uint8_t code = 20;
+  cluster::request_key key; ///< the client is 0 unless a `store_reply` follows
+  /// `key_modified`, `all_keys_modified`, `command_executed` and `commands_omitted`, in order.
+  std::vector<store::event> events;
+  static constexpr auto fields() { return std::tuple{field{"key", &keyspace_activity::key}}; }
+};
+
+/// The `count_offset` of a publication refers to the next `store_reply` of the batch.
+using response = std::variant<store_reply, request_blocked, status_ready, remote_script, settings_changed,
+                              store::notification, store::publication, store::messages_dropped, export_chunk,
+                              export_aborted, users_changed, request_denied, keyspace_activity>;
+
+struct response_batch {
+  static constexpr std::string_view type_name = "response_batch";
+  std::vector<response> responses;
+  std::chrono::microseconds unix_origin{0};  ///< cluster time minus this node's monotonic time
+  std::shared_ptr<const node_status> status; ///< null unless it was requested
+  bool returns_credit = false;               ///< the receiver must send `response_credit`
+  std::string session;                       ///< as in `request_batch`
+  bool is_out_of_memory = false;             ///< the applied state exceeds `maxmemory`
+  static constexpr auto fields() {
+    return std::tuple{field{"session", &response_batch::session},
+                      field{"responses", &response_batch::responses}};
+  }
+};
+
+/// The reply to a blocking command that timed out.
+inline constexpr std::string_view block_timeout_reply = "*-1\r\n";
+
+} // namespace troupe::redis

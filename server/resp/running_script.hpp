@@ -1,0 +1,66 @@
+#pragma once
+// The router cannot receive messages while it runs a script. It shares this object with the two network
+// actors, so that they can report the script and kill it. See docs/decisions/0021-script-effects.md.
+
+#include "server/cluster/messages.hpp"
+
+#include <atomic>
+#include <mutex>
+#include <optional>
+
+namespace troupe::actors {
+
+/// Thread-safe. A script is published only after it has run for a few milliseconds.
+class running_script {
+ public:
+  struct description {
+    cluster::script_kind kind;
+    troupe::command command;
+    instant started_at;
+  };
+
+  // ---- for the router
+
+  void publish(description script) {
+    const std::lock_guard lock(mutex_);
+    script_ = std::move(script);
+    is_running_ = true;
+  }
+  void clear() {
+    const std::lock_guard lock(mutex_);
+    script_.reset();
+    is_running_ = is_killed_ = false;
+  }
+  bool is_killed() const { return is_killed_; }
+  /// @param value  changes every few milliseconds while Lua runs; 0: it does not run
+  void set_heartbeat(std::uint64_t value) { heartbeat_.store(value, std::memory_order_relaxed); }
+
+  // ---- for the network actors and the process
+
+  std::uint64_t heartbeat() const { return heartbeat_.load(std::memory_order_relaxed); }
+  std::optional<description> get() const {
+    if (!is_running_) // the common case takes no lock
+      return std::nullopt;
+    const std::lock_guard lock(mutex_);
+    return script_;
+  }
+  /// Asks the router to abort the script, if it is of this kind.
+  cluster::kill_result kill(cluster::script_kind kind) {
+    const std::lock_guard lock(mutex_);
+    if (!script_)
+      return cluster::kill_result::not_busy;
+    if (script_->kind != kind)
+      return cluster::kill_result::other_kind;
+    is_killed_ = true;
+    return cluster::kill_result::killed;
+  }
+
+ private:
+  mutable std::mutex mutex_;
+  std::optional<description> script_;
+  std::atomic<bool> is_running_{false};
+  std::atomic<bool> is_killed_{false};
+  std::atomic<std::uint64_t> heartbeat_{0};
+};
+
+} // namespace troupe::actors

@@ -1,0 +1,16 @@
+#pragma once
+// Replies that concern a running script.
+
+#include "server/cluster/messages.hpp"
+
+#include <string>
+
+namespace troupe::redis {
+
+/// The error for commands that arrive while a script has exceeded `busy-reply-threshold`.
+std::string busy_error(cluster::script_kind running);
+
+/// The encoded reply to SCRIPT KILL or FUNCTION KILL.
+std::string kill_reply(cluster::script_kind requested, cluster::kill_result result);
+
+} // namespace troupe::redis

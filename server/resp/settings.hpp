@@ -1,0 +1,100 @@
+#pragma once
+// The server configuration. A member that is a cluster-wide parameter is a copy of the replicated value,
+// which the router reports in log order; see `settings_changed`.
+
+#include "protocol/host_port.hpp"
+#include "server/cluster/setting.hpp"
+#include "server/resp/parser.hpp"
+#include "server/resp/topology.hpp"
+#include "server/store/budget.hpp"
+#include "server/store/rdb/format.hpp"
+#include "server/store/reply.hpp"
+
+#include <cstdint>
+#include <functional>
+#include <limits>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+namespace troupe::redis {
+
+struct settings {
+  redis::service service = service::data;
+  redis::topology topology = topology::standalone;
+  std::string password{};      ///< see `user_directory::set_node_password`
+  std::string name{};          ///< the node name
+  std::uint16_t port = 6379;   ///< the client port
+  std::uint16_t peer_port = 0; ///< 0 if disabled
+  /// Where clients and peers reach this node. An empty host is taken from each connection, and port 0 from
+  /// the listener.
+  host_port advertised{}, advertised_peer{};
+  bool is_durable = false; ///< the node has a data directory
+  std::uint64_t max_clients = 10'000;
+  /// The upper bound for `max_clients`, imposed by the operating system.
+  std::uint64_t max_clients_limit = std::numeric_limits<std::uint32_t>::max();
+  /// The limit for the buffers of all clients, in bytes. Above it the largest client is evicted. 0 means
+  /// unlimited.
+  std::uint64_t max_client_memory = std::uint64_t{1} << 30;
+  std::uint64_t max_reply_bytes = store::reply::default_limit; ///< of one command or transaction
+  std::uint64_t idle_timeout_s = 0;                            ///< 0 disables the timeout
+  std::int64_t slow_command_us = 10'000;   ///< the SLOWLOG threshold; negative disables it
+  std::uint64_t busy_threshold_ms = 5'000; ///< how long a script runs before other commands get BUSY
+  std::uint64_t slow_log_length = 128;
+  store::rdb::dialect rdb_dialect = store::rdb::dialect::portable;
+  std::uint64_t acl_log_length = 128;
+  std::uint64_t max_tracked_keys = 1'000'000; ///< of CLIENT TRACKING, on each node; 0 means unlimited
+  /// The notify-keyspace-events classes, with `A` expanded. Empty disables notifications.
+  std::string keyspace_events{};
+  bool tracks_latency = true; ///< for INFO latencystats
+  std::vector<double> latency_percentiles{50, 99, 99.9};
+  store::apply_limits limits{}; ///< only for CONFIG GET: the store enforces them
+  /// The Redis tuning parameters that have been set. They have no effect, but applications read them back.
+  std::map<std::string, std::string, std::less<>> ignored{};
+};
+
+inline constexpr std::uint64_t min_reply_limit = 1'024; ///< the lowest valid `max-reply-size`, in bytes
+
+/// Parses a size such as `100mb`. As in Redis, `k` is 1000 and `kb` is 1024. Returns nullopt if invalid.
+std::optional<std::uint64_t> parse_memory(std::string_view value);
+
+/// Where a parameter applies.
+enum class scope : unsigned char {
+  node,   ///< it describes this process or its machine; CONFIG SET lasts until the node restarts
+  cluster ///< it is replicated
+};
+
+struct parameter_value {
+  std::string_view name;
+  std::string value;
+  redis::scope scope;
+};
+
+/// CONFIG GET: the parameters that match any of the glob patterns.
+std::vector<parameter_value> find_parameters(const settings& config, arg_span patterns);
+
+struct parameter_description {
+  parameter_value initial; ///< with its default value
+  bool has_effect;         ///< false if it is only stored, or accepts only one value
+};
+
+/// The parameters that CONFIG SET accepts, with their older names, except for `requirepass`.
+std::vector<parameter_description> settable_parameters();
+
+/// The validated arguments of a CONFIG SET.
+struct config_changes {
+  std::string error{}; ///< for the client; if it is not empty, there are no changes
+  std::vector<cluster::setting> local{};
+  std::vector<cluster::setting> replicated{};
+};
+
+/// @param args  alternating names and values
+config_changes parse_changes(const settings& config, arg_span args);
+
+/// Skips unknown parameters and invalid values, which a newer node may have replicated.
+void apply_changes(settings& config, std::span<const cluster::setting> changes);
+
+} // namespace troupe::redis

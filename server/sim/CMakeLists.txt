@@ -1,0 +1,36 @@
+# Servers in the simulator. Optimized less than the code under test, to save compile time.
+add_compile_options($<$<CONFIG:Release>:-O1>)
+
+troupe_library(troupe_server_sim INSTALL PRECOMPILE caf
+  SOURCES
+    acl_workloads.cpp
+    cache_workload.cpp
+    client_workloads.cpp
+    key_workloads.cpp
+    member_faults.cpp
+    messaging_workloads.cpp
+    random_requests.cpp
+    read_operation.cpp
+    redis_client.cpp
+    resp.cpp
+    script_workloads.cpp
+    server_cluster.cpp
+    server_driver.cpp
+    server_history.cpp
+    server_process.cpp
+    server_process_bootstrap.cpp
+    server_target.cpp
+    stream_network.cpp
+    trace_replay.cpp
+    virtual_link.cpp
+    virtual_sockets.cpp
+  PUBLIC troupe_testkit troupe_trace_check troupe_server_actors troupe_server_disk troupe_workload)
+# In a unity build, GCC warns about the coroutine frames that it generates itself.
+target_compile_options(troupe_server_sim PRIVATE $<$<CXX_COMPILER_ID:GNU>:-Wno-subobject-linkage>)
+
+# Random commands, generated from the command table.
+troupe_library(troupe_workload INSTALL
+  SOURCES command_generator.cpp
+  PUBLIC troupe_store)
+# GCC 12 reports a false overlap in `"x" + std::string` (GCC bug 105651).
+target_compile_options(troupe_workload PRIVATE $<$<CXX_COMPILER_ID:GNU>:-Wno-restrict>)

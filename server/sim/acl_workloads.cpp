@@ -1,0 +1,88 @@
+// The workload for ACL users. Each conversation has its own user, so it knows that user's permissions.
+
+#include "server/sim/workloads.hpp"
+#include "server/store/commands.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace troupe::testkit::chaos {
+
+namespace {
+
+/// Whether the node could not decide, or may have been too old to know ACL.
+bool is_inconclusive(std::string_view reply) {
+  return is_unavailable(reply) || reply.find("may be outdated") != reply.npos || reply.starts_with("-BUSY") ||
+         reply.find("-ERR unknown command") != reply.npos || reply.find("OOM") != reply.npos ||
+         reply.starts_with("-ERR The leader changed");
+}
+
+/// Reads or writes the key in one of the ways that are checked in different places.
+void send_access(redis_client& client, const std::string& key, random_source& rng) {
+  switch (rng.below(store::find_command("EVAL") ? 6 : 4)) {
+  case 0:
+    client.send({"GET", key});
+    break;
+  case 1:
+    client.send({"DEL", key});
+    break;
+  case 2:
+    client.send({"BLPOP", key, "0.01"});
+    break;
+  case 3:
+    client.send({"MULTI"});
+    client.send({"DEL", key});
+    client.send({"EXEC"});
+    break;
+  default:
+    client.send({rng.bernoulli(0.5) ? "EVAL" : "EVAL_RO", "return redis.call('get', ARGV[1])", "0", key});
+  }
+}
+
+bool is_denial(std::string_view reply) {
+  return reply.find("NOPERM") != reply.npos || reply.find("ACL failure") != reply.npos;
+}
+
+void violate(conversation& self, std::string_view guarantee, std::string_view reply) {
+  self.context.cluster.add_violation(
+      fmt::format("{}: r{} got {}", guarantee, self.request.number, to_string(command{reply})));
+}
+
+} // namespace
+
+task run_permissions(conversation self) {
+  auto& cluster = self.context.cluster;
+  const auto name = fmt::format("user{}", self.request.number);
+  redis_client admin(cluster, self.node);
+  redis_client client(cluster, self.context.pick_node(self.rng));
+  admin.send({"ACL", "SETUSER", name, "on", ">secret", "+@all"});
+  if (const auto created = co_await admin.replies(); created[0] != "+OK\r\n")
+    co_return;
+  client.send({"AUTH", name, "secret"});
+  if (const auto login = co_await client.replies(); login[0] != "+OK\r\n") {
+    if (!is_inconclusive(login[0]))
+      violate(self, "a new user can log in through any node", login[0]);
+    co_return;
+  }
+  bool is_granted = false;
+  for (auto rounds = 1 + self.rng.below(4); rounds > 0; --rounds) {
+    is_granted = !is_granted;
+    admin.send({"ACL", "SETUSER", name, is_granted ? "~" + name : "resetkeys"});
+    if (const auto changed = co_await admin.replies(); changed[0] != "+OK\r\n")
+      co_return;
+    send_access(client, name, self.rng);
+    const auto replies = co_await client.replies();
+    if (std::ranges::none_of(replies, is_inconclusive) &&
+        std::ranges::any_of(replies, is_denial) == is_granted)
+      violate(self, "a change of permissions is enforced through every node", replies.back());
+  }
+  admin.send({"ACL", "DELUSER", name});
+  if (const auto deleted = co_await admin.replies(); deleted[0] != ":1\r\n")
+    co_return;
+  client.send({"DBSIZE"});
+  if (const auto replies = co_await client.replies(); replies[0].starts_with(':'))
+    violate(self, "a deleted user has no access", replies[0]);
+}
+
+} // namespace troupe::testkit::chaos

@@ -1,0 +1,99 @@
+// Workloads of random commands and of misbehaving clients.
+
+#include "server/resp/limits.hpp"
+#include "server/sim/workloads.hpp"
+
+#include <fmt/format.h>
+
+namespace troupe::testkit::chaos {
+
+using namespace std::chrono_literals;
+
+clock_epoch workload_context::epoch() const {
+  std::uint64_t starts = 0;
+  for (const auto id : cluster.ids())
+    starts += cluster.incarnation(id);
+  return {cluster.election_count(), starts};
+}
+
+replica_id workload_context::pick_node(random_source& rng, const std::set<replica_id>& except) const {
+  auto nodes = cluster.ids();
+  std::erase_if(nodes, [&](replica_id id) { return !cluster.running(id) || except.contains(id); });
+  return rng.pick(nodes.empty() ? cluster.ids() : nodes);
+}
+
+task run_pipeline(conversation self) {
+  auto& cluster = self.context.cluster;
+  redis_client client(cluster, self.node);
+  for (const auto& next : workload_of(self.request).pipeline)
+    client.send(next);
+  client.send({"ECHO", "end"});
+  const auto replies = co_await client.replies();
+  if (!replies.back().empty() && replies.back() != resp::bulk("end"))
+    cluster.add_violation(fmt::format("every command gets one reply: the last reply of r{} is {}",
+                                      self.request.number, to_string(command{replies.back()})));
+}
+
+task run_local_commands(conversation self) {
+  redis_client client(self.context.cluster, self.node);
+  std::string bytes;
+  for (const auto& next : workload_of(self.request).pipeline) {
+    self.context.may_unblock |= next.size() > 1 && next[1] == "UNBLOCK";
+    bytes += resp::encode(next);
+  }
+  client.send_bytes(bytes + resp::encode({"RESET"}) + resp::encode({"ECHO", "end"}));
+  for (;;) {
+    const auto replies = co_await client.replies();
+    if (replies.back().empty() || replies.back() == resp::bulk("end"))
+      break;
+    client.send_bytes({});
+  }
+}
+
+task run_disconnect(conversation self) {
+  redis_client client(self.context.cluster, self.node);
+  std::string bytes;
+  for (const auto& next : workload_of(self.request).pipeline)
+    bytes += resp::encode(next);
+  if (self.rng.bernoulli(0.5))
+    bytes.resize(1 + self.rng.below(bytes.size()));
+  client.send_bytes(bytes);
+  client.flush();
+  const auto wait_time = uniform(self.rng, 0ms, 10ms);
+  co_await delay(self.context.cluster, wait_time);
+}
+
+/// The server must reject the command by its length header, because the body is never sent.
+task run_oversized(conversation self) {
+  redis_client client(self.context.cluster, self.node);
+  client.send_bytes(fmt::format("*2\r\n$3\r\nGET\r\n${}\r\n", redis::max_command_bytes));
+  client.send_bytes({});
+  const auto replies = co_await client.replies();
+  if (!replies[0].empty() && (!replies[0].starts_with("-ERR Protocol error") || !replies[1].empty()))
+    self.context.cluster.add_violation("an oversized command closes the connection");
+}
+
+task run_slow_reader(conversation self) {
+  constexpr int commands = 60;
+  auto& cluster = self.context.cluster;
+  redis_client client(cluster, self.node);
+  for (int n = 0; n < commands; ++n)
+    client.send({"COMMAND"}); // a short request with a large reply
+  client.flush();
+  co_await delay(cluster, 100ms);
+  redis_client observer(cluster, self.node);
+  observer.send({"CLIENT", "LIST", "ID", std::to_string(client.id())});
+  const auto listed = co_await observer.replies();
+  constexpr std::string_view field = " omem=";
+  const auto position = listed[0].find(field);
+  const auto bytes =
+      position == std::string::npos ? -1 : resp::leading_number(listed[0].substr(position + field.size()));
+  // The last reply may exceed the limit.
+  if (listed[0].find("id=") != std::string::npos &&
+      (bytes < 0 || bytes > 2 * std::int64_t{redis::output_soft_limit}))
+    cluster.add_violation(fmt::format("client output buffers are bounded: a client has {} bytes", bytes));
+  if (self.rng.bernoulli(0.2))
+    co_await client.replies();
+}
+
+} // namespace troupe::testkit::chaos

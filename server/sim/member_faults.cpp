@@ -1,0 +1,146 @@
+#include "server/sim/member_faults.hpp"
+
+#include "server/actors/router/server_state_machine.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace troupe::testkit::chaos {
+
+using namespace std::chrono_literals;
+
+namespace {
+
+constexpr duration repair_poll_interval = 100ms;
+
+struct directory_copy {
+  replica_id node, member;
+  log_index last_index; ///< the copy has no later entry
+  virtual_disk files;
+};
+
+/// The leader notices a rollback only if the follower has lost entries that it acknowledged to that leader.
+bool is_detectable(const server_cluster& cluster, replica_id leader, const directory_copy& copy) {
+  return cluster.member_of(copy.node) == copy.member &&
+         std::ranges::any_of(cluster.core(leader).as_leader()->followers, [&](const auto& peer) {
+           return peer.id == copy.member && peer.match > copy.last_index;
+         });
+}
+
+} // namespace
+
+member_faults::member_faults(workload_context& context, random_source rng, note_logger log)
+    : context_(context), cluster_(context.cluster), rng_(std::move(rng)), log_(std::move(log)),
+      quiet_since_(cluster_.now()), repair_(await_membership()) {}
+
+bool member_faults::is_done() const {
+  return !is_repairing() && std::ranges::all_of(rollbacks_, &task::is_done);
+}
+
+void member_faults::inject(const fault& spec, replica_id target) {
+  const bool has_peers = cluster_.ids().size() >= 3;
+  if (spec.kind == fault_kind::rollback && has_peers)
+    return rollbacks_.push_back(roll_back(spec));
+  const bool is_disk_loss = spec.kind == fault_kind::membership && spec.role != member_role::none;
+  if (is_disk_loss && has_peers && is_founding()) {
+    has_lost_disk_ = true;
+    return lose_disk(target);
+  }
+  if (is_repairing() || (!has_peers && spec.kind != fault_kind::corruption))
+    return log_(fmt::format("f{} is skipped", spec.number));
+  has_lost_disk_ = true; // founders may be damaged before their first election, but only one of them
+  if (spec.kind == fault_kind::membership && spec.role == member_role::none) {
+    repair_ = replace(target);
+    return;
+  }
+  spec.kind == fault_kind::corruption ? corrupt(target, spec.bit) : lose_disk(target);
+  repair_ = await_membership();
+}
+
+/// Whether the nodes are still waiting to found their cluster, and have all their disks.
+bool member_faults::is_founding() const {
+  return !has_lost_disk_ && is_repairing() && cluster_.settings().listed_nodes > 0 &&
+         cluster_.election_count() == 0;
+}
+
+task member_faults::await_membership() {
+  while (!cluster_.has_full_membership())
+    co_await delay(cluster_, repair_poll_interval);
+}
+
+void member_faults::lose_disk(replica_id node) {
+  cluster_.crash(node);
+  cluster_.wipe(node);
+  cluster_.set_version(node, store::latest_command_version); // the cluster may not accept an older one
+  cluster_.start(node);
+}
+
+/// A node without peers refuses to start, and the cluster then undoes the damage.
+void member_faults::corrupt(replica_id node, std::uint64_t selector) {
+  cluster_.clear_disk_faults(node);
+  if (selector % 4 == 0) {
+    cluster_.shut_down(node);
+    cluster_.zero_log_tail(node);
+  } else {
+    cluster_.crash(node);
+    cluster_.flip_bit(node, selector / 4);
+  }
+  cluster_.start(node);
+}
+
+/// Removes a node and, once it has stopped, lets its machine join under a new name.
+task member_faults::replace(replica_id node) {
+  for (bool is_removed = false; !is_removed;) {
+    redis_client admin(cluster_, context_.pick_node(rng_));
+    admin.send({"TROUPE", "REMOVE", cluster_.name_of(node)});
+    const auto replies = co_await admin.replies();
+    is_removed = replies[0] == "+OK\r\n" || replies[0].starts_with("-ERR no such member");
+    co_await delay(cluster_, repair_poll_interval);
+  }
+  while (!cluster_.was_removed(node))
+    co_await delay(cluster_, repair_poll_interval);
+  log_(fmt::format("{} was removed, and joins under a new name", to_string(node)));
+  cluster_.set_name(node, fmt::format("after-{}", cluster_.member_of(node).value));
+  lose_disk(node);
+  while (!cluster_.has_full_membership())
+    co_await delay(cluster_, repair_poll_interval);
+}
+
+/// Whether earlier faults can no longer depose the leader.
+bool member_faults::is_quiet() const {
+  return quiet_since_ <= cluster_.now() - 1s && cluster_.streams().last_arrival() < cluster_.now() + 20ms &&
+         !is_repairing() && cluster_.established_leader() && cluster_.has_converged();
+}
+
+task member_faults::roll_back(const fault& spec) {
+  auto nodes = cluster_.ids();
+  std::ranges::rotate(nodes, nodes.begin() + spec.targets.front().value);
+  std::vector<directory_copy> copies;
+  // A copy in which the node is the only voter would elect itself before any peer could notice the rollback.
+  for (const auto node : nodes)
+    if (cluster_.running(node) && cluster_.state(node).configuration().voters.size() > 1)
+      copies.push_back(
+          {node, cluster_.member_of(node), cluster_.core(node).log().last_index(), cluster_.copy_disk(node)});
+  co_await delay(cluster_, spec.length);
+  while (!is_quiet())
+    co_await delay(cluster_, repair_poll_interval);
+  const auto leader = *cluster_.leader();
+  const auto copy =
+      std::ranges::find_if(copies, [&](const auto& any) { return is_detectable(cluster_, leader, any); });
+  if (copy == copies.end())
+    co_return log_(fmt::format("f{} is skipped", spec.number));
+  const auto node = copy->node;
+  const auto lost_index = cluster_.core(node).log().last_index();
+  log_(fmt::format("f{} rolls back {}", spec.number, to_string(node)));
+  is_rolling_back_ = true;
+  cluster_.crash(node);
+  cluster_.restore_disk(node, std::move(copy->files));
+  cluster_.start(node);
+  // A snapshot from the leader can also repair the node before the loss is noticed.
+  while (!cluster_.has_full_membership() || cluster_.core(node).stored_index() < lost_index)
+    co_await delay(cluster_, repair_poll_interval);
+  is_rolling_back_ = false;
+}
+
+} // namespace troupe::testkit::chaos

@@ -1,0 +1,251 @@
+// Workloads on blocking commands and Pub/Sub.
+
+#include "server/actors/router/server_state_machine.hpp"
+#include "server/sim/workloads.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace troupe::testkit::chaos {
+
+using namespace std::chrono_literals;
+
+namespace {
+
+constexpr std::string_view channel = "news";
+
+enum class consumer_kind { list, two_lists, move, sorted_set, group, stream };
+
+/// @param timeout  0: none
+/// @param last_id  for `stream`
+command blocking_command(consumer_kind kind, std::chrono::milliseconds timeout, std::string_view last_id) {
+  const auto seconds = fmt::format("{:.3f}", in_seconds(timeout));
+  const auto ms = std::to_string(timeout.count());
+  switch (kind) {
+  case consumer_kind::list:
+    return {"BLPOP", "jobs", seconds};
+  case consumer_kind::two_lists:
+    return {"BRPOP", "moved jobs", "jobs", seconds};
+  case consumer_kind::move:
+    return {"BLMOVE", "jobs", "moved jobs", "LEFT", "RIGHT", seconds};
+  case consumer_kind::sorted_set:
+    return {"BZPOPMIN", "ranked jobs", seconds};
+  case consumer_kind::group:
+    return {"XREADGROUP", "GROUP", "workers", "worker",  "COUNT",  "2",
+            "BLOCK",      ms,      "NOACK",   "STREAMS", "events", ">"};
+  case consumer_kind::stream:
+    break;
+  }
+  return {"XREAD", "BLOCK", ms, "STREAMS", "events", last_id};
+}
+
+bool is_null(std::string_view reply) { return reply == "*-1\r\n" || reply == "$-1\r\n"; }
+bool has_data(std::string_view reply) { return !reply.empty() && !reply.starts_with('-') && !is_null(reply); }
+
+/// No workload deletes these keys or changes their type, so only the node's condition justifies an error.
+bool is_justified(const workload_context& context, std::string_view reply, bool has_timed_out) {
+  if (is_null(reply))
+    return has_timed_out || context.may_unblock;
+  return has_data(reply) || is_unavailable(reply) || reply.starts_with("-OOM") ||
+         reply.starts_with("-ERR unknown command") || // before an upgrade
+         (context.may_unblock && reply.starts_with("-UNBLOCKED client"));
+}
+
+} // namespace
+
+// ---- blocking commands
+
+task run_produce(conversation self) {
+  redis_client client(self.context.cluster, self.node);
+  client.send(select_reserved_database);
+  const bool in_transaction = self.rng.bernoulli(0.2);
+  if (in_transaction)
+    client.send({"MULTI"});
+  for (auto count = 1 + self.rng.below(3); count > 0; --count) {
+    const auto job = fmt::format("{}.{}", self.request.number, count);
+    client.send(
+        one_of<command>(self.rng, {{"RPUSH", "jobs", job},
+                                   {"EVAL", "return redis.call('lpush', 'jobs', ARGV[1], ARGV[1])", "0", job},
+                                   {"ZADD", "ranked jobs", "1", job},
+                                   {"XADD", "events", "MAXLEN", "4", "*", "job", job}}));
+  }
+  if (in_transaction)
+    client.send({"EXEC"});
+  co_await client.replies();
+}
+
+task run_consume(conversation self) {
+  using enum consumer_kind;
+  auto& context = self.context;
+  const auto kind = one_of(self.rng, {list, two_lists, move, sorted_set, group, group, stream});
+  const auto timeout = std::chrono::milliseconds(
+      workload_of(self.request).kind == workload_kind::wait_forever ? 0 : 1 + self.rng.below(1'500));
+  redis_client client(context.cluster, self.node);
+  client.send(select_reserved_database);
+  std::string last_id;
+  if (kind == group || kind == stream) {
+    client.send(kind == group ? command{"XGROUP", "CREATE", "events", "workers", "$", "MKSTREAM"}
+                              : command{"XADD", "events", "MAXLEN", "4", "*", "job", "none"});
+    const auto created = co_await client.replies();
+    if (!has_data(created.back()) && !created.back().starts_with("-BUSYGROUP"))
+      co_return;
+    last_id = resp::last_bulk(created.back());
+  }
+  const auto request = blocking_command(kind, timeout, last_id);
+  for (auto rounds = 1 + self.rng.below(3); rounds > 0 && client.is_connected(); --rounds) {
+    const auto sent = context.cluster.now();
+    client.send(request);
+    if (timeout == 0ms)
+      context.blocked[client.id()] = {self.node, request, blocking_command(kind, 1ms, last_id), sent};
+    const auto replies = co_await client.replies();
+    context.blocked.erase(client.id());
+    const bool has_timed_out = timeout > 0ms && context.cluster.now() >= sent + timeout * 99 / 100 - 1ms;
+    if (!is_justified(context, replies.back(), has_timed_out))
+      context.cluster.add_violation(fmt::format("a blocked client gets data or times out: {} returned {}",
+                                                to_string(request), to_string(command{replies.back()})));
+    if (!has_data(replies.back()))
+      break;
+  }
+}
+
+task run_pause_clients(conversation self) {
+  const auto length = std::chrono::milliseconds(1 + self.rng.below(1'000));
+  redis_client client(self.context.cluster, self.node);
+  client.send({"CLIENT", "PAUSE", std::to_string(length.count()), self.rng.bernoulli(0.7) ? "WRITE" : "ALL"});
+  co_await client.replies();
+  co_await delay(self.context.cluster, length); // the final checks wait for this
+}
+
+/// If the same command finds data on another connection, the blocked client should have got it.
+task check_wake_ups(workload_context& context) {
+  const auto blocked = context.blocked;
+  for (const auto& waiter : blocked) {
+    redis_client client(context.cluster, waiter.second.node);
+    client.send(select_reserved_database);
+    client.send(waiter.second.with_timeout);
+    const auto replies = co_await client.replies();
+    if (!has_data(replies.back()))
+      continue;
+    co_await delay(context.cluster, 200ms); // a retry that was lost earlier is answered at the same time
+    if (const auto still = context.blocked.find(waiter.first);
+        still != context.blocked.end() && still->second.since == waiter.second.since)
+      co_return context.cluster.add_violation(
+          fmt::format("no lost wake-up: {} is blocked on {}, although there is data",
+                      to_string(waiter.second.original), to_string(waiter.second.node)));
+  }
+}
+
+// ---- Pub/Sub
+
+task run_publish(conversation self) {
+  redis_client client(self.context.cluster, self.node);
+  const auto message = [&](int n) { return fmt::format("{}.{}", self.request.number, n); };
+  const auto plain = client.send({"PUBLISH", channel, message(0)});
+  const auto scripted =
+      client.send({"EVAL", "return redis.call('publish', ARGV[1], ARGV[2])", "0", channel, message(1)});
+  client.send({"MULTI"});
+  client.send({"PUBLISH", channel, message(2)});
+  client.send({"EXEC"});
+  const auto replies = co_await client.replies();
+  int number = 0;
+  for (const auto position : {plain, scripted, replies.size() - 1}) {
+    if (replies[position].starts_with(':') || replies[position].starts_with("*1\r\n:"))
+      self.context.acknowledged_messages.push_back(message(number));
+    ++number;
+  }
+}
+
+task run_subscribe(conversation self) {
+  auto& cluster = self.context.cluster;
+  const auto incarnation = cluster.incarnation(self.node);
+  redis_client client(cluster, self.node);
+  const bool is_by_name = self.rng.bernoulli(0.7);
+  client.send(is_by_name ? command{"SUBSCRIBE", channel} : command{"PSUBSCRIBE", "ne?s"});
+  const auto confirmation = co_await client.replies();
+  // The node can restart while the confirmation is in transit; its applied index then says nothing.
+  if (!has_data(confirmation.back()) || !cluster.running(self.node) ||
+      cluster.incarnation(self.node) != incarnation)
+    co_return;
+  self.context.subscribers.push_back({self.node, cluster.state(self.node).applied(), is_by_name});
+  auto& record = self.context.subscribers.back();
+  while (record.is_connected) {
+    client.send_bytes({});
+    const auto replies = co_await client.replies();
+    record.is_connected = !replies.back().empty();
+    if (record.is_connected)
+      record.messages.emplace_back(resp::last_bulk(replies.back()));
+  }
+}
+
+task check_subscriber_counts(workload_context& context) {
+  auto& cluster = context.cluster;
+  const auto expected = [&] {
+    const auto is_counted = [](const subscriber& one) { return one.is_connected && one.is_by_name; };
+    return fmt::format("*2\r\n{}:{}\r\n", resp::bulk(channel),
+                       std::ranges::count_if(context.subscribers, is_counted));
+  };
+  const auto nodes = cluster.ids();
+  const auto deadline = cluster.now() + 10s;
+  std::list<redis_client> probes; // one subscriber per node shows that its counts have arrived
+  for (const auto node : nodes) {
+    probes.emplace_back(cluster, node).send({"SUBSCRIBE", "probe"});
+    co_await probes.back().replies();
+  }
+  for (const auto node : nodes)
+    for (redis_client client(cluster, node);;) {
+      client.send({"PUBSUB", "NUMSUB", channel});
+      client.send({"PUBSUB", "NUMSUB", "probe"});
+      const auto replies = co_await client.replies();
+      if (replies[0] == expected() && replies[1].ends_with(fmt::format(":{}\r\n", nodes.size())))
+        break;
+      if (cluster.now() > deadline)
+        co_return cluster.add_violation(fmt::format("subscriber counts converge: {} returned {}",
+                                                    to_string(node),
+                                                    to_string(command{replies[0], replies[1]})));
+      co_await delay(cluster, 100ms);
+    }
+  redis_client listener(cluster, nodes.front()), observer(cluster, nodes.back());
+  listener.send({"CLIENT", "SETNAME", "listener"});
+  listener.send({"SUBSCRIBE", "fresh"});
+  co_await listener.replies();
+  observer.send({"PUBSUB", "NUMSUB", "fresh"});
+  observer.send({"CLIENT", "LIST", "TYPE", "pubsub"});
+  const auto seen = co_await observer.replies();
+  if (!seen[0].ends_with(":1\r\n") || seen[1].find(" name=listener ") == std::string::npos)
+    cluster.add_violation("a confirmed subscription is visible on all nodes: got " +
+                          to_string(command{seen[0], seen[1]}));
+}
+
+void check_subscribers(workload_context& context,
+                       const std::vector<server_history::logged_publication>& log) {
+  auto& cluster = context.cluster;
+  for (const auto& message : context.acknowledged_messages)
+    if (std::ranges::count_if(log, [&](const auto& logged) {
+          return logged.channel == channel && logged.message == message;
+        }) != 1)
+      return cluster.add_violation("a message is published exactly once: " + message);
+  for (const auto& client : context.subscribers) {
+    auto next = client.messages.begin();
+    for (const auto& logged : log) {
+      const bool has_more = next != client.messages.end();
+      if (logged.channel != channel)
+        continue;
+      if (has_more && *next == logged.message) {
+        ++next;
+        continue;
+      }
+      const bool is_due = has_more || (client.is_connected && logged.index <= context.delivered_index);
+      if (is_due && logged.index > client.applied && !cluster.may_have_skipped(client.node, logged.index))
+        return cluster.add_violation(
+            fmt::format("subscribers get all messages in log order: a client of {} missed {}",
+                        to_string(client.node), logged.message));
+    }
+    if (next != client.messages.end())
+      return cluster.add_violation(
+          fmt::format("subscribers get all messages in log order: a client of {} got {} out of order",
+                      to_string(client.node), *next));
+  }
+}
+
+} // namespace troupe::testkit::chaos

@@ -1,0 +1,271 @@
+// The random setup and requests of a server chaos run.
+
+#include "server/actors/server.hpp"
+#include "server/resp/dispatch_table.hpp"
+#include "server/sim/command_generator.hpp"
+#include "server/sim/server_chaos.hpp"
+#include "server/store/commands.hpp"
+#include "server/store/commands/blocking.hpp"
+#include "server/store/rdb/payload.hpp"
+#include "testkit/cluster/chaos/random_values.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace troupe::testkit::chaos {
+
+namespace {
+
+using namespace std::chrono_literals;
+using command_list = std::vector<const store::command_info*>;
+
+constexpr std::string_view random_write_script =
+    "return redis.call('set', KEYS[1] or 's0', math.random(1000000))";
+constexpr std::string_view read_script = "return redis.call('get', KEYS[1] or 's0')";
+const std::vector<std::string_view> other_scripts{
+    "return redis.call('rpush', 'l0', unpack(redis.call('time')))",
+    "local member = redis.call('srandmember', 't0') return member and redis.call('append', 's1', member)",
+    "return redis.call('set', 's2', redis.call('publish', 'channel', 'from a script'))",
+    "return redis.call('set', 's2', table.concat(redis.call('scan', 0, 'count', 3)[2]))",
+    "return redis.call('set', 's2', redis.call('randomkey') or 'none')",
+    ("redis.call('flushdb') redis.call('swapdb', 1, 2) redis.call('publish', 'channel', 'lost') "
+     "while true do end"),
+    "redis.call('incr', 's1') error('fails after a write')",
+    "return redis.call('pexpire', KEYS[1] or 's0', math.random(300))"};
+constexpr std::string_view library =
+    "#!lua name=library\n"
+    "redis.register_function('write', function() return redis.call('hset', 'h0', 'a', math.random(1000)) "
+    "end)\n"
+    "redis.register_function{function_name='read', callback=function() return redis.call('hlen', 'h0') end, "
+    "flags={'no-writes'}}";
+
+/// Supplies what the generator does not know, and keeps every wait short.
+std::optional<std::string> server_argument(const store::command_info& info, std::string_view name,
+                                           random_source& rng) {
+  const auto any = [&](std::initializer_list<std::string_view> values) {
+    return std::string(one_of(rng, values));
+  };
+  if (name == "script")
+    return any({random_write_script, random_write_script, read_script, rng.pick(other_scripts)});
+  if (name == "sha1") // of `random_write_script` and `read_script`
+    return any({"f65f84e13bcf6b65b6d80a86a00b318582308d96", "b4e9c2072526140e75efc3c2da0776c6db2795c6"});
+  if (name == "function-code")
+    return std::string(library);
+  if (name == "serialized-value" && info.name == "FUNCTION RESTORE")
+    return store::rdb::encode_libraries({&library, 1});
+  if (name == "function" || name == "library-name")
+    return any({"write", "read", "library"});
+  if (name == "channel" || name == "shardchannel")
+    return any({"channel", "s0", "__keyevent@0__:set"});
+  if (name == "timeout" && !info.blocks_on.empty())
+    return any({"0.01", "0.2", "1", "-1"});
+  if (name == "timeout" || (name == "milliseconds" && !info.blocks_on.empty()))
+    return any({"1", "20", "200"});
+  if (name == "milliseconds" && rng.bernoulli(0.7))
+    return std::to_string(rng.below(500));
+  if (name == "client-id")
+    return std::to_string(rng.below(100));
+  if (name == "index" && info.name == "SELECT")
+    return std::to_string(rng.below(3));
+  if (name == "username") // never `default`, which the other clients need
+    return any({"u0", "u1"});
+  if (name == "rule")
+    return any(
+        {"on", "nopass", "reset", ">secret", "<secret", "+@read", "-get", "~s*", "%R~l*", "&*", "(+set ~*)"});
+  if (name == "protover")
+    return any({"2", "3"});
+  if (name == "parameter")
+    return any({"notify-keyspace-events", "slowlog-log-slower-than", "save", "hash-max-ziplist-value"});
+  if (name == "value" && info.name == "CONFIG SET")
+    return any({"KEA", "", "0"});
+  return std::nullopt;
+}
+
+/// Whether a malformed command has a timeout that the generator did not intend.
+bool may_block_for_long(const store::command_info& info, const command& request) {
+  if (!store::validate_command(&info, request.args()).empty() || !store::can_block(info, request.args()))
+    return false;
+  try {
+    const auto timeout = store::parse_block_spec(info, request.args()).timeout;
+    return timeout == 0ms || timeout > 1s;
+  } catch (const store::command_error&) {
+    return false;
+  }
+}
+
+/// The whole table, in two parts. TROUPE commands are left to the faults, which must keep a majority intact.
+struct command_table {
+  command_table() {
+    for (const auto* const registered : rows.all())
+      if (const auto& info = registered->info(); !info.has(store::command_flag::container) &&
+                                                 !info.name.starts_with("TROUPE") &&
+                                                 info.name != "ACL GENPASS") // would not replay
+        (is_local(info) ? local : in_store).push_back(&info);
+  }
+
+  redis::dispatch_table rows{redis::service::data, store::all_commands()};
+  command_list in_store, local;
+};
+
+const command_table& whole_table() {
+  static const command_table table;
+  return table;
+}
+
+/// Generates the requests of one run.
+class request_source {
+ public:
+  explicit request_source(random_source& rng)
+      : rng_(rng), generator_(rng.below(UINT64_MAX), server_argument), may_flush_all_(rng.bernoulli(0.1)) {
+    choose_workloads();
+    // Half of the commands come from one group, so that they find data to work on.
+    const auto group = rng.pick(whole_table().in_store)->group;
+    std::ranges::copy_if(whole_table().in_store, std::back_inserter(favourites_),
+                         [&](const auto* info) { return info->group == group; });
+  }
+
+  planned_workload next_workload() {
+    planned_workload workload{rng_.pick(workloads_)};
+    workload.seed = rng_.below(UINT64_MAX);
+    if (workload.kind == workload_kind::pipeline || workload.kind == workload_kind::disconnect)
+      workload.pipeline = store_pipeline();
+    else if (workload.kind == workload_kind::local_commands)
+      workload.pipeline = local_pipeline();
+    return workload;
+  }
+
+ private:
+  /// Varies the mix between runs, like that of the faults.
+  void choose_workloads() {
+    using enum workload_kind;
+    const auto add = [this](std::initializer_list<workload_kind> kinds, std::size_t weight) {
+      for (; weight > 0; --weight)
+        workloads_.insert(workloads_.end(), kinds);
+    };
+    const auto random_weight = [this] { return one_of<std::size_t>(rng_, {0, 1, 4}); };
+    add({pipeline, pipeline, pipeline}, 1 + random_weight());
+    add({local_commands, local_commands, disconnect}, rng_.below(2));
+    add({oversized}, rng_.bernoulli(0.2) ? 1 : 0);
+    add({publish, publish, subscribe}, random_weight());
+    add({permissions}, random_weight());
+    add({scripts, scripts}, 1 + random_weight());
+    add({cache, cache}, random_weight());
+    if (may_flush_all_) // the remaining workloads rely on their keys
+      return;
+    for (const auto kind : {counter, lock, read_write, watch})
+      add({kind, kind}, random_weight());
+    add({produce, produce, consume, wait_forever}, random_weight());
+    add({pause_clients}, rng_.bernoulli(0.3) ? 2 : 0);
+  }
+
+  command generate(const store::command_info& info) {
+    for (;;) {
+      const auto args = generator_.generate(info);
+      if (command request(std::vector<std::string_view>(args.begin(), args.end()));
+          !may_block_for_long(info, request))
+        return request;
+    }
+  }
+
+  command store_command() {
+    static const auto* const eval = store::find_command("EVAL"); // null in a build without Lua
+    if (eval && rng_.bernoulli(0.05))
+      return generate(*eval);
+    for (;;)
+      if (const auto* const info = rng_.pick(rng_.bernoulli(0.5) ? favourites_ : whole_table().in_store);
+          info->name != "FLUSHALL" || may_flush_all_)
+        return generate(*info);
+  }
+
+  std::vector<command> store_pipeline() {
+    std::vector<command> commands;
+    if (rng_.bernoulli(0.1))
+      commands.push_back({"HELLO", "3"});
+    if (rng_.bernoulli(0.1))
+      commands.push_back({"SELECT", std::to_string(rng_.below(3))});
+    const bool in_transaction = rng_.bernoulli(0.25);
+    if (in_transaction)
+      commands.push_back({"MULTI"});
+    for (auto count = 1 + rng_.below(8); count > 0; --count)
+      commands.push_back(store_command());
+    if (in_transaction)
+      commands.push_back({"EXEC"});
+    return commands;
+  }
+
+  std::vector<command> local_pipeline() {
+    std::vector<command> commands;
+    for (auto count = 1 + rng_.below(6); count > 0; --count)
+      commands.push_back(rng_.bernoulli(0.3) ? store_command() : generate(*rng_.pick(whole_table().local)));
+    return commands;
+  }
+
+  random_source& rng_;
+  command_generator generator_;
+  bool may_flush_all_;
+  std::vector<workload_kind> workloads_; ///< a kind occurs as often as its weight
+  command_list favourites_;
+};
+
+server_settings random_settings(random_source& rng) {
+  server_settings settings;
+  settings.timeouts.request = one_of(rng, {1'000ms, 2'000ms, 5'000ms});
+  settings.is_bootstrapped = rng.bernoulli(0.2);
+  settings.version = rng.bernoulli(0.85)
+                         ? store::latest_command_version
+                         : 1 + static_cast<std::uint32_t>(rng.below(store::latest_command_version));
+  settings.max_memory = rng.bernoulli(0.2) ? rng.below(4'000) : 0;
+  settings.snapshot_after_bytes = std::size_t{2'000} << rng.below(7);
+  settings.snapshot_chunk_bytes = one_of<std::size_t>(rng, {200, 2'000, 128 << 10});
+  settings.response_window_bytes = one_of<std::size_t>(rng, {500, 64 << 10});
+  settings.commit_window_bytes = one_of<std::size_t>(rng, {1'000, 4'000, 64 << 10});
+  settings.checksum_interval = one_of(rng, {0s, 1s, 3s});
+  return settings;
+}
+
+} // namespace
+
+void set_random_server_setup(random_source& rng, schedule& plan) {
+  constexpr std::uint64_t max_drift_ppm = 500; // the limit of NTP
+  auto& setup = plan.setup;
+  auto& settings = plan.settings.emplace<server_settings>(random_settings(rng));
+  setup.seed = plan.seed;
+  setup.replicas = one_of<std::size_t>(rng, {1, 1, 3, 3, 3, 3, 3, 3, 3, 5});
+  constexpr std::uint64_t bootstrap_rng_stream = 306;
+  if (random_source choice(plan.seed, bootstrap_rng_stream);
+      !settings.is_bootstrapped && choice.bernoulli(0.35))
+    settings.listed_nodes = std::min(setup.replicas, one_of<std::size_t>(choice, {3, 5}));
+  setup.raft = actors::server_raft_options(settings.timeouts);
+  for (std::size_t i = 0; i < setup.replicas; ++i)
+    setup.clock_rates.push_back(
+        static_cast<std::int64_t>(uniform(rng, 1'000'000 - max_drift_ppm, 1'000'000 + max_drift_ppm)));
+  setup.network.delay = uniform(rng, 10us, 2ms);
+  setup.network.jitter = uniform(rng, 0us, 2 * setup.network.delay);
+  setup.client_network = setup.network;
+  setup.storage_latency = uniform(rng, 50us, 5ms);
+}
+
+std::vector<planned_request> random_server_requests(random_source& rng, const schedule& plan) {
+  request_source source(rng);
+  std::vector<planned_request> all(uniform(rng, std::uint64_t{10}, std::uint64_t{120}));
+  duration previous{0};
+  for (auto& request : all) {
+    // Bursts make requests overlap.
+    request.at = previous = rng.bernoulli(0.4)
+                                ? std::min(previous + uniform(rng, 0ms, 10ms), plan.fault_phase)
+                                : uniform(rng, 0ms, plan.fault_phase);
+    request.client = first_client;
+    request.to = {static_cast<std::uint16_t>(rng.below(plan.setup.replicas))};
+    request.retry.retry_after = 0s;
+    request.workload = source.next_workload();
+  }
+  if (rng.bernoulli(0.03)) // rare, because it takes as long as the rest of a run
+    all.front().workload = planned_workload{workload_kind::slow_reader, {}, workload_of(all.front()).seed};
+  std::ranges::stable_sort(all, {}, &planned_request::at);
+  for (std::size_t i = 0; i < all.size(); ++i)
+    all[i].number = i;
+  return all;
+}
+
+} // namespace troupe::testkit::chaos

@@ -1,0 +1,50 @@
+#include "server/sim/redis_client.hpp"
+
+namespace troupe::testkit {
+
+redis_client::~redis_client() {
+  sockets_.on_readable(id_, nullptr);
+  sockets_.disconnect(id_);
+}
+
+std::size_t redis_client::send_bytes(std::string_view bytes) {
+  output_ += bytes;
+  return expected_++;
+}
+
+void redis_client::flush() {
+  if (!output_.empty())
+    sockets_.send(id_, std::exchange(output_, {}));
+}
+
+redis_client::awaiter redis_client::replies() {
+  flush();
+  return awaiter(*this);
+}
+
+bool redis_client::read() {
+  input_ += sockets_.receive(id_);
+  std::string_view rest = input_;
+  while (const auto length = replies_.size() < expected_ ? resp::reply_length(rest) : std::nullopt) {
+    replies_.emplace_back(rest.substr(0, *length));
+    rest.remove_prefix(*length);
+  }
+  input_.erase(0, input_.size() - rest.size());
+  return replies_.size() == expected_ || !is_connected();
+}
+
+void redis_client::awaiter::await_suspend(std::coroutine_handle<> waiter) const {
+  client_.sockets_.on_readable(client_.id_, [&client = client_, waiter] {
+    if (!client.read())
+      return;
+    client.sockets_.on_readable(client.id_, nullptr);
+    waiter.resume();
+  });
+}
+
+std::vector<std::string> redis_client::awaiter::await_resume() const {
+  client_.replies_.resize(std::exchange(client_.expected_, 0));
+  return std::exchange(client_.replies_, {});
+}
+
+} // namespace troupe::testkit

@@ -1,0 +1,114 @@
+#pragma once
+// Simulated Redis clients, written as coroutines that run on a cluster's virtual time:
+//
+//   task increment(server_cluster& cluster, replica_id node) {
+//     redis_client client(cluster, node);
+//     client.send({"INCR", "n"});
+//     const auto replies = co_await client.replies();
+//   }
+//
+// GCC 12 mishandles braced lists inside a `co_await` expression, so sending and waiting are separate calls.
+
+#include "server/sim/resp.hpp"
+#include "server/sim/server_cluster.hpp"
+
+#include <coroutine>
+#include <utility>
+
+namespace troupe::testkit {
+
+/// A coroutine that starts at once. If it is destroyed before it is done, its cluster must not run again.
+class task {
+ public:
+  struct promise_type {
+    task get_return_object() { return task(std::coroutine_handle<promise_type>::from_promise(*this)); }
+    std::suspend_never initial_suspend() { return {}; }
+    std::suspend_always final_suspend() noexcept { return {}; }
+    void return_void() {}
+    [[noreturn]] void unhandled_exception() { throw; }
+  };
+
+  task(task&& other) noexcept : handle_(std::exchange(other.handle_, nullptr)) {}
+  task& operator=(task&& other) noexcept {
+    std::swap(handle_, other.handle_);
+    return *this;
+  }
+  ~task() {
+    if (handle_)
+      handle_.destroy();
+  }
+  bool is_done() const { return handle_.done(); }
+
+ private:
+  explicit task(std::coroutine_handle<> handle) : handle_(handle) {}
+  std::coroutine_handle<> handle_;
+};
+
+/// `co_await delay(cluster, 10ms)` resumes after that much virtual time.
+class delay {
+ public:
+  delay(virtual_cluster& cluster, duration length) : cluster_(cluster), length_(length) {}
+  bool await_ready() const { return false; }
+  void await_suspend(std::coroutine_handle<> waiter) const {
+    cluster_.schedule_at(cluster_.now() + length_, [waiter] { waiter.resume(); });
+  }
+  void await_resume() const {}
+
+ private:
+  virtual_cluster& cluster_;
+  duration length_;
+};
+
+/// One connection. It reads only while it is awaited.
+class redis_client {
+ public:
+  class awaiter {
+   public:
+    explicit awaiter(redis_client& client) : client_(client) {}
+    bool await_ready() const { return client_.read(); }
+    void await_suspend(std::coroutine_handle<> waiter) const;
+    std::vector<std::string> await_resume() const;
+
+   private:
+    redis_client& client_;
+  };
+
+  redis_client(server_cluster& cluster, replica_id node)
+      : sockets_(cluster.sockets()), id_(sockets_.connect(node)) {}
+  ~redis_client();
+  redis_client(const redis_client&) = delete;
+  redis_client& operator=(const redis_client&) = delete;
+
+  /// Buffers a command, and returns the position of its reply in the next `replies`.
+  std::size_t send(const command& request) { return send_bytes(resp::encode(request)); }
+  /// The same for raw bytes. Empty bytes make the client expect one more message.
+  std::size_t send_bytes(std::string_view bytes);
+  void flush();
+  /// Flushes, and waits for all expected replies. Those that are lost with the connection are empty.
+  awaiter replies();
+
+  bool is_connected() const { return sockets_.is_connected(id_); }
+  /// The connection's CLIENT ID.
+  client_id id() const { return id_; }
+
+ private:
+  /// Returns whether the wait is over.
+  bool read();
+
+  virtual_sockets& sockets_;
+  client_id id_;
+  std::string input_, output_;
+  std::size_t expected_ = 0;
+  std::vector<std::string> replies_;
+};
+
+/// Whether the command may or may not have taken effect.
+inline bool is_indeterminate(std::string_view reply) {
+  return reply.empty() || reply.starts_with("-TIMEOUT");
+}
+/// Whether the reply says nothing about the data.
+inline bool is_unavailable(std::string_view reply) {
+  return is_indeterminate(reply) || reply.starts_with("-CLUSTERDOWN");
+}
+
+} // namespace troupe::testkit

@@ -1,0 +1,126 @@
+#pragma once
+// A virtual_cluster of servers, with a network and Redis clients.
+//
+//   troupe::testkit::server_cluster cluster({.replicas = 3, .seed = 7});
+//   cluster.put("colour", "blue");
+//   cluster.crash_leader();
+//   assert(cluster.execute({"STRLEN", "colour"}) == ":4\r\n");
+//   assert(cluster.verify().empty());
+//
+// The actors, the log format, the peer encoding and the recovery from data loss are those of troupe-server.
+// Sockets, disks and clocks are simulated, and the seed decides how the threads interleave.
+
+#include "server/cluster/bootstrap.hpp"
+#include "server/sim/server_history.hpp"
+#include "server/sim/settings.hpp"
+#include "server/sim/virtual_link.hpp"
+#include "server/sim/virtual_sockets.hpp"
+#include "server/store/acl/user_table.hpp"
+
+namespace troupe::actors {
+class server_state_machine;
+}
+
+namespace troupe::testkit {
+
+struct server_cluster_options {
+  std::size_t replicas = 3; ///< 1 to 21; ids start at 0000
+  std::uint64_t seed = 1;
+  server_settings server{};
+  link_quality network{};        ///< between nodes
+  link_quality client_network{}; ///< between nodes and clients
+  /// The remaining fields are described in virtual_cluster_options.
+  std::vector<std::int64_t> clock_rates{};
+  std::vector<duration> clock_offsets{};
+  duration storage_latency = std::chrono::milliseconds(1);
+  trace::recorder* recorder = nullptr;
+};
+
+class server_cluster : public virtual_cluster {
+ public:
+  /// Starts all nodes.
+  explicit server_cluster(const server_cluster_options& options);
+  ~server_cluster() override { crash_all(); }
+
+  virtual_network& network() { return streams_.links(); }
+  stream_network& streams() { return streams_; }
+  virtual_sockets& sockets() { return sockets_; }
+
+  // ---- nodes and faults (virtual_cluster has more)
+
+  /// Partitions these nodes from the rest until `heal`. Clients still reach every node.
+  void isolate(const std::vector<replica_id>& inside) { network().cut(inside, ids()); }
+  void heal() { network().heal(); }
+  void reset_peer_connections(replica_id id);
+  /// Resets only the connection on which `from` sends to `to`.
+  void reset_peer_connection(replica_id from, replica_id to);
+  /// Like `crash`, but the peers do not see the connections close.
+  void power_off(replica_id id);
+  /// Empties the directory. At its next start, the node joins the cluster under its name.
+  void wipe(replica_id id) override;
+  /// These two apply from the node's next start.
+  void set_name(replica_id id, std::string name) { machines_.at(id.value).name = std::move(name); }
+  void set_version(replica_id id, std::uint32_t version) { machines_.at(id.value).version = version; }
+  const std::string& name_of(replica_id id) const { return machines_.at(id.value).name; }
+  std::uint32_t version_of(replica_id id) const { return machines_.at(id.value).version; }
+  /// Whether the node has stopped because it was removed from the cluster, and has not been wiped since.
+  bool was_removed(replica_id id) const { return machines_.at(id.value).was_removed; }
+
+  // ---- clients. For more control, use `sockets`.
+
+  /// Sends a command to a node, by default any running one, and runs until its reply arrives. Returns the
+  /// reply in RESP2, or nullopt if the connection ends or the time runs out.
+  std::optional<std::string> execute(const command& request, replica_id node = no_replica,
+                                     duration timeout = std::chrono::seconds(30));
+  /// Returns the value, "" for a missing key, or nullopt on failure.
+  std::optional<std::string> get(const std::string& key);
+  bool put(const std::string& key, const std::string& value) {
+    return execute({"SET", key, value}) == "+OK\r\n";
+  }
+
+  // ---- inspection, between steps
+
+  /// Precondition: running(id).
+  const actors::server_state_machine& state(replica_id id) const;
+  /// Whether all nodes are running, and each knows all of them, and no others, as voters.
+  bool has_full_membership() const;
+  /// Whether the node may have passed this index by installing a snapshot.
+  bool may_have_skipped(replica_id id, log_index index) const;
+  const server_settings& settings() const { return settings_; }
+  const server_history& history() const { return history_; }
+
+  // ---- verification
+
+  /// Compares the logs with each other, and the replies and states with a replay of the committed log. The
+  /// violations include all since the start.
+  server_history::outcome replay();
+  std::vector<std::string> verify() { return replay().violations; }
+
+ private:
+  friend class server_process;
+  /// What outlasts a process, apart from the disk.
+  struct machine {
+    std::string name;
+    std::uint32_t version = 0;
+    bool was_removed = false;
+    store::user_table_ptr saved_users{};                    ///< stands for the file that troupe-server keeps
+    std::vector<std::pair<log_index, log_index>> skipped{}; ///< ranges that exclude their first index
+    std::string cluster_name{}; ///< set once `--initial-cluster` has given the directory an id
+  };
+
+  std::unique_ptr<node_process> make_process(virtual_node& node) override;
+  bool on_fatal(virtual_node& node, const std::string& reason) override;
+  /// Checks the invariants of decision 32 when a directory gets its id.
+  void check_bootstrap(const virtual_node& node, const cluster::bootstrap_state& state);
+
+  server_settings settings_;
+  std::vector<machine> machines_;
+  stream_network streams_;
+  virtual_sockets sockets_;
+  peer_connections peers_{*this, streams_};
+  server_history history_;
+  random_source directory_rng_;
+  std::map<replica_id, cluster::directory_id> directories_; ///< by the id that they got
+};
+
+} // namespace troupe::testkit

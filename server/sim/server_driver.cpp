@@ -1,0 +1,193 @@
+// Chaos runs of the server.
+
+#include "server/sim/member_faults.hpp"
+#include "server/sim/server_chaos.hpp"
+
+#include <algorithm>
+
+namespace troupe::testkit::chaos {
+
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr std::uint64_t driver_rng_stream = 303;
+constexpr std::uint64_t repair_rng_stream = 304;
+
+task start_workload(conversation self) {
+  switch (workload_of(self.request).kind) {
+  case workload_kind::pipeline:
+    return run_pipeline(std::move(self));
+  case workload_kind::local_commands:
+    return run_local_commands(std::move(self));
+  case workload_kind::counter:
+    return run_counter(std::move(self));
+  case workload_kind::lock:
+    return run_lock(std::move(self));
+  case workload_kind::read_write:
+    return run_read_write(std::move(self));
+  case workload_kind::watch:
+    return run_watch(std::move(self));
+  case workload_kind::scripts:
+    return run_scripts(std::move(self));
+  case workload_kind::produce:
+    return run_produce(std::move(self));
+  case workload_kind::consume:
+  case workload_kind::wait_forever:
+    return run_consume(std::move(self));
+  case workload_kind::pause_clients:
+    return run_pause_clients(std::move(self));
+  case workload_kind::publish:
+    return run_publish(std::move(self));
+  case workload_kind::subscribe:
+    return run_subscribe(std::move(self));
+  case workload_kind::cache:
+    return run_cache(std::move(self));
+  case workload_kind::slow_reader:
+    return run_slow_reader(std::move(self));
+  case workload_kind::oversized:
+    return run_oversized(std::move(self));
+  case workload_kind::permissions:
+    return run_permissions(std::move(self));
+  case workload_kind::disconnect:
+    break;
+  }
+  return run_disconnect(std::move(self));
+}
+
+std::size_t count_pending(std::list<task>& tasks) {
+  tasks.remove_if(std::mem_fn(&task::is_done));
+  return tasks.size();
+}
+
+class server_driver final : public cluster_driver {
+ public:
+  server_driver(const schedule& plan, trace::recorder* recorder, note_logger log)
+      : seed_(plan.seed), cluster_({.replicas = plan.setup.replicas,
+                                    .seed = plan.seed,
+                                    .server = settings_of(plan),
+                                    .network = plan.setup.network,
+                                    .client_network = plan.setup.client_network,
+                                    .clock_rates = plan.setup.clock_rates,
+                                    .clock_offsets = plan.setup.clock_offsets,
+                                    .storage_latency = plan.setup.storage_latency,
+                                    .recorder = recorder}),
+        members_(context_, {plan.seed, repair_rng_stream}, std::move(log)) {}
+
+  virtual_cluster& cluster() override { return cluster_; }
+  virtual_network& network() override { return cluster_.network(); }
+  void on_delivery_status(virtual_network::status_hook hook) override {
+    cluster_.streams().on_delivery_status(std::move(hook));
+  }
+  std::string describe_message(replica_id from, replica_id to, std::string_view bytes) const override {
+    constexpr std::size_t max_bytes = 1'000;
+    return is_client(from) || is_client(to) ? to_string(command{bytes.substr(0, max_bytes)})
+                                            : virtual_link::describe(bytes);
+  }
+
+  void submit(const planned_request& request) override {
+    random_source rng(workload_of(request).seed, 0);
+    const auto node = cluster_.running(request.to) ? request.to : context_.pick_node(rng);
+    const bool is_endless = workload_of(request).kind == workload_kind::wait_forever ||
+                            workload_of(request).kind == workload_kind::subscribe;
+    (is_endless ? endless_ : requests_).push_back(start_workload({context_, request, node, rng}));
+  }
+
+  void inject(const fault& spec, const std::vector<replica_id>& targets) override {
+    if (spec.kind == fault_kind::reconnect && spec.number % 2 == 1 && cluster_.leader())
+      cluster_.reset_peer_connection(*cluster_.leader(), targets.front());
+    else if (spec.kind == fault_kind::reconnect)
+      cluster_.reset_peer_connections(targets.front());
+    else if (spec.kind == fault_kind::upgrade)
+      upgrade_from(targets.front());
+    else
+      members_.inject(spec, targets.front());
+  }
+  void on_faults_changed(bool is_any_active) override { members_.on_faults_changed(is_any_active); }
+  bool accepts_faults() const override { return !members_.is_rolling_back(); }
+
+  /// Ordinary requests do not prove availability, because an error completes them.
+  void submit_probes(const std::set<replica_id>& faulty) override {
+    probes_.push_back(probe_service(context_, faulty, {seed_, driver_rng_stream}));
+  }
+  std::size_t pending_probes() override { return count_pending(probes_); }
+  std::size_t pending_requests() override { return count_pending(requests_) + pending_probes(); }
+
+  bool restore_membership(instant deadline) override {
+    const auto is_restored = [this] { return members_.is_done() && cluster_.has_full_membership(); };
+    cluster_.run_until([&] { return is_restored() || !cluster_.violations().empty(); }, deadline);
+    return is_restored();
+  }
+
+  void submit_final_requests() override { requests_.push_back(run_final_checks()); }
+
+  void verify(run_result& result) override {
+    auto replayed = cluster_.replay();
+    const auto known = static_cast<std::ptrdiff_t>(cluster_.violations().size());
+    check_locks(context_);
+    check_transactions(context_);
+    check_aborted_scripts(context_, replayed.publications);
+    if (replayed.violations.empty()) // otherwise the replay may have stopped early
+      check_subscribers(context_, replayed.publications);
+    result.violations = std::move(replayed.violations);
+    result.violations.insert(result.violations.end(), cluster_.violations().begin() + known,
+                             cluster_.violations().end());
+    for (const auto& request : cluster_.history().requests())
+      ++(request.return_time == replay::observation::never_returned ? result.abandoned : result.completed);
+  }
+
+ private:
+  /// Upgrades the first node from `target` on that needs it.
+  void upgrade_from(replica_id target) {
+    auto nodes = cluster_.ids();
+    std::ranges::rotate(nodes, nodes.begin() + target.value);
+    const auto node = std::ranges::find_if(
+        nodes, [this](replica_id id) { return cluster_.version_of(id) < store::latest_command_version; });
+    if (node == nodes.end())
+      return;
+    cluster_.set_version(*node, store::latest_command_version);
+    if (!cluster_.is_alive(*node))
+      return;
+    cluster_.shut_down(*node);
+    cluster_.start(*node);
+  }
+
+  /// The checks run one at a time, because each needs a cluster without other clients.
+  task run_final_checks() {
+    constexpr duration poll_interval = 20ms, settling_time = 300ms;
+    while (!cluster_.has_converged() || cluster_.streams().last_arrival() > cluster_.now() + poll_interval)
+      co_await delay(cluster_, poll_interval);
+    const log_index committed{cluster_.committed().size()};
+    const auto settled_at = cluster_.now() + settling_time;
+    const std::function<task()> checks[] = {[this] {
+                                              return probe_service(context_, {}, {seed_, driver_rng_stream});
+                                            },
+                                            [this] { return check_counters(context_); },
+                                            [this] { return check_subscriber_counts(context_); },
+                                            [this] { return check_active_expiry(context_); }};
+    for (const auto& start : checks)
+      for (const auto check = start(); !check.is_done();)
+        co_await delay(cluster_, poll_interval);
+    co_await delay(cluster_, settled_at - cluster_.now());
+    context_.delivered_index = committed;
+    for (const auto check = check_wake_ups(context_); !check.is_done();)
+      co_await delay(cluster_, poll_interval);
+  }
+
+  std::uint64_t seed_;
+  server_cluster cluster_;
+  workload_context context_{cluster_};
+  member_faults members_;
+  std::list<task> requests_; ///< must complete
+  std::list<task> probes_;
+  std::list<task> endless_;
+};
+
+} // namespace
+
+std::unique_ptr<cluster_driver> make_server_driver(const schedule& plan, trace::recorder* recorder,
+                                                   note_logger log) {
+  return std::make_unique<server_driver>(plan, recorder, std::move(log));
+}
+
+} // namespace troupe::testkit::chaos

@@ -1,0 +1,267 @@
+#include "server/sim/server_history.hpp"
+
+#include "server/store/commands.hpp"
+#include "server/store/oom.hpp"
+#include "server/store/operations.hpp"
+#include "server/store/replicated_store.hpp"
+
+#include "server/sim/observed_request.hpp"
+#include "server/sim/settings.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace troupe::testkit {
+
+namespace {
+
+using cluster::blocking_phase;
+
+/// Null unless the operation is a command that may block.
+const cluster::run_command* as_blocking(const cluster::operation& op) {
+  const auto* const single = std::get_if<cluster::run_command>(&op);
+  return single && single->phase != blocking_phase::non_blocking ? single : nullptr;
+}
+
+command describe(const cluster::operation& op) {
+  if (const auto* const single = std::get_if<cluster::run_command>(&op))
+    return single->command;
+  return {std::visit([](const auto& alternative) { return alternative.type_name; }, op)};
+}
+
+/// How much of a read's reply follows from the state alone.
+enum class certainty { whole_reply, reply_type, nothing };
+
+certainty certainty_of(const cluster::operation& op) {
+  const auto* const single = std::get_if<cluster::run_command>(&op);
+  const auto* const info = single ? store::find_command(single->command.args()) : nullptr;
+  if (!info)
+    return certainty::whole_reply;
+  const auto name = info->name;
+  if (name.starts_with("EVAL") || name.starts_with("FCALL")) // a script may use the time or random numbers
+    return certainty::nothing;
+  if (as_blocking(op) && std::ranges::count(single->command.args(), "$") > 0) // resolved at an unknown index
+    return certainty::nothing;
+  const bool depends_on_time =
+      name.ends_with("TTL") || name == "XPENDING" || name == "XINFO CONSUMERS" || name == "TIME";
+  return depends_on_time || name.find("RAND") != name.npos ? certainty::reply_type : certainty::whole_reply;
+}
+
+/// RANDOMKEY depends on which expired keys a node has reclaimed.
+bool is_repeatable(const cluster::operation& op) {
+  const auto bytes = cluster::encode_payload({{}, 0, op});
+  return bytes[0].find("randomkey") == std::string_view::npos;
+}
+
+bool is_abandoned(const cluster::operation& op) {
+  const auto* const script = std::get_if<cluster::script_effects>(&op);
+  return script && script->reply == cluster::abandoned_script_error;
+}
+
+/// Adds up the keys one by one, independently of the store's running totals.
+bool exceeds_maxmemory_at(const store::keyspace_state& state, wall_time time) {
+  if (state.limits.maxmemory == 0)
+    return false;
+  auto sum = state.scripts.used_bytes() + state.libraries.used_bytes() + state.users->used_bytes();
+  for (const auto& database : state.databases)
+    for (const auto& [key, item] : database.items())
+      sum += deadline(*item) > std::max(time, state.shared.now) ? database.used_bytes(key.view()) : 0;
+  constexpr std::size_t empty_store_bytes = 64;
+  return std::max(sum, empty_store_bytes) > state.limits.maxmemory;
+}
+
+/// Whether the operation has a DENYOOM command. Scripts are not in the log.
+bool needs_memory(const store::keyspace_state& state, const cluster::operation& op) {
+  const auto is_denyoom = [&](const auto& holder) {
+    const auto* const info = store::find_command(holder.command.args());
+    return info && info->version <= state.version && info->has(store::command_flag::denyoom);
+  };
+  if (const auto* const transaction = std::get_if<cluster::run_transaction>(&op))
+    return std::ranges::any_of(transaction->commands, is_denyoom);
+  const auto* const single = std::get_if<cluster::run_command>(&op);
+  return single && is_denyoom(*single);
+}
+
+class reference_store final : public replay::model {
+ public:
+  reference_store(const std::vector<replica_id>& initial_members,
+                  const std::multimap<log_index, server_history::checksum_sample>& checksums,
+                  const std::vector<replay::observation>& requests)
+      : store_(initial_members), checksums_(checksums) {
+    store_.set_script_host(script_host_);
+    for (const auto& request : requests)
+      if (store::needs_evaluation(request_of(request).operation) &&
+          is_repeatable(request_of(request).operation))
+        scripts_.emplace(request.id, &request);
+  }
+
+  /// A blocking command may fail before it reaches the log, so its error counts as a read.
+  bool is_read(const replay::observation& op) const override {
+    return store::is_read_only(request_of(op).operation) ||
+           (as_blocking(request_of(op).operation) && op.reply && op.reply->starts_with('-'));
+  }
+
+  bool matches(const replay::observation& op) override {
+    const auto level = certainty_of(request_of(op).operation);
+    if (level == certainty::nothing)
+      return true;
+    if (const auto* const blocking = as_blocking(request_of(op).operation))
+      return matches_blocking(op, *blocking);
+    const auto reply = store_.read(request_of(op).database, request_of(op).operation, {}, {}).reply;
+    return level == certainty::whole_reply ? reply == op.reply : reply.front() == op.reply->front();
+  }
+
+  std::optional<std::string> apply(const raft::entry& entry, bool is_retry) override {
+    const auto payload = cluster::decode_payload(entry);
+    if (payload && store_.cluster().is_next_in_session(payload->id) && !is_abandoned(payload->operation))
+      check_effects(entry, payload->id);
+    auto result = apply_and_check_maxmemory(entry, payload);
+    for (auto& event : result.events)
+      if (auto* const published = std::get_if<store::publication>(&event))
+        outcome.publications.push_back(
+            {entry.index, std::move(published->channel), std::move(published->message)});
+    compare_checksums(entry.index);
+    if (result.status != store::blocking_status::done || result.reply.empty() ||
+        (payload && as_blocking(payload->operation) && result.reply.starts_with('-')))
+      return std::nullopt;
+    if (is_retry)
+      outcome.violations.push_back(fmt::format("applied exactly once: entry {} repeats {}", entry.index.value,
+                                               to_string(describe(payload->operation))));
+    return std::move(result.reply);
+  }
+
+  server_history::outcome outcome;
+
+ private:
+  store::result apply_and_check_maxmemory(const raft::entry& entry,
+                                          const std::optional<cluster::log_payload>& payload) {
+    const auto& state = store_.keyspace().state();
+    const bool must_reject =
+        payload && needs_memory(state, payload->operation) && exceeds_maxmemory_at(state, entry.time);
+    // The entry first reclaims hash fields, which frees memory.
+    const bool may_free_first = std::ranges::any_of(state.databases, [&](const auto& database) {
+      return database.has_overdue_fields(std::max(entry.time, state.shared.now));
+    });
+    auto applied = store_.apply(entry, payload, {});
+    const auto& reply = applied.result.reply;
+    const bool is_rejected = reply.starts_with('-') && reply.find(store::oom_error) != reply.npos;
+    const bool is_denied = reply.starts_with("-NOPERM") || reply.starts_with("-NOAUTH"); // checked first
+    if (payload && !applied.is_skipped && !is_denied && is_rejected != must_reject &&
+        (is_rejected || !may_free_first) &&
+        !std::holds_alternative<cluster::script_effects>(payload->operation))
+      outcome.violations.push_back(
+          fmt::format("writes are rejected exactly when maxmemory is exceeded: entry {} was {}",
+                      entry.index.value, is_rejected ? "rejected" : "accepted"));
+    return std::move(applied.result);
+  }
+
+  /// Evaluates a script again, at the position where its effects were committed.
+  void check_effects(const raft::entry& entry, const cluster::write_id& id) {
+    const auto& logged = std::get<client_request>(entry.payload);
+    const auto found = scripts_.find(logged.id);
+    if (found == scripts_.end())
+      return;
+    const auto& request = *found->second;
+    const auto expected = store::replicated_store::speculation(store_).execute(
+        {entry.index, entry.term, entry.time},
+        {logged.id,
+         cluster::encode_payload({id, request_of(request).database, request_of(request).operation, true})});
+    if (expected != logged)
+      outcome.violations.push_back(
+          fmt::format("scripts see the state at their position in the log: entry {} is {}", entry.index.value,
+                      to_string(request.command)));
+  }
+
+  bool matches_blocking(const replay::observation& op, const cluster::run_command& request) {
+    const auto run = [&](blocking_phase phase) {
+      return store_.read(request_of(op).database,
+                         cluster::run_command{request.command, phase, request.caller}, {}, {});
+    };
+    if (op.reply->starts_with("-OOM")) // checked against its entry
+      return true;
+    const auto probe = run(blocking_phase::probe);
+    const bool has_failed = probe.status == store::blocking_status::done && probe.reply.starts_with('-');
+    if (probe.status == store::blocking_status::done && probe.reply == op.reply)
+      return true;
+    if (store::is_read_only(request_of(op).operation))
+      return run(blocking_phase::retry).reply == op.reply;
+    // The write that follows a successful probe can fail too, as when BLMOVE's destination has another type.
+    return probe.status == store::blocking_status::has_data || (has_failed && !op.reply->starts_with("-ERR"));
+  }
+
+  void compare_checksums(log_index index) {
+    const auto [first, last] = checksums_.equal_range(index);
+    if (first == last || has_diverged_)
+      return;
+    const auto expected = store_.checksum();
+    const auto wrong = std::find_if(first, last, [&](const auto& sample) {
+      return sample.second.value != expected || sample.second.used_bytes != store_.keyspace().used_bytes();
+    });
+    has_diverged_ = wrong != last;
+    if (has_diverged_)
+      outcome.violations.push_back(
+          fmt::format("equal checksums at equal indexes: {} differs from a replay of {} entries",
+                      to_string(wrong->second.node), index.value));
+  }
+
+  store::step_counting_host script_host_{simulated_step_time};
+  store::replicated_store store_;
+  std::map<request_id, const replay::observation*> scripts_;
+  const std::multimap<log_index, server_history::checksum_sample>& checksums_;
+  bool has_diverged_ = false;
+};
+
+} // namespace
+
+void server_history::on_requests(const std::string& session, const redis::request_batch& batch) {
+  for (const auto& any : batch.requests)
+    if (const auto* const request = std::get_if<cluster::store_request>(&any)) {
+      // WATCH may follow its read with a write under the same ticket. Only the write appears in the log.
+      if (const auto earlier = by_key_.find(request->key); earlier != by_key_.end())
+        observations_[earlier->second.index].id.mid += " (first part)";
+      by_key_[request->key] = {observations_.size()};
+      observations_.push_back(
+          {.id = {fmt::format("{}/{}", session, request->key.client), std::to_string(request->key.ticket)},
+           .command = describe(request->operation),
+           .call_time = ++logical_clock_,
+           .reply = {},
+           .details = replay::server_request{request->database, request->operation}});
+    } else if (const auto* const cancel = std::get_if<redis::cancel_request>(&any)) {
+      by_key_.erase(cancel->key); // the client has gone, and a late reply is meaningless
+    }
+}
+
+std::string server_history::on_responses(const std::string& session, const redis::response_batch& batch) {
+  for (const auto& any : batch.responses) {
+    const auto* const reply = std::get_if<redis::store_reply>(&any);
+    const auto found = reply ? by_key_.find(reply->key) : by_key_.end();
+    if (found == by_key_.end())
+      continue;
+    if (std::exchange(found->second.has_reply, true))
+      return fmt::format("one reply per request: {} of {}/{} got another", reply->key.ticket, session,
+                         reply->key.client);
+    auto& op = observations_[found->second.index];
+    const auto& bytes = reply->bytes;
+    const bool has_given_up = as_blocking(request_of(op).operation) &&
+                              (bytes == redis::block_timeout_reply || bytes.starts_with("-UNBLOCKED client"));
+    op.has_no_effect = has_given_up || bytes.starts_with("-CLUSTERDOWN");
+    if (op.has_no_effect || bytes.starts_with("-TIMEOUT"))
+      continue;
+    op.return_time = ++logical_clock_;
+    if (!bytes.empty() && !bytes.starts_with("-ERR This command was executed") &&
+        bytes.find("-ERR reply exceeds") == bytes.npos)
+      op.reply = bytes; // otherwise a limit of the node has replaced it
+  }
+  return {};
+}
+
+server_history::outcome server_history::check(std::span<const raft::entry_ptr> log,
+                                              const std::vector<replica_id>& initial_members) const {
+  reference_store model(initial_members, checksums_, observations_);
+  for (auto& violation : replay::check(observations_, log, model))
+    model.outcome.violations.push_back(std::move(violation));
+  return std::move(model.outcome);
+}
+
+} // namespace troupe::testkit

@@ -1,0 +1,53 @@
+#pragma once
+// What the servers of a cluster were asked, what they replied and which states they went through, checked
+// against a replay of the committed log. The replay runs on one store that never restarts and builds every
+// reply.
+
+#include "server/resp/requests.hpp"
+#include "testkit/check/replay/replay.hpp"
+
+#include <map>
+
+namespace troupe::testkit {
+
+class server_history {
+ public:
+  struct checksum_sample {
+    replica_id node;
+    std::uint64_t value = 0;
+    std::size_t used_bytes = 0; ///< derived from the state, and so not part of the checksum
+  };
+  struct logged_publication {
+    log_index index;
+    std::string channel, message;
+  };
+  struct outcome {
+    std::vector<std::string> violations;
+    std::vector<logged_publication> publications; ///< in log order
+  };
+
+  /// @param session  names the incarnation of the client's node
+  void on_requests(const std::string& session, const redis::request_batch& batch);
+  /// Returns a violation, or an empty string.
+  std::string on_responses(const std::string& session, const redis::response_batch& batch);
+  void on_checksum(log_index applied, checksum_sample sample) { checksums_.emplace(applied, sample); }
+
+  /// Checks the replies, their order in real time and the checksums.
+  /// @param log  the committed entries from index 1
+  outcome check(std::span<const raft::entry_ptr> log, const std::vector<replica_id>& initial_members) const;
+
+  const std::vector<replay::observation>& requests() const { return observations_; }
+
+ private:
+  struct position {
+    std::size_t index = 0; ///< in `observations_`
+    bool has_reply = false;
+  };
+
+  std::vector<replay::observation> observations_;
+  std::map<cluster::request_key, position> by_key_; ///< client ids are unique in a simulated cluster
+  std::multimap<log_index, checksum_sample> checksums_;
+  std::int64_t logical_clock_ = 0; ///< orders requests and replies, also within one instant
+};
+
+} // namespace troupe::testkit

@@ -1,0 +1,295 @@
+#include "server/sim/server_process.hpp"
+
+#include "server/actors/router/server_state_machine.hpp"
+#include "server/disk/bootstrap.hpp"
+#include "server/resp/user_directory.hpp"
+#include "server/sim/resp.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace troupe::testkit {
+
+namespace {
+
+constexpr duration poll_interval = std::chrono::milliseconds(200);
+/// In entries. A divergence usually lasts, so a sample need not follow each entry.
+constexpr std::uint64_t checksum_interval = 24;
+
+} // namespace
+
+server_process::server_process(server_cluster& cluster, virtual_node& node)
+    : cluster_(cluster), node_(node), machine_(cluster.machines_.at(node.id.value)),
+      session_(fmt::format("{}.{}", node.id.value, node.incarnation)),
+      link_(cluster.peers_, node.id,
+            {.on_event = std::bind_front(&server_process::on_link_event, this),
+             .on_rejoin_response = std::bind_front(&server_process::finish_rejoin, this),
+             .on_send = [this](replica_id to,
+                               const peer_message& message) { cluster_.check_message(node_, to, message); },
+             .on_bootstrap_response = std::bind_front(&server_process::on_bootstrap_response, this)}) {
+  if (cluster_.settings_.listed_nodes > 0 && disk::must_bootstrap(disk())) {
+    begin_bootstrap();
+    return;
+  }
+  if (node_.member == no_replica) {
+    cluster_.schedule_for(node_.id, cluster_.now(), [this] { poll_join(0, {}); });
+    return;
+  }
+  try {
+    open_directory();
+  } catch (const disk::log_damaged& damage) {
+    // Without injected damage, a crash must never cost a node its id.
+    if (!node_.storage.undo_damage || !disk::mark_damaged(disk(), damage.evidence()))
+      throw;
+    open_directory();
+  }
+}
+
+server_process::~server_process() {
+  cluster_.sockets_.stop_listening(node_.id);
+  if (disk().is_interrupted())
+    link_.lose_power();
+}
+
+void server_process::open_directory() {
+  if (disk::must_rejoin(disk())) {
+    rejoin_ = disk::read_metadata<disk::rejoin_marker>(disk());
+    cluster_.emit_log(node_.id, actors::log_level::warning, "has lost data: " + rejoin_->evidence);
+    return cluster_.schedule_for(node_.id, cluster_.now(), [this] { poll_rejoin(); });
+  }
+  const auto identity = disk::read_identity(disk());
+  if (identity.self != node_.member)
+    cluster_.change_member(node_, identity.self);
+  auto setup = make_setup(identity);
+  auto& system = cluster_.actor_system();
+  try {
+    server_.emplace(actors::server_systems{system, system, system}, std::move(setup));
+  } catch (...) {
+    cluster_.sockets_.stop_listening(node_.id);
+    throw;
+  }
+}
+
+actors::server_setup server_process::make_setup(const disk::log_identity& identity) {
+  const auto& settings = cluster_.settings_;
+  const auto on_socket_event = [this](redis::socket_event event) {
+    server_->receive(std::vector<redis::socket_event>{std::move(event)});
+  };
+  actors::server_setup setup{.self = {identity.self, machine_.name, {}},
+                             .initial_members = identity.cluster,
+                             .session = session_,
+                             .sockets = &cluster_.sockets_.listen(node_.id, on_socket_event),
+                             .link = &link_,
+                             .disk = &cluster_.open_log(node_),
+                             .host = cluster_.make_host(node_),
+                             .hooks = make_hooks(identity),
+                             .clients = {.name = machine_.name, .peer_port = 16'379, .is_durable = true},
+                             .raft = cluster_.next_raft_options(),
+                             .commit_window_bytes = settings.commit_window_bytes,
+                             .after_step = std::bind_front(&server_process::after_step, this)};
+  setup.clients.topology = settings.topology;
+  setup.router.snapshots = {settings.snapshot_after_bytes, settings.snapshot_chunk_bytes};
+  setup.router.request_timeout = settings.timeouts.request;
+  setup.router.response_window_bytes = settings.response_window_bytes;
+  setup.router.max_client_reply_batch_bytes = settings.max_client_reply_batch_bytes;
+  if (settings.max_memory > 0)
+    setup.router.initial_settings = {{"maxmemory", std::to_string(settings.max_memory)}};
+  setup.router.checksum_interval = settings.checksum_interval;
+  setup.cluster_name = machine_.cluster_name;
+  setup.router.script_step_time = simulated_step_time;
+  setup.router.max_command_version = machine_.version;
+  return setup;
+}
+
+actors::server_hooks server_process::make_hooks(const disk::log_identity& identity) {
+  actors::server_hooks hooks;
+  hooks.on_requests = [this](const redis::request_batch& batch) {
+    ++router_inputs_;
+    if (node_.is_alive)
+      cluster_.history_.on_requests(session_, batch);
+  };
+  hooks.on_responses = [this](const redis::response_batch& batch) {
+    if (!node_.is_alive)
+      return;
+    if (auto violation = cluster_.history_.on_responses(session_, batch); !violation.empty())
+      cluster_.add_violation(std::move(violation));
+  };
+  if (node_.incarnation > 1)
+    hooks.load_users = [this] { return machine_.saved_users; };
+  hooks.on_users_changed = [this](const redis::user_directory& users) {
+    if (node_.is_alive)
+      machine_.saved_users = users.replicated();
+  };
+  hooks.on_data_loss = [this, identity](replica_id member, const std::string& evidence) {
+    on_data_loss({member, identity.cluster, identity.cluster_name}, evidence);
+  };
+  hooks.on_members_changed = [this, identity](const std::vector<cluster::peer_info>& members) {
+    try {
+      if (node_.is_alive)
+        disk::save_peer_list(disk(), identity, members);
+    } catch (const disk::disk_error& error) {
+      cluster_.emit_log(node_.id, actors::log_level::warning, error.what());
+    }
+  };
+  return hooks;
+}
+
+void server_process::restart() {
+  if (!std::exchange(node_.is_alive, false))
+    return;
+  cluster_.schedule_for(node_.id, cluster_.now(), [&cluster = cluster_, id = node_.id] {
+    cluster.crash(id);
+    cluster.start(id);
+  });
+}
+
+// ---- joining and rejoining
+
+/// Sends TROUPE JOIN to the other nodes in turn, until one of them succeeds.
+/// @param client  the connection with the pending request; 0 if there is none
+void server_process::poll_join(client_id client, std::string input) {
+  auto& sockets = cluster_.sockets_;
+  constexpr std::string_view success = "*2\r\n:";
+  const bool has_reply = client != 0 && resp::reply_length(input += sockets.receive(client));
+  if (has_reply && input.starts_with(success)) {
+    sockets.disconnect(client);
+    cluster_.change_member(node_,
+                           {static_cast<std::uint16_t>(resp::leading_number(input.substr(success.size())))});
+    cluster_.create_disk(node_);
+    return restart();
+  }
+  if (has_reply && input.find("upgrade it first") != std::string::npos) // as an operator would
+    machine_.version = store::latest_command_version;
+  if (client == 0 || has_reply || !sockets.is_connected(client)) {
+    if (client != 0)
+      sockets.disconnect(client);
+    input.clear();
+    client = sockets.connect(cluster_.ids()[join_attempts_++ % cluster_.ids().size()], host_of(node_.id));
+    sockets.send(client, resp::encode({"TROUPE", "JOIN", machine_.name, host_of(node_.id) + ":16379",
+                                       std::to_string(machine_.version)}));
+  }
+  cluster_.schedule_for(node_.id, cluster_.now() + poll_interval,
+                        [this, client, input] { poll_join(client, input); });
+}
+
+void server_process::poll_rejoin() {
+  if (!rejoin_)
+    return;
+  if (rejoin_->new_id != no_replica) // the last incarnation crashed while it moved its files
+    return finish_rejoin({.new_id = rejoin_->new_id});
+  link_.request_rejoin(rejoin_->identity.self, machine_.name);
+  cluster_.schedule_for(node_.id, cluster_.now() + poll_interval, [this] { poll_rejoin(); });
+}
+
+void server_process::finish_rejoin(const cluster::rejoin_response& response) {
+  if (!rejoin_ || !node_.is_alive || (response.new_id == no_replica && !response.was_removed))
+    return;
+  auto marker = *std::exchange(rejoin_, std::nullopt);
+  const auto stop = cluster_.make_host(node_).fatal;
+  if (response.was_removed)
+    return stop("this node was removed from its cluster");
+  marker.new_id = response.new_id;
+  try {
+    disk::complete_rejoin(disk(), marker, small_segments);
+    restart();
+  } catch (const disk::disk_error& error) {
+    stop(error.what());
+  }
+}
+
+void server_process::on_data_loss(disk::log_identity identity, const std::string& evidence) {
+  if (!node_.is_alive)
+    return;
+  if (!cluster_.has_lost_storage(node_.member))
+    cluster_.add_violation(
+        fmt::format("no false report of data loss: {}: {}", to_string(node_.id), evidence));
+  try {
+    disk::write_metadata(disk(), disk::rejoin_marker{std::move(identity), evidence});
+    restart();
+  } catch (const disk::disk_error& error) {
+    cluster_.make_host(node_).fatal(error.what());
+  }
+}
+
+// ---- input from peers
+
+void server_process::on_link_event(cluster::link_event event) {
+  if (const auto* const requested = std::get_if<cluster::bootstrap_requested>(&event);
+      requested && bootstrap_)
+    return link_.respond_to_bootstrap(bootstrap_->respond(requested->request));
+  if (!server_ || !node_.is_alive)
+    return;
+  if (node_.is_suspended(node_thread::raft) || !socket_buffer_.empty()) {
+    socket_buffer_.emplace_back(std::move(event), trace::current);
+    return;
+  }
+  deliver(std::move(event));
+}
+
+void server_process::deliver(cluster::link_event event) {
+  router_inputs_ += std::holds_alternative<raft::received>(event) ? 0 : 1;
+  if (const auto* const received = std::get_if<raft::received>(&event))
+    cluster_.stickiness_checker().on_receive(node_.member, *received);
+  else if (const auto* const closed = std::get_if<cluster::peer_disconnected>(&event))
+    cluster_.stickiness_checker().on_connection_closed(node_.member, closed->peer);
+  std::vector<cluster::link_event> events;
+  events.push_back(std::move(event));
+  server_->receive(std::move(events));
+}
+
+void server_process::read_queued_input() {
+  constexpr std::size_t events_per_read = 16;
+  const auto& node = node_; // the server may crash while it runs, which destroys this object
+  while (node.process && !node.is_suspended(node_thread::raft) && !socket_buffer_.empty()) {
+    for (std::size_t i = 0; i < events_per_read && !socket_buffer_.empty(); ++i) {
+      const trace::context_scope arrival(socket_buffer_.front().second);
+      deliver(std::move(socket_buffer_.front().first));
+      socket_buffer_.pop_front();
+    }
+    cluster_.run_until_idle();
+  }
+}
+
+// ---- checks
+
+std::uint64_t server_process::checksum() const { return state().checksum(); }
+
+void server_process::after_step(const raft::core& core, const raft::effects& effects) {
+  cluster_.after_step(node_, core, effects);
+  if (!effects.install_snapshot)
+    return;
+  machine_.skipped.emplace_back(state().applied(), effects.install_snapshot->last_index);
+  next_checksum_ = std::min(next_checksum_, effects.install_snapshot->last_index);
+}
+
+void server_process::on_idle() {
+  if (!server_ || !node_.is_alive)
+    return;
+  check_mailboxes();
+  if (state().loading()) // the keys are missing meanwhile
+    return;
+  if (state().applied() >= next_checksum_)
+    sample_checksum();
+}
+
+void server_process::sample_checksum() {
+  if (!state().is_version_unsupported() && !state().loading())
+    cluster_.history_.on_checksum(state().applied(), {node_.id, checksum(), state().keyspace().used_bytes()});
+  next_checksum_ = state().applied() + checksum_interval;
+}
+
+/// While the router stalls, the rest of the cluster keeps committing. Only credit bounds what Raft sends to
+/// it.
+void server_process::check_mailboxes() {
+  constexpr std::size_t timers_and_role_changes = 32;
+  const auto queued = server_->depths().router;
+  const auto max_commits = cluster_.settings_.commit_window_bytes / raft::entry_overhead_bytes;
+  if (queued == 0)
+    router_inputs_ = 0;
+  else if (queued > router_inputs_ + max_commits + timers_and_role_changes)
+    cluster_.add_violation(fmt::format("bounded mailboxes: {} messages are queued for the router of {}",
+                                       queued, to_string(node_.id)));
+}
+
+} // namespace troupe::testkit

@@ -1,0 +1,91 @@
+#include "server/sim/server_chaos.hpp"
+#include "testkit/cluster/chaos/random_values.hpp"
+
+#include <fmt/format.h>
+
+#include <array>
+
+namespace troupe::testkit::chaos {
+
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr std::array<std::string_view, 18> workload_names{
+    "pipeline",       "local commands", "counter",       "lock",
+    "read and write", "watch",          "scripts",       "produce",
+    "consume",        "wait forever",   "pause clients", "publish",
+    "subscribe",      "cache",          "slow reader",   "oversized command",
+    "permissions",    "disconnect"};
+static_assert(workload_names.size() == static_cast<std::size_t>(workload_kind::disconnect) + 1);
+
+class redis_server final : public target {
+ public:
+  bool is_server() const override { return true; }
+
+  void choose_setup(random_source& rng, schedule& plan) const override {
+    set_random_server_setup(rng, plan);
+    plan.setup.durable = true;
+    plan.request_timeout = settings_of(plan).timeouts.request;
+    plan.fault_phase = uniform(rng, 2s, 12s);
+  }
+  /// Servers have more kinds of faults than replicas. At the same rates they would rarely be available.
+  std::uint64_t choose_fault_limit(random_source& rng, fault_kind kind, const schedule& plan) const override {
+    switch (kind) {
+    case fault_kind::slow_fsync:
+      return 0; // always persistent
+    case fault_kind::startup_clock:
+    case fault_kind::rollback:
+      return one_of<std::uint64_t>(rng, {0, 0, 1});
+    case fault_kind::upgrade:
+      return settings_of(plan).version == store::latest_command_version ? 0 : 4 * plan.setup.replicas;
+    case fault_kind::crash:
+    case fault_kind::partition:
+    case fault_kind::one_way:
+      return one_of<std::uint64_t>(rng, {0, 0, 1, 3, 10});
+    default:
+      return one_of<std::uint64_t>(rng, {0, 0, 0, 1, 4});
+    }
+  }
+  std::vector<planned_request> choose_requests(random_source& rng, const schedule& plan) const override {
+    return random_server_requests(rng, plan);
+  }
+
+  std::unique_ptr<cluster_driver> make_driver(const schedule& plan, trace::recorder* recorder,
+                                              note_logger log) const override {
+    return make_server_driver(plan, recorder, std::move(log));
+  }
+  std::string describe(const schedule& plan) const override {
+    const auto& server = settings_of(plan);
+    const auto start = server.listed_nodes > 0
+                           ? fmt::format("{} in --initial-cluster", server.listed_nodes)
+                           : fmt::format("{} at first", server.is_bootstrapped ? 1 : plan.setup.replicas);
+    return fmt::format(
+        "{} servers ({}) of version {}; {} faults and {} requests in {:.3f} s\n"
+        "election timeout {:.3f} s, heartbeat {:.3f} s, request timeout {:.3f} s, maxmemory {}\n"
+        "network latency {} to {} us, storage latency {} us; snapshot after {} bytes",
+        plan.setup.replicas, start, server.version, plan.faults.size(), plan.requests.size(),
+        in_seconds(plan.fault_phase), in_seconds(server.timeouts.election),
+        in_seconds(server.timeouts.heartbeat), in_seconds(server.timeouts.request), server.max_memory,
+        plan.setup.network.delay.count() / 1000,
+        (plan.setup.network.delay + plan.setup.network.jitter).count() / 1000,
+        plan.setup.storage_latency.count() / 1000, server.snapshot_after_bytes);
+  }
+  std::string describe(const planned_request& request) const override {
+    const auto& workload = workload_of(request);
+    auto text = fmt::format("{} on {}", workload_names.at(static_cast<std::size_t>(workload.kind)),
+                            to_string(request.to));
+    for (const auto& next : workload.pipeline)
+      text += fmt::format("{} {}", &next == &workload.pipeline.front() ? ':' : ';', to_string(next));
+    return text;
+  }
+};
+
+} // namespace
+
+const target& server_target() {
+  static const redis_server instance;
+  return instance;
+}
+
+} // namespace troupe::testkit::chaos

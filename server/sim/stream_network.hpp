@@ -1,0 +1,51 @@
+#pragma once
+// Ordered connections, like TCP's, over a virtual_network. Data is delayed behind earlier data, and is lost
+// only when its connection breaks.
+
+#include "testkit/cluster/virtual_cluster.hpp"
+#include "testkit/cluster/virtual_network.hpp"
+
+namespace troupe::testkit {
+
+/// One direction of a connection.
+struct stream {
+  replica_id from, to; ///< nodes, or `first_client`
+  instant last_arrival{};
+};
+
+class stream_network {
+ public:
+  static constexpr duration tcp_timeout = std::chrono::seconds(4);
+
+  /// @param recorder  may be null
+  stream_network(virtual_cluster& cluster, random_source rng, trace::recorder* recorder);
+  stream_network(const stream_network&) = delete;
+  stream_network& operator=(const stream_network&) = delete;
+
+  virtual_network& links() { return links_; }
+  void on_delivery_status(virtual_network::status_hook hook) { on_status_ = std::move(hook); }
+
+  /// Schedules `deliver`, and returns false instead if the connection breaks: the network has lost the data,
+  /// or would delay it beyond TCP's timeout. Between nodes, data may arrive twice in a row.
+  /// @param type  labels the data in a trace
+  bool send(stream& connection, std::string_view type, std::string_view bytes,
+            const std::function<void(std::string)>& deliver);
+  /// Calls `callback` after all data that was sent on the connection has arrived.
+  void after_data(const stream& connection, std::function<void()> callback);
+  /// When the last data in flight arrives.
+  instant last_arrival() const { return last_arrival_; }
+
+ private:
+  std::string label_of(replica_id id) const;
+
+  virtual_cluster& cluster_;
+  trace::recorder* recorder_;
+  virtual_network links_;
+  virtual_network::status_hook on_status_;
+  // The outcome of the `send` in progress.
+  delivery_status status_ = delivery_status::sent;
+  std::vector<std::pair<instant, std::string>> copies_;
+  instant last_arrival_{};
+};
+
+} // namespace troupe::testkit

@@ -1,0 +1,148 @@
+#include "server/sim/trace_replay.hpp"
+
+#include "server/sim/observed_request.hpp"
+#include "server/sim/read_operation.hpp"
+#include "server/store/operations.hpp"
+#include "server/store/replicated_store.hpp"
+
+#include <map>
+#include <set>
+
+namespace troupe::trace {
+
+namespace {
+
+/// Keeps the index of a damaged trace in range.
+cluster::database_index database_of(const value& object) {
+  return static_cast<cluster::database_index>(object["database"].number() % cluster::database_count);
+}
+
+/// The command of a log entry, as Raft replicated it.
+command logged_command(const value& request) {
+  auto args = read_command(request["command"]);
+  if (!request.has("write"))
+    return args;
+  const auto& write = request["write"];
+  return cluster::encode_payload({{write["session"].text, write["sequence"].number()},
+                                  database_of(write),
+                                  read_operation(write["operation"]).value_or(cluster::run_command{args})});
+}
+
+/// Whether the reply to a blocking command has no counterpart in a replay: the command timed out or was
+/// unblocked, or it is a read whose ids were resolved at an unknown time.
+bool is_unverifiable(const replay::observation& op, std::string_view reply) {
+  const auto& operation = request_of(op).operation;
+  const auto* const single = std::get_if<cluster::run_command>(&operation);
+  return single && single->phase != cluster::blocking_phase::non_blocking &&
+         (store::is_read_only(operation) || reply == "*-1\r\n" || reply.starts_with('-'));
+}
+
+/// Infers a server's initial members: the nodes that open a session before the first join.
+std::vector<replica_id> initial_members_of(const std::vector<raft::entry_ptr>& log) {
+  std::set<replica_id> members;
+  for (const auto& entry : log) {
+    const auto payload = cluster::decode_payload(*entry);
+    if (!payload)
+      continue;
+    if (const auto* const open = std::get_if<cluster::open_session>(&payload->operation))
+      members.insert(open->member);
+    if (std::holds_alternative<cluster::add_member>(payload->operation))
+      break;
+  }
+  return members.empty() ? std::vector{replica_id{1}} : std::vector(members.begin(), members.end());
+}
+
+/// A server's state, whose sessions detect retries.
+struct server_model final : replay::model {
+  explicit server_model(const std::vector<replica_id>& initial_members) : state(initial_members) {}
+
+  bool is_read(const replay::observation& op) const override {
+    return store::is_read_only(request_of(op).operation);
+  }
+  bool matches(const replay::observation& op) override {
+    return state.read(request_of(op).database, request_of(op).operation, {}, {}).reply == op.reply;
+  }
+  std::optional<std::string> apply(const raft::entry& entry, bool) override {
+    auto outcome = state.apply(entry, cluster::decode_payload(entry), {}).result;
+    if (outcome.status != store::blocking_status::done || outcome.reply.empty())
+      return std::nullopt;
+    return std::move(outcome.reply);
+  }
+
+  store::replicated_store state;
+};
+
+/// Completes a client history with what only a server's records contain: operations, RESP and log payloads.
+class server_records {
+ public:
+  server_records(const timeline& timeline, const client_history& observed)
+      : observations(observed.observations), log(observed.log) {
+    for (auto& op : observations) {
+      op.reply.reset();
+      by_id_.emplace(op.id, &op);
+    }
+    for (const auto& record : timeline.records()) {
+      for (const auto& request : requests_in(record))
+        add_request(request, request);
+      for (const auto& reply : replies_in(record))
+        add_reply(reply);
+      if (record.type == "committed" && record.to == "router")
+        add_entries(parse(record.content));
+    }
+    for (auto& op : observations)
+      complete(op);
+  }
+
+  std::vector<replay::observation> observations;
+  std::vector<raft::entry_ptr> log;
+
+ private:
+  replay::observation* find(const value& id) {
+    const auto found = by_id_.find({id["client"].text, id["MID"].text});
+    return found == by_id_.end() ? nullptr : found->second;
+  }
+  void add_request(const value& request, const value& details) {
+    if (auto* const op = find(request["id"]); op && !op->details.has_value())
+      op->details = replay::server_request{
+          database_of(details),
+          read_operation(details["operation"]).value_or(cluster::run_command{op->command})};
+  }
+  void add_reply(const value& reply) {
+    if (auto* const op = find(reply["id"]); op && !op->reply && reply["type"].text == "client_ok")
+      op->reply = reply["bytes"].text;
+  }
+  void add_entries(const value& commit) {
+    for (const auto& item : commit["entries"].items) {
+      const auto& request = item["payload"];
+      if (next_entry_ == log.size() || item["index"].number() != log[next_entry_]->index.value)
+        continue;
+      auto entry = *log[next_entry_];
+      if (auto* const logged = std::get_if<client_request>(&entry.payload)) {
+        add_request(request, request["write"]);
+        logged->command = logged_command(request);
+      }
+      log[next_entry_++] = std::make_shared<raft::entry>(std::move(entry));
+    }
+  }
+  static void complete(replay::observation& op) {
+    if (!op.details.has_value()) // the trace is damaged
+      op.details = replay::server_request{0, cluster::run_command{op.command}};
+    if (op.reply && is_unverifiable(op, *op.reply)) {
+      op.reply.reset();
+      op.return_time = replay::observation::never_returned;
+    }
+  }
+
+  std::map<request_id, replay::observation*> by_id_;
+  std::size_t next_entry_ = 0;
+};
+
+} // namespace
+
+std::vector<std::string> replay_server_log(const timeline& timeline, const client_history& observed) {
+  const server_records records(timeline, observed);
+  server_model model(initial_members_of(records.log));
+  return replay::check(records.observations, records.log, model);
+}
+
+} // namespace troupe::trace

@@ -1,0 +1,12 @@
+#pragma once
+// Checks the replies in a server's trace by replaying the log entries in it.
+
+#include "testkit/check/trace/client_history.hpp"
+
+namespace troupe::trace {
+
+/// A `log_replay`. Returns one message per mismatching reply.
+/// @param observed  the result of `history_of(timeline)`
+std::vector<std::string> replay_server_log(const timeline& timeline, const client_history& observed);
+
+} // namespace troupe::trace

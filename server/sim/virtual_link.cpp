@@ -1,0 +1,211 @@
+#include "server/sim/virtual_link.hpp"
+
+#include "server/peer/frames.hpp"
+#include "server/sim/virtual_sockets.hpp"
+
+#include <algorithm>
+
+namespace troupe::testkit {
+
+namespace {
+
+constexpr std::uint16_t peer_port = 16'379;
+
+std::string peer_address(replica_id node) { return fmt::format("{}:{}", host_of(node), peer_port); }
+
+std::string_view type_of(const network::frame& message) {
+  const auto name = [](const auto& alternative) { return alternative.type_name; };
+  if (const auto* const raft = std::get_if<network::raft_frame>(&message))
+    return std::visit(name, raft->message);
+  if (const auto* const router = std::get_if<network::router_frame>(&message))
+    return std::visit(name, router->message);
+  return std::visit(name, message);
+}
+
+/// Returns nullopt for a frame that a real connection would reject.
+std::optional<network::frame> decode(std::string_view bytes, std::string& error) {
+  return network::decode_frame(bytes.substr(sizeof(network::frame_length)), error);
+}
+
+bool is_removed_notice(const network::frame& message) {
+  const auto* const router = std::get_if<network::router_frame>(&message);
+  return router && std::holds_alternative<cluster::removed_notice>(router->message);
+}
+
+} // namespace
+
+std::vector<cluster::listed_member> initial_cluster(std::size_t count) {
+  std::vector<cluster::listed_member> list;
+  for (std::size_t n = 0; n < count; ++n)
+    list.push_back({fmt::format("server-{}", n), peer_address(replica_id{static_cast<std::uint16_t>(n)})});
+  std::ranges::sort(list, {}, &cluster::listed_member::name);
+  return list;
+}
+
+virtual_link::virtual_link(peer_connections& connections, replica_id node, callbacks handlers)
+    : connections_(connections), cluster_(connections.cluster), node_(node), callbacks_(std::move(handlers)) {
+  connections_.links[node_] = this;
+}
+
+virtual_link::~virtual_link() {
+  connections_.links.erase(node_);
+  for (const auto other : cluster_.ids())
+    disconnect(other);
+}
+
+std::string virtual_link::describe(std::string_view bytes) {
+  std::string error;
+  const auto message = decode(bytes, error);
+  return message ? fmt::format("{} ({} bytes)", type_of(*message), bytes.size()) : error;
+}
+
+// ---- sending
+
+template <class Frame>
+void virtual_link::transmit(replica_id node, Frame message) {
+  if (!cluster_.is_alive(node_) || node == node_ || !connections_.links.contains(node))
+    return;
+  const network::frame whole(std::move(message));
+  std::string bytes;
+  network::append_frame(bytes, whole);
+  auto& outbound = connection(node_, node);
+  const auto deliver = [&links = connections_.links, &outbound, &cluster = cluster_, resets = outbound.resets,
+                        member = cluster_.member_of(node_),
+                        incarnation = cluster_.incarnation(node)](const std::string& data) {
+    const auto receiver = links.find(outbound.data.to);
+    if (receiver != links.end() && outbound.resets == resets &&
+        cluster.incarnation(receiver->first) == incarnation)
+      receiver->second->receive(outbound.data.from, member, data);
+  };
+  if (!connections_.network.send(outbound.data, type_of(whole), bytes, deliver))
+    disconnect(node);
+  else if (!std::exchange(outbound.is_established, true))
+    ++outbound.generation;
+}
+
+void virtual_link::send(replica_id to, peer_message message) {
+  if (cluster_.is_alive(node_))
+    callbacks_.on_send(to, message);
+  transmit(cluster_.node_of(to), network::raft_frame{std::move(message)});
+}
+
+void virtual_link::send(replica_id to, cluster::message message) {
+  transmit(cluster_.node_of(to), network::router_frame{std::move(message)});
+}
+
+void virtual_link::send(replica_id to, cluster::notice notice) {
+  std::visit([&](auto& payload) { transmit(cluster_.node_of(to), std::move(payload)); }, notice);
+}
+
+void virtual_link::broadcast(const cluster::status_report& status, const state_checksum& checksum) {
+  for (const auto& peer : peers_) {
+    send(peer.id, cluster::notice(status));
+    if (checksum.index != log_index{})
+      send(peer.id, cluster::notice(checksum));
+  }
+}
+
+void virtual_link::request_rejoin(replica_id member, const std::string& name) {
+  for (const auto node : cluster_.ids())
+    transmit(node, network::rejoin_request{{network::peer_protocol_version, {}, member, name, peer_port}});
+}
+
+void virtual_link::respond_to_rejoin(replica_id requester, const cluster::rejoin_response& response) {
+  transmit(cluster_.node_of(requester), response);
+}
+
+void virtual_link::request_bootstrap(const std::string& address, const std::string& name,
+                                     const cluster::bootstrap_request& request) {
+  network::bootstrap_hello message;
+  message.sender.name = name;
+  message.request = request;
+  for (const auto node : cluster_.ids())
+    if (peer_address(node) == address)
+      transmit(node, message);
+}
+
+void virtual_link::respond_to_bootstrap(const cluster::bootstrap_response& response) {
+  if (const auto requester = bootstrapping_.find(response.requester); requester != bootstrapping_.end())
+    transmit(requester->second, response);
+}
+
+// ---- receiving
+
+void virtual_link::set_peers(const std::vector<cluster::peer_info>& peers) {
+  peers_ = peers;
+  for (const auto& peer : peers)
+    last_id_ = std::max(last_id_, peer.id);
+}
+
+bool virtual_link::is_former_member(replica_id member) const {
+  return !peers_.empty() && member <= last_id_ &&
+         std::ranges::find(peers_, member, &cluster::peer_info::id) == peers_.end();
+}
+
+void virtual_link::receive(replica_id node, replica_id member, std::string_view bytes) {
+  std::string error;
+  auto message = decode(bytes, error);
+  if (!message)
+    return cluster_.add_violation(
+        fmt::format("peer messages are valid: from {}: {}", to_string(member), error));
+  if (const auto* const request = std::get_if<network::rejoin_request>(&*message))
+    return callbacks_.on_event(
+        cluster::rejoin_requested{{request->sender.id, request->sender.name, peer_address(node)}});
+  if (const auto* const response = std::get_if<cluster::rejoin_response>(&*message))
+    return callbacks_.on_rejoin_response(*response);
+  if (const auto* const hello = std::get_if<network::bootstrap_hello>(&*message)) {
+    bootstrapping_[hello->request.directory] = node;
+    return callbacks_.on_event(
+        cluster::bootstrap_requested{{hello->sender.name, peer_address(node)}, hello->request});
+  }
+  if (const auto* const response = std::get_if<cluster::bootstrap_response>(&*message))
+    return callbacks_.on_bootstrap_response(peer_address(node), *response);
+  if (is_former_member(member) && !is_removed_notice(*message)) {
+    if (cluster_.member_of(node) == member)
+      send(member, cluster::message(cluster::removed_notice{"this node was removed from the cluster"}));
+    return;
+  }
+  std::visit(
+      [&]<class Frame>(Frame& payload) {
+        if constexpr (std::is_same_v<Frame, network::raft_frame>)
+          callbacks_.on_event(raft::received{member, std::move(payload.message)});
+        else if constexpr (std::is_same_v<Frame, network::router_frame>)
+          callbacks_.on_event(cluster::from_peer{member, std::move(payload.message)});
+        else if constexpr (std::is_constructible_v<cluster::notice, Frame>)
+          callbacks_.on_event(cluster::notice_received{member, peer_address(node), std::move(payload)});
+      },
+      *message);
+}
+
+// ---- connections
+
+peer_connections::connection& virtual_link::connection(replica_id from, replica_id to) const {
+  return connections_.by_endpoints.try_emplace({from, to}, peer_connections::connection{{from, to}})
+      .first->second;
+}
+
+/// The receiver notices after the data in flight. If no packet can reach it, it notices when its keepalive
+/// times out, unless a new connection has replaced this one by then.
+void virtual_link::disconnect(replica_id to) const {
+  auto& broken = connection(node_, to);
+  if (!std::exchange(broken.is_established, false) || cluster_.member_of(node_) == no_replica)
+    return;
+  const auto notify = [&links = connections_.links, to, member = cluster_.member_of(node_)] {
+    if (const auto receiver = links.find(to); receiver != links.end())
+      receiver->second->callbacks_.on_event(cluster::peer_disconnected{member});
+  };
+  if (has_power_ && !connections_.network.links().is_cut(node_, to))
+    return connections_.network.after_data(broken.data, notify);
+  cluster_.schedule_at(cluster_.now() + stream_network::tcp_timeout,
+                       [notify, &broken, generation = broken.generation] {
+                         if (broken.generation == generation)
+                           notify();
+                       });
+}
+
+void virtual_link::reset_connection(replica_id to) {
+  ++connection(node_, to).resets;
+  disconnect(to);
+}
+
+} // namespace troupe::testkit

@@ -1,0 +1,87 @@
+#pragma once
+// The peer connections of simulated servers. Messages travel as the frames of server/peer/frames.hpp.
+// Handshakes and address discovery are not simulated: a message reaches the node that has the receiver's id.
+
+#include "server/cluster/cluster_link.hpp"
+#include "server/sim/stream_network.hpp"
+
+#include <map>
+
+namespace troupe::testkit {
+
+class virtual_link;
+
+/// The names and peer addresses of the first `count` nodes, sorted by name.
+std::vector<cluster::listed_member> initial_cluster(std::size_t count);
+
+/// What the links of one cluster share.
+struct peer_connections {
+  struct connection {
+    stream data;
+    std::uint64_t resets = 0; ///< data sent before a reset does not arrive
+    bool is_established = false;
+    std::uint64_t generation = 0; ///< how often it has been established
+  };
+
+  virtual_cluster& cluster;
+  stream_network& network;
+  std::map<replica_id, virtual_link*> links{};                            ///< by node
+  std::map<std::pair<replica_id, replica_id>, connection> by_endpoints{}; ///< by sending and receiving node
+};
+
+/// Belongs to one incarnation of a node.
+class virtual_link final : public cluster::cluster_link {
+ public:
+  struct callbacks {
+    std::function<void(cluster::link_event)> on_event;
+    std::function<void(const cluster::rejoin_response&)> on_rejoin_response;
+    std::function<void(replica_id to, const peer_message&)> on_send;
+    std::function<void(const std::string& address, const cluster::bootstrap_response&)> on_bootstrap_response;
+  };
+
+  virtual_link(peer_connections& connections, replica_id node, callbacks handlers);
+  /// Closes the connections. What was sent still arrives.
+  ~virtual_link() override;
+  virtual_link(const virtual_link&) = delete;
+  virtual_link& operator=(const virtual_link&) = delete;
+
+  void send(replica_id to, peer_message message) override;
+  void send(replica_id to, cluster::message message) override;
+  void send(replica_id to, cluster::notice notice) override;
+  void broadcast(const cluster::status_report& status, const state_checksum& checksum) override;
+  void respond_to_rejoin(replica_id requester, const cluster::rejoin_response& response) override;
+  void respond_to_bootstrap(const cluster::bootstrap_response& response) override;
+  void set_peers(const std::vector<cluster::peer_info>& peers) override;
+  std::map<replica_id, cluster::traffic_stats> traffic() const override { return {}; }
+
+  /// Asks every other node to replace this member.
+  void request_rejoin(replica_id member, const std::string& name);
+  void request_bootstrap(const std::string& address, const std::string& name,
+                         const cluster::bootstrap_request& request);
+  /// Breaks the connection on which this node sends to another, and loses the data in flight.
+  void reset_connection(replica_id to);
+  /// From now on, the peers notice a closed connection only by a timeout.
+  void lose_power() { has_power_ = false; }
+
+  /// The type of the message in an encoded frame.
+  static std::string describe(std::string_view bytes);
+
+ private:
+  template <class Frame>
+  void transmit(replica_id node, Frame message);
+  void receive(replica_id node, replica_id member, std::string_view bytes);
+  bool is_former_member(replica_id member) const;
+  peer_connections::connection& connection(replica_id from, replica_id to) const;
+  void disconnect(replica_id to) const;
+
+  peer_connections& connections_;
+  virtual_cluster& cluster_;
+  replica_id node_;
+  callbacks callbacks_;
+  std::vector<cluster::peer_info> peers_;
+  std::map<cluster::directory_id, replica_id> bootstrapping_; ///< the nodes that have sent requests
+  replica_id last_id_{0};                                     ///< the highest id in any list of peers
+  bool has_power_ = true;
+};
+
+} // namespace troupe::testkit

@@ -1,0 +1,154 @@
+#include "server/sim/virtual_sockets.hpp"
+
+#include <fmt/format.h>
+
+#include <utility>
+
+namespace troupe::testkit {
+
+namespace {
+
+/// What the kernels on both sides buffer of a server's output. Small, so that ordinary replies can fill it.
+constexpr std::size_t socket_buffer_bytes = 4 << 10;
+
+} // namespace
+
+std::string host_of(replica_id node) { return fmt::format("10.0.0.{}", node.value + 1); }
+
+// ---- the client's side
+
+client_id virtual_sockets::connect(replica_id node, const std::string& host) {
+  const auto sequence = sockets_.size() + 1;
+  const auto client = redis::make_client_id(sequence, cluster_.member_of(node));
+  auto& connection =
+      sockets_.emplace(client, socket{{first_client, node}, {node, first_client}}).first->second;
+  if (const auto listener = listeners_.find(node); listener != listeners_.end()) {
+    connection.is_open = connection.is_connected = true;
+    listener->second(redis::socket_opened{.client = client,
+                                          .address = fmt::format("{}:{}", host, 10'000 + sequence % 50'000),
+                                          .local_address = host_of(node) + ":6379",
+                                          .has_certificate = true}); // remote clients need that or a password
+  }
+  return client;
+}
+
+void virtual_sockets::send(client_id client, std::string_view bytes) {
+  auto& connection = sockets_.at(client);
+  const auto deliver = [this, client, &connection](const std::string& data) {
+    if (connection.has_input_ended)
+      return;
+    connection.input += data;
+    complete_operations(client);
+  };
+  if (connection.is_connected && !network_.send(connection.to_server, "commands", bytes, deliver))
+    reset(client);
+}
+
+std::string virtual_sockets::receive(client_id client) {
+  auto& connection = sockets_.at(client);
+  connection.unread_bytes -= connection.output.size();
+  if (connection.is_writing) // actors run only in a step, and the caller may be outside of one
+    cluster_.schedule_at(cluster_.now(), [] {});
+  complete_operations(client);
+  return std::exchange(connection.output, {});
+}
+
+void virtual_sockets::on_readable(client_id client, std::function<void()> callback) {
+  sockets_.at(client).on_readable = std::move(callback);
+}
+
+void virtual_sockets::disconnect(client_id client) {
+  auto& connection = sockets_.at(client);
+  connection.is_connected = false;
+  network_.after_data(connection.to_server, [this, client, &connection] {
+    connection.has_input_ended = true;
+    complete_operations(client);
+  });
+}
+
+void virtual_sockets::notify(const socket& connection) {
+  if (const auto callback = connection.on_readable) // a copy, because it may remove itself
+    callback();
+}
+
+void virtual_sockets::end_output(client_id client) {
+  auto& connection = sockets_.at(client);
+  if (std::exchange(connection.is_connected, false))
+    notify(connection);
+}
+
+/// Breaks the connection in both directions. Data in flight is lost.
+void virtual_sockets::reset(client_id client) {
+  sockets_.at(client).has_input_ended = true;
+  cluster_.schedule_at(cluster_.now(), [this, client] {
+    complete_operations(client);
+    end_output(client);
+  });
+}
+
+// ---- the server's side
+
+redis::client_sockets& virtual_sockets::listen(replica_id node, event_handler handler) {
+  listeners_[node] = std::move(handler);
+  return *this;
+}
+
+void virtual_sockets::stop_listening(replica_id node) {
+  listeners_.erase(node);
+  for (const auto& [client, connection] : sockets_)
+    if (connection.to_server.to == node)
+      close(client);
+}
+
+void virtual_sockets::read(client_id client) {
+  sockets_.at(client).is_reading = true;
+  complete_operations(client);
+}
+
+bool virtual_sockets::write(client_id client, std::string& bytes) {
+  auto& connection = sockets_.at(client);
+  if (!connection.is_open || !cluster_.is_alive(connection.to_server.to))
+    return false;
+  const auto deliver = [&connection](const std::string& data) {
+    if (!connection.is_connected)
+      return;
+    connection.output += data;
+    notify(connection);
+  };
+  connection.unread_bytes += bytes.size();
+  if (!connection.has_input_ended && !network_.send(connection.to_client, "replies", bytes, deliver))
+    reset(client);
+  if (!connection.has_input_ended && connection.unread_bytes <= socket_buffer_bytes)
+    return true;
+  connection.is_writing = true;
+  complete_operations(client);
+  return false;
+}
+
+void virtual_sockets::close(client_id client) {
+  if (auto& connection = sockets_.at(client); std::exchange(connection.is_open, false))
+    network_.after_data(connection.to_client, [this, client] { end_output(client); });
+}
+
+/// Completes the server's read and write if they can proceed.
+void virtual_sockets::complete_operations(client_id client) {
+  auto& connection = sockets_.at(client);
+  if (!connection.is_open)
+    return;
+  const auto& report = listeners_.at(connection.to_server.to);
+  if (connection.is_writing &&
+      (connection.has_input_ended || connection.unread_bytes <= socket_buffer_bytes)) {
+    connection.is_writing = false;
+    report(redis::socket_written{client, connection.has_input_ended});
+  }
+  auto& input = connection.input;
+  if (!connection.is_reading || (input.empty() && !connection.has_input_ended))
+    return;
+  connection.is_reading = false;
+  const auto size = !input.empty() && rng_.bernoulli(0.2) ? 1 + rng_.below(input.size()) : input.size();
+  redis::socket_read event{client, input.substr(0, size), input.empty()};
+  input.erase(0, size);
+  report(std::move(event));
+}
+
+} // namespace troupe::testkit

@@ -1,0 +1,77 @@
+#pragma once
+// The client connections of all servers in a cluster. A server receives its input in random fragments, and
+// its writes stall while the client does not read.
+
+#include "server/resp/client_sockets.hpp"
+#include "server/sim/stream_network.hpp"
+
+#include <map>
+
+namespace troupe::testkit {
+
+using redis::client_id;
+
+class virtual_sockets final : private redis::client_sockets {
+ public:
+  using event_handler = std::function<void(redis::socket_event)>;
+
+  virtual_sockets(virtual_cluster& cluster, stream_network& network, random_source rng)
+      : cluster_(cluster), network_(network), rng_(std::move(rng)) {}
+
+  // ---- the client's side
+
+  /// If the node does not accept connections, the socket is closed from the start.
+  /// @param host  the client's IP address
+  client_id connect(replica_id node, const std::string& host = "10.0.1.1");
+  void send(client_id client, std::string_view bytes);
+  /// Returns the bytes that have arrived since the last call.
+  std::string receive(client_id client);
+  /// False once nothing more will arrive.
+  bool is_connected(client_id client) const { return sockets_.at(client).is_connected; }
+  /// Called, outside of any actor, when data arrives or the connection ends. Null removes the callback.
+  void on_readable(client_id client, std::function<void()> callback);
+  void disconnect(client_id client);
+
+  // ---- the server's side
+
+  /// The result stays valid as long as this object.
+  redis::client_sockets& listen(replica_id node, event_handler handler);
+  /// Closes all connections of the node. What it has already written still arrives.
+  void stop_listening(replica_id node);
+
+ private:
+  struct socket {
+    stream to_server, to_client;
+    // The server's end.
+    bool is_open = false;
+    bool is_reading = false;
+    bool is_writing = false;
+    std::string input{};
+    bool has_input_ended = false;
+    std::size_t unread_bytes = 0; ///< written by the server, and not yet read by the client
+    // The client's end.
+    bool is_connected = false;
+    std::string output{};
+    std::function<void()> on_readable{};
+  };
+
+  void read(client_id client) override;
+  bool write(client_id client, std::string& bytes) override;
+  void close(client_id client) override;
+
+  void complete_operations(client_id client);
+  void end_output(client_id client);
+  void reset(client_id client);
+  static void notify(const socket& connection);
+
+  virtual_cluster& cluster_;
+  stream_network& network_;
+  random_source rng_;
+  std::map<replica_id, event_handler> listeners_;
+  std::map<client_id, socket> sockets_;
+};
+
+/// The IP address of a simulated node.
+std::string host_of(replica_id node);
+
+} // namespace troupe::testkit

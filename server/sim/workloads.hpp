@@ -1,0 +1,146 @@
+#pragma once
+// The clients of a server chaos run. Each request of the schedule is a conversation on new connections, so
+// that the shrinker can remove any of them.
+//
+// server_history checks all replies against a replay, which shares the server's store. These workloads add
+// checks that use only what clients can observe, and so also detect a defect in the store itself.
+
+#include "server/sim/redis_client.hpp"
+#include "server/sim/server_chaos.hpp"
+#include "testkit/cluster/chaos/random_values.hpp"
+
+#include <list>
+
+namespace troupe::testkit::chaos {
+
+/// Random commands use the databases 0 to 2. The other workloads keep their keys here.
+inline const command select_reserved_database{"SELECT", "5"};
+
+/// The increments of all clients, which bound a counter's value.
+struct counter_bounds {
+  std::int64_t acknowledged = 0;
+  std::int64_t indeterminate = 0; ///< pending, or the reply was lost or was TIMEOUT
+};
+
+/// Changes whenever log time may have jumped: the number of elections, and of starts of all nodes.
+using clock_epoch = std::pair<std::size_t, std::uint64_t>;
+
+/// One `SET NX PX`.
+struct lock_attempt {
+  enum class outcome { unknown, acquired, refused, failed } result = outcome::unknown;
+  std::string key;
+  duration ttl{0};
+  instant sent, replied;
+  clock_epoch epoch_at_send, epoch_at_reply;
+};
+
+/// A client that blocks without a timeout.
+struct blocked_client {
+  replica_id node;
+  command original;
+  command with_timeout; ///< the same, but it returns almost at once
+  instant since;
+};
+
+struct subscriber {
+  replica_id node;
+  log_index applied; ///< by its node, when the subscription was confirmed
+  bool is_by_name;   ///< not by pattern
+  std::vector<std::string> messages{};
+  bool is_connected = true;
+};
+
+/// What the workloads of a run share. Must outlive them.
+struct workload_context {
+  server_cluster& cluster;
+  counter_bounds transactions{}; ///< increments by WATCH and MULTI
+  counter_bounds increments{};   ///< increments by INCR
+  std::list<lock_attempt> locks{};
+  std::map<client_id, blocked_client> blocked{};
+  std::list<subscriber> subscribers{};
+  std::vector<std::string> acknowledged_messages{};
+  /// All messages up to this index have had time to reach their subscribers.
+  log_index delivered_index{};
+  bool may_unblock = false; ///< a client has sent CLIENT UNBLOCK
+
+  clock_epoch epoch() const;
+  /// A running node that is not in `except`, or any node if there is none.
+  replica_id pick_node(random_source& rng, const std::set<replica_id>& except = {}) const;
+};
+
+/// A request that is being run. Passed by value, because it must live as long as the coroutine.
+struct conversation {
+  workload_context& context;
+  const planned_request& request;
+  replica_id node; ///< where it connects
+  random_source rng;
+};
+
+// ---- random commands and misbehaving clients
+
+/// Sends the request's commands. Every command gets exactly one reply.
+task run_pipeline(conversation self);
+/// Sends commands that may change how the connection replies. RESET makes it usable again.
+task run_local_commands(conversation self);
+/// Sends a part of the request's bytes, and closes the connection.
+task run_disconnect(conversation self);
+/// Announces a command above the size limit.
+task run_oversized(conversation self);
+/// Requests large replies and reads them late. The node's memory for this client stays bounded.
+task run_slow_reader(conversation self);
+
+// ---- keys, transactions and time
+
+/// Increments one counter with INCR or a script, and another with an optimistic transaction.
+task run_counter(conversation self);
+/// Competes for a lock with SET NX PX, and never releases it.
+task run_lock(conversation self);
+/// Writes keys with short TTLs and reads them back, directly and in a transaction.
+task run_read_write(conversation self);
+/// Changes a watched key through another connection, often without a lasting trace. EXEC must abort.
+task run_watch(conversation self);
+/// Repeats a write until it succeeds without the `faulty` nodes. Then TIME and EXAT must follow true time.
+task probe_service(workload_context& context, std::set<replica_id> faulty, random_source rng);
+/// These two need a healthy cluster without other clients.
+task check_counters(workload_context& context);
+task check_active_expiry(workload_context& context);
+/// No position in the log separates the two writes of `run_read_write`'s transaction.
+void check_transactions(workload_context& context);
+/// A lock expires neither early nor late.
+void check_locks(workload_context& context);
+
+// ---- ACL
+
+/// Grants, revokes and deletes through some nodes. Each acknowledged change is enforced through the others.
+task run_permissions(conversation self);
+
+// ---- client-side caching
+
+/// Caches a key with CLIENT TRACKING while it is written through other nodes. If a read returns another
+/// value than the cached one, an invalidation has arrived before; with REDIRECT, it arrives eventually.
+task run_cache(conversation self);
+
+// ---- scripts
+
+/// Sends scripts and plain commands that share a few keys with short TTLs. Some scripts exceed a limit.
+task run_scripts(conversation self);
+void check_aborted_scripts(workload_context& context,
+                           const std::vector<server_history::logged_publication>& log);
+
+// ---- blocking commands and Pub/Sub
+
+task run_produce(conversation self);
+/// A blocked client gets data, or times out no earlier than it asked.
+task run_consume(conversation self);
+task run_pause_clients(conversation self);
+task run_publish(conversation self);
+task run_subscribe(conversation self);
+/// No client is blocked on a key that has data. Needs a healthy cluster without other clients.
+task check_wake_ups(workload_context& context);
+/// All nodes count exactly the subscribers that have survived the faults. A confirmed subscription or name is
+/// visible through any other node at once. Needs a healthy cluster without other clients.
+task check_subscriber_counts(workload_context& context);
+/// Each subscriber has received the messages in log order, without gaps or repetitions.
+void check_subscribers(workload_context& context, const std::vector<server_history::logged_publication>& log);
+
+} // namespace troupe::testkit::chaos

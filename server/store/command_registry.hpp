@@ -1,0 +1,51 @@
+#pragma once
+// Looks up rows of the command table by name.
+
+#include "server/store/command_info.hpp"
+
+#include <deque>
+#include <optional>
+#include <span>
+#include <string_view>
+#include <unordered_map>
+#include <vector>
+
+namespace troupe::store {
+
+/// An immutable set of commands. Lookups ignore case and return an index into `commands()`.
+class command_registry {
+ public:
+  /// Adds a container for subcommands that have none. The rows must have distinct names, and outlive the
+  /// registry.
+  explicit command_registry(std::vector<const command_info*> rows);
+  command_registry(const command_registry&) = delete;
+  command_registry& operator=(const command_registry&) = delete;
+
+  /// Sorted by name, so subcommands directly follow their container.
+  const std::vector<const command_info*>& commands() const { return commands_; }
+  /// Empty unless the command at `index` is a container.
+  std::span<const command_info* const> subcommands(std::size_t index) const;
+
+  /// Write a subcommand as `CONFIG GET` or `config|get`.
+  std::optional<std::size_t> find(std::string_view name) const;
+  /// The command of a request. An unknown subcommand resolves to its container. Does not check the arity.
+  std::optional<std::size_t> find(std::span<const std::string_view> args) const;
+
+ private:
+  struct name_hash {
+    std::size_t operator()(std::string_view name) const;
+  };
+  struct name_equal {
+    bool operator()(std::string_view left, std::string_view right) const;
+  };
+
+  std::optional<std::size_t> find_top_level(std::string_view name) const;
+  std::optional<std::size_t> find_subcommand(std::size_t container, std::string_view name) const;
+
+  std::deque<command_info> added_containers_;
+  std::vector<const command_info*> commands_;
+  std::vector<std::size_t> subcommand_counts_; ///< parallel to `commands_`
+  std::unordered_map<std::string_view, std::size_t, name_hash, name_equal> top_level_;
+};
+
+} // namespace troupe::store

@@ -1,0 +1,63 @@
+#include "server/store/commands/arguments.hpp"
+
+#include "server/store/numbers.hpp"
+
+#include <fmt/format.h>
+
+namespace troupe::store {
+
+range rank_range(std::int64_t start, std::int64_t stop, std::size_t size) {
+  const auto length = static_cast<std::int64_t>(size);
+  start = std::max<std::int64_t>(start < 0 ? start + length : start, 0);
+  stop = std::min(stop < 0 ? stop + length : stop, length - 1);
+  if (start > stop)
+    return {};
+  return {static_cast<std::size_t>(start), static_cast<std::size_t>(stop) + 1};
+}
+
+range byte_range(std::int64_t start, std::int64_t end, std::size_t size) {
+  return rank_range(start, end < 0 ? std::max<std::int64_t>(end + static_cast<std::int64_t>(size), 0) : end,
+                    size);
+}
+
+multi_pop_args::multi_pop_args(const command_context& ctx, std::size_t index) {
+  const auto numkeys = positive_arg(ctx, index, "numkeys");
+  if (numkeys >= ctx.size() - index - 1)
+    throw command_error::syntax();
+  keys = ctx.args_from(index + 1).first(numkeys);
+  end = index + 1 + numkeys;
+}
+
+std::size_t multi_pop_args::count(const command_context& ctx) const {
+  std::optional<std::size_t> found;
+  for (auto index = end + 1; index < ctx.size(); index += 2) {
+    if (!ctx.arg_is(index, "COUNT") || index + 1 == ctx.size() || found)
+      throw command_error::syntax();
+    found = positive_arg(ctx, index + 1, "count");
+  }
+  return found.value_or(1);
+}
+
+std::size_t positive_arg(const command_context& ctx, std::size_t index, std::string_view name) {
+  const auto number = parse_integer(ctx[index]);
+  if (!number || *number < 1)
+    throw command_error{fmt::format("ERR {} should be greater than 0", name)};
+  return static_cast<std::size_t>(*number);
+}
+
+std::size_t non_negative_arg(const command_context& ctx, std::size_t index, std::string_view name) {
+  const auto number = parse_integer(ctx[index]);
+  if (!number || *number < 0)
+    throw command_error{fmt::format("ERR {} can't be negative", name)};
+  return static_cast<std::size_t>(*number);
+}
+
+std::int64_t negatable_arg(const command_context& ctx, std::size_t index) {
+  const auto number = ctx.integer_arg(index);
+  if (number == INT64_MIN)
+    throw command_error{
+        "ERR value is out of range, value must between -9223372036854775807 and 9223372036854775807"};
+  return number;
+}
+
+} // namespace troupe::store

@@ -1,0 +1,353 @@
+// Bitmap commands. Bit 0 is the most significant bit of the first byte.
+
+#include "server/store/commands.hpp"
+#include "server/store/commands/arguments.hpp"
+#include "server/store/commands/strings.hpp"
+#include "server/store/numbers.hpp"
+
+#include <bit>
+
+namespace troupe::store::bitmaps {
+
+namespace {
+
+bool get_bit(std::string_view bytes, std::size_t index) {
+  return index / 8 < bytes.size() &&
+         (static_cast<unsigned char>(bytes[index / 8]) >> (7 - index % 8) & 1) != 0;
+}
+
+/// Precondition: the string is long enough.
+void set_bit(byte_string& bytes, std::size_t index, bool bit) {
+  const auto mask = static_cast<unsigned char>(0x80 >> index % 8);
+  const auto old = static_cast<unsigned char>(bytes[index / 8]);
+  bytes[index / 8] = static_cast<char>(bit ? old | mask : old & ~mask);
+}
+
+std::string_view lookup_string(const command_context& ctx, std::string_view key) {
+  const auto* const str = ctx.find<byte_string>(key);
+  return str ? std::string_view(*str) : std::string_view();
+}
+
+/// @param width  the field width that `#N` is multiplied by; 0 disallows that syntax
+std::size_t bit_offset(std::string_view arg, std::size_t width = 0) {
+  const bool is_field_index = width > 0 && arg.starts_with('#');
+  const auto parsed = parse_integer(arg.substr(is_field_index));
+  std::int64_t offset = 0;
+  if (!parsed || *parsed < 0 ||
+      __builtin_mul_overflow(*parsed, is_field_index ? static_cast<std::int64_t>(width) : 1, &offset) ||
+      static_cast<std::size_t>(offset) / 8 >= max_string_bytes)
+    throw command_error{"ERR bit offset is not an integer or out of range"};
+  return static_cast<std::size_t>(offset);
+}
+
+void setbit(command_context& ctx) {
+  const auto offset = bit_offset(ctx[2]);
+  if (ctx[3] != "0" && ctx[3] != "1")
+    throw command_error{"ERR bit is not an integer or out of range"};
+  auto value = ctx.open_for_write<byte_string>(ctx[1]);
+  const bool old = get_bit(*value, offset);
+  const bool bit = ctx[3] == "1";
+  if (old != bit || offset / 8 >= value->size()) {
+    ctx.budget().grow(value->size(), offset / 8 + 1);
+    auto& bytes = value.mutate_range(offset / 8, 1);
+    bytes.extend(offset / 8 + 1);
+    set_bit(bytes, offset, bit);
+  }
+  ctx.out.integer(old);
+}
+
+void getbit(command_context& ctx) {
+  const auto offset = bit_offset(ctx[2]);
+  ctx.out.integer(get_bit(lookup_string(ctx, ctx[1]), offset));
+}
+
+/// Parses the unit of a range: true for BIT, false for BYTE.
+bool parse_bit_unit(const command_context& ctx, std::size_t index) {
+  if (!ctx.arg_is(index, "BIT") && !ctx.arg_is(index, "BYTE"))
+    throw command_error::syntax();
+  return ctx.arg_is(index, "BIT");
+}
+
+/// `[start [end [BYTE | BIT]]]`
+struct bit_range {
+  std::int64_t start = 0;
+  std::int64_t end = -1;
+  bool is_in_bits = false;
+
+  bit_range(const command_context& ctx, std::size_t index) {
+    if (ctx.size() > index + 3)
+      throw command_error::syntax();
+    if (ctx.size() > index)
+      start = ctx.integer_arg(index);
+    is_in_bits = ctx.size() == index + 3 && parse_bit_unit(ctx, index + 2); // Redis checks it before `end`
+    if (ctx.size() > index + 1)
+      end = ctx.integer_arg(index + 1);
+  }
+
+  /// The selected bits of a string.
+  range resolve(std::size_t bytes) const {
+    const auto [first, last] = byte_range(start, end, is_in_bits ? bytes * 8 : bytes);
+    return is_in_bits ? range{first, last} : range{first * 8, last * 8};
+  }
+};
+
+/// Returns a byte with the bits outside the range cleared.
+unsigned char masked(std::string_view bytes, std::size_t byte, const range& bits) {
+  auto value = static_cast<unsigned char>(bytes[byte]);
+  if (byte * 8 < bits.begin)
+    value = static_cast<unsigned char>(value & 0xFF >> (bits.begin - byte * 8));
+  if (byte * 8 + 8 > bits.end)
+    value = static_cast<unsigned char>(value & 0xFF << (byte * 8 + 8 - bits.end));
+  return value;
+}
+
+void bitcount(command_context& ctx) {
+  const bit_range requested(ctx, 2);
+  const auto* const str = ctx.find<byte_string>(ctx[1]);
+  // Unlike in BITPOS, `-1 -2` is empty even for a string of one byte.
+  if (!str || (requested.start < 0 && requested.end < requested.start))
+    return ctx.out.integer(0);
+  const auto bits = requested.resolve(str->size());
+  ctx.budget().charge_elements(0, bits.size() / 8);
+  std::int64_t count = 0;
+  for (auto byte = bits.begin / 8; byte * 8 < bits.end; ++byte)
+    count += std::popcount(masked(*str, byte, bits));
+  ctx.out.integer(count);
+}
+
+void bitpos(command_context& ctx) {
+  const auto bit = ctx.integer_arg(2);
+  if (bit != 0 && bit != 1)
+    throw command_error{"ERR The bit argument must be 1 or 0."};
+  const bit_range requested(ctx, 3);
+  const auto* const str = ctx.find<byte_string>(ctx[1]);
+  if (!str) {
+    ctx.out.integer(bit == 1 ? -1 : 0);
+    return;
+  }
+  const auto bits = requested.resolve(str->size());
+  const char skip_byte = bit == 1 ? '\x00' : '\xFF';
+  for (auto n = bits.begin; n < bits.end;) {
+    if (n % 64 == 0)
+      ctx.budget().charge_steps(1);
+    if (n % 8 == 0 && (*str)[n / 8] == skip_byte) {
+      n += 8; // skip a byte with no matching bit
+    } else if (get_bit(*str, n) == (bit == 1)) {
+      ctx.out.integer(static_cast<std::int64_t>(n));
+      return;
+    } else {
+      ++n;
+    }
+  }
+  // Without an explicit end, the string is treated as padded with zeros.
+  const bool is_in_padding = bit == 0 && ctx.size() < 5 && bits.size() > 0;
+  ctx.out.integer(is_in_padding ? static_cast<std::int64_t>(str->size() * 8) : -1);
+}
+
+void bitop(command_context& ctx) {
+  const bool is_and = ctx.arg_is(1, "AND");
+  const bool is_not = ctx.arg_is(1, "NOT");
+  const bool is_xor = ctx.arg_is(1, "XOR");
+  if (!is_and && !is_not && !is_xor && !ctx.arg_is(1, "OR"))
+    throw command_error::syntax();
+  if (is_not && ctx.size() != 4)
+    throw command_error{"ERR BITOP NOT must be called with a single source key."};
+  std::size_t size = 0;
+  for (const auto key : ctx.args_from(3))
+    size = std::max(size, lookup_string(ctx, key).size());
+  ctx.budget().require_memory(size);
+  ctx.budget().charge_elements(0, size * ctx.args_from(3).size());
+  const auto* const replaced = ctx.db().find(ctx[2]); // a replaced string is freed immediately
+  const auto* const old = replaced ? replaced->value.as<byte_string>() : nullptr;
+  ctx.budget().grow(old ? old->size() : 0, size);
+  byte_string result(lookup_string(ctx, ctx[3]));
+  result.resize(size);
+  const std::span bytes(result.data(), size);
+  for (const auto key : ctx.args_from(4)) {
+    const auto other = lookup_string(ctx, key);
+    for (std::size_t n = 0; n < size; ++n) {
+      const char byte = n < other.size() ? other[n] : '\0';
+      bytes[n] = static_cast<char>(is_and ? bytes[n] & byte : is_xor ? bytes[n] ^ byte : bytes[n] | byte);
+    }
+  }
+  if (is_not)
+    for (char& byte : bytes)
+      byte = static_cast<char>(~byte);
+  ctx.out.integer(static_cast<std::int64_t>(size));
+  if (size == 0)
+    ctx.db().erase(ctx[2]);
+  else
+    ctx.db().put(ctx[2], std::move(result));
+}
+
+// ---- BITFIELD
+
+enum class overflow : unsigned char { wrap, saturate, fail };
+
+/// A BITFIELD encoding, such as `i16` or `u8`.
+struct field_type {
+  bool is_signed;
+  unsigned width;
+
+  explicit field_type(std::string_view arg) {
+    is_signed = arg.starts_with('i');
+    const auto bits = parse_integer(arg.substr(std::min<std::size_t>(arg.size(), 1)));
+    if ((!is_signed && !arg.starts_with('u')) || !bits || *bits < 1 || *bits > (is_signed ? 64 : 63))
+      throw command_error{
+          "ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is."};
+    width = static_cast<unsigned>(*bits);
+  }
+  std::int64_t max_value() const { return INT64_MAX >> (is_signed ? 64 - width : 63 - width); }
+  std::int64_t min_value() const { return is_signed ? -max_value() - 1 : 0; }
+  /// Truncates to the field width, and sign-extends if the field is signed.
+  std::int64_t wrapped(std::uint64_t bits) const {
+    const auto shift = (64 - width) % 64; // the modulo is for static analyzers: width is at least 1
+    return is_signed ? static_cast<std::int64_t>(bits << shift) >> shift
+                     : static_cast<std::int64_t>(bits << shift >> shift);
+  }
+  std::int64_t read(std::string_view bytes, std::size_t offset) const {
+    std::uint64_t bits = 0;
+    for (unsigned bit = 0; bit < width; ++bit)
+      bits = bits << 1 | std::uint64_t{get_bit(bytes, offset + bit)};
+    return wrapped(bits);
+  }
+  /// Precondition: the string is long enough.
+  void write(byte_string& bytes, std::size_t offset, std::int64_t bits) const {
+    for (unsigned bit = 0; bit < width; ++bit)
+      set_bit(bytes, offset + bit, (static_cast<std::uint64_t>(bits) >> (width - 1 - bit) & 1) != 0);
+  }
+};
+
+struct field_operation {
+  char kind; ///< `G` for GET, `S` for SET, `I` for INCRBY
+  field_type type;
+  std::size_t offset;
+  std::int64_t operand;
+  overflow on_overflow;
+
+  /// Returns the new value, or nullopt on overflow with OVERFLOW FAIL.
+  std::optional<std::int64_t> result(std::int64_t old) const {
+    std::int64_t sum = operand;
+    const bool overflows_int64 = kind == 'I' && __builtin_add_overflow(old, operand, &sum);
+    // A negative value for an unsigned field is reinterpreted as unsigned, so it overflows upwards.
+    const bool is_negative_unsigned = kind == 'S' && !type.is_signed && operand < 0;
+    const bool is_too_large =
+        is_negative_unsigned || (overflows_int64 ? operand > 0 : sum > type.max_value());
+    const bool is_too_small = overflows_int64 ? operand < 0 : sum < type.min_value();
+    if (on_overflow == overflow::wrap || (!is_too_large && !is_too_small))
+      return type.wrapped(static_cast<std::uint64_t>(sum));
+    if (on_overflow == overflow::fail)
+      return {};
+    return is_too_large ? type.max_value() : type.min_value();
+  }
+};
+
+std::vector<field_operation> parse_field_operations(const command_context& ctx) {
+  std::vector<field_operation> result;
+  auto on_overflow = overflow::wrap;
+  for (std::size_t n = 2; n < ctx.size();) {
+    const auto remaining = ctx.size() - n - 1;
+    if (ctx.arg_is(n, "OVERFLOW") && remaining >= 1) {
+      if (ctx.arg_is(n + 1, "WRAP"))
+        on_overflow = overflow::wrap;
+      else if (ctx.arg_is(n + 1, "SAT"))
+        on_overflow = overflow::saturate;
+      else if (ctx.arg_is(n + 1, "FAIL"))
+        on_overflow = overflow::fail;
+      else
+        throw command_error{"ERR Invalid OVERFLOW type specified"};
+      n += 2;
+      continue;
+    }
+    const bool is_get = ctx.arg_is(n, "GET") && remaining >= 2;
+    if (!is_get && !((ctx.arg_is(n, "SET") || ctx.arg_is(n, "INCRBY")) && remaining >= 3))
+      throw command_error::syntax();
+    const field_type type(ctx[n + 1]);
+    const auto offset = bit_offset(ctx[n + 2], type.width);
+    result.push_back(
+        {ascii_upper(ctx[n][0]), type, offset, is_get ? 0 : ctx.integer_arg(n + 3), on_overflow});
+    n += is_get ? 3 : 4;
+  }
+  return result;
+}
+
+void bitfield(command_context& ctx) {
+  constexpr std::size_t max_field_bytes = 9; // 64 bits that are not aligned
+  const auto operations = parse_field_operations(ctx);
+  auto value = ctx.open_for_write<byte_string>(ctx[1]);
+  // As in Redis, the string is extended even if an overflow later prevents the write.
+  std::size_t size = 0;
+  for (const auto& operation : operations)
+    if (operation.kind != 'G')
+      size = std::max(size, (operation.offset + operation.type.width + 7) / 8);
+  ctx.budget().grow(value->size(), size);
+  if (size > value->size())
+    value.mutate_range(value->size(), size - value->size()).extend(size);
+  ctx.out.array(operations.size());
+  for (const auto& operation : operations) {
+    const auto old = operation.type.read(*value, operation.offset);
+    const auto updated = operation.kind == 'G' ? old : operation.result(old);
+    if (operation.kind != 'G' && updated)
+      operation.type.write(value.mutate_range(operation.offset / 8, max_field_bytes), operation.offset,
+                           *updated);
+    if (updated)
+      ctx.out.integer(operation.kind == 'S' ? old : *updated);
+    else
+      ctx.out.null();
+  }
+}
+
+void bitfield_ro(command_context& ctx) {
+  const auto operations = parse_field_operations(ctx);
+  for (const auto& operation : operations)
+    if (operation.kind != 'G')
+      throw command_error{"ERR BITFIELD_RO only supports the GET subcommand"};
+  const auto bytes = lookup_string(ctx, ctx[1]);
+  ctx.out.array(operations.size());
+  for (const auto& operation : operations)
+    ctx.out.integer(operation.type.read(bytes, operation.offset));
+}
+
+/// BITFIELD only reads if all its operations are GET or OVERFLOW.
+std::vector<key_reference> find_bitfield_key(arg_span args) {
+  using enum key_flag;
+  for (auto rest = args.subspan(2); !rest.empty();) {
+    const std::size_t length = equals_ignore_case(rest[0], "GET")        ? 3
+                               : equals_ignore_case(rest[0], "OVERFLOW") ? 2
+                                                                         : 0;
+    if (length == 0 || length > rest.size())
+      return {{1, RW | access | update}};
+    rest = rest.subspan(length);
+  }
+  return {{1, RO | access}};
+}
+
+using enum command_flag;
+using enum key_flag;
+
+constexpr command_info command_defs[] = {
+    {"BITCOUNT", -2, bitcount, readonly, key_at(1, RO | access), "bitmap", "key [start [end [BYTE | BIT]]]",
+     "Counts the bits that are set."},
+    {"BITFIELD", -2, bitfield, write | denyoom, key_at(1, RW | access | update | variable_flags), "bitmap",
+     "key [GET encoding offset | OVERFLOW <WRAP | SAT | FAIL> | SET encoding offset value | INCRBY encoding "
+     "offset increment ...]",
+     "Reads and modifies integer fields of any bit width in a string.", find_bitfield_key},
+    {"BITFIELD_RO", -2, bitfield_ro, readonly | fast, key_at(1, RO | access), "bitmap",
+     "key [GET encoding offset ...]", "Reads integer fields of any bit width from a string."},
+    {"BITOP", -4, bitop, write | denyoom, key_at(2, OW | update) + keys_from(3, RO | access), "bitmap",
+     "<AND | OR | XOR | NOT> destkey key [key ...]", "Stores the bitwise AND, OR, XOR or NOT of strings."},
+    {"BITPOS", -3, bitpos, readonly, key_at(1, RO | access), "bitmap", "key bit [start [end [BYTE | BIT]]]",
+     "Returns the position of the first 1 or 0 bit."},
+    {"GETBIT", 3, getbit, readonly | fast, key_at(1, RO | access), "bitmap", "key offset",
+     "Returns the bit at an offset."},
+    {"SETBIT", 4, setbit, write | denyoom, key_at(1, RW | access | update), "bitmap", "key offset value",
+     "Sets a bit and returns its previous value."},
+};
+
+} // namespace
+
+} // namespace troupe::store::bitmaps
+
+namespace troupe::store {
+std::span<const command_info> bitmap_commands() { return bitmaps::command_defs; }
+} // namespace troupe::store

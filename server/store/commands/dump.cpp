@@ -1,0 +1,113 @@
+// DUMP and RESTORE.
+
+#include "server/store/commands/dump.hpp"
+
+#include "server/store/commands.hpp"
+#include "server/store/commands/expire.hpp"
+#include "server/store/keyspace_state.hpp"
+
+namespace troupe::store {
+
+void check_payload_footer(std::string_view payload) {
+  if (!rdb::has_valid_footer(payload))
+    throw command_error{"ERR DUMP payload version or checksum are wrong"};
+}
+
+namespace dumps {
+
+namespace {
+
+rdb::dialect configured_dialect(const command_context& ctx) {
+  const auto& settings = ctx.state().settings->values();
+  const auto found = settings.find(rdb::dialect_setting);
+  return rdb::parse_dialect(found == settings.end() ? "" : found->second).value_or(rdb::dialect::portable);
+}
+
+void dump(command_context& ctx) {
+  const auto* const stored = ctx.db().find(ctx[1]);
+  if (!stored)
+    return ctx.out.null();
+  const auto bytes = value_bytes(stored->value);
+  ctx.budget().require_memory(bytes);
+  ctx.budget().charge_elements(element_count(stored->value), bytes);
+  ctx.out.bulk(rdb::encode_payload(stored->value, configured_dialect(ctx), ctx.offset(), ctx.now()));
+}
+
+struct restore_options {
+  bool replaces = false;
+  bool is_absolute = false;
+};
+
+/// IDLETIME and FREQ are validated and then ignored, because no key is evicted.
+restore_options parse_restore_options(const command_context& ctx) {
+  restore_options options;
+  bool has_idle_time = false;
+  bool has_frequency = false;
+  for (std::size_t n = 4; n < ctx.size(); ++n) {
+    const bool has_value = n + 1 < ctx.size();
+    if (ctx.arg_is(n, "REPLACE")) {
+      options.replaces = true;
+    } else if (ctx.arg_is(n, "ABSTTL")) {
+      options.is_absolute = true;
+    } else if (ctx.arg_is(n, "IDLETIME") && has_value && !has_frequency) {
+      has_idle_time = true;
+      if (ctx.integer_arg(++n) < 0)
+        throw command_error{"ERR Invalid IDLETIME value, must be >= 0"};
+    } else if (ctx.arg_is(n, "FREQ") && has_value && !has_idle_time) {
+      has_frequency = true;
+      if (const auto frequency = ctx.integer_arg(++n); frequency < 0 || frequency > UINT8_MAX)
+        throw command_error{"ERR Invalid FREQ value, must be >= 0 and <= 255"};
+    } else {
+      throw command_error::syntax();
+    }
+  }
+  return options;
+}
+
+value decode_restored(const command_context& ctx, std::string_view payload) {
+  check_payload_footer(payload);
+  try {
+    return rdb::decode_payload(payload, ctx.budget(), ctx.offset());
+  } catch (const rdb::format_error& error) {
+    throw command_error{"ERR Bad data format for key " + rdb::quote_key(ctx[1]) + ": " + error.what()};
+  }
+}
+
+void restore(command_context& ctx) {
+  const auto options = parse_restore_options(ctx);
+  if (!options.replaces && ctx.db().find(ctx[1]))
+    throw command_error{"BUSYKEY Target key name already exists."};
+  const auto ttl = ctx.integer_arg(2);
+  if (ttl < 0)
+    throw command_error{"ERR Invalid TTL value, must be >= 0"};
+  auto restored = decode_restored(ctx, ctx[3]);
+  const auto expires_at = ttl == 0              ? max_wall_time
+                          : options.is_absolute ? ctx.offset().to_log(ttl)
+                                                : parse_expire_time(ctx, 2, time_unit::milliseconds);
+  if (auto* const fields = restored.as<hash>())
+    fields->erase_expired(ctx.now(), SIZE_MAX);
+  if (expires_at <= ctx.now() || is_empty(restored))
+    ctx.db().erase(ctx[1]);
+  else
+    ctx.db().put(ctx[1], std::move(restored), expires_at);
+  ctx.out.ok();
+}
+
+using enum command_flag;
+using enum key_flag;
+
+constexpr command_info command_defs[] = {
+    {"DUMP", 2, dump, readonly, key_at(1, RO | access), "generic", "key",
+     "Serializes a value in the RDB format.", acl::keyspace, since(3)},
+    {"RESTORE", -4, restore, write | denyoom | relative_ttl, key_at(1, OW | update), "generic",
+     "key ttl serialized-value [REPLACE] [ABSTTL] [IDLETIME idle-time | FREQ frequency]",
+     "Creates a key from the output of DUMP.", acl::keyspace | acl::dangerous, since(3)},
+};
+
+} // namespace
+
+} // namespace dumps
+
+std::span<const command_info> dump_commands() { return dumps::command_defs; }
+
+} // namespace troupe::store

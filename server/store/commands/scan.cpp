@@ -1,0 +1,69 @@
+#include "server/store/commands/scan.hpp"
+
+#include <fmt/format.h>
+
+#include <charconv>
+
+namespace troupe::store {
+
+namespace {
+
+std::string_view scan_type_arg(const command_context& ctx, std::size_t index) {
+  for (const std::string_view type : {"string", "list", "set", "zset", "hash", "stream"})
+    if (ctx.arg_is(index, type))
+      return type;
+  throw command_error{fmt::format("ERR unknown type name '{}'", ctx[index].substr(0, 128))};
+}
+
+/// Whether the argument is `option`. Throws if it is, but the command is not `command_name`.
+bool is_scan_flag(const command_context& ctx, std::size_t index, std::string_view option,
+                  std::string_view command_name) {
+  if (ctx.arg_is(index, option) && !ctx.arg_is(0, command_name))
+    throw command_error{fmt::format("ERR {} option can only be used in {}", option, command_name)};
+  return ctx.arg_is(index, option);
+}
+
+} // namespace
+
+scan_options::scan_options(const command_context& ctx, std::size_t first) {
+  if (const auto text = ctx[first]; !text.empty()) {
+    const bool is_negative = text[0] == '-'; // wraps around, as in Redis
+    const auto* const end = text.data() + text.size();
+    const auto [ptr, error] = std::from_chars(text.data() + is_negative, end, cursor);
+    if (error != std::errc() || ptr != end)
+      throw command_error{"ERR invalid cursor"};
+    cursor = is_negative ? 0 - cursor : cursor;
+  }
+}
+
+void scan_options::parse_options(const command_context& ctx, std::size_t first) {
+  for (auto n = first; n < ctx.size(); ++n) {
+    if (is_scan_flag(ctx, n, "NOVALUES", "HSCAN") || is_scan_flag(ctx, n, "NOSCORES", "ZSCAN")) {
+      omits_values = true;
+      continue;
+    }
+    if (n + 1 == ctx.size())
+      throw command_error::syntax();
+    if (ctx.arg_is(n, "COUNT")) {
+      count = ctx.integer_arg(++n);
+      if (count < 1)
+        throw command_error::syntax();
+    } else if (ctx.arg_is(n, "MATCH")) {
+      pattern = ctx[++n];
+    } else if (ctx.arg_is(n, "TYPE") && ctx.arg_is(0, "SCAN")) {
+      type = scan_type_arg(ctx, ++n);
+    } else {
+      throw command_error::syntax();
+    }
+  }
+}
+
+void reply_scan(command_context& ctx, std::uint64_t cursor, const std::vector<std::string_view>& found) {
+  ctx.out.array(2);
+  ctx.out.bulk(std::to_string(cursor));
+  ctx.out.array(found.size());
+  for (const auto text : found)
+    ctx.out.bulk(text);
+}
+
+} // namespace troupe::store

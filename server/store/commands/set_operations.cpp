@@ -1,0 +1,259 @@
+// Union, intersection and difference of sorted sets. Plain sets are accepted as inputs, with a score of 1.
+
+#include "server/store/commands.hpp"
+#include "server/store/commands/arguments.hpp"
+#include "server/store/numbers.hpp"
+
+#include <fmt/format.h>
+
+#include <cmath>
+
+namespace troupe::store::set_operations {
+
+namespace {
+
+/// An input set or sorted set. Both pointers are null if the key does not exist.
+struct source {
+  const sorted_set* zset = nullptr;
+  const set* plain_set = nullptr;
+  double weight = 1;
+
+  std::size_t size() const { return zset ? zset->size() : plain_set ? plain_set->size() : 0; }
+  /// Returns the weighted score, or nullopt for a non-member. As in Redis, 0 times an infinite weight is NaN
+  /// here, which makes a sum 0.
+  std::optional<double> score(budget& request_budget, std::string_view member) const {
+    request_budget.charge_lookup(member, zset        ? zset->search_length()
+                                         : plain_set ? plain_set->search_length()
+                                                     : 0);
+    if (plain_set)
+      return plain_set->contains(member) ? std::optional(weight) : std::nullopt;
+    const auto found = zset ? zset->score(member) : std::nullopt;
+    return found ? std::optional(weight * *found) : std::nullopt;
+  }
+  template <class F>
+  void for_each(F callback) const {
+    if (plain_set)
+      plain_set->for_each([&](std::string_view member) { callback(member, weighted(1)); });
+    else if (zset)
+      zset->for_each(
+          [&](const scored_member& element) { callback(element.member, weighted(element.score)); });
+  }
+
+ private:
+  double weighted(double score) const {
+    const double product = weight * score;
+    return std::isnan(product) ? 0 : product;
+  }
+};
+
+enum class aggregate : unsigned char { sum, min, max };
+
+double combine(aggregate aggregation, double accumulated, double score) {
+  switch (aggregation) {
+  case aggregate::min:
+    return std::min(accumulated, score);
+  case aggregate::max:
+    return std::max(accumulated, score);
+  default:
+    return std::isnan(accumulated + score) ? 0 : accumulated + score; // inf + -inf
+  }
+}
+
+/// Parses `numkeys key... [WEIGHTS weight...] [AGGREGATE SUM | MIN | MAX] [WITHSCORES] [LIMIT limit]`. Each
+/// command allows a subset of the options.
+struct arguments {
+  budget& request_budget;
+  std::vector<source> sources;
+  aggregate aggregation = aggregate::sum;
+  bool with_scores = false;
+  std::size_t limit = 0;
+
+  struct allowed_options {
+    bool weights = false;
+    bool scores = false;
+    bool limit = false;
+  };
+
+  /// @param first  the position of `numkeys`
+  arguments(const command_context& ctx, std::size_t first, allowed_options allowed)
+      : request_budget(ctx.budget()) {
+    const auto count = ctx.integer_arg(first);
+    if (count < 1)
+      throw command_error{fmt::format("ERR at least 1 input key is needed for '{}' command", ctx.name())};
+    const auto numkeys = static_cast<std::size_t>(count);
+    if (numkeys > ctx.size() - first - 1)
+      throw command_error::syntax();
+    for (const auto key : ctx.args_from(first + 1).first(numkeys)) {
+      const auto* const stored = ctx.db().find(key);
+      source input{stored ? stored->value.as<sorted_set>() : nullptr,
+                   stored ? stored->value.as<set>() : nullptr};
+      if (stored && !input.zset && !input.plain_set)
+        throw command_error::wrong_type();
+      sources.push_back(input);
+    }
+    for (auto n = first + 1 + numkeys; n < ctx.size(); ++n) {
+      if (allowed.weights && ctx.arg_is(n, "WEIGHTS") && n + numkeys < ctx.size()) {
+        for (auto& input : sources)
+          input.weight = parse_weight(ctx[++n]);
+      } else if (allowed.weights && ctx.arg_is(n, "AGGREGATE") && n + 1 < ctx.size()) {
+        aggregation = parse_aggregate(ctx, ++n);
+      } else if (allowed.scores && ctx.arg_is(n, "WITHSCORES")) {
+        with_scores = true;
+      } else if (allowed.limit && ctx.arg_is(n, "LIMIT") && n + 1 < ctx.size()) {
+        limit = non_negative_arg(ctx, ++n, "LIMIT");
+      } else {
+        throw command_error::syntax();
+      }
+    }
+  }
+
+ private:
+  static double parse_weight(std::string_view arg) {
+    if (const auto number = parse_double(arg))
+      return *number;
+    throw command_error{"ERR weight value is not a float"};
+  }
+  static aggregate parse_aggregate(const command_context& ctx, std::size_t index) {
+    if (ctx.arg_is(index, "SUM"))
+      return aggregate::sum;
+    if (ctx.arg_is(index, "MIN"))
+      return aggregate::min;
+    if (ctx.arg_is(index, "MAX"))
+      return aggregate::max;
+    throw command_error::syntax();
+  }
+};
+
+/// The order affects floating-point rounding. Redis sums from the smallest input to the largest.
+void sort_by_size(std::vector<source>& sources) {
+  std::stable_sort(sources.begin(), sources.end(),
+                   [](const source& a, const source& b) { return a.size() < b.size(); });
+}
+
+/// Calls `callback` with each member of the intersection and its score, until it returns false.
+template <class F>
+void intersect(arguments& args, F callback) {
+  sort_by_size(args.sources);
+  bool keep_going = true;
+  args.request_budget.charge_steps(args.sources[0].size());
+  args.sources[0].for_each([&](std::string_view member, double score) {
+    if (!keep_going)
+      return;
+    for (std::size_t n = 1; n < args.sources.size(); ++n) {
+      const auto other = args.sources[n].score(args.request_budget, member);
+      if (!other)
+        return;
+      score = combine(args.aggregation, score, *other);
+    }
+    keep_going = callback(member, score);
+  });
+}
+
+void add_member(budget& request_budget, sorted_set& result, std::string_view member, double score) {
+  request_budget.charge_elements(2, member.size()); // a sorted set has two trees
+  request_budget.charge_steps(result.search_length());
+  result.put(member, score);
+  request_budget.require_memory(result.bytes());
+}
+
+sorted_set intersection(arguments& args) {
+  sorted_set result;
+  intersect(args, [&](std::string_view member, double score) {
+    add_member(args.request_budget, result, member, score);
+    return true;
+  });
+  return result;
+}
+
+sorted_set union_of(arguments& args) {
+  sort_by_size(args.sources);
+  member_map<double> scores;
+  for (const auto& input : args.sources)
+    input.for_each([&](std::string_view member, double score) {
+      args.request_budget.charge_elements(2, member.size());
+      const auto* const other = scores.find(member);
+      scores.put(member, other ? combine(args.aggregation, *other, score) : score);
+      args.request_budget.require_memory(scores.bytes());
+    });
+  sorted_set result;
+  for (const auto& member : scores.entries())
+    add_member(args.request_budget, result, member.key.view(), member.value);
+  return result;
+}
+
+sorted_set difference(arguments& args) {
+  sorted_set result;
+  args.sources[0].for_each([&](std::string_view member, double score) {
+    const bool is_excluded =
+        std::any_of(args.sources.begin() + 1, args.sources.end(),
+                    [&](const source& input) { return input.score(args.request_budget, member); });
+    if (!is_excluded)
+      add_member(args.request_budget, result, member, score);
+  });
+  return result;
+}
+
+using operation = sorted_set(arguments&);
+
+void reply_result(command_context& ctx, operation* compute, bool allows_weights) {
+  arguments args(ctx, 1, {allows_weights, true, false});
+  const auto result = compute(args);
+  args.with_scores ? ctx.out.pairs(result.size()) : ctx.out.array(result.size());
+  result.for_each([&](const scored_member& element) {
+    ctx.out.bulk(element.member);
+    if (args.with_scores)
+      ctx.out.number(element.score);
+  });
+}
+void zinter(command_context& ctx) { reply_result(ctx, intersection, true); }
+void zunion(command_context& ctx) { reply_result(ctx, union_of, true); }
+void zdiff(command_context& ctx) { reply_result(ctx, difference, false); }
+
+void compute_and_store(command_context& ctx, operation* compute, bool allows_weights) {
+  arguments args(ctx, 2, {allows_weights, false, false});
+  store_result(ctx, ctx[1], compute(args));
+}
+void zinterstore(command_context& ctx) { compute_and_store(ctx, intersection, true); }
+void zunionstore(command_context& ctx) { compute_and_store(ctx, union_of, true); }
+void zdiffstore(command_context& ctx) { compute_and_store(ctx, difference, false); }
+
+void zintercard(command_context& ctx) {
+  arguments args(ctx, 1, {false, false, true});
+  std::size_t size = 0;
+  intersect(args, [&](std::string_view, double) { return ++size != args.limit; });
+  ctx.out.integer(static_cast<std::int64_t>(size));
+}
+
+using enum command_flag;
+using enum key_flag;
+
+constexpr command_info command_defs[] = {
+    {"ZDIFF", -3, zdiff, readonly, numkeys_at(1, RO | access), "sorted-set",
+     "numkeys key [key ...] [WITHSCORES]", "Subtracts the other sorted sets from the first."},
+    {"ZDIFFSTORE", -4, zdiffstore, write | denyoom, key_at(1, OW | update) + numkeys_at(2, RO | access),
+     "sorted-set", "destination numkeys key [key ...]", "Like ZDIFF, but stores the result."},
+    {"ZINTER", -3, zinter, readonly, numkeys_at(1, RO | access), "sorted-set",
+     "numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX>] [WITHSCORES]",
+     "Computes the intersection of sorted sets."},
+    {"ZINTERCARD", -3, zintercard, readonly, numkeys_at(1, RO | access), "sorted-set",
+     "numkeys key [key ...] [LIMIT limit]", "Counts the members common to all sorted sets."},
+    {"ZINTERSTORE", -4, zinterstore, write | denyoom, key_at(1, OW | update) + numkeys_at(2, RO | access),
+     "sorted-set",
+     "destination numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX>]",
+     "Like ZINTER, but stores the result."},
+    {"ZUNION", -3, zunion, readonly, numkeys_at(1, RO | access), "sorted-set",
+     "numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX>] [WITHSCORES]",
+     "Computes the union of sorted sets."},
+    {"ZUNIONSTORE", -4, zunionstore, write | denyoom, key_at(1, OW | update) + numkeys_at(2, RO | access),
+     "sorted-set",
+     "destination numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX>]",
+     "Like ZUNION, but stores the result."},
+};
+
+} // namespace
+
+} // namespace troupe::store::set_operations
+
+namespace troupe::store {
+std::span<const command_info> set_operation_commands() { return set_operations::command_defs; }
+} // namespace troupe::store

@@ -1,0 +1,331 @@
+// XREAD and XREADGROUP.
+
+#include "server/store/commands.hpp"
+#include "server/store/commands/blocking.hpp"
+#include "server/store/commands/stream_arguments.hpp"
+#include "server/store/keyspace_state.hpp"
+#include "server/store/numbers.hpp"
+
+#include <fmt/format.h>
+
+#include <map>
+
+namespace troupe::store::stream_reads {
+
+namespace {
+
+/// The number of arguments that an option occupies, including its name.
+std::size_t option_length(std::string_view option) {
+  if (equals_ignore_case(option, "GROUP"))
+    return 3;
+  return equals_ignore_case(option, "BLOCK") || equals_ignore_case(option, "COUNT") ? 2 : 1;
+}
+
+/// `[GROUP group consumer] [COUNT count] [BLOCK milliseconds] [NOACK] STREAMS key [key ...] id [id ...]`
+struct read_options {
+  std::size_t count = SIZE_MAX;
+  bool has_group = false;
+  std::string_view group;
+  std::string_view consumer;
+  bool noack = false;
+  std::size_t first_key = 0;
+  std::size_t streams = 0;
+
+  read_options(const command_context& ctx, bool allows_group) {
+    for (std::size_t n = 1; n < ctx.size() && first_key == 0; n += option_length(ctx[n]))
+      parse_option(ctx, n, allows_group);
+    if (first_key == 0)
+      throw command_error::syntax();
+    if (allows_group && !has_group)
+      throw command_error{"ERR Missing GROUP option for XREADGROUP"};
+  }
+
+ private:
+  void parse_option(const command_context& ctx, std::size_t index, bool allows_group) {
+    const auto remaining = ctx.size() - 1 - index;
+    if (ctx.arg_is(index, "BLOCK") && remaining > 0)
+      return check_timeout(ctx, index + 1);
+    if (ctx.arg_is(index, "COUNT") && remaining > 0) {
+      const auto requested = ctx.integer_arg(index + 1);
+      count = requested > 0 ? static_cast<std::size_t>(requested) : SIZE_MAX;
+      return;
+    }
+    if (ctx.arg_is(index, "STREAMS") && remaining > 0) {
+      if (remaining % 2 != 0)
+        throw command_error{fmt::format(
+            "ERR Unbalanced '{}' list of streams: for each stream key an ID or '{}' must be specified.",
+            ctx.name(), allows_group ? '>' : '$')};
+      first_key = index + 1;
+      streams = remaining / 2;
+      return;
+    }
+    const bool is_group = ctx.arg_is(index, "GROUP") && remaining > 1;
+    if (!is_group && !ctx.arg_is(index, "NOACK"))
+      throw command_error::syntax();
+    if (!allows_group)
+      throw command_error{
+          fmt::format("ERR The {} option is only supported by XREADGROUP. You called XREAD instead.",
+                      is_group ? "GROUP" : "NOACK")};
+    if (!is_group) {
+      noack = true;
+      return;
+    }
+    has_group = true;
+    group = ctx[index + 1];
+    consumer = ctx[index + 2];
+  }
+  static void check_timeout(const command_context& ctx, std::size_t index) {
+    const auto timeout_ms = parse_integer(ctx[index]);
+    if (!timeout_ms)
+      throw command_error{"ERR timeout is not an integer or out of range"};
+    if (*timeout_ms < 0)
+      throw command_error{"ERR timeout is negative"};
+  }
+};
+
+/// Represents `>`: entries never delivered to the group.
+constexpr auto undelivered_id = max_stream_id;
+
+/// Parses the ID after which to read, resolving `$`, `+` and `>`.
+stream_id parse_start_id(const command_context& ctx, std::size_t index, const stream* stream_value,
+                         const read_options& options) {
+  const bool is_relative = ctx[index] == "$" || ctx[index] == "+";
+  if (is_relative && options.has_group)
+    throw command_error{fmt::format(
+        "ERR The {0} ID is meaningless in the context of XREADGROUP: you want to read the history of this "
+        "consumer by specifying a proper ID, or use the > ID to get new messages. The {0} ID would just "
+        "return an empty result set.",
+        ctx[index])};
+  if (is_relative && !stream_value)
+    return {};
+  if (ctx[index] == "+" && !stream_value->entries().empty()) { // the last entry, even after an XDEL
+    const auto& entries = stream_value->entries();
+    return entries.at(entries.size() - 1).id.previous().value_or(stream_id{});
+  }
+  if (is_relative)
+    return stream_value->last_id;
+  if (ctx[index] == ">" && !options.has_group)
+    throw command_error{
+        "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> "
+        "option."};
+  return ctx[index] == ">" ? undelivered_id : id_arg(ctx, index);
+}
+
+/// Validates all keys and IDs before anything is modified.
+std::vector<stream_id> parse_start_ids(const command_context& ctx, const read_options& options) {
+  std::vector<stream_id> result;
+  for (auto n = options.first_key; n < options.first_key + options.streams; ++n) {
+    const auto* const stream_value = ctx.find<stream>(ctx[n]);
+    if (options.has_group && (!stream_value || !stream_value->find_group(options.group)))
+      throw no_such_group(ctx[n], options.group, " in XREADGROUP with GROUP option");
+    result.push_back(parse_start_id(ctx, n + options.streams, stream_value, options));
+  }
+  return result;
+}
+
+/// The ranks of up to `count` entries after the given ID.
+template <class Tree>
+range ranks_after(const Tree& entries, stream_id after, std::size_t count) {
+  const auto first = after.next();
+  auto found = first ? ranks_of(entries, {*first}) : range{};
+  found.end = found.begin + std::min(found.size(), count);
+  return found;
+}
+
+/// Appends the key and its new entries to the reply. Returns false, and appends nothing, if there are none.
+bool read_stream(const command_context& ctx, std::string_view key, stream_id after,
+                 const read_options& options, reply& out) {
+  const auto* const stream_value = ctx.find<stream>(key);
+  const auto found = stream_value ? ranks_after(stream_value->entries(), after, options.count) : range{};
+  if (found.size() == 0)
+    return false;
+  out.bulk(key);
+  reply_entries(out, *stream_value, found);
+  return true;
+}
+
+/// Redelivers the consumer's pending entries. Deleted entries have null in place of their fields.
+void read_pending(const stream& stream_value, consumer_group& group, stream_id after,
+                  const read_options& options, wall_time now, reply& out) {
+  const auto& pending = group.consumers().find(compact_string(options.consumer))->value.pending;
+  const auto found = ranks_after(pending, after, options.count);
+  out.array(found.size());
+  for (auto cursor = pending.iterator_at(found.begin); cursor.rank() < found.end; ++cursor) {
+    if (const auto entry = stream_value.entries().find(cursor->key)) {
+      group.deliver(cursor->key, options.consumer, now,
+                    group.saturating_increment(group.pending().find(cursor->key)->value.count));
+      reply_entry(out, *entry);
+    } else {
+      out.array(2);
+      out.bulk(format_id(cursor->key));
+      out.null_array();
+    }
+  }
+}
+
+void read_new(const stream& stream_value, consumer_group& group, const read_options& options, wall_time now,
+              reply& out) {
+  const auto found = ranks_after(stream_value.entries(), group.last_id, options.count);
+  reply_entries(out, stream_value, found);
+  for (auto rank = found.begin; rank < found.end; ++rank) {
+    const auto id = stream_value.entries().at(rank).id;
+    const bool is_contiguous = group.entries_read && stream_value.is_contiguous_after(group.last_id);
+    group.entries_read =
+        is_contiguous ? group.saturating_increment(*group.entries_read) : stream_value.entries_up_to(id);
+    group.last_id = id;
+    if (!options.noack)
+      group.deliver(id, options.consumer, now, 1);
+  }
+  if (!options.noack)
+    group.set_active_time(options.consumer, now);
+}
+
+/// Whether a blocking read that finds nothing is worth a write, to create its consumer or to show that it
+/// is alive. Idle workers poll often, and must not cost a log entry each time (decision 16).
+bool needs_touch(const consumer_group& group, std::string_view name, wall_time now) {
+  constexpr std::int64_t seen_time_resolution_ms = 10'000;
+  const auto* const consumer = group.consumers().find(compact_string(name));
+  return !consumer || now.ms - consumer->value.seen_time.ms >= seen_time_resolution_ms;
+}
+
+/// Like `read_stream`, for a group. A read of pending entries always produces a reply, even an empty one.
+bool read_group(command_context& ctx, std::string_view key, stream_id after, const read_options& options,
+                reply& out) {
+  auto stream_value = ctx.open_for_write<stream>(key);
+  const auto& existing = *stream_value->find_group(options.group);
+  const bool has_reply =
+      after != undelivered_id || ranks_after(stream_value->entries(), existing.last_id, 1).size() > 0;
+  if (!ctx.may_write()) {
+    if (has_reply || needs_touch(existing, options.consumer, ctx.now()))
+      ctx.state().blocking.status = blocking_status::has_data;
+    return false;
+  }
+  auto& changed = stream_value.mutate();
+  changed.update_group(options.group, [&](consumer_group& group) {
+    touch_consumer(ctx, key, group, options.consumer);
+    if (!has_reply)
+      return;
+    out.bulk(key);
+    after == undelivered_id ? read_new(changed, group, options, ctx.now(), out)
+                            : read_pending(changed, group, after, options, ctx.now(), out);
+  });
+  return has_reply;
+}
+
+/// The command with the given IDs in place of those that the client sent.
+command with_start_ids(const command_context& ctx, const std::vector<stream_id>& after) {
+  std::vector<std::string> ids;
+  for (const auto id : after)
+    ids.push_back(format_id(id));
+  const auto original = ctx.args_from(0).first(ctx.size() - ids.size());
+  std::vector args(original.begin(), original.end());
+  args.insert(args.end(), ids.begin(), ids.end());
+  return command(args);
+}
+
+void reply_no_entries(command_context& ctx, const std::vector<stream_id>& after, bool has_group) {
+  ctx.out.null_array();
+  auto& blocking = ctx.state().blocking;
+  if (blocking.status == blocking_status::has_data)
+    return;
+  report_no_data(ctx);
+  if (blocking.phase == blocking_phase::probe) // XREADGROUP blocks only on `>`, which keeps its meaning
+    blocking.resolved = has_group ? command(ctx.args_from(0)) : with_start_ids(ctx, after);
+}
+
+/// Charges for all deliveries of XREADGROUP before the first one is made.
+void charge_deliveries(const command_context& ctx, const read_options& options,
+                       const std::vector<stream_id>& after) {
+  std::size_t new_entries = 0;
+  std::size_t redeliveries = 0;
+  std::size_t new_consumers = 0;
+  std::map<const stream*, std::size_t> new_by_stream; // a key may be given again, to read its history
+  ctx.budget().charge_elements(0, options.streams * options.consumer.size());
+  const compact_string consumer_name(options.consumer);
+  for (std::size_t n = 0; n < options.streams; ++n) {
+    const auto* const source = ctx.find<stream>(ctx[options.first_key + n]);
+    const auto& group = *source->find_group(options.group);
+    const auto* const consumer = group.consumers().find(consumer_name);
+    new_consumers += consumer == nullptr;
+    if (after[n] == undelivered_id) {
+      const auto count = ranks_after(source->entries(), group.last_id, options.count).size();
+      new_entries += count;
+      new_by_stream[source] += count;
+    } else {
+      const auto pending =
+          consumer ? ranks_after(consumer->value.pending, after[n], options.count).size() : 0;
+      redeliveries += std::min(options.count, pending + new_by_stream[source]);
+    }
+  }
+  ctx.budget().charge_elements(2 * (new_entries + redeliveries), 0);
+  ctx.budget().charge_elements(0, (new_entries + redeliveries) * options.consumer.size());
+  constexpr std::size_t record_bytes = 96; // excludes the consumer's name, which snapshots repeat per record
+  const auto records = new_consumers + (options.noack ? 0 : new_entries);
+  ctx.budget().allocate(records * (record_bytes + options.consumer.size()));
+}
+
+void xread_generic(command_context& ctx, const read_options& options) {
+  ctx.budget().charge_elements(0, options.streams * options.group.size());
+  const auto after = parse_start_ids(ctx, options);
+  if (options.has_group && ctx.may_write())
+    charge_deliveries(ctx, options, after);
+  const auto begin = ctx.out.bytes().size();
+  std::size_t streams = 0;
+  for (std::size_t n = 0; n < options.streams; ++n) {
+    const auto key = ctx[options.first_key + n];
+    streams += options.has_group ? read_group(ctx, key, after[n], options, ctx.out)
+                                 : read_stream(ctx, key, after[n], options, ctx.out);
+  }
+  if (streams == 0)
+    return reply_no_entries(ctx, after, options.has_group);
+  ctx.out.insert_nested_map(begin, streams);
+}
+void xread(command_context& ctx) { xread_generic(ctx, read_options(ctx, false)); }
+void xreadgroup(command_context& ctx) { xread_generic(ctx, read_options(ctx, true)); }
+
+/// A search for the keyword would stop at a group or consumer named `streams`.
+std::vector<key_reference> find_xreadgroup_keys(arg_span args) {
+  std::vector<key_reference> references;
+  if (const auto first = locate_stream_options(args).first_key; first != 0)
+    for (std::size_t n = 0; n < (args.size() - first) / 2; ++n)
+      references.push_back({first + n, key_flag::RO | key_flag::access});
+  return references;
+}
+
+using enum command_flag;
+using enum key_flag;
+
+constexpr command_info command_defs[] = {
+    {"XREAD", -4, xread, readonly | block_option, half_after("STREAMS", 1, RO | access), "stream",
+     "[COUNT count] [BLOCK milliseconds] STREAMS key [key ...] id [id ...]",
+     "Returns the entries after an ID from one or more streams.", blocking_on(stream::type_name)},
+    {"XREADGROUP", -7, xreadgroup, write | may_grow | block_option, half_after("STREAMS", 4, RO | access),
+     "stream",
+     "GROUP group consumer [COUNT count] [BLOCK milliseconds] [NOACK] STREAMS key [key ...] id [id ...]",
+     "Delivers new entries to a consumer, or returns those that it has not acknowledged.",
+     blocking_on(stream::type_name), find_xreadgroup_keys},
+};
+
+} // namespace
+
+} // namespace troupe::store::stream_reads
+
+namespace troupe::store {
+
+stream_read_layout locate_stream_options(arg_span args) {
+  stream_read_layout layout;
+  for (std::size_t n = 1; n + 1 < args.size() && layout.first_key == 0;
+       n += stream_reads::option_length(args[n])) {
+    if (equals_ignore_case(args[n], "BLOCK"))
+      layout.timeout = n + 1;
+    else if (equals_ignore_case(args[n], "STREAMS"))
+      layout.first_key = n + 1;
+  }
+  return layout;
+}
+
+std::span<const command_info> stream_read_commands() {
+  static constexpr auto commands = all_since(2, stream_reads::command_defs);
+  return commands;
+}
+} // namespace troupe::store

@@ -1,0 +1,17 @@
+#pragma once
+// Declarations shared by the string, bitmap and LCS commands.
+
+#include "server/store/command_context.hpp"
+
+namespace troupe::store {
+
+/// The Redis default for `proto-max-bulk-len`.
+inline constexpr std::size_t max_string_bytes = std::size_t{512} << 20;
+
+/// Throws `command_error` if `bytes` exceeds `max_string_bytes`.
+void check_string_size(std::size_t bytes);
+
+/// The LCS handler, defined in lcs.cpp.
+void lcs(command_context& ctx);
+
+} // namespace troupe::store

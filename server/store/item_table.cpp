@@ -1,0 +1,48 @@
+#include "server/store/item_table.hpp"
+
+namespace troupe::store {
+
+void item_table::insert(hashed_key key, shared_item stored) {
+  constexpr std::size_t max_load_factor = 8; // average keys per bucket that triggers a split
+  if (buckets_.empty())
+    buckets_.insert(0, {});
+  else if (size_ == max_load_factor * buckets_.size() && buckets_.size() < max_buckets)
+    split();
+  auto& target = buckets_.mutate(bucket_of(key.hash));
+  target.insert(std::move(key), std::move(stored));
+  ++size_;
+}
+
+void item_table::split() {
+  cow_array<bucket> new_buckets;
+  --shift_;
+  for (std::size_t n = 0; n < buckets_.size(); ++n) {
+    auto upper_half = std::move(buckets_.mutate(n));
+    const hashed_key_view middle(std::uint64_t{2 * n + 1} << shift_);
+    new_buckets.insert(2 * n, upper_half.split_front(upper_half.rank(middle)));
+    new_buckets.insert(2 * n + 1, std::move(upper_half));
+  }
+  buckets_ = std::move(new_buckets);
+}
+
+void item_table::erase(const hashed_key_view& key) {
+  buckets_.mutate(bucket_of(key.hash)).erase(key);
+  if (--size_ == 0)
+    *this = {};
+}
+
+item_table::iterator item_table::iterator_at(std::size_t rank) const {
+  std::size_t index = 0;
+  for (; rank >= buckets_[index].size(); ++index)
+    rank -= buckets_[index].size();
+  return {*this, index, rank};
+}
+
+item_table::iterator item_table::lower_bound(const hashed_key_view& key) const {
+  if (empty() || key.hash >> hash_bits != 0)
+    return end();
+  const auto index = bucket_of(key.hash);
+  return {*this, index, buckets_[index].rank(key)};
+}
+
+} // namespace troupe::store

@@ -1,0 +1,215 @@
+#include "server/store/keyspace.hpp"
+
+#include "server/store/oom.hpp"
+#include "server/store/operations.hpp"
+#include "server/store/snapshot_loader.hpp"
+#include "server/store/snapshot_serializer.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace troupe::store {
+
+namespace {
+
+/// Keys expired and elements freed before and after each entry, so that the lazy-free queue keeps up with
+/// writes.
+constexpr std::size_t frees_before_entry = 64;
+constexpr std::size_t frees_after_entry = 4096;
+/// An entry frees one more for each time that it allocates this much. Expired and deleted data does not count
+/// towards `maxmemory`, so large writes must not replace it faster than it is freed.
+constexpr std::size_t added_bytes_per_free = 16;
+
+/// Expired hash fields that each entry reclaims per database, and the growth for which it reclaims one more.
+/// Like the budget, these are part of the log's semantics.
+constexpr std::size_t fields_per_entry = 1000;
+constexpr std::size_t added_bytes_per_field = 64;
+
+std::size_t allocated_bytes(const keyspace_state& state) {
+  std::size_t sum = 0;
+  for (const auto& database : state.databases)
+    sum += database.allocated_bytes();
+  return sum;
+}
+
+/// Frees its view lazily, because it may hold the last reference to much deleted data.
+class lazily_freed_serializer final : public snapshot_serializer {
+ public:
+  explicit lazily_freed_serializer(keyspace_state& state)
+      : snapshot_serializer(state), queue_(state.shared.lazy_free) {}
+  ~lazily_freed_serializer() override { release(queue_); }
+
+ private:
+  lazy_free_queue& queue_;
+};
+
+} // namespace
+
+result keyspace::apply(const entry_stamp& entry, cluster::database_index database,
+                       const cluster::operation& op, const output_options& options) {
+  reply out;
+  begin_entry(entry.time, options, out);
+  state_.rng_seed = entry.index.value;
+  state_.rng_stream = entry.term.value;
+  const auto bytes_before = allocated_bytes(state_);
+  state_.shared.new_value_bytes = 0;
+  auto outcome = run(database, op, true, options, out);
+  const auto growth = std::max(allocated_bytes(state_), bytes_before) - bytes_before;
+  outcome.allocated_bytes = std::max(growth, state_.shared.new_value_bytes);
+  outcome.events = finish_entry(outcome.allocated_bytes);
+  return outcome;
+}
+
+cluster::operation keyspace::evaluate(const entry_stamp& entry, cluster::database_index database,
+                                      cluster::operation op) {
+  const reply none;
+  begin_entry(entry.time, {}, none);
+  state_.rng_seed = entry.index.value;
+  state_.rng_stream = entry.term.value;
+  auto evaluated = evaluate_operation(state_, database, std::move(op));
+  finish_entry();
+  return evaluated;
+}
+
+std::vector<event> keyspace::advance_time(wall_time now, const output_options& options) {
+  const reply none;
+  is_expiry_held_ = options.holds_expiry;
+  begin_entry(now, options, none);
+  auto events = finish_entry();
+  is_expiry_held_ = false;
+  return events;
+}
+
+std::vector<event> keyspace::reclaim_expired(const output_options& options) {
+  const reply none;
+  state_.shared.events.begin(options, none);
+  expire_and_free(frees_after_entry);
+  return state_.shared.events.finish();
+}
+
+result keyspace::read(cluster::database_index database, const cluster::operation& op, wall_time now,
+                      const output_options& options) {
+  const auto log_time = std::exchange(state_.shared.now, std::max(state_.shared.now, now));
+  state_.rng_seed = ++read_count_;
+  reply out;
+  auto outcome = run(database, op, false, options, out);
+  state_.shared.now = log_time;
+  if (!state_.shared.events.is_empty()) // the commands of a read-only script
+    outcome.events = state_.shared.events.finish();
+  return outcome;
+}
+
+void keyspace::begin_entry(wall_time now, const output_options& options, const reply& out) {
+  state_.shared.events.begin(options, out);
+  const bool has_time_advanced = now > state_.shared.now;
+  if (has_time_advanced && options.wants_modified_keys && state_.shared.earliest_expiry <= now)
+    for (const auto& database : state_.databases)
+      database.report_expiring(now);
+  if (has_time_advanced)
+    state_.shared.now = now;
+  if (expire_fields(fields_per_entry))
+    bytes_at_backlog_ = used_bytes();
+  if (has_time_advanced)
+    expire_and_free(frees_before_entry);
+  else // the common case: no further keys have expired
+    state_.shared.lazy_free.drain(frees_before_entry);
+}
+
+std::vector<event> keyspace::finish_entry(std::size_t added_bytes) {
+  if (const auto before = std::exchange(bytes_at_backlog_, std::nullopt))
+    expire_fields((std::max(used_bytes(), *before) - *before) / added_bytes_per_field);
+  expire_and_free(frees_after_entry + added_bytes / added_bytes_per_free);
+  return state_.shared.events.finish();
+}
+
+result keyspace::run(cluster::database_index database, const cluster::operation& op, bool may_write,
+                     const output_options& options, reply& out) {
+  out.set_limit(options.max_reply_bytes);
+  if (!options.needs_reply)
+    out.discard();
+  auto blocking = execute_operation(state_, database, op, may_write, out);
+  return {.reply = out.take(),
+          .status = blocking.status,
+          .resolved = std::move(blocking.resolved),
+          .denials = std::exchange(state_.denials, {})};
+}
+
+bool keyspace::needs_expiry(cluster::database_index database, const cluster::operation& op,
+                            wall_time now) const {
+  return reads_expiring_key(state_, database, op, now);
+}
+
+wall_time keyspace::next_expiry() const {
+  auto next = max_wall_time;
+  for (const auto& database : state_.databases)
+    next = std::min(next, database.next_expiry());
+  return next;
+}
+
+std::unique_ptr<snapshot_writer> keyspace::take_snapshot() {
+  return std::make_unique<lazily_freed_serializer>(state_);
+}
+
+std::unique_ptr<raft::snapshot_reader> keyspace::make_snapshot_reader() const {
+  return std::make_unique<snapshot_loader>();
+}
+
+void keyspace::load_snapshot(raft::snapshot_reader& reader) {
+  auto& loaded = static_cast<snapshot_loader&>(reader).result();
+  state_.shared.now = loaded.shared.now;
+  state_.shared.last_version = loaded.shared.last_version;
+  state_.shared.earliest_expiry = loaded.shared.earliest_expiry;
+  state_.shared.watches = std::move(loaded.shared.watches);
+  state_.scripts = std::move(loaded.scripts);
+  state_.libraries = std::move(loaded.libraries);
+  state_.users = std::move(loaded.users);
+  state_.use_settings(loaded.settings);
+  for (std::size_t n = 0; n < keyspace_state::db_count; ++n) {
+    state_.databases[n].clear();
+    state_.databases[n].swap_contents(loaded.databases[n]);
+  }
+}
+
+void keyspace::discard_keys() {
+  for (auto& database : state_.databases)
+    database.clear();
+}
+
+bool keyspace::free_step() {
+  const bool has_work = !state_.shared.lazy_free.empty();
+  state_.shared.lazy_free.drain(4 * frees_after_entry);
+  return has_work;
+}
+
+void keyspace::expire_and_free(std::size_t max_count) {
+  // Expired keys are invisible, so reclaiming them under a savepoint would be wasted work.
+  if (state_.shared.earliest_expiry <= state_.shared.now && !state_.shared.undo.is_active() &&
+      !is_expiry_held_) {
+    state_.shared.earliest_expiry = max_wall_time;
+    for (auto& database : state_.databases)
+      state_.shared.earliest_expiry =
+          std::min(state_.shared.earliest_expiry, database.active_expire(max_count));
+  }
+  state_.shared.lazy_free.drain(max_count);
+}
+
+bool keyspace::expire_fields(std::size_t max_fields) {
+  if (state_.shared.earliest_expiry > state_.shared.now)
+    return false;
+  bool has_backlog = false;
+  for (auto& database : state_.databases) {
+    database.expire_fields(max_fields);
+    has_backlog |= database.has_overdue_fields(state_.shared.now);
+  }
+  return has_backlog;
+}
+
+key_info keyspace::peek(std::size_t database, std::string_view key) const {
+  const auto* const stored = state_.databases[database].find(key);
+  return stored ? key_info{type_name(stored->value), element_count(stored->value), stored->version}
+                : key_info();
+}
+
+std::size_t keyspace::used_bytes() const { return store::used_bytes(state_); }
+
+} // namespace troupe::store

@@ -1,0 +1,99 @@
+#pragma once
+// The 16 databases and the Redis command set.
+
+#include "protocol/state_machine.hpp"
+#include "server/cluster/log_payload.hpp"
+#include "server/store/keyspace_state.hpp"
+#include "server/store/result.hpp"
+#include "server/store/savepoint.hpp"
+
+#include <algorithm>
+#include <cstdint>
+#include <memory>
+
+namespace troupe::store {
+
+/// The position and timestamp of a log entry. Random commands derive their seed from the position.
+struct entry_stamp {
+  log_index index;
+  term_number term;
+  wall_time time;
+};
+
+/// Executes the commands registered in commands.hpp. Replies are RESP3; see reply.hpp.
+class keyspace final : public snapshottable {
+ public:
+  /// @param max_version  the latest command set version that this node supports
+  explicit keyspace(std::uint32_t max_version = latest_command_version) : max_version_(max_version) {
+    state_.version = max_version;
+  }
+
+  /// Applies the operation of a log entry. Each entry also reclaims a bounded amount of expired and deleted
+  /// data. Precondition: all database indexes are valid, as in a decoded payload.
+  result apply(const entry_stamp& entry, cluster::database_index database, const cluster::operation& op,
+               const output_options& options);
+  /// Executes a write for which `needs_evaluation` holds, and returns the operation to log in its place; see
+  /// `evaluate_operation`. The caller must revert the changes with a savepoint.
+  cluster::operation evaluate(const entry_stamp& entry, cluster::database_index database,
+                              cluster::operation op);
+  savepoint make_savepoint() { return savepoint(state_); }
+  /// Replaces the default, a `step_counting_host`. The host must outlive its use.
+  void set_script_host(script_host& host) { state_.host = &host; }
+  /// Applies an entry that has no operation for the keyspace. Returns the events of expired keys.
+  std::vector<event> advance_time(wall_time now, const output_options& options = {});
+  /// Reclaims as many expired keys as an entry would, after `output_options::holds_expiry`.
+  std::vector<event> reclaim_expired(const output_options& options);
+  /// Executes an operation for which `is_read_only` holds.
+  /// @param now  current log time, used for TTLs; 0: the time of the last entry
+  result read(cluster::database_index database, const cluster::operation& op, wall_time now,
+              const output_options& options);
+  /// Whether the read would see data that expires at or before `now`. If so, it must wait until an entry with
+  /// that timestamp is applied.
+  bool needs_expiry(cluster::database_index database, const cluster::operation& op, wall_time now) const;
+  /// The earliest expiry time of a key or hash field. When it is reached, the leader appends a timestamped
+  /// no-op.
+  wall_time next_expiry() const;
+  /// Sets Unix time minus log time, for commands that take or report an absolute time. It is not part of a
+  /// snapshot: the caller replicates it.
+  void set_unix_offset(std::chrono::milliseconds offset) { state_.shared.offset = {offset.count()}; }
+
+  /// The highest command version that this node supports. Versions keep nodes consistent during an upgrade.
+  std::uint32_t supported_version() const { return max_version_; }
+  /// Switches to the command semantics of this version. The default is supported_version().
+  void use_version(std::uint32_t version) { state_.version = std::min(version, max_version_); }
+
+  std::unique_ptr<snapshot_writer> take_snapshot() override;
+  std::unique_ptr<raft::snapshot_reader> make_snapshot_reader() const override;
+  void load_snapshot(raft::snapshot_reader& reader) override;
+  /// Makes room for a snapshot. No command may run until it is loaded.
+  void discard_keys();
+  /// Frees a few milliseconds' worth of deleted data. Returns false if there was none.
+  bool free_step();
+  /// Queues a copy-on-write view of a database for `free_step`.
+  void lazy_free(item_table view) { state_.shared.lazy_free.add(std::move(view)); }
+
+  /// Describes a key without executing a command. The type is empty if the key is missing or expired.
+  key_info peek(std::size_t database, std::string_view key) const;
+  /// The memory that counts towards `maxmemory`; see oom.hpp.
+  std::size_t used_bytes() const;
+  /// Read-only access, for INFO.
+  const keyspace_state& state() const { return state_; }
+
+ private:
+  void begin_entry(wall_time now, const output_options& options, const reply& out);
+  std::vector<event> finish_entry(std::size_t added_bytes = 0);
+  result run(cluster::database_index database, const cluster::operation& op, bool may_write,
+             const output_options& options, reply& out);
+  void expire_and_free(std::size_t max_count);
+  /// Returns whether expired fields remain.
+  bool expire_fields(std::size_t max_fields);
+
+  std::uint32_t max_version_;
+  keyspace_state state_;
+  std::uint64_t read_count_ = 0;
+  bool is_expiry_held_ = false; ///< during `advance_time`
+  /// `used_bytes` when the current entry began, if expired fields remained then.
+  std::optional<std::size_t> bytes_at_backlog_;
+};
+
+} // namespace troupe::store

@@ -1,0 +1,86 @@
+#pragma once
+// Everything that commands operate on. Most handlers need only their database, and so only
+// command_context.hpp.
+
+#include "protocol/random_source.hpp"
+#include "server/cluster/blocking_phase.hpp"
+#include "server/store/acl/user_table.hpp"
+#include "server/store/budget.hpp"
+#include "server/store/command_info.hpp"
+#include "server/store/database.hpp"
+#include "server/store/function_libraries.hpp"
+#include "server/store/lua/engine.hpp"
+#include "server/store/replicated_settings.hpp"
+#include "server/store/script_cache.hpp"
+#include "server/store/script_host.hpp"
+
+#include <optional>
+#include <vector>
+
+namespace troupe::store {
+
+using cluster::blocking_phase;
+
+/// The phase of the running command, and its outcome; see `result`.
+struct blocking_state {
+  blocking_phase phase = blocking_phase::non_blocking;
+  blocking_status status = blocking_status::done;
+  troupe::command resolved;
+};
+
+/// State shared by the commands of one request.
+struct request_context {
+  store::budget budget;
+  std::optional<random_source> rng; ///< created on first use
+  bool is_script = false;           ///< the commands come from redis.call
+  user_ptr restricted_user;         ///< null if the commands need no permission check
+
+  void reset(const apply_limits& limits) {
+    budget = store::budget(limits);
+    rng.reset();
+  }
+};
+
+class script_request;
+
+/// The state that commands operate on: databases, scripts, function libraries and settings.
+struct keyspace_state {
+  static constexpr std::size_t db_count = 16;
+
+  keyspace_state() {
+    for (std::size_t n = 0; n < db_count; ++n)
+      databases.emplace_back(shared, n);
+  }
+  keyspace_state(const keyspace_state&) = delete;
+  keyspace_state& operator=(const keyspace_state&) = delete;
+
+  void use_settings(settings_ptr changed) {
+    settings = std::move(changed);
+    limits = settings->limits();
+  }
+
+  db_context shared;
+  std::vector<database> databases;
+  std::uint32_t version = latest_command_version; ///< the active command set version
+  script_cache scripts;
+  function_libraries libraries;
+  user_table_ptr users = user_table::initial();
+  settings_ptr settings = std::make_shared<replicated_settings>();
+  apply_limits limits; ///< a copy of those in `settings`
+
+  // The remaining members are not replicated.
+  lua::engine engine;
+  step_counting_host default_host;
+  script_host* host = &default_host;
+  script_request* running_request = nullptr; ///< null unless Lua may run
+  /// RNG seed and stream: the index and term of the current log entry. Arbitrary for reads.
+  std::uint64_t rng_seed = 0;
+  std::uint64_t rng_stream = 0;
+  request_context replicated; ///< for commands that every node executes
+  request_context local;      ///< for reads, which only the client's node executes, even in a transaction
+  blocking_state blocking;
+  std::vector<cluster::access_denied> denials; ///< of the current operation
+  bool is_out_of_memory = false; ///< `exceeds_maxmemory` when the current write began; see oom.hpp
+};
+
+} // namespace troupe::store

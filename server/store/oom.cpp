@@ -1,0 +1,70 @@
+#include "server/store/oom.hpp"
+
+#include "server/store/commands.hpp"
+#include "server/store/keyspace_state.hpp"
+
+#include <algorithm>
+
+namespace troupe::store {
+
+namespace {
+
+/// Null for a command that the cluster has not enabled, which a node with an older binary does not know.
+const command_info* find_enabled_command(const keyspace_state& state, arg_span args) {
+  const auto* const command = find_command(args);
+  return command && command->version <= state.version ? command : nullptr;
+}
+
+oom_policy command_oom_policy(const keyspace_state& state, arg_span args) {
+  const auto* const command = find_enabled_command(state, args);
+  if (command && command->has(command_flag::denyoom))
+    return oom_policy::deny;
+  if (!command || !runs_writable_script(*command) || args.size() < 2)
+    return oom_policy::allow;
+  return command->name == "FCALL" ? function_oom_policy(state, args[1]) : script_oom_policy(state, args);
+}
+
+} // namespace
+
+std::size_t used_bytes(const keyspace_state& state) {
+  std::size_t sum = state.scripts.used_bytes() + state.libraries.used_bytes() + state.users->used_bytes();
+  for (const auto& database : state.databases)
+    sum += database.used_bytes();
+  return sum;
+}
+
+bool exceeds_maxmemory(const keyspace_state& state) {
+  // Even an empty store uses some memory, so that `maxmemory 1` always rejects writes, as in Redis.
+  constexpr std::size_t min_used_bytes = 64;
+  const auto limit = state.limits.maxmemory;
+  return limit > 0 && std::max(used_bytes(state), min_used_bytes) > limit;
+}
+
+bool exceeds_hard_limit(const keyspace_state& state, std::size_t extra_bytes) {
+  const auto& limits = state.limits;
+  return limits.maxmemory > 0 && used_bytes(state) + extra_bytes > limits.maxmemory + limits.memory_bytes;
+}
+
+bool is_denied_for_memory(const keyspace_state& state, arg_span args) {
+  return state.is_out_of_memory && command_oom_policy(state, args) == oom_policy::deny;
+}
+
+bool can_use_memory(const keyspace_state& state, arg_span args) {
+  const auto* const command = find_enabled_command(state, args);
+  return command && (command->has(command_flag::denyoom) || command->has(command_flag::may_grow));
+}
+
+growth_guard::~growth_guard() {
+  if (events_before_)
+    state_.shared.events = std::move(*events_before_);
+}
+
+bool growth_guard::try_commit() {
+  if (exceeds_hard_limit(state_) && used_bytes(state_) > bytes_before_)
+    return false;
+  before_.release();
+  events_before_.reset();
+  return true;
+}
+
+} // namespace troupe::store

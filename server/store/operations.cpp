@@ -1,0 +1,378 @@
+#include "server/store/operations.hpp"
+
+#include "server/store/acl/authorization.hpp"
+#include "server/store/commands.hpp"
+#include "server/store/keyspace_state.hpp"
+#include "server/store/oom.hpp"
+#include "server/store/savepoint.hpp"
+#include "server/store/script_effects.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+namespace troupe::store {
+
+namespace {
+
+static_assert(cluster::database_count == keyspace_state::db_count);
+
+bool is_read_command(const command& request) {
+  const auto* const info = find_command(request.args());
+  return info && !changes_state(*info);
+}
+
+bool runs_lua(const command& request) {
+  const auto* const info = find_command(request.args());
+  return info && info->has(command_flag::runs_lua);
+}
+
+/// Scripts, and the BY and GET patterns of SORT_RO.
+bool reads_undeclared_keys(const command& request) {
+  const auto* const info = find_command(request.args());
+  return info && (info->has(command_flag::runs_lua) || info->name == "SORT_RO");
+}
+
+bool are_watched_keys_unchanged(const keyspace_state& state, const cluster::run_transaction& op) {
+  return std::ranges::all_of(op.watched, [&](const auto& watched) {
+    return state.databases[watched.database].watch_version(watched.key) == watched.version;
+  });
+}
+
+/// As in Redis, one denied command aborts a transaction before it starts.
+bool is_transaction_denied(const keyspace_state& state, const cluster::run_transaction& op) {
+  return std::ranges::any_of(
+      op.commands, [&](const auto& queued) { return is_denied_for_memory(state, queued.command.args()); });
+}
+
+std::string transaction_oom_error() {
+  return fmt::format("EXECABORT Transaction discarded because of: {}", oom_error);
+}
+
+/// Returns the outcome of a command that would run Lua, if the caller may not run it.
+std::optional<cluster::script_effects> deny_script(keyspace_state& state, cluster::caller caller,
+                                                   arg_span args, cluster::denial_context context) {
+  state.denials.clear();
+  try {
+    authenticate(state, caller);
+    // Applying the entry does not repeat this check, so it must not reduce the replicated budget.
+    authorize(state, args, context, state.local.budget);
+    return std::nullopt;
+  } catch (const command_error& error) {
+    auto outcome = script_error(error.message);
+    outcome.effects.assign(state.denials.begin(), state.denials.end());
+    return outcome;
+  }
+}
+
+/// Looks the user up again, because an earlier command of the transaction may have changed it. Replies with
+/// the error if it returns false.
+bool authorize_queued(keyspace_state& state, cluster::user_id user, arg_span args, reply& out) {
+  try {
+    authenticate(state, {user});
+    authorize(state, args, cluster::denial_context::multi, state.replicated.budget);
+    return true;
+  } catch (const command_error& error) {
+    const auto begin = out.begin_command();
+    out.error(error.message);
+    out.end_command(begin);
+    return false;
+  }
+}
+
+void execute_queued(keyspace_state& state, const cluster::run_transaction& op, std::size_t position,
+                    reply& out) {
+  const auto& queued = op.commands[position];
+  if (queued.evaluated) {
+    apply_effects(state, *queued.evaluated, out, position);
+  } else if (!authorize_queued(state, op.caller.user, queued.command.args(), out)) {
+    return;
+  } else if (!is_read_command(queued.command)) {
+    execute(state, queued.database, queued.command.args(), true, state.replicated, out);
+  } else if (!out.is_discarded()) { // only the client's node executes the reads
+    execute(state, queued.database, queued.command.args(), false, state.local, out);
+    if (op.report != cluster::command_report::none)
+      state.shared.events.report({queued.database, queued.command, false, position});
+  }
+}
+
+/// Returns the settings after the changes. Throws `command_error` if one is invalid.
+settings_ptr changed_settings(const keyspace_state& state, std::span<const cluster::setting> changes,
+                              bool only_if_unset = false) {
+  if (changes.empty())
+    return state.settings;
+  auto changed = std::make_shared<replicated_settings>(*state.settings);
+  for (const auto& [name, text] : changes)
+    if (!(only_if_unset && changed->values().contains(name)) && !changed->set(name, text))
+      throw command_error{fmt::format("ERR invalid value for the setting '{}'", name.substr(0, 128))};
+  return changed;
+}
+
+/// Replaces each script with its effects. The other commands stay, and run again when the entry is applied.
+cluster::operation evaluate_transaction(keyspace_state& state, cluster::run_transaction op) {
+  if (auto denied =
+          deny_script(state, op.caller, {}, cluster::denial_context::multi)) // checks only the login
+    return std::move(*denied);
+  if (is_transaction_denied(state, op))
+    return script_error(transaction_oom_error());
+  std::size_t plain_bytes = 0;
+  for (const auto& queued : op.commands)
+    plain_bytes += runs_lua(queued.command) ? 0 : queued.command.total_bytes();
+  if (!are_watched_keys_unchanged(state, op))
+    return cluster::script_effects{{}, "*-1\r\n"};
+  savepoint before(state);
+  script_request scripts(state, op.report, plain_bytes);
+  reply ignored;
+  ignored.discard();
+  for (std::size_t position = 0; position < op.commands.size(); ++position)
+    if (auto& queued = op.commands[position]; runs_lua(queued.command)) {
+      queued.evaluated =
+          deny_script(state, {op.caller.user}, queued.command.args(), cluster::denial_context::multi);
+      if (!queued.evaluated)
+        queued.evaluated = scripts.evaluate(queued.database, queued.command.args());
+      queued.command = {queued.command[0]};
+    } else {
+      execute_queued(state, op, position, ignored);
+    }
+  // The errors of aborted scripts and the framing are not counted above. They must not overflow an entry.
+  constexpr std::size_t max_uncounted_bytes = 4 << 20;
+  cluster::operation evaluated = std::move(op);
+  if (cluster::size_of(evaluated) > script_effects_limit.max_value + max_uncounted_bytes)
+    return script_error(limit_error(state.limits, script_effects_limit));
+  before.release();
+  return evaluated;
+}
+
+cluster::operation evaluate_command(keyspace_state& state, cluster::database_index database,
+                                    const cluster::run_command& op) {
+  const auto args = op.command.args();
+  if (auto denied = deny_script(state, op.caller, args, cluster::denial_context::toplevel))
+    return std::move(*denied);
+  // Scripts check their own flags, after their arguments.
+  if (!find_command(args)->has(command_flag::calls_script) && is_denied_for_memory(state, args))
+    return script_error(oom_error);
+  return script_request(state, op.report).evaluate(database, args);
+}
+
+/// Throws `command_error` only if it has modified nothing.
+struct operation_executor {
+  keyspace_state& state;
+  std::size_t db_index;
+  bool may_write;
+  reply& out;
+
+  void operator()(const cluster::run_command& op) const {
+    const auto args = op.command.args();
+    authenticate(state, op.caller);
+    authorize(state, args, cluster::denial_context::toplevel, state.replicated.budget);
+    if (op.phase != blocking_phase::non_blocking)
+      if (const auto* const info = find_command(args); info && !info->blocks_on.empty())
+        state.blocking.phase = op.phase;
+    const bool is_write = may_write && op.phase != blocking_phase::probe;
+    std::optional<script_request> read_only_script;
+    if (!may_write && runs_lua(op.command))
+      read_only_script.emplace(state, op.report);
+    if (is_write && is_denied_for_memory(state, args))
+      throw command_error{std::string(oom_error)};
+    run_bounded(is_write && state.is_out_of_memory && can_use_memory(state, args), [&] {
+      execute(state, db_index, args, is_write, is_write ? state.replicated : state.local, out);
+    });
+    if (read_only_script)
+      read_only_script->emit_reports();
+  }
+
+  void operator()(const cluster::run_transaction& op) const {
+    require_write();
+    authenticate(state, op.caller);
+    // The leader has checked a transaction that it has evaluated.
+    const bool is_limited =
+        state.limits.maxmemory > 0 &&
+        std::ranges::none_of(op.commands, [](const auto& queued) { return queued.evaluated.has_value(); });
+    if (is_limited && is_transaction_denied(state, op))
+      throw command_error{transaction_oom_error()};
+    if (!are_watched_keys_unchanged(state, op))
+      return out.null_array();
+    auto settings = changed_settings(state, op.settings);
+    const auto can_grow = [&](const auto& queued) { return can_use_memory(state, queued.command.args()); };
+    run_bounded(is_limited && std::ranges::any_of(op.commands, can_grow), [&] {
+      out.array(op.commands.size());
+      for (std::size_t position = 0; position < op.commands.size(); ++position)
+        execute_queued(state, op, position, out);
+    });
+    if (!op.settings.empty() && may_change_settings(state, op.caller.user))
+      state.use_settings(std::move(settings));
+  }
+
+  void operator()(const cluster::script_effects& op) const {
+    require_write();
+    apply_effects(state, op, out);
+  }
+
+  void operator()(const cluster::read_barrier&) const { out.ok(); }
+
+  void operator()(const cluster::check_no_writes& op) const {
+    out.integer(std::ranges::all_of(op.scripts, [this](const command& script) {
+      return script.size() > 1 && has_no_writes_flag(state, script.args());
+    }));
+  }
+
+  void operator()(const cluster::watch_keys& op) const {
+    if (op.assigns_versions)
+      return assign_versions(op.keys.args());
+    const auto& db = state.databases[db_index];
+    out.array(op.keys.size());
+    for (const auto key : op.keys.args())
+      out.integer(db.find(key) ? static_cast<std::int64_t>(db.watch_version(key)) : 0);
+  }
+
+  void operator()(const cluster::get_settings&) const {
+    out.set_limit(reply::default_limit); // a low limit must not lock an operator out of CONFIG
+    out.map(state.settings->values().size());
+    for (const auto& [name, text] : state.settings->values()) {
+      out.bulk(name);
+      out.bulk(text);
+    }
+  }
+
+  void operator()(const cluster::change_settings& op) const {
+    require_write();
+    auto changes = op.settings;
+    const auto password = std::ranges::find(op.settings, default_password_setting, &cluster::setting::name);
+    std::erase_if(changes, [](const auto& change) { return change.name == default_password_setting; });
+    auto settings = changed_settings(state, changes, op.only_if_unset);
+    if (password != op.settings.end())
+      set_default_password(state, password->value);
+    state.use_settings(std::move(settings));
+    out.ok();
+  }
+
+  template <class Operation>
+  void operator()(const Operation&) const {
+    static_assert(cluster::is_administrative<Operation>);
+    throw command_error{fmt::format("ERR {} is not a keyspace operation", Operation::type_name)};
+  }
+
+  void require_write() const {
+    if (!may_write)
+      throw command_error{"ERR this operation is not a read"};
+  }
+
+  /// Calls `run`. If `is_guarded`, replaces its changes and reply with an error if it exceeds the hard limit.
+  template <class F>
+  void run_bounded(bool is_guarded, F run) const {
+    if (!is_guarded)
+      return run();
+    const auto begin = out.bytes().size();
+    growth_guard guard(state);
+    run();
+    if (guard.try_commit())
+      return;
+    state.blocking = {};
+    out.truncate(begin);
+    throw command_error{std::string(hard_limit_error)};
+  }
+
+  /// See watch_table.hpp.
+  void assign_versions(arg_span keys) const {
+    require_write();
+    auto& db = state.databases[db_index];
+    const auto absent = std::ranges::count_if(keys, [&](auto key) { return !db.find(key); });
+    if (static_cast<std::size_t>(absent) > watch_table::capacity)
+      throw command_error{
+          fmt::format("ERR WATCH takes at most {} keys that do not exist", watch_table::capacity)};
+    out.array(keys.size());
+    for (const auto key : keys)
+      out.integer(static_cast<std::int64_t>(db.watch(key)));
+  }
+};
+
+} // namespace
+
+bool is_read_only(const cluster::operation& op) {
+  if (const auto* const single = std::get_if<cluster::run_command>(&op))
+    return single->phase == blocking_phase::probe || is_read_command(single->command);
+  if (const auto* const watch = std::get_if<cluster::watch_keys>(&op))
+    return !watch->assigns_versions;
+  if (std::holds_alternative<cluster::read_barrier>(op) ||
+      std::holds_alternative<cluster::check_no_writes>(op))
+    return true;
+  return std::holds_alternative<cluster::get_settings>(op);
+}
+
+bool needs_evaluation(const cluster::operation& op) {
+  if (const auto* const transaction = std::get_if<cluster::run_transaction>(&op))
+    return std::ranges::any_of(transaction->commands, [](const auto& queued) {
+      return !queued.evaluated && runs_lua(queued.command);
+    });
+  const auto* const single = std::get_if<cluster::run_command>(&op);
+  return single && runs_lua(single->command) && !is_read_only(op);
+}
+
+cluster::operation evaluate_operation(keyspace_state& state, cluster::database_index database,
+                                      cluster::operation op) {
+  state.replicated.reset(state.limits);
+  state.local.reset(state.limits);
+  state.is_out_of_memory = exceeds_maxmemory(state);
+  auto settings = state.settings;
+  try {
+    if (const auto* const transaction = std::get_if<cluster::run_transaction>(&op))
+      settings = changed_settings(state, transaction->settings);
+  } catch (const command_error& error) {
+    return script_error(error.message);
+  }
+  growth_guard guard(state);
+  if (auto* const transaction = std::get_if<cluster::run_transaction>(&op))
+    op = evaluate_transaction(state, std::move(*transaction));
+  else
+    op = evaluate_command(state, database, std::get<cluster::run_command>(op));
+  if (!guard.try_commit())
+    op = script_error(hard_limit_error);
+  state.denials.clear(); // they are reported when the entry is applied
+  if (const auto* const transaction = std::get_if<cluster::run_transaction>(&op); // it was not aborted
+      transaction && may_change_settings(state, transaction->caller.user))
+    state.use_settings(std::move(settings));
+  return op;
+}
+
+blocking_state execute_operation(keyspace_state& state, cluster::database_index database,
+                                 const cluster::operation& op, bool may_write, reply& out) {
+  state.replicated.reset(state.limits);
+  state.local.reset(state.limits);
+  state.is_out_of_memory = may_write && exceeds_maxmemory(state);
+  try {
+    std::visit(operation_executor{state, database, may_write, out}, op);
+  } catch (const command_error& error) {
+    out.error(error.message);
+  }
+  return std::exchange(state.blocking, {});
+}
+
+bool reads_expiring_key(const keyspace_state& state, cluster::database_index database,
+                        const cluster::operation& op, wall_time now) {
+  if (state.shared.earliest_expiry > now || now <= state.shared.now)
+    return false;
+  const auto* const single = std::get_if<cluster::run_command>(&op);
+  if (single && reads_undeclared_keys(single->command))
+    return std::ranges::any_of(state.databases, [&](const auto& db) { return db.next_expiry() <= now; });
+  const auto& db = state.databases[database];
+  if (db.next_expiry() > now)
+    return false;
+  const auto is_expiring = [&](std::string_view key) {
+    const auto* const stored = db.find(key);
+    const auto* const fields = stored ? stored->value.as<hash>() : nullptr;
+    return (stored && stored->expires_at <= now) || (fields && fields->next_expiry(state.shared.now) <= now);
+  };
+  if (const auto* const watch = std::get_if<cluster::watch_keys>(&op))
+    return std::ranges::any_of(watch->keys.args(), is_expiring);
+  const auto args = single ? single->command.args() : arg_span();
+  const auto* const info = find_command(args);
+  if (!info || !validate_command(info, args).empty())
+    return false;
+  const auto keys = key_positions(*info, args);
+  // A command without keys, such as DBSIZE, depends on all keys.
+  return keys.empty() ||
+         std::ranges::any_of(keys, [&](std::size_t position) { return is_expiring(args[position]); });
+}
+
+} // namespace troupe::store

@@ -1,0 +1,26 @@
+#pragma once
+// Decodes one value, in any encoding that Redis or Valkey has written.
+
+#include "server/store/item.hpp"
+#include "server/store/rdb/input.hpp"
+#include "server/store/rdb/packed.hpp"
+#include "server/store/unix_offset.hpp"
+
+namespace troupe::store::rdb {
+
+/// Builds the value through the functions that commands use, so it has the same invariants. Expired hash
+/// fields are kept. Throws as `input` does.
+/// @param origin  decides what the type codes from 22 on mean
+value read_value(input& in, type_code type, dialect origin, unix_offset offset);
+stream read_stream(input& in, type_code type, unix_offset offset);
+/// Reads what `write_active_times` has written.
+void read_active_times(input& in, stream& target, unix_offset offset);
+
+/// Reads a string that holds a packed sequence, and charges for parsing it.
+std::string read_packed(input& in);
+/// Charges for adding one element to a collection.
+void charge_insertion(input& in, std::size_t bytes, std::size_t search_length = 0);
+/// Decodes the name in a module's 64-bit type id.
+std::string module_name(std::uint64_t id);
+
+} // namespace troupe::store::rdb

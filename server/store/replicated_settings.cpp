@@ -1,0 +1,45 @@
+#include "server/store/replicated_settings.hpp"
+
+#include "server/store/numbers.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace troupe::store {
+
+std::optional<event_classes> parse_event_classes(std::string_view letters) {
+  event_classes classes;
+  for (const char& letter : letters) {
+    if (letter != 'A' && event_letters.find(letter) == std::string_view::npos)
+      return std::nullopt;
+    for (const char enabled : letter == 'A' ? all_event_letters : std::string_view(&letter, 1))
+      classes.set(static_cast<std::size_t>(enabled));
+  }
+  return classes;
+}
+
+const named_limit* find_limit(std::string_view name) {
+  const auto* const limit = std::ranges::find(named_limits, name, &named_limit::name);
+  return limit == std::end(named_limits) ? nullptr : limit;
+}
+
+bool replicated_settings::set(std::string_view name, std::string_view value) {
+  if (std::max(name.size(), value.size()) > max_text_bytes ||
+      (values_.size() == max_count && !values_.contains(name)))
+    return false;
+  if (const auto* const limit = find_limit(name)) {
+    const auto number = parse_integer(value);
+    if (!number || std::cmp_less(*number, limit->min_value) || std::cmp_greater(*number, limit->max_value))
+      return false;
+    limits_.*limit->value = static_cast<std::uint64_t>(*number);
+  } else if (name == keyspace_events_setting) {
+    const auto classes = parse_event_classes(value);
+    if (!classes)
+      return false;
+    notifications_ = *classes;
+  }
+  values_.insert_or_assign(std::string(name), std::string(value));
+  return true;
+}
+
+} // namespace troupe::store

@@ -1,0 +1,53 @@
+#pragma once
+// The cluster-wide settings. See docs/decisions/0026-topologies-and-settings.md.
+
+#include "server/store/budget.hpp"
+#include "server/store/result.hpp"
+
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+
+namespace troupe::store {
+
+inline constexpr std::string_view keyspace_events_setting = "notify-keyspace-events";
+/// Changes the user `default` instead of being kept. The value is a password hash, or empty for `nopass`.
+inline constexpr std::string_view default_password_setting = "requirepass";
+/// The event classes in Redis's order. `A` is an alias for the first ten.
+inline constexpr std::string_view event_letters = "g$lshzxetdnKEm";
+inline constexpr std::string_view all_event_letters = event_letters.substr(0, 10);
+
+/// Parses the value of `notify-keyspace-events`. Returns nullopt if it is invalid.
+std::optional<event_classes> parse_event_classes(std::string_view letters);
+/// Returns null unless `name` is one of the `named_limits`.
+const named_limit* find_limit(std::string_view name);
+
+/// The parameters that have been set, as text. The store interprets the limits and the keyspace events. It
+/// only keeps the others, for the Redis protocol layer of each node.
+class replicated_settings {
+ public:
+  using value_map = std::map<std::string, std::string, std::less<>>;
+
+  static constexpr std::size_t max_count = 1'024;
+  static constexpr std::size_t max_text_bytes = 256; ///< of a name or a value
+
+  /// Returns false, and changes nothing, if the value is invalid or there is no room. A limit is a decimal
+  /// number.
+  bool set(std::string_view name, std::string_view value);
+
+  const value_map& values() const { return values_; }
+  const apply_limits& limits() const { return limits_; }
+  const event_classes& notifications() const { return notifications_; }
+
+ private:
+  value_map values_;
+  apply_limits limits_;
+  event_classes notifications_;
+};
+
+/// Never null. A change makes a new object, so savepoints and snapshots share the old one.
+using settings_ptr = std::shared_ptr<const replicated_settings>;
+
+} // namespace troupe::store

@@ -1,0 +1,122 @@
+#include "server/store/replicated_store.hpp"
+
+#include "server/store/operations.hpp"
+#include "server/store/script_effects.hpp"
+#include "server/store/snapshot_loader.hpp"
+#include "server/store/snapshot_serializer.hpp"
+
+#include <utility>
+
+namespace troupe::store {
+
+namespace {
+
+class store_writer final : public snapshot_writer {
+ public:
+  store_writer(const cluster::cluster_state& metadata, std::unique_ptr<snapshot_writer> keys)
+      : keys_(std::move(keys)) {
+    metadata.write_snapshot(metadata_);
+  }
+  bool write_chunk(std::string& out, std::size_t bytes) override {
+    out += std::exchange(metadata_, {});
+    return keys_->write_chunk(out, bytes);
+  }
+
+ private:
+  std::string metadata_; ///< until it is written
+  std::unique_ptr<snapshot_writer> keys_;
+};
+
+struct store_reader final : raft::snapshot_reader {
+  explicit store_reader(snapshot_loader::mode mode) : keys(mode) {}
+
+  std::optional<std::string> read(std::string_view chunk, bool is_last) override {
+    if (metadata.is_complete())
+      return keys.read(chunk, is_last);
+    auto error = metadata.read(chunk, is_last);
+    return metadata.is_complete() ? keys.read(metadata.take_rest(), is_last) : error;
+  }
+  wall_time time() const override { return metadata.time(); }
+
+  cluster::cluster_state::parser metadata;
+  snapshot_loader keys;
+};
+
+} // namespace
+
+applied_entry replicated_store::apply(const raft::entry& entry,
+                                      const std::optional<cluster::log_payload>& payload,
+                                      const output_options& options) {
+  cluster_.advance_time(entry.time);
+  if (!payload || !cluster_.accept(payload->id))
+    return {.is_skipped = std::holds_alternative<client_request>(entry.payload),
+            .result = {.events = keyspace_.advance_time(entry.time, options)}};
+  const auto old_version = cluster_.version();
+  auto admin = cluster_.apply(*payload);
+  if (!admin)
+    return {.result = keyspace_.apply({entry.index, entry.term, entry.time}, payload->database,
+                                      payload->operation, options)};
+  // The first session pins the version. Until then, reads use the latest one.
+  if (cluster_.version() != old_version || std::holds_alternative<cluster::open_session>(payload->operation))
+    keyspace_.use_version(cluster_.version());
+  keyspace_.set_unix_offset(cluster_.unix_offset());
+  return {.is_skipped = admin->is_skipped,
+          .result = {.reply = std::move(admin->reply), .events = keyspace_.advance_time(entry.time, options)},
+          .transferee = admin->transferee,
+          .replaced = admin->replaced,
+          .is_checksum_requested = admin->is_checksum_requested};
+}
+
+client_request replicated_store::speculation::execute(const entry_stamp& entry, client_request write) {
+  auto payload = cluster::decode_payload(write.command);
+  if (!payload || !needs_evaluation(payload->operation)) {
+    store_.apply({entry.term, entry.index, write, entry.time}, payload, {.needs_reply = false});
+    return write;
+  }
+  store_.cluster_.advance_time(entry.time);
+  if (store_.cluster_.accept(payload->id)) {
+    payload->operation = store_.keyspace_.evaluate(entry, payload->database, std::move(payload->operation));
+  } else {
+    store_.keyspace_.advance_time(entry.time); // a skipped entry reclaims hash fields too
+    payload->operation = script_error("ERR This entry is out of order in its session, and is skipped");
+  }
+  payload->needs_evaluation = false;
+  return {std::move(write.id), cluster::encode_payload(*payload)};
+}
+
+backup_view replicated_store::take_backup(log_index index, term_number term) {
+  auto metadata = cluster_;
+  metadata.force_new_cluster();
+  cluster::backup_header header{metadata.members().front().id, index, term, metadata.time(),
+                                metadata.unix_offset().count()};
+  for (const auto& database : keyspace_.state().databases)
+    header.keys += database.size();
+  return {header, std::make_unique<store_writer>(metadata, keyspace_.take_snapshot())};
+}
+
+std::unique_ptr<snapshot_writer> replicated_store::take_snapshot() {
+  return std::make_unique<store_writer>(cluster_, keyspace_.take_snapshot());
+}
+
+std::unique_ptr<raft::snapshot_reader> replicated_store::make_snapshot_reader() const {
+  return std::make_unique<store_reader>(snapshot_loader::mode::load);
+}
+
+std::unique_ptr<raft::snapshot_reader> replicated_store::make_snapshot_verifier() {
+  return std::make_unique<store_reader>(snapshot_loader::mode::verify);
+}
+
+void replicated_store::load_snapshot(raft::snapshot_reader& parsed) {
+  auto& snapshot = dynamic_cast<store_reader&>(parsed);
+  cluster_.load_snapshot(snapshot.metadata);
+  keyspace_.set_unix_offset(cluster_.unix_offset());
+  keyspace_.use_version(cluster_.version());
+  keyspace_.load_snapshot(snapshot.keys);
+}
+
+std::uint64_t replicated_store::checksum() const {
+  store_writer snapshot(cluster_, std::make_unique<snapshot_serializer>(keyspace_.state()));
+  return troupe::checksum(snapshot);
+}
+
+} // namespace troupe::store

@@ -1,0 +1,93 @@
+#pragma once
+// Everything that a server replicates: the cluster metadata and the keyspace.
+
+#include "protocol/raft/entry.hpp"
+#include "server/cluster/backup_stream.hpp"
+#include "server/cluster/cluster_state.hpp"
+#include "server/store/keyspace.hpp"
+
+namespace troupe::store {
+
+struct applied_entry {
+  bool is_skipped = false; ///< the write is not the next of a current session, and had no effect
+  store::result result{};  ///< may hold events for any entry, because keys expire as log time advances
+  replica_id transferee = no_replica; ///< set by `request_transfer`
+  replica_id replaced = no_replica;   ///< the old id, if `replace_member` created a member
+  bool is_checksum_requested = false; ///< set by `request_checksum`
+};
+
+/// A snapshot of the state as that of a new single-node cluster.
+struct backup_view {
+  cluster::backup_header header;
+  std::unique_ptr<snapshot_writer> data;
+};
+
+class replicated_store final : public snapshottable {
+ public:
+  class speculation;
+
+  /// @param initial_members  sorted and not empty
+  /// @param max_version  the highest command version that this node supports
+  explicit replicated_store(const std::vector<replica_id>& initial_members,
+                            std::uint32_t max_version = latest_command_version)
+      : cluster_(initial_members), keyspace_(max_version) {}
+
+  /// Applies the next entry.
+  /// @param payload  `decode_payload(entry)`
+  applied_entry apply(const raft::entry& entry, const std::optional<cluster::log_payload>& payload,
+                      const output_options& options);
+  /// See `keyspace::read`.
+  result read(cluster::database_index database, const cluster::operation& op, wall_time now,
+              const output_options& options) {
+    return keyspace_.read(database, op, now, options);
+  }
+  /// See `keyspace::reclaim_expired`.
+  std::vector<event> reclaim_expired(const output_options& options) {
+    return keyspace_.reclaim_expired(options);
+  }
+  /// See `keyspace::set_script_host`.
+  void set_script_host(script_host& host) { keyspace_.set_script_host(host); }
+
+  const cluster::cluster_state& cluster() const { return cluster_; }
+  const store::keyspace& keyspace() const { return keyspace_; }
+
+  /// Like `take_snapshot`. The arguments identify the last applied entry.
+  backup_view take_backup(log_index index, term_number term);
+  std::unique_ptr<snapshot_writer> take_snapshot() override;
+  std::unique_ptr<raft::snapshot_reader> make_snapshot_reader() const override;
+  void load_snapshot(raft::snapshot_reader& parsed) override;
+  /// A reader that keeps one key at a time. Its result cannot be loaded.
+  static std::unique_ptr<raft::snapshot_reader> make_snapshot_verifier();
+  /// See `keyspace::discard_keys` and `keyspace::free_step`.
+  void discard_keys() { keyspace_.discard_keys(); }
+  bool free_step() { return keyspace_.free_step(); }
+  void lazy_free(item_table view) { keyspace_.lazy_free(std::move(view)); }
+  /// Like `troupe::checksum`, for callers with read-only access.
+  std::uint64_t checksum() const;
+
+ private:
+  cluster::cluster_state cluster_;
+  store::keyspace keyspace_;
+};
+
+/// Executes entries that are not in the log yet, and reverts them when it is destroyed. The store must not be
+/// used otherwise meanwhile.
+class replicated_store::speculation {
+ public:
+  explicit speculation(replicated_store& store)
+      : store_(store), cluster_(store.cluster_), savepoint_(store.keyspace_.make_savepoint()) {}
+  ~speculation() { store_.cluster_ = std::move(cluster_); }
+  speculation(const speculation&) = delete;
+  speculation& operator=(const speculation&) = delete;
+
+  /// Executes a write as the next entry. Returns the request to append at exactly that position, in which
+  /// scripts are replaced with their effects.
+  client_request execute(const entry_stamp& entry, client_request write);
+
+ private:
+  replicated_store& store_;
+  cluster::cluster_state cluster_;
+  savepoint savepoint_;
+};
+
+} // namespace troupe::store

@@ -1,0 +1,140 @@
+// What executing an operation produces. The keyspace calls nothing outside itself: the caller acts on the
+// events after the operation has finished.
+#pragma once
+
+#include <bitset>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "protocol/command.hpp"
+#include "protocol/fields.hpp"
+#include "server/cluster/access.hpp"
+#include "server/store/reply.hpp"
+
+namespace troupe::store {
+
+/// A key was written or deleted, so clients that block on it may be ready.
+struct key_ready {
+  std::uint8_t database = 0;
+  std::string key;
+};
+
+/// Any key may have changed: a database was flushed or swapped, or there were too many `key_ready` events.
+struct all_keys_ready {};
+
+/// A keyspace notification.
+struct notification {
+  static constexpr std::string_view type_name = "notification";
+  static constexpr std::uint8_t code = 1;
+  std::uint8_t database = 0;
+  std::string key;
+  std::uint8_t event_class = 0; ///< the character in `notify-keyspace-events`, such as `l` for lists
+  std::string name;             ///< such as `lpush`
+  static constexpr auto fields() {
+    return std::tuple{field{"database", &notification::database}, field{"key", &notification::key},
+                      field{"class", &notification::event_class}, field{"name", &notification::name}};
+  }
+};
+
+/// PUBLISH or SPUBLISH.
+struct publication {
+  static constexpr std::string_view type_name = "publication";
+  static constexpr std::uint8_t code = 2;
+  std::string channel;
+  std::string message;
+  bool is_sharded = false;
+  /// The byte offset of the `:0\r\n` in the reply that stands for the number of receivers, which the keyspace
+  /// does not know. Empty if the reply has no such element, as in a script.
+  std::optional<std::uint64_t> count_offset;
+  static constexpr auto fields() {
+    return std::tuple{field{"channel", &publication::channel}, field{"message", &publication::message},
+                      field{"is_sharded", &publication::is_sharded}};
+  }
+};
+
+/// One entry produced more notifications and publications than `max_event_bytes`, and some were dropped.
+struct messages_dropped {
+  static constexpr std::string_view type_name = "messages_dropped";
+  static constexpr std::uint8_t code = 3;
+  std::optional<std::string> channel{}; ///< empty: on any channel
+  bool is_sharded = false;
+  static constexpr auto fields() { return std::tuple{field{"channel", &messages_dropped::channel}}; }
+};
+
+/// A key has changed in some database, so clients must not use a cached value of it.
+struct key_modified {
+  std::string key;
+  bool is_expiry = false; ///< caused by time, not by the entry's operation
+};
+
+/// Any key may have changed: a database was flushed or swapped, or there were too many `key_modified` events.
+/// It is the last event of its entry.
+struct all_keys_modified {};
+
+/// A command inside a script, or a read inside a transaction; see `cluster::command_report`.
+struct command_executed {
+  std::uint8_t database = 0;
+  troupe::command command;
+  bool is_from_script = false;
+  std::size_t position = 0; ///< of the command or its script in `run_transaction::commands`
+};
+
+/// Some `command_executed` events were dropped because of their size.
+struct commands_omitted {};
+
+using event = std::variant<key_ready, all_keys_ready, notification, publication, messages_dropped,
+                           key_modified, all_keys_modified, command_executed, commands_omitted>;
+
+/// Bounds the memory of one entry's events. A subscriber that is sent this much at once is disconnected
+/// anyway.
+inline constexpr std::size_t max_event_bytes = 64 << 20;
+/// A further allowance for `key_modified`, and another for `command_executed`.
+inline constexpr std::size_t max_tracking_event_bytes = 4 << 20;
+
+/// A set of `notification::event_class`.
+using event_classes = std::bitset<128>;
+inline const event_classes all_event_classes = event_classes().set();
+
+/// What this node wants from an operation. The options differ between nodes, so they never affect the state.
+struct output_options {
+  bool needs_reply = true; ///< false if no client of this node is waiting
+  std::size_t max_reply_bytes = reply::default_limit;
+  bool wants_key_ready = false;
+  event_classes notifications{};
+  bool wants_modified_keys = false;
+  bool holds_expiry = false; ///< an entry without an operation reclaims no expired keys; for CLIENT PAUSE
+};
+
+/// The outcome of a command whose `blocking_phase` is not `non_blocking`.
+enum class blocking_status : std::uint8_t {
+  done,        ///< `reply` is final; also the status of every other operation
+  would_block, ///< there is no data
+  has_data,    ///< a probe found data, which a write has to consume
+};
+
+/// Bounds what one request adds to ACL LOG.
+inline constexpr std::size_t max_reported_denials = 16;
+
+struct result {
+  std::string reply{}; ///< RESP3, see reply.hpp; unspecified unless it is needed and `status` is `done`
+  blocking_status status = blocking_status::done;
+  /// After a probe of streams that would block: the command with ids such as `$` resolved, so that retries
+  /// keep their original meaning. Otherwise empty.
+  troupe::command resolved{};
+  std::vector<event> events{}; ///< in the order of occurrence
+  std::size_t allocated_bytes =
+      0; ///< by a write, without subtracting what it freed; an estimate for this node
+  std::vector<cluster::access_denied> denials{};
+};
+
+/// The information about a key that is needed to wake blocked clients.
+struct key_info {
+  std::string_view type; ///< the TYPE name; empty if the key does not exist
+  std::size_t elements = 0;
+  std::uint64_t version = 0; ///< changes with every write
+};
+
+} // namespace troupe::store

@@ -1,0 +1,50 @@
+#pragma once
+// Parses the output of snapshot_serializer incrementally, as chunks arrive.
+
+#include "protocol/raft/snapshot_reader.hpp"
+#include "protocol/snapshot_format.hpp"
+#include "server/store/keyspace_state.hpp"
+
+namespace troupe::store {
+
+class snapshot_loader final : public raft::snapshot_reader {
+ public:
+  enum class mode {
+    load,
+    verify ///< discards each key once it is parsed
+  };
+
+  explicit snapshot_loader(mode purpose = mode::load) : mode_(purpose) {}
+  std::optional<std::string> read(std::string_view chunk, bool is_last) override;
+  wall_time time() const override { return state_.shared.now; }
+  /// Precondition: the whole snapshot was read without error.
+  keyspace_state& result() { return state_; }
+
+ private:
+  void read_header();
+  void read_record();
+  void read_users();
+  void read_script();
+  void read_library();
+  void read_watch_marker();
+  void read_touched_version();
+  void read_settings();
+  void begin_item(std::string_view type);
+  void read_member();
+  void read_string_part(byte_string& target);
+  void finish_item();
+
+  mode mode_;
+  keyspace_state state_;
+  snapshot_parser in_;
+  bool has_header_ = false;
+  bool has_end_ = false;
+  std::optional<std::size_t> last_touched_; ///< the database of the latest `touched` record
+
+  std::size_t database_ = 0; ///< the database of the current or most recent item
+  std::optional<hashed_key> key_;
+  item item_;
+  std::uint64_t members_left_ = 0; ///< of a string: its bytes and the terminator
+};
+
+} // namespace troupe::store

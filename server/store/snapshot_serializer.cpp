@@ -1,0 +1,172 @@
+#include "server/store/snapshot_serializer.hpp"
+
+#include "protocol/snapshot_format.hpp"
+#include "server/store/keyspace_state.hpp"
+
+#include <fmt/format.h>
+
+namespace troupe::store {
+
+namespace {
+
+void write_settings(std::string& out, const replicated_settings& settings) {
+  if (settings.values().empty())
+    return;
+  write_text(out, "settings");
+  write_number(out, settings.values().size());
+  for (const auto& [name, text] : settings.values()) {
+    write_text(out, name);
+    write_text(out, text);
+  }
+}
+
+void write_library(std::string& out, std::string_view name, const function_library& library) {
+  write_text(out, "library");
+  write_text(out, name);
+  write_text(out, library.sha1);
+  write_text(out, library.code.view());
+  write_number(out, library.functions.size());
+  for (const auto& function : library.functions) {
+    write_text(out, function.name);
+    write_number(out, function.description ? 1 : 0);
+    if (function.description)
+      write_text(out, *function.description);
+    write_number(out, function.flags.size());
+    for (const auto& flag : function.flags)
+      write_text(out, flag);
+  }
+}
+
+} // namespace
+
+snapshot_serializer::snapshot_serializer(const keyspace_state& state)
+    : now_(state.shared.now), last_version_(state.shared.last_version), users_(state.users),
+      scripts_(state.scripts.all()), libraries_(state.libraries.all()),
+      markers_(state.shared.watches.markers()), settings_(state.settings) {
+  for (const auto& database : state.databases) {
+    tables_.push_back(database.items());
+    touched_versions_.push_back(database.touched_version());
+  }
+  next_ = tables_[0].begin();
+}
+
+bool snapshot_serializer::write_chunk(std::string& out, std::size_t bytes) {
+  const auto end = out.size() + bytes;
+  if (!header_written_) {
+    out += "keyspace 2\n";
+    write_number(out, static_cast<std::uint64_t>(now_.ms));
+    write_number(out, last_version_);
+    if (!users_->is_initial()) {
+      write_text(out, "users");
+      write_text(out, users_->encode());
+    }
+    header_written_ = true;
+  }
+  while (out.size() < end) {
+    if (value_) {
+      if (value_->visit([&](const auto& val) { return write_chunk(val, out, end); }))
+        value_ = nullptr;
+    } else if (next_ != tables_[database_].end()) {
+      // All nodes reclaim a hash with field TTLs at the same entry, so it is included even if it has expired.
+      if (next_->value->expires_at > now_ || has_field_expiries(*next_->value))
+        begin_item(out);
+      ++next_;
+    } else if (database_ + 1 < tables_.size()) {
+      next_ = tables_[++database_].begin();
+    } else if (next_script_ < scripts_.size()) {
+      const auto& [sha1, script] = scripts_.at(next_script_++);
+      write_text(out, "script");
+      write_number(out, script.sequence);
+      write_text(out, sha1.view());
+      write_text(out, script.body.view());
+    } else if (next_library_ < libraries_.size()) {
+      const auto& [name, library] = libraries_.at(next_library_++);
+      write_library(out, name.view(), library);
+    } else if (next_marker_ < markers_.size()) {
+      write_watch_marker(out);
+    } else {
+      write_touched_versions(out);
+      write_settings(out, *settings_);
+      write_text(out, "end");
+      return true;
+    }
+  }
+  return false;
+}
+
+void snapshot_serializer::write_watch_marker(std::string& out) {
+  const auto& [watched_at, marker] = markers_.at(next_marker_++);
+  write_text(out, "watch");
+  write_number(out, watched_at);
+  write_number(out, marker.key.database);
+  write_number(out, marker.key.hash);
+  write_number(out, marker.version);
+}
+
+void snapshot_serializer::write_touched_versions(std::string& out) const {
+  for (std::size_t database = 0; database < touched_versions_.size(); ++database)
+    if (touched_versions_[database] != 0) {
+      write_text(out, "touched");
+      write_number(out, database);
+      write_number(out, touched_versions_[database]);
+    }
+}
+
+void snapshot_serializer::begin_item(std::string& out) {
+  const auto& stored = *next_->value;
+  write_text(out, type_name(stored.value));
+  write_number(out, database_);
+  write_number(out, stored.version);
+  write_number(out,
+               stored.expires_at == max_wall_time ? 0 : static_cast<std::uint64_t>(stored.expires_at.ms));
+  write_text(out, next_->key.view());
+  value_ = &stored.value;
+  offset_ = 0;
+}
+
+bool snapshot_serializer::write_chunk(const byte_string& str, std::string& out, std::size_t end) {
+  if (offset_ == 0)
+    out += fmt::format("{} ", str.size());
+  const auto available = end - std::min(end, out.size());
+  const auto length = std::min(str.size() - offset_, std::max(available, std::size_t{1}));
+  out.append(str.data() + offset_, length);
+  offset_ += length;
+  if (offset_ < str.size())
+    return false;
+  out += '\n';
+  return true;
+}
+
+bool snapshot_serializer::write_chunk(const stream& source, std::string& out, std::size_t end) {
+  if (offset_ == 0) {
+    source.write_header(out);
+    write_number(out, source.size());
+    stream_cursor_ = {};
+  }
+  while (offset_ < source.size()) {
+    source.write(stream_cursor_, out);
+    ++offset_; // advance before breaking, or the next chunk would repeat the header
+    if (out.size() >= end)
+      break;
+  }
+  return offset_ == source.size();
+}
+
+template <class Collection>
+bool snapshot_serializer::write_chunk(const Collection& collection, std::string& out, std::size_t end) {
+  if (offset_ == 0) {
+    collection.write_header(out);
+    write_number(out, collection.size());
+  }
+  do // write at least one element, or the next chunk would repeat the count
+    collection.write(offset_++, out);
+  while (offset_ < collection.size() && out.size() < end);
+  return offset_ == collection.size();
+}
+
+void snapshot_serializer::release(lazy_free_queue& queue) {
+  for (auto& items : tables_)
+    queue.add(std::move(items));
+}
+
+} // namespace troupe::store

@@ -1,0 +1,50 @@
+#pragma once
+// Serializes a keyspace incrementally while writes continue.
+
+#include "protocol/state_machine.hpp"
+#include "server/store/keyspace_state.hpp"
+
+namespace troupe::store {
+
+/// Holds a copy-on-write view of the keyspace as of construction; see item_table.hpp.
+class snapshot_serializer : public snapshot_writer {
+ public:
+  explicit snapshot_serializer(const keyspace_state& state);
+  snapshot_serializer(const snapshot_serializer&) = delete;
+  snapshot_serializer& operator=(const snapshot_serializer&) = delete;
+
+  bool write_chunk(std::string& out, std::size_t bytes) override;
+  /// Moves the view to the lazy-free queue.
+  void release(lazy_free_queue& queue);
+
+ private:
+  void begin_item(std::string& out);
+  void write_watch_marker(std::string& out);
+  void write_touched_versions(std::string& out) const;
+  /// These write more of the current value, and return true when it is complete.
+  bool write_chunk(const byte_string& str, std::string& out, std::size_t end);
+  bool write_chunk(const stream& source, std::string& out, std::size_t end);
+  template <class Collection>
+  bool write_chunk(const Collection& collection, std::string& out, std::size_t end);
+
+  wall_time now_;
+  std::uint64_t last_version_;
+  user_table_ptr users_;
+  std::vector<item_table> tables_;
+  tree<hashed_key, cached_script> scripts_;
+  function_libraries::library_tree libraries_;
+  watch_table::marker_tree markers_;
+  std::vector<std::uint64_t> touched_versions_; ///< by database
+  settings_ptr settings_;
+  bool header_written_ = false;
+  std::size_t database_ = 0;              ///< the database being written
+  item_table::iterator next_;             ///< the next item in that database
+  const value* value_ = nullptr;          ///< the value being written
+  std::size_t offset_ = 0;                ///< its next element, or its next byte if it is a string
+  stream::snapshot_cursor stream_cursor_; ///< the next record, if the value is a stream
+  std::size_t next_script_ = 0;           ///< scripts follow the items
+  std::size_t next_library_ = 0;          ///< libraries follow the scripts
+  std::size_t next_marker_ = 0;           ///< WATCH markers follow the libraries
+};
+
+} // namespace troupe::store

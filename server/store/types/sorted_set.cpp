@@ -1,0 +1,121 @@
+#include "server/store/types/sorted_set.hpp"
+
+#include "server/store/numbers.hpp"
+
+#include <array>
+#include <charconv>
+
+namespace troupe::store {
+
+bool sorted_set::trees::put(std::string_view member, double score) {
+  const hashed_key_view view(member);
+  if (const auto* const old = scores.entries().find(view))
+    ranks.erase(entry_of(*old));
+  const bool is_new = scores.put(member, score);
+  ranks.insert({score, scores.entries().find(view)->key.bytes}); // both trees share a long member's buffer
+  return is_new;
+}
+
+bool sorted_set::trees::erase(std::string_view member) {
+  const auto* const score = scores.find(member);
+  if (!score)
+    return false;
+  ranks.erase(scored_member{*score, member});
+  return scores.erase(member);
+}
+
+std::optional<double> sorted_set::score(std::string_view member) const {
+  if (trees_) {
+    const auto* const found = trees_->scores.find(member);
+    return found ? std::optional(*found) : std::nullopt;
+  }
+  const auto index = packed_index(member);
+  return index < packed_.size() ? std::optional(at(index).score) : std::nullopt;
+}
+
+bool sorted_set::put(std::string_view member, double score) {
+  score += 0.0; // normalizes -0 to +0
+  if (!trees_) {
+    const bool existed = erase(member);
+    if (size() < max_listpack_entries && member.size() <= max_listpack_value) {
+      insert_packed({score, member});
+      return !existed;
+    }
+    convert_to_trees();
+  }
+  return trees_->put(member, score);
+}
+
+void sorted_set::insert_packed(const scored_member& element) {
+  std::array<char, sizeof(double) + max_listpack_value> buffer;
+  std::memcpy(buffer.data(), &element.score, sizeof(double));
+  std::copy(element.member.begin(), element.member.end(), buffer.data() + sizeof(double));
+  packed_.insert(count_less(element),
+                 std::string_view(buffer.data(), sizeof(double) + element.member.size()));
+}
+
+bool sorted_set::erase(std::string_view member) {
+  if (trees_)
+    return trees_->erase(member);
+  const auto index = packed_index(member);
+  if (index == packed_.size())
+    return false;
+  packed_.erase(index);
+  return true;
+}
+
+void sorted_set::erase_at(std::size_t rank) {
+  if (trees_)
+    trees_->erase(compact_string(trees_->ranks.at(rank).key.member).view());
+  else
+    packed_.erase(rank);
+}
+
+void sorted_set::convert_to_trees() {
+  trees converted;
+  for_each([&](const scored_member& element) { converted.put(element.member, element.score); });
+  trees_ = boxed(std::move(converted));
+  packed_ = {};
+}
+
+std::size_t sorted_set::bytes() const {
+  return trees_ ? trees_.heap_bytes + trees_->scores.bytes() + trees_->ranks.bytes() : packed_.heap_bytes();
+}
+
+std::size_t sorted_set::free_step() {
+  packed_ = {};
+  if (!trees_)
+    return 1;
+  return trees_->scores.size() > 0 ? trees_->scores.free_step() : trees_->ranks.free_step([](unit) {});
+}
+
+void sorted_set::write(std::size_t index, std::string& out) const {
+  const auto [score, member] = at(index);
+  std::array<char, 32> digits;
+  const auto* const end = std::to_chars(digits.data(), digits.data() + digits.size(), score).ptr;
+  write_text(out, {digits.data(), static_cast<std::size_t>(end - digits.data())});
+  write_text(out, member);
+}
+
+void sorted_set::read_header(snapshot_parser& in) {
+  if (const auto name = in.text(); name == "skiplist")
+    convert_to_trees();
+  else if (name != "listpack")
+    in.fail("unknown encoding");
+}
+
+void sorted_set::read(snapshot_parser& in) {
+  const auto digits = in.text();
+  const auto member = in.text();
+  if (in.stopped())
+    return;
+  const auto score = parse_double(digits);
+  if (!score)
+    return in.fail("invalid score");
+  if (size() > 0 && at(size() - 1) >= scored_member{*score, member})
+    return in.fail("member out of order");
+  if (const auto expected = encoding(); !put(member, *score) || encoding() != expected)
+    in.fail("member does not fit the encoding");
+}
+
+} // namespace troupe::store

@@ -1,0 +1,505 @@
+#pragma once
+// The copy-on-write B+-tree underlying databases and all collection types.
+
+#include "server/store/types/cow_array.hpp"
+
+#include <compare>
+#include <cstddef>
+#include <optional>
+#include <span>
+#include <type_traits>
+
+namespace troupe::store {
+
+/// Placeholder for an unused key or value type.
+struct unit {
+  friend constexpr auto operator<=>(unit, unit) = default;
+};
+
+/// The default weight: each entry occupies one rank.
+struct unit_weight {
+  std::size_t operator()(const auto&) const { return 1; }
+};
+
+/// An order-statistic B+-tree, sorted by key. With `unit` as the key type it is a sequence, indexed by rank.
+///
+/// Copying is O(1), because copies share their nodes. A write copies only the path from the root, so a
+/// snapshot can be serialized while the state changes. A tree can be freed incrementally.
+///
+/// In a weighted tree, each value occupies `Weight{}(value)` ranks, at least one. Sizes and ranks then
+/// count weights. It has no iterators, and is inserted into or split only between entries.
+template <class Key, class Value, class Weight = unit_weight>
+class tree {
+  static constexpr bool is_weighted = !std::is_same_v<Weight, unit_weight>;
+
+ public:
+  struct entry {
+    [[no_unique_address]] Key key;
+    [[no_unique_address]] Value value;
+  };
+
+  std::size_t size() const { return root_.count; }
+  bool empty() const { return size() == 0; }
+
+  /// Estimated heap usage per entry, including spare capacity and inner nodes. The actual shape of a tree
+  /// depends on its history, and differs between nodes.
+  static constexpr std::size_t entry_bytes = sizeof(entry) * 5 / 4;
+  std::size_t bytes() const requires(!is_weighted) { return size() * entry_bytes; }
+
+  // ---- Access by key. `K` is any type comparable with Key.
+
+  /// Returns null if not found.
+  template <class K>
+  const entry* find(const K& key) const {
+    const by_key<K> locator{key};
+    const subtree* node = &root_;
+    while (!node->children.empty()) {
+      node = &node->children[locator.index_in(node->children)].node;
+      node->prefetch();
+    }
+    return locator.find(node->entries);
+  }
+  /// The number of entries less than `key`.
+  template <class K>
+  std::size_t rank(const K& key) const {
+    const by_key<K> locator{key};
+    const subtree* node = &root_;
+    std::size_t before = 0;
+    while (!node->children.empty()) {
+      const auto index = locator.index_in(node->children);
+      for (std::size_t i = 0; i < index; ++i)
+        before += node->children[i].node.count;
+      node = &node->children[index].node;
+    }
+    return before + count(std::span(node->entries.begin(), locator.index_in(node->entries)));
+  }
+  /// Precondition: the key does not exist.
+  void insert(Key key, Value value = {}) {
+    const auto search_key = key;
+    by_key<Key> locator{search_key};
+    insert_into(locator, {std::move(key), std::move(value)});
+  }
+  /// Returns the entry for modifying its value, or null if not found.
+  template <class K>
+  entry* find_mutable(const K& key) requires(!is_weighted) {
+    by_key<K> locator{key};
+    subtree* node = &root_;
+    while (!node->children.empty()) {
+      node = &node->children.mutate(locator.index_in(node->children)).node;
+      node->prefetch();
+    }
+    const auto* const found = locator.find(node->entries);
+    return found ? &node->entries.mutate(static_cast<std::size_t>(found - node->entries.begin())) : nullptr;
+  }
+  /// Precondition: the key exists.
+  template <class K>
+  void erase(const K& key) {
+    by_key<K> locator{key};
+    remove(locator);
+  }
+
+  // ---- Access by zero-based rank
+
+  /// Precondition: rank < size().
+  const entry& at(std::size_t rank) const { return *iterator(this, rank); }
+  /// Precondition: rank <= size(), and the insertion preserves the key order.
+  void insert_at(std::size_t rank, entry new_entry) {
+    by_rank locator{rank};
+    insert_into(locator, std::move(new_entry));
+  }
+  /// Returns the entry for modifying its value. Precondition: rank < size().
+  entry& mutable_at(std::size_t rank) requires(!is_weighted) {
+    by_rank locator{rank};
+    subtree* node = &root_;
+    while (!node->children.empty())
+      node = &node->children.mutate(locator.index_in(node->children)).node;
+    return node->entries.mutate(locator.rank);
+  }
+  /// Precondition: rank < size().
+  void erase_at(std::size_t rank) {
+    by_rank locator{rank};
+    remove(locator);
+  }
+
+  /// Removes and returns the first `count` entries in O(log n). Precondition: count <= size().
+  tree split_front(std::size_t count) {
+    tree front;
+    if (count == size()) {
+      std::swap(front.root_, root_);
+    } else if (count > 0) {
+      front.root_ = split_front(root_, count);
+      front.collapse_root();
+      collapse_root();
+    }
+    return front;
+  }
+
+  // ---- Weighted trees
+
+  struct position {
+    const Value& value;
+    std::size_t offset; ///< of the rank within the value
+  };
+  /// Precondition: rank < size().
+  position locate(std::size_t rank) const requires is_weighted {
+    by_rank locator{rank};
+    const subtree* node = &root_;
+    while (!node->children.empty())
+      node = &node->children[locator.index_in(node->children)].node;
+    const auto index = locator.index_in(node->entries);
+    return {node->entries[index].value, locator.rank};
+  }
+  /// Calls `callback(value, offset)`, which may change the value and its weight. Precondition: rank < size().
+  template <class F>
+  void update_at(std::size_t rank, F callback) requires is_weighted {
+    by_rank locator{rank};
+    auto with_offset = [&](Value& value) { callback(value, locator.rank); };
+    update(root_, locator, with_offset);
+  }
+  /// Calls `callback(value)`, which may change the value and its weight. Precondition: the key exists.
+  template <class F>
+  void update(const Key& key, F callback) requires is_weighted {
+    by_key<Key> locator{key};
+    update(root_, locator, callback);
+  }
+  /// Binary search. Returns the rank of the first value for which `is_before` is false.
+  template <class Predicate>
+  std::size_t partition_point(Predicate is_before) const {
+    const subtree* node = &root_;
+    std::size_t before = 0;
+    while (!node->children.empty()) {
+      const auto* const next =
+          std::partition_point(node->children.begin() + 1, node->children.end(),
+                               [&](const child& branch) { return is_before(branch.node.front().value); });
+      before += count(std::span(node->children.begin(), next - 1));
+      node = &(next - 1)->node;
+    }
+    const auto* const end =
+        std::partition_point(node->entries.begin(), node->entries.end(),
+                             [&](const entry& stored) { return is_before(stored.value); });
+    return before + count(std::span(node->entries.begin(), end));
+  }
+
+  // ---- Iteration
+
+  /// Valid until the tree changes.
+  class iterator {
+   public:
+    using difference_type = std::ptrdiff_t;
+    using value_type = entry;
+
+    iterator() = default;
+    iterator(const tree* owner, std::size_t rank) : tree_(owner), rank_(rank) { locate(); }
+
+    const entry& operator*() const { return *current_; }
+    const entry* operator->() const { return current_; }
+    std::size_t rank() const { return rank_; }
+    iterator& operator++() {
+      ++rank_;
+      if (++current_ == end_)
+        locate();
+      return *this;
+    }
+    iterator operator++(int) {
+      auto old = *this;
+      ++*this;
+      return old;
+    }
+    iterator& operator--() {
+      --rank_;
+      if (current_ == begin_) {
+        locate();
+      } else {
+        --current_;
+      }
+      return *this;
+    }
+    bool operator==(const iterator& other) const { return rank_ == other.rank_; }
+
+   private:
+    void locate() {
+      static_assert(!is_weighted);
+      current_ = begin_ = end_ = nullptr;
+      if (rank_ >= tree_->size())
+        return;
+      const subtree* node = &tree_->root_;
+      by_rank locator{rank_};
+      while (!node->children.empty())
+        node = &node->children[locator.index_in(node->children)].node;
+      begin_ = node->entries.begin();
+      end_ = node->entries.end();
+      current_ = begin_ + locator.rank;
+    }
+
+    const tree* tree_ = nullptr;
+    std::size_t rank_ = 0;
+    const entry* current_ = nullptr;
+    const entry* begin_ = nullptr; ///< bounds of the current leaf
+    const entry* end_ = nullptr;
+  };
+
+  iterator begin() const { return {this, 0}; }
+  iterator end() const { return {this, size()}; }
+  iterator iterator_at(std::size_t rank) const { return {this, rank}; }
+  /// The first entry that is not less than `key`.
+  template <class K>
+  iterator lower_bound(const K& key) const {
+    return {this, rank(key)};
+  }
+
+  /// Frees about one leaf from the end, passing each value to `callback` first. A subtree shared with a copy
+  /// is only released. Returns the number of entries removed.
+  template <class F>
+  std::size_t free_step(F callback) {
+    const auto before = size();
+    if (!free_step(root_, callback))
+      root_ = {};
+    return before - size();
+  }
+
+ private:
+  /// Maximum entries per leaf, or children per inner node. With its header, a full node fills a size class.
+  static constexpr std::size_t max_fanout = 31;
+
+  struct child;
+  /// A leaf has entries, and an inner node has children. Only an empty tree has neither.
+  struct subtree {
+    std::size_t count = 0;
+    cow_array<entry> entries;
+    cow_array<child> children;
+
+    const entry& front() const { return children.empty() ? entries[0] : children[0].node.front(); }
+    void prefetch() const { entries.prefetch(is_weighted ? max_fanout : count); }
+    std::size_t node_size() const { return children.empty() ? entries.size() : children.size(); }
+  };
+  struct child {
+    /// A lower bound for this subtree, greater than all keys in its left siblings. Unused in a node's first
+    /// child.
+    [[no_unique_address]] Key separator;
+    subtree node;
+  };
+
+  /// The locators `by_key` and `by_rank` select the child or entry at each level of a descent.
+  template <class K>
+  struct by_key {
+    const K& key;
+
+    std::size_t index_in(const cow_array<child>& children) const {
+      const auto* const found =
+          std::partition_point(children.begin() + 1, children.end(),
+                               [this](const child& candidate) { return candidate.separator <= key; });
+      return static_cast<std::size_t>(found - children.begin()) - 1;
+    }
+    std::size_t index_in(const cow_array<entry>& entries) const {
+      const auto* const found = std::partition_point(
+          entries.begin(), entries.end(), [this](const entry& candidate) { return candidate.key < key; });
+      return static_cast<std::size_t>(found - entries.begin());
+    }
+    /// Binary search in a leaf. Returns null if not found.
+    const entry* find(const cow_array<entry>& entries) const {
+      const auto* low = entries.begin();
+      for (auto remaining = entries.size(); remaining > 0;) {
+        const auto half = remaining / 2;
+        const auto order = low[half].key <=> key;
+        if (order == 0)
+          return low + half;
+        if (order < 0)
+          low += half + 1;
+        remaining = order < 0 ? remaining - half - 1 : half;
+      }
+      return nullptr;
+    }
+  };
+  struct by_rank {
+    std::size_t rank;
+
+    std::size_t index_in(const cow_array<child>& children) {
+      std::size_t index = 0;
+      for (; index + 1 < children.size() && rank >= children[index].node.count; ++index)
+        rank -= children[index].node.count;
+      return index;
+    }
+    std::size_t index_in(const cow_array<entry>& entries) {
+      if constexpr (!is_weighted)
+        return rank;
+      std::size_t index = 0;
+      for (; index < entries.size() && rank >= weight(entries[index]); ++index)
+        rank -= weight(entries[index]);
+      return index;
+    }
+  };
+
+  static std::size_t weight(const entry& stored) { return Weight{}(stored.value); }
+
+  template <class Locator, class F>
+  static void update(subtree& node, Locator& locator, F& callback) {
+    if (node.children.empty()) {
+      auto& stored = node.entries.mutate(locator.index_in(node.entries));
+      node.count -= weight(stored);
+      callback(stored.value);
+      node.count += weight(stored);
+      return;
+    }
+    auto& child_node = node.children.mutate(locator.index_in(node.children)).node;
+    node.count -= child_node.count;
+    update(child_node, locator, callback);
+    node.count += child_node.count;
+  }
+
+  template <class Locator>
+  void insert_into(Locator& locator, entry new_entry) {
+    if (auto sibling = insert_into(root_, locator, std::move(new_entry))) {
+      subtree new_root;
+      new_root.count = root_.count + sibling->node.count;
+      new_root.children.insert(0, {Key{}, std::move(root_)});
+      new_root.children.insert(1, std::move(*sibling));
+      root_ = std::move(new_root);
+    }
+  }
+  /// Returns the new right sibling if the node had to be split.
+  template <class Locator>
+  static std::optional<child> insert_into(subtree& node, Locator& locator, entry new_entry) {
+    node.count += weight(new_entry);
+    if (node.children.empty()) {
+      const auto index = locator.index_in(node.entries);
+      return insert_into(node, node.entries, index, std::move(new_entry));
+    }
+    const auto index = locator.index_in(node.children);
+    auto sibling = insert_into(node.children.mutate(index).node, locator, std::move(new_entry));
+    return sibling ? insert_into(node, node.children, index + 1, std::move(*sibling)) : std::nullopt;
+  }
+  template <class T>
+  static std::optional<child> insert_into(subtree& node, cow_array<T>& slots, std::size_t index, T element) {
+    if (slots.size() < max_fanout) {
+      slots.insert(index, std::move(element));
+      return {};
+    }
+    // Sequential insertion at either end is common. Splitting at that end keeps the nodes full.
+    const auto middle = index == 0 || index == max_fanout ? index : max_fanout / 2;
+    auto tail = slots.split_off(middle);
+    if (index < middle || index == 0) {
+      slots.insert(index, std::move(element));
+    } else {
+      tail.insert(index - middle, std::move(element));
+    }
+    node.count = count(slots);
+    subtree right;
+    right.count = count(tail);
+    auto separator = first_key(tail);
+    auto& right_slots = slots_of(right, tail);
+    right_slots = std::move(tail);
+    return child{std::move(separator), std::move(right)};
+  }
+  static cow_array<entry>& slots_of(subtree& node, const cow_array<entry>&) { return node.entries; }
+  static cow_array<child>& slots_of(subtree& node, const cow_array<child>&) { return node.children; }
+  static const Key& first_key(const cow_array<entry>& entries) { return entries[0].key; }
+  static const Key& first_key(const cow_array<child>& children) { return children[0].separator; }
+  static std::size_t count(std::span<const entry> entries) {
+    std::size_t sum = 0;
+    for (const auto& stored : entries)
+      sum += weight(stored);
+    return sum;
+  }
+  static std::size_t count(std::span<const child> children) {
+    std::size_t sum = 0;
+    for (const auto& branch : children)
+      sum += branch.node.count;
+    return sum;
+  }
+
+  template <class Locator>
+  void remove(Locator& locator) {
+    remove(root_, locator);
+    collapse_root();
+    if (root_.count == 0)
+      root_ = {};
+  }
+  /// Reduces the height while the root has a single child.
+  void collapse_root() {
+    while (root_.children.size() == 1) {
+      auto only_child = root_.children[0].node;
+      root_ = std::move(only_child);
+    }
+  }
+  template <class Locator>
+  static void remove(subtree& node, Locator& locator) {
+    if (node.children.empty()) {
+      const auto index = locator.index_in(node.entries);
+      node.count -= weight(node.entries[index]);
+      node.entries.erase(index);
+      return;
+    }
+    const auto index = locator.index_in(node.children);
+    node.count -= node.children[index].node.count;
+    remove(node.children.mutate(index).node, locator);
+    node.count += node.children[index].node.count;
+    if (node.children[index].node.count == 0) {
+      node.children.erase(index);
+    } else if (node.children[index].node.node_size() < max_fanout / 4) {
+      if (!merge(node.children, index) && index > 0)
+        merge(node.children, index - 1);
+    }
+  }
+  /// Merges a child with its right sibling if the result is at most three-quarters full.
+  static bool merge(cow_array<child>& children, std::size_t index) {
+    if (index + 1 == children.size() ||
+        children[index].node.node_size() + children[index + 1].node.node_size() > max_fanout / 4 * 3)
+      return false;
+    auto right = std::move(children.mutate(index + 1));
+    children.erase(index + 1);
+    auto& left = children.mutate(index).node;
+    left.count += right.node.count;
+    left.entries.append(std::move(right.node.entries));
+    if (!right.node.children.empty())
+      right.node.children.mutate(0).separator =
+          right.separator; // no longer a first child, so it needs a separator
+    left.children.append(std::move(right.node.children));
+    return true;
+  }
+
+  /// Precondition: 0 < count < node.count.
+  static subtree split_front(subtree& node, std::size_t count) {
+    subtree front;
+    front.count = count;
+    node.count -= count;
+    by_rank locator{count};
+    if (node.children.empty()) {
+      auto rest = node.entries.split_off(locator.index_in(node.entries));
+      front.entries = std::exchange(node.entries, std::move(rest));
+      return front;
+    }
+    auto rest = node.children.split_off(locator.index_in(node.children));
+    front.children = std::exchange(node.children, std::move(rest));
+    if (locator.rank > 0) { // the split point is inside this child
+      auto child_node = split_front(node.children.mutate(0).node, locator.rank);
+      front.children.insert(front.children.size(), {node.children[0].separator, std::move(child_node)});
+    }
+    return front;
+  }
+
+  /// Returns whether the subtree still has entries.
+  template <class F>
+  static bool free_step(subtree& node, F& callback) {
+    if (node.entries.is_shared() || node.children.is_shared() || node.count == 0)
+      return false;
+    if (node.children.empty()) {
+      for (std::size_t index = 0; index < node.entries.size(); ++index)
+        callback(node.entries.mutate(index).value);
+      return false;
+    }
+    const auto last = node.children.size() - 1;
+    auto& child_node = node.children.mutate(last).node;
+    const auto before = child_node.count;
+    if (free_step(child_node, callback)) {
+      node.count -= before - child_node.count;
+      return true;
+    }
+    node.count -= before;
+    node.children.erase(last);
+    return !node.children.empty();
+  }
+
+  subtree root_;
+};
+
+} // namespace troupe::store

@@ -1,0 +1,133 @@
+# The server's tests. This folder mirrors the layout of server/.
+
+# Runs commands against a keyspace, and against a real Redis.
+troupe_library(troupe_test_keyspace
+  SOURCES store/keyspace_fixture.cpp store/real_redis.cpp
+  PUBLIC troupe_store doctest::doctest)
+target_compile_options(troupe_test_keyspace PRIVATE $<IF:$<CONFIG:Release>,-O1,-O0>)
+
+troupe_test(test_cluster UNIT
+  SOURCES
+    cluster/bootstrap_test.cpp
+    cluster/cluster_clock_test.cpp
+    cluster/log_payload_test.cpp
+    cluster/members_test.cpp
+    cluster/sessions_test.cpp
+    disk/added_field_test.cpp
+    disk/data_loss_test.cpp
+    actors/server_state_machine_test.cpp
+  LIBRARIES troupe_server_actors troupe_server_disk troupe_test_disk troupe_test_support)
+
+troupe_test(test_store UNIT OPTIMIZE
+  SOURCES
+    store/bounded_apply_test.cpp
+    store/commands_test.cpp
+    store/encodings_test.cpp
+    store/events_test.cpp
+    store/geo_test.cpp
+    store/hash_expire_test.cpp
+    store/item_table_test.cpp
+    store/keyspace_test.cpp
+    store/maxmemory_test.cpp
+    store/packed_test.cpp
+    store/rdb_test.cpp
+    store/redis_comparison_test.cpp
+    store/replicated_store_test.cpp
+    store/snapshot_loader_test.cpp
+    store/tree_test.cpp
+    store/undo_test.cpp
+    store/example_command_test.cpp
+  LIBRARIES troupe_workload troupe_test_keyspace troupe_test_support troupe_test_property)
+
+troupe_test(test_lua UNIT
+  SOURCES
+    store/lua/effects_test.cpp
+    store/lua/engine_test.cpp
+    store/lua/redis_scripts_test.cpp
+    store/lua/sandbox_test.cpp
+    store/lua/scripting_test.cpp
+  LIBRARIES troupe_test_keyspace)
+
+# The Redis protocol layer, with a fixture in place of sockets and the cluster.
+troupe_test(test_redis UNIT
+  SOURCES
+    resp/acl_test.cpp
+    resp/reply_encoder_test.cpp
+    resp/blocked_clients_test.cpp
+    resp/pubsub_test.cpp
+    resp/commands_test.cpp
+    resp/conformance_test.cpp
+    resp/connection_test.cpp
+    resp/fragmentation_test.cpp
+    resp/metrics_test.cpp
+    resp/node_fixture.cpp
+    resp/node_test.cpp
+    resp/parser_test.cpp
+    resp/redis_fixture.cpp
+    resp/settings_test.cpp
+    resp/topology_test.cpp
+    resp/transaction_test.cpp
+    resp/tracking_test.cpp
+  LIBRARIES troupe_server_actors troupe_workload troupe_test_keyspace troupe_test_property)
+
+troupe_test(test_net UNIT
+  SOURCES net/http_server_test.cpp net/frames_test.cpp
+  NO_UNITY net/tcp_transport_test.cpp
+  LIBRARIES troupe_peer troupe_test_property)
+
+# In-process clusters of servers.
+troupe_test(test_server_sim PRECOMPILE caf
+  SOURCES
+    sim/acl_test.cpp
+    sim/bootstrap_test.cpp
+    sim/failover_test.cpp
+    sim/payload_test.cpp
+    sim/peer_clients_test.cpp
+    sim/rdb_export_test.cpp
+    sim/scripts_test.cpp
+    sim/servers_test.cpp
+    sim/single_server_test.cpp
+    sim/testkit_test.cpp
+    sim/tracking_test.cpp
+  NO_UNITY sim/clocks_test.cpp sim/timeouts_test.cpp
+  LIBRARIES troupe_server_sim)
+
+# End-to-end tests of the programs.
+troupe_test(test_server_process IO_BOUND
+  SOURCES
+    app/address_test.cpp
+    app/bootstrap_test.cpp
+    app/cluster_test.cpp
+    app/data_loss_test.cpp
+    app/health_test.cpp
+    app/import_test.cpp
+    app/loading_test.cpp
+    app/platform_test.cpp
+    app/scripts_test.cpp
+    app/server_test.cpp
+    app/tls_test.cpp
+  LIBRARIES troupe_child_process troupe_test_keyspace OpenSSL::SSL
+  RUNS troupe-check troupe-server sync_logger)
+add_dependencies(test_server_process troupe-server-tools)
+add_library(sync_logger MODULE app/sync_logger.cpp)
+
+troupe_test(test_recover_process IO_BOUND
+  SOURCES app/backup_test.cpp app/recover_test.cpp
+  LIBRARIES troupe_child_process
+  RUNS troupe-server crashing_apply)
+target_compile_definitions(test_recover_process PRIVATE TROUPE_GOLDEN="${CMAKE_CURRENT_SOURCE_DIR}/golden")
+add_executable(crashing_apply app/crashing_apply.cpp)
+target_link_libraries(crashing_apply PRIVATE troupe_crash_report troupe_options)
+
+troupe_test(test_server_tools
+  SOURCES app/live_test.cpp app/tools_test.cpp
+  LIBRARIES troupe_live troupe_test_process
+  RUNS troupe-check troupe-sim troupe-trace)
+add_dependencies(test_server_tools troupe-server-tools)
+
+add_subdirectory(fuzz)
+
+troupe_test_layer(troupe_store server/resp/parser.hpp)
+troupe_test_layer(troupe_redis actors/runtime/caf.hpp)
+troupe_test_layer(troupe_server_actors server/net/stream.hpp)
+troupe_test_layer(troupe-server server/sim/settings.hpp)

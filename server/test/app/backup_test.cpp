@@ -1,0 +1,238 @@
+// End-to-end tests of backups, restores, and the data directories of releases.
+
+#include "server/test/app/process_cluster.hpp"
+#include "server/test/app/server_support.hpp"
+
+#include <fstream>
+#include <future>
+#include <sstream>
+
+namespace troupe::test::backups {
+
+namespace {
+
+std::string contents_of(const std::string& path) {
+  std::ostringstream bytes;
+  bytes << std::ifstream(path).rdbuf();
+  return bytes.str();
+}
+
+command_result run(const std::string& command, const std::string& from, const std::string& rest = "") {
+  return run_server_command(fmt::format("{} {} {}", command, from, rest));
+}
+
+void require_success(const command_result& result) { REQUIRE_MESSAGE(result.status == 0, result.output); }
+
+void check_failure(const command_result& result, int status, std::string_view reason) {
+  CHECK(result.status == status);
+  CHECK_MESSAGE(result.contains(reason), result.output);
+}
+
+/// The line of `recover --list` that contains `text`: two spaces, the index, two spaces, the time.
+std::string listed_entry(const server_process& node, std::string_view text) {
+  const auto listing = run("recover", node.data_dir(), "--list").output;
+  const auto found = listing.find(text);
+  REQUIRE_MESSAGE(found != listing.npos, listing);
+  const auto begin = listing.rfind('\n', found) + 1;
+  return listing.substr(begin, found - begin);
+}
+
+/// Makes the node delete or retain all segments and snapshots that it has now.
+void compact(server_process& node, const std::vector<std::string>& options) {
+  const auto restart = [&] {
+    node.kill();
+    node.start(options);
+  };
+  restart(); // begins a new segment
+  const auto previous = node.take_snapshot();
+  await([&] {
+    REQUIRE(redis_client(node.port()).call("TROUPE CHECKSUM") == "+OK");
+    return !std::filesystem::exists(previous);
+  });
+  restart();
+  REQUIRE_FALSE(std::filesystem::exists(node.data_dir() + "/log-0000000000000001"));
+}
+
+} // namespace
+
+TEST_CASE("backup: a follower's backup restores the data, users, settings and functions under any name") {
+  three_node_cluster old;
+  const temp_directory home;
+  redis_client client(old.nodes[0].port());
+  for (const auto* const request :
+       {"SETRANGE large 999999 x", "CONFIG SET maxmemory 123456789", "ACL SETUSER reader on >pw +ping",
+        "ACL SETUSER saver on >pw +troupe|backup", "SET last acknowledged"})
+    REQUIRE_FALSE(client.call(request).starts_with('-'));
+  client.call(R"lua(FUNCTION LOAD "#!lua name=l\nredis.register_function('f', function() return 7 end)")lua");
+  std::ofstream(home / "password") << "pw\n";
+  const auto as_user = fmt::format("{} --password-file {} --user ", home / "backup", home / "password");
+  check_failure(run("backup", join_address(old.nodes[2]), as_user + "reader"), 2, "NOPERM");
+  require_success(run("backup", join_address(old.nodes[2]), as_user + "saver"));
+  CHECK(run("verify", home / "backup").contains("2 keys"));
+
+  server_process restored, joiner;
+  require_success(run("restore", home / "backup", restored.data_dir()));
+  restored.reopen({"--name", "gamma"});
+  joiner.start({"--name", "alpha", "--join", join_address(restored)});
+  redis_client reader(joiner.port());
+  CHECK(reader.get("last") == "acknowledged");
+  CHECK(reader.call("STRLEN large") == ":1000000");
+  CHECK(reader.call("FCALL f 0") == ":7");
+  CHECK(reader.call("AUTH reader pw") == "+OK");
+  redis_client settings(joiner.port());
+  settings.send("CONFIG GET maxmemory\r\nQUIT\r\n");
+  CHECK(settings.read_to_end().find("123456789") != std::string::npos);
+  CHECK(members(joiner).size() == 2);
+}
+
+TEST_CASE("backup: copies of one backup start different clusters, which keep their names") {
+  server_process node, first, second;
+  node.start();
+  require_success(run("backup", join_address(node), first.data_dir()));
+  std::filesystem::copy(first.data_dir(), second.data_dir());
+  first.reopen({});
+  second.reopen({});
+  const auto identity = contents_of(first.data_dir() + "/identity");
+  CHECK(identity != contents_of(second.data_dir() + "/identity"));
+  first.kill();
+  first.start();
+  CHECK(identity == contents_of(first.data_dir() + "/identity"));
+  check_failure(run("verify", first.data_dir()), 1, "a server has used it");
+}
+
+TEST_CASE("backup: verify and restore detect a damaged or missing file") {
+  server_process node;
+  const temp_directory home;
+  node.start();
+  require_success(run("backup", join_address(node), home / "backup"));
+  for (const auto& file : std::filesystem::directory_iterator(home / "backup")) {
+    const auto name = file.path().filename().string();
+    if (name == "lock")
+      continue;
+    CAPTURE(name);
+    const auto copy = home / ("copy-" + name);
+    std::filesystem::copy(home / "backup", copy);
+    std::fstream(copy + '/' + name).seekp(8) << "damage";
+    CHECK(run("verify", copy).status == 1);
+    CHECK(run("restore", copy, home / "restored").status == 2);
+    std::filesystem::remove(copy + '/' + name);
+    CHECK(run("verify", copy).status == (name == "clean-shutdown" ? 0 : 1));
+  }
+  CHECK_FALSE(std::filesystem::exists(home / "restored"));
+}
+
+TEST_CASE("backup: an interrupted or corrupted transfer is never taken for a backup") {
+  server_process node;
+  const temp_directory home;
+  node.start();
+  REQUIRE(redis_client(node.port()).call("SET k original") == "+OK");
+  redis_client recorder(node.port());
+  recorder.send("TROUPE BACKUP\r\n");
+  auto stream = recorder.read_to_end();
+  bool is_corrupted = false;
+  SUBCASE("interrupted") { stream.pop_back(); }
+  SUBCASE("corrupted") {
+    stream.replace(stream.find("original"), 8, "modified");
+    is_corrupted = true;
+  }
+  const tcp_listener fake;
+  auto backup = std::async(std::launch::async, [&] {
+    return run("backup", fmt::format("127.0.0.1:{}", fake.port()), home / "backup");
+  });
+  const int connection = fake.accept();
+  for (const auto& reply : {std::string("+PONG\r\n"), stream}) {
+    char request[256];
+    CHECK(::recv(connection, request, sizeof request, 0) > 0);
+    CHECK(::send(connection, reply.data(), reply.size(), MSG_NOSIGNAL) == std::ssize(reply));
+  }
+  if (!is_corrupted) { // what a kill would leave behind
+    await([&] { return std::filesystem::exists(home / "backup.unfinished-copy/identity"); });
+    check_failure(run("backup", join_address(node), home / "backup"), 2, "another process uses");
+    std::filesystem::copy(home / "backup.unfinished-copy", home / "killed");
+    check_failure(run("verify", home / "killed"), 1, "incomplete backup");
+    check_failure(run("backup", home / "killed", home / "other"), 2, "incomplete backup");
+    check_failure(run("--port 0 --data", home / "killed"), 2, "incomplete backup");
+    std::filesystem::remove_all(home / "killed");
+  }
+  ::close(connection);
+  check_failure(backup.get(), 2, is_corrupted ? "corrupted in transit" : "connection closed");
+  CHECK(std::filesystem::is_empty(home.path()));
+}
+
+TEST_CASE("recover: a FLUSHALL can be undone after compaction, by index and by time") {
+  server_process node, by_index, by_time;
+  node.start();
+  REQUIRE(redis_client(node.port()).call("SET early 1") == "+OK");
+  node.take_snapshot();
+  redis_client client(node.port());
+  REQUIRE(client.call("SET late 2") == "+OK");
+  const auto second = [&] {
+    client.call("TIME");
+    client.read_line();
+    auto seconds = client.read_line();
+    client.read_line();
+    client.read_line();
+    return seconds;
+  };
+  await([&, start = second()] { return second() != start; }); // the listing shows whole seconds
+  REQUIRE(client.call("FLUSHALL") == "+OK");
+  REQUIRE(client.call("SET after 3") == "+OK");
+  compact(node, {});
+
+  const auto line = listed_entry(node, "  db 0  FLUSHALL");
+  const auto time = line.substr(line.rfind("  ") + 2);
+  require_success(
+      run("recover", node.data_dir(), fmt::format("{} --before {}", by_index.data_dir(), std::stoull(line))));
+  require_success(
+      run("recover", node.data_dir(), fmt::format("{} --before-time '{}'", by_time.data_dir(), time)));
+  for (auto* const restored : {&by_index, &by_time}) {
+    restored->reopen({});
+    CHECK(redis_client(restored->port()).call("EXISTS early late") == ":2");
+    CHECK(redis_client(restored->port()).call("EXISTS after") == ":0");
+  }
+  const auto dry_run = [&](const std::string& at) {
+    return run("recover", node.data_dir(), fmt::format("--dry-run --before-time '{}'", at));
+  };
+  check_failure(dry_run(time + "+01:00"), 2, "is not retained");
+  check_failure(dry_run(time + ".5-01:00"), 2, "no entry at or after");
+  check_failure(dry_run("2026-02-30T00:00:00Z"), 2, "expected a time");
+
+  compact(node, {"--retention", "0"});
+  await([&] { return std::filesystem::is_empty(node.data_dir() + "/history"); });
+  check_failure(dry_run(time), 2, "See --list");
+}
+
+TEST_CASE("golden: the data directory and the backup of every release are still read") {
+  int releases = 0;
+  for (const auto& release : std::filesystem::directory_iterator(TROUPE_GOLDEN)) {
+    if (!release.is_directory())
+      continue;
+    ++releases;
+    const auto golden = release.path().string();
+    CAPTURE(golden);
+    const temp_directory home;
+    require_success(
+        run_shell_command(fmt::format("tar xzf {}/directories.tar.gz -C {}", golden, home.path())));
+    // Every payload is decoded, and replaying the log leads to the same snapshot, byte for byte.
+    CHECK(run("recover", home / "alpha", "--list").output == contents_of(home / "entries.txt"));
+    auto checksum = contents_of(golden + "/checksum.txt");
+    checksum.pop_back();
+    CHECK(run("backup", home / "alpha", home / "replayed").contains(checksum));
+    CHECK(run("verify", home / "backup").contains(checksum));
+    for (const auto* const name : {"alpha", "backup"}) {
+      CAPTURE(name);
+      server_process node;
+      std::filesystem::copy(home / name, node.data_dir(), std::filesystem::copy_options::recursive);
+      node.reopen({"--name", "alpha"});
+      REQUIRE_MESSAGE(node.port() != 0, node.lines.back());
+      await([&] { return redis_client(node.port()).call("DBSIZE").starts_with(':'); });
+      redis_client client(node.port());
+      client.send(contents_of(golden + "/requests.txt") + "QUIT\n");
+      const auto replies = client.read_to_end();
+      CHECK(replies == contents_of(golden + "/replies.resp"));
+    }
+  }
+  CHECK(releases > 0);
+}
+
+} // namespace troupe::test::backups

@@ -1,0 +1,80 @@
+#pragma once
+// Helpers for tests that run subcommands of troupe-server, or fake the server that it connects to.
+
+#include "server/test/app/server_process.hpp"
+
+#include <fmt/format.h>
+
+#include <cstdio>
+
+namespace troupe::test {
+
+struct command_result {
+  int status = 0;     ///< as in a shell: 128 plus the number of a fatal signal
+  std::string output; ///< standard output and standard error
+
+  bool contains(std::string_view text) const { return output.find(text) != output.npos; }
+};
+
+/// Runs a shell command and waits for it.
+inline command_result run_shell_command(const std::string& command) {
+  std::FILE* const pipe = ::popen((command + " 2>&1").c_str(), "r");
+  REQUIRE(pipe != nullptr);
+  command_result result;
+  for (int byte = std::fgetc(pipe); byte != EOF; byte = std::fgetc(pipe))
+    result.output += static_cast<char>(byte);
+  const int status = ::pclose(pipe);
+  result.status = WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
+  return result;
+}
+
+/// Runs troupe-server in a shell and waits for it.
+/// @param prefix  precedes the program's path, such as `VARIABLE=value`
+inline command_result run_server_command(const std::string& arguments, const std::string& prefix = "") {
+  return run_shell_command(fmt::format("{} {} {}", prefix, TROUPE_SERVER, arguments));
+}
+
+/// Removed with its contents on destruction.
+class temp_directory {
+ public:
+  temp_directory() { REQUIRE(::mkdtemp(path_.data()) != nullptr); }
+  ~temp_directory() { std::filesystem::remove_all(path_); }
+  temp_directory(const temp_directory&) = delete;
+  temp_directory& operator=(const temp_directory&) = delete;
+
+  const std::string& path() const { return path_; }
+  std::string operator/(const std::string& name) const { return path_ + '/' + name; }
+
+ private:
+  std::string path_ = std::filesystem::canonical(std::filesystem::temp_directory_path()) / "troupe-XXXXXX";
+};
+
+/// Listens on a free port of 127.0.0.1.
+class tcp_listener {
+ public:
+  tcp_listener() {
+    address_.sin_family = AF_INET;
+    address_.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+    socklen_t size = sizeof address_;
+    REQUIRE(::bind(socket_, reinterpret_cast<sockaddr*>(&address_), size) == 0);
+    REQUIRE(::getsockname(socket_, reinterpret_cast<sockaddr*>(&address_), &size) == 0);
+    REQUIRE(::listen(socket_, 1) == 0);
+  }
+  ~tcp_listener() { ::close(socket_); }
+  tcp_listener(const tcp_listener&) = delete;
+  tcp_listener& operator=(const tcp_listener&) = delete;
+
+  std::uint16_t port() const { return ntohs(address_.sin_port); }
+  /// Waits for a connection. The caller closes the descriptor.
+  int accept() const {
+    pollfd readable{socket_, POLLIN, 0};
+    REQUIRE(::poll(&readable, 1, server_timeout_ms) == 1);
+    return ::accept4(socket_, nullptr, nullptr, SOCK_CLOEXEC);
+  }
+
+ private:
+  int socket_ = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  sockaddr_in address_{};
+};
+
+} // namespace troupe::test

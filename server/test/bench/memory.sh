@@ -1,0 +1,71 @@
+#!/bin/sh
+# Compares one durable troupe-server with redis-server: scripts/bench memory [--csv FILE]
+# For each workload, prints the peak resident size in MB, Troupe's used_memory, the bytes written to disk per byte of
+# commands, and the seconds from a restart after kill -9 until the first read. Redis runs with appendfsync always; its
+# figures leave out its rewrite child. REDIS_SERVER selects another binary, such as valkey-server.
+# --csv saves the table for scripts/plot memory.
+# Direct usage: memory.sh TROUPE_SERVER [ARGUMENTS]
+set -eu
+server=$1
+csv=
+[ "${2:-}" != --csv ] || csv=$3
+# shellcheck source=server/test/bench/servers.sh
+. "$(dirname "$0")/servers.sh"
+
+info() { redis-cli -p $port info | tr -d '\r' | sed -n "s/^$1://p"; }
+
+# restart NAME KEYS: sets `seconds`
+restart() {
+  stop
+  began=$(date +%s%N)
+  case $1 in
+    redis) "$redis_server" --save "" --appendonly yes --dir "$work_dir/data" --port $port >"$work_dir/log" 2>&1 & ;;
+    *) "$server" --name node0 --data "$work_dir/data/0" --port $port >"$work_dir/log" 2>&1 & ;;
+  esac
+  server_pids=" $!"
+  until [ "$(redis-cli -p $port dbsize 2>/dev/null)" = "$2" ]; do
+    [ $(($(date +%s%N) - began)) -lt 60000000000 ] || { echo "scripts/bench: $1 did not reload its data" >&2 && exit 1; }
+    sleep 0.01
+  done
+  seconds=$(echo "$(date +%s%N) $began" | awk '{ printf "%.2f", ($1 - $2) / 1e9 }')
+}
+
+# measure WORKLOAD REQUESTS RANDOM_RANGE COMMAND...: appends a row; see the header at the end
+measure() {
+  row=$1
+  requests=$2
+  range=$3
+  shift 3
+  restarts=
+  for name in redis troupe; do
+    start $name disk
+    redis-benchmark -p $port -q -P 100 -c 4 -n "$requests" -r "$range" "$@" >/dev/null
+    retry has_lines 0 '_in_progress:1' $port info persistence # a snapshot, or Redis's rewrite
+    process=/proc/${server_pids# }
+    row="$row,$(awk '/^VmHWM/ { printf "%.0f", $2 / 1024 }' "$process/status")"
+    used=$(($(info used_memory) >> 20))
+    written=$(awk -v input="$(info total_net_input_bytes)" '/^write_bytes/ { printf "%.2f", $2 / input }' "$process/io")
+    restart $name "$(redis-cli -p $port dbsize)"
+    restarts="$restarts,$seconds"
+    stop
+  done
+  echo "$row,$used,$written$restarts" >>"$work_dir/all"
+}
+
+many=100000000
+measure "1M strings of 16 B" 1000000 $many set key:__rand_int__ "$(printf %016d 0)"
+measure "1M writes of 1 KB" 1000000 500000 set key:__rand_int__ "$(printf %01000d 0)"
+measure "300K small hashes" 300000 $many hset h:__rand_int__ name alice city paris age 30 plan pro seen 1
+measure "300K small zsets" 300000 $many zadd z:__rand_int__ 1 a 2 b 3 c
+measure "list of 2M" 2000000 $many rpush l job:__rand_int__
+measure "stream of 1M" 1000000 $many xadd s '*' id __rand_int__ kind click
+
+awk -F, '
+  BEGIN {
+    printf "%-20s %21s %12s %8s %21s\n", "", "peak RSS, MB", "", "written", "restart, s"
+    printf "%-20s %6s %7s %6s %12s %8s %6s %7s %6s\n", "workload", "redis", "troupe", "ratio", "used_memory", "per byte",
+      "redis", "troupe", "ratio"
+  }
+  { printf "%-20s %6d %7d %6.2f %12d %8.2f %6.2f %7.2f %6.2f\n", $1, $2, $3, $3 / $2, $4, $5, $6, $7, $7 / $6 }' "$work_dir/all"
+[ -z "$csv" ] ||
+  { echo "workload,redis_mb,troupe_mb,used_memory_mb,written_per_byte,redis_restart_s,troupe_restart_s" && cat "$work_dir/all"; } >"$csv"

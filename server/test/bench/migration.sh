@@ -1,0 +1,130 @@
+#!/bin/sh
+# Migrates a Redis under constant writes to three nodes, and back: scripts/bench migration [KEYS [SECONDS]]
+#
+# KEYS keys of all types (a million) are imported with --follow, and the writes continue for SECONDS (20) after the
+# load, with one leader change. After the cut-over, the export of `redis-cli --rdb` is loaded into a new Redis. Fails
+# unless `troupe-server compare` and Redis's own DEBUG DIGEST find it equal to the source.
+# Direct usage: migration.sh TROUPE_SERVER [KEYS [SECONDS]]
+set -eu
+server=$1
+keys=${2:-1000000}
+seconds=${3:-20}
+# shellcheck source=server/test/bench/servers.sh
+. "$(dirname "$0")/servers.sh"
+source_port=$((port + 3))
+copy_port=$((port + 4))
+
+source_cli() { redis-cli -p $source_port "$@"; }
+now() { date +%s.%N; }
+report() { printf '%-58s %s\n' "$1" "$2"; }
+report_time() { report "$1" "$(echo "$(now) $2" | awk '{ printf "%.1f s", $1 - $2 }')"; }
+fail() {
+  echo "scripts/bench: $1" >&2
+  tail -n 20 "$work_dir/import" >&2
+  exit 1
+}
+
+# Key k has the type k % 10. A tenth of the keys has a TTL, and one key in a thousand has 300 elements.
+populate() {
+  awk -v keys="$keys" 'BEGIN {
+    for (k = 0; k < keys; k++) {
+      type = k % 10; elements = int(k / 10) % 1000 == 0 ? 300 : 3
+      if (type < 3) printf "SET k:%d value-%d-%d\r\n", k, k, rand() * 1e9
+      else if (type == 3) printf "SET k:%d %d\r\n", k, k
+      else for (e = 0; e < elements; e++) {
+        if (type == 4) printf "RPUSH k:%d e%d\r\n", k, e
+        else if (type == 5) printf "SADD k:%d %s%d\r\n", k, k % 20 == 5 ? "" : "m", e
+        else if (type == 6) printf "HSET k:%d f%d %d\r\n", k, e, rand() * 1e6
+        else if (type == 7) printf "ZADD k:%d %f m%d\r\n", k, rand() * 100, e
+        else if (type == 8) printf "XADD k:%d * f %d\r\n", k, e
+        else printf "PFADD k:%d %d\r\n", k, rand() * 1e6
+      }
+      if (type == 8) printf "XGROUP CREATE k:%d g 0\r\nXREADGROUP GROUP g c COUNT 1 STREAMS k:%d >\r\n", k, k
+      if (int(k / 10) % 10 == 1) printf "EXPIRE k:%d %d\r\n", k, 100000 + k
+    }
+  }' | source_cli --pipe >/dev/null
+}
+
+# write_batch SEED: 1,000 random writes, of which some are transactions and scripts
+write_batch() {
+  awk -v keys="$keys" -v seed="$1" 'BEGIN {
+    srand(seed)
+    for (i = 0; i < 1000; i++) {
+      k = int(rand() * keys); type = k % 10; n = int(rand() * 1000)
+      if (type == 0) printf "SET k:%d new-%d EX %d\r\n", k, n, 100000 + n
+      else if (type == 1) printf "MULTI\r\nAPPEND k:%d x\r\nINCR transactions\r\nEXEC\r\n", k
+      else if (type == 2 && n < 500) printf "SET brief:%d v PX %d\r\n", n, 1 + n
+      else if (type == 2) printf "PERSIST brief:%d\r\nDEL k:%d\r\n", n - 500, k
+      else if (type == 3) printf "EVAL \"return redis.call([[INCR]], KEYS[1])\" 1 k:%d\r\n", k
+      else if (type == 4) printf "RPUSH k:%d e%d\r\nLPOP k:%d\r\n", k, n, k
+      else if (type == 5) printf "SADD k:%d %d\r\nSPOP k:%d\r\n", k, n, k
+      else if (type == 6) printf "HINCRBYFLOAT k:%d f%d 0.1\r\n", k, n % 5
+      else if (type == 7) printf "ZINCRBY k:%d 0.1 m%d\r\n", k, n % 5
+      else if (type == 8) printf "XADD k:%d MAXLEN ~ 100 * f %d\r\nXREADGROUP GROUP g c COUNT 1 STREAMS k:%d >\r\n", k, n, k
+      else printf "PFADD k:%d %d\r\n", k, n
+    }
+  }' | source_cli --pipe >/dev/null
+}
+write_until_stopped() {
+  batch=0
+  while [ -e "$work_dir/writing" ]; do
+    batch=$((batch + 1))
+    write_batch $batch
+    sleep 0.1
+  done
+}
+
+start cluster disk
+mkdir "$work_dir/source" "$work_dir/copy"
+launch $source_port "$redis_server" --save "" --dir "$work_dir/source" --enable-debug-command yes \
+  --repl-diskless-sync-delay 0
+populate
+report "keys in Redis" "$(source_cli dbsize)"
+
+touch "$work_dir/writing" "$work_dir/import"
+write_until_stopped &
+writer=$!
+began=$(now)
+TMPDIR=$work_dir "$server" import 127.0.0.1:$source_port --to 127.0.0.1:$((port + 1)) --follow >"$work_dir/import" 2>&1 &
+importer=$!
+cluster_pids=$server_pids
+server_pids="$cluster_pids $writer $importer"
+until grep -q '^Following' "$work_dir/import"; do
+  kill -0 $importer 2>/dev/null || fail "the import has failed"
+  sleep 0.1
+done
+report_time "initial load" "$began"
+sleep $((seconds / 2))
+redis-cli -p "$port" troupe transfer-leader node2 >/dev/null
+sleep $((seconds - seconds / 2))
+report "before the cut-over" "$(sed -n 's/^Following: //p' "$work_dir/import" | tail -n 1)"
+report "peak RSS of the import so far, MB" "$(awk '/^VmHWM/ { printf "%.0f", $2 / 1024 }' /proc/$importer/status)"
+
+rm "$work_dir/writing"
+wait $writer
+began=$(now)
+kill -TERM $importer
+wait $importer || fail "the cut-over has failed"
+server_pids=$cluster_pids
+report_time "cut-over, with verification" "$began"
+report "" "$(tail -n 1 "$work_dir/import")"
+
+# DEBUG DIGEST counts expired keys until they are reclaimed, which SCAN does.
+sleep 1
+source_cli --scan --pattern 'brief:*' >/dev/null
+began=$(now)
+redis-cli -p $((port + 2)) --rdb "$work_dir/copy/dump.rdb" >/dev/null 2>&1
+report_time "export of $(du -m "$work_dir/copy/dump.rdb" | cut -f 1) MB" "$began"
+"$redis_server" --port $copy_port --save "" --dir "$work_dir/copy" --enable-debug-command yes >"$work_dir/log" &
+server_pids="$server_pids $!"
+until [ "$(redis-cli -p $copy_port ping 2>/dev/null)" = PONG ]; do
+  kill -0 $! 2>/dev/null || fail "Redis does not load the export: $(tail -n 3 "$work_dir/log")"
+  sleep 0.1
+done
+"$server" compare 127.0.0.1:$source_port 127.0.0.1:$copy_port >"$work_dir/import" 2>&1 || fail "the export differs"
+report "the export in a new Redis" "$(tail -n 1 "$work_dir/import")"
+
+digest=$(source_cli debug digest)
+case $digest in *[!0-9a-f]* | "") fail "DEBUG DIGEST: $digest" ;; esac
+[ "$(redis-cli -p $copy_port debug digest)" = "$digest" ] || fail "DEBUG DIGEST differs"
+report "DEBUG DIGEST of both" "$digest"

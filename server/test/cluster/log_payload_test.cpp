@@ -1,0 +1,126 @@
+// The encoding of a server's log entries.
+
+#include "server/cluster/log_payload.hpp"
+#include "server/store/relative_ttl.hpp"
+
+#include <doctest/doctest.h>
+
+namespace troupe::test::payloads {
+
+namespace {
+
+using namespace cluster;
+
+/// One of each type, with no field at its default.
+const std::vector<operation> all_operations{
+    run_command{{"BLPOP", "a", "b", "c", "d", "e", "f", "g", "h", "0"},
+                blocking_phase::retry,
+                {4, 5},
+                command_report::all},
+    run_transaction{{{15, "k", 7}},
+                    {{1, {"SET", "k", ""}}, {2, {"EVAL"}, script_effects{{}, ":1\r\n"}}},
+                    {{"timeout", "1"}},
+                    {4, 5}},
+    watch_keys{{"a", "b"}, true},
+    get_settings{},
+    change_settings{{{"maxmemory", "1"}, {"save", ""}}, true},
+    script_effects{{replay_command{3, {"SET", "k", "v"}}, cache_script{"sha1", "return 1", true},
+                    reported_command{3, {"GET", "k"}}, report_truncated{},
+                    register_library{"name", "sha1", "source", {{"f", "description", {"no-writes"}}}},
+                    access_denied{denial_reason::key, denial_context::lua, "k", "user"}},
+                   ":1\r\n"},
+    open_session{{1}, "alpha", "old", 3},
+    add_member{"beta", "host:2", 3, {1}, "host:1", {4}},
+    replace_member{{2}, "host:2"},
+    update_address{{2}, "host:3"},
+    remove_member{"beta"},
+    request_transfer{"beta"},
+    set_clock_offset{-5},
+    request_checksum{},
+    read_barrier{},
+    check_no_writes{{command{"FCALL", "f", "0"}}},
+    found_cluster{{{{1}, "alpha", "host:1", 3}}}};
+
+bool is_accepted(database_index database, const operation& op) {
+  return decode_payload(encode_payload({{"s", 1}, database, op})).has_value();
+}
+
+} // namespace
+
+TEST_CASE("payload: the encoding is stable") {
+  using namespace std::string_view_literals;
+  const auto expected = "\xFF"
+                        "\1\0\0\0s"
+                        "\2\0\0\0\0\0\0\0"
+                        "\0"
+                        "\3"
+                        "\1"
+                        "\2\0\0\0\3\0\0\0DEL\1\0\0\0k"
+                        "\0"
+                        "\0\0\0\0\0\0\0\0"
+                        "\0"sv;
+  CHECK(encode_payload({{"s", 2}, 3, run_command{{"DEL", "k"}}}) == command{expected});
+  const std::uint8_t codes[] = {1, 2, 3, 4, 5, 6, 16, 17, 18, 19, 20, 21, 22, 23, 12, 13, 30};
+  REQUIRE(all_operations.size() == std::size(codes));
+  for (std::size_t n = 0; n < all_operations.size(); ++n)
+    CHECK(std::visit([](const auto& op) { return op.code; }, all_operations[n]) == codes[n]);
+}
+
+TEST_CASE("payload: every operation survives a round trip") {
+  REQUIRE(all_operations.size() == std::variant_size_v<operation>);
+  for (const auto& op : all_operations) {
+    CAPTURE(op.index());
+    const auto bytes = encode_payload({{"session", 9}, 15, op});
+    const auto decoded = decode_payload(bytes);
+    REQUIRE(decoded.has_value());
+    CHECK(decoded->operation.index() == op.index());
+    CHECK(encode_payload(*decoded) == bytes);
+    CHECK(decode_header(bytes)->id.session == "session");
+    CHECK(decode_header(bytes)->id.sequence == 9);
+    CHECK(bytes.total_bytes() - size_of(op) == 22); // marker, header and database
+  }
+}
+
+TEST_CASE("payload: truncated, extended and corrupt bytes are rejected or decode exactly") {
+  for (const auto& op : all_operations) {
+    const std::string bytes(encode_payload({{"s", 1}, 0, op})[0]);
+    CHECK_FALSE(decode_payload(command{bytes + '\0'}).has_value());
+    CHECK_FALSE(decode_payload(command{bytes, ""}).has_value());
+    for (std::size_t n = 0; n < bytes.size(); ++n) {
+      CHECK_FALSE(decode_payload(command{bytes.substr(0, n)}).has_value());
+      for (const char other : {'\0', '\4', '\x7F', '\xFF'}) {
+        auto corrupt = bytes;
+        corrupt[n] = other;
+        if (const auto decoded = decode_payload(command{corrupt}))
+          CHECK(encode_payload(*decoded) == command{corrupt});
+      }
+    }
+  }
+}
+
+TEST_CASE("payload: values out of range and empty commands are rejected") {
+  CHECK(is_accepted(15, run_transaction{}));
+  CHECK_FALSE(is_accepted(16, get_settings{}));
+  CHECK_FALSE(is_accepted(0, run_command{}));
+  CHECK_FALSE(is_accepted(0, run_command{{"PING"}, blocking_phase{4}}));
+  CHECK_FALSE(is_accepted(0, watch_keys{}));
+  CHECK_FALSE(is_accepted(0, run_transaction{{{16, "k", 1}}, {}}));
+  CHECK_FALSE(is_accepted(0, run_transaction{{}, {{16, {"PING"}}}}));
+  CHECK_FALSE(is_accepted(0, run_transaction{{}, {{0, {}}}}));
+}
+
+TEST_CASE("payload: plain commands and Raft's own entries are not payloads") {
+  CHECK_FALSE(decode_payload(command{}).has_value());
+  CHECK_FALSE(decode_payload(command{"FLUSHALL"}).has_value());
+  CHECK_FALSE(decode_header(command{"SET", "k", "v"}).has_value());
+  CHECK_FALSE(decode_payload(raft::entry{{1}, {1}, raft::no_op{}}).has_value());
+}
+
+TEST_CASE("payload: a relative TTL is detected in commands and transactions") {
+  CHECK(store::may_set_relative_ttl(run_command{{"set", "k", "v", "px", "5"}}));
+  CHECK(store::may_set_relative_ttl(run_transaction{{}, {{0, {"INCR", "k"}}, {0, {"EXPIRE", "k", "1"}}}}));
+  CHECK_FALSE(store::may_set_relative_ttl(run_command{{"SET", "k", "v"}}));
+  CHECK_FALSE(store::may_set_relative_ttl(watch_keys{{"EX"}, true}));
+}
+
+} // namespace troupe::test::payloads

@@ -1,0 +1,143 @@
+// Exactly-once ordered writes despite retransmission, and the ReadIndex queue.
+
+#include "server/cluster/admission_filter.hpp"
+#include "server/cluster/cluster_state.hpp"
+#include "server/cluster/outbox.hpp"
+#include "server/cluster/read_queue.hpp"
+
+#include <doctest/doctest.h>
+
+using namespace troupe;
+using namespace std::chrono_literals;
+
+namespace {
+
+cluster::store_request request(std::uint64_t client, const command& cmd) {
+  return {{client, 1}, 0, cluster::run_command{cmd}};
+}
+std::uint64_t sequence_of(const client_request& write) {
+  return cluster::decode_header(write.command).value().id.sequence;
+}
+const command& command_of(const cluster::operation& op) { return std::get<cluster::run_command>(op).command; }
+
+constexpr cluster::outbox::window large_window{1'000, 1'000'000};
+
+} // namespace
+
+TEST_CASE("sessions: sequence numbers are assigned on forwarding, within the window") {
+  cluster::outbox outbox("s");
+  for (const auto* value : {"1", "2", "3"})
+    outbox.add(request(1, {"SET", "a", value}), {1s});
+  const auto first = outbox.next_batch({2, 1'000});
+  REQUIRE(first.size() == 2);
+  CHECK(sequence_of(first[0]) == 1);
+  CHECK(sequence_of(first[1]) == 2);
+  CHECK(command_of(cluster::decode_payload(first[1].command).value().operation) == command{"SET", "a", "2"});
+  CHECK(outbox.next_batch({2, 1'000}).empty());
+  CHECK(outbox.pop_front().sequence == 1);
+  CHECK(sequence_of(outbox.next_batch({2, 1'000}).at(0)) == 3);
+}
+
+TEST_CASE("sessions: a forwarded write keeps its sequence number after a timeout") {
+  cluster::outbox outbox("s");
+  outbox.add(request(1, {"INCR", "n"}), {1s});
+  outbox.next_batch(large_window);
+  outbox.add(request(1, {"INCR", "m"}), {2s});
+  const auto timed_out = outbox.take_timed_out({3s});
+  REQUIRE(timed_out.size() == 2);
+  CHECK(timed_out[0].sequence == 1); // may still commit
+  CHECK(timed_out[1].sequence == 0); // never forwarded
+  CHECK(outbox.take_timed_out({3s}).empty());
+  CHECK(outbox.in_flight().size() == 1);
+  CHECK(outbox.last_write_of(1) == nullptr);
+  outbox.add(request(1, {"INCR", "l"}), {4s});
+  CHECK(sequence_of(outbox.next_batch(large_window).at(0)) == 2);
+}
+
+TEST_CASE("sessions: a script is not sent to another leader after its client has timed out") {
+  cluster::outbox outbox("s");
+  outbox.add(request(1, {"EVAL", "early", "0"}), {1s}, true);
+  outbox.add(request(2, {"INCR", "n"}), {1s});
+  outbox.add(request(3, {"EVAL", "late", "0"}), {3s}, true);
+  outbox.next_batch(large_window);
+  outbox.take_timed_out({2s});
+  const auto is_replaced = [&](std::size_t position) {
+    const auto payload = cluster::decode_payload(outbox.in_flight().at(position).command).value();
+    CHECK(payload.id.sequence == position + 1);
+    return std::holds_alternative<cluster::script_effects>(payload.operation);
+  };
+  CHECK(outbox.on_leader_lost() == 1);
+  CHECK((is_replaced(0) && !is_replaced(2)));
+  CHECK(outbox.on_leader_lost() == 1);
+  CHECK((is_replaced(2) && !is_replaced(1)));
+}
+
+TEST_CASE("sessions: the leader admits only the next write of each session") {
+  cluster::cluster_state state({replica_id{1}});
+  state.apply({{"s"}, 0, cluster::open_session{{1}, "alpha", "", 1}});
+  REQUIRE(state.accept({"s", 1}));
+  cluster::admission_filter filter;
+  filter.reset();
+  const auto admit = [&](const std::string& session, std::uint64_t sequence) {
+    return filter.admit({session, sequence}, state);
+  };
+  CHECK(admit("s", 1) == cluster::admission_result::duplicate);
+  CHECK(admit("s", 3) == cluster::admission_result::gap);
+  CHECK(admit("s", 2) == cluster::admission_result::admitted);
+  CHECK(admit("s", 2) == cluster::admission_result::duplicate);
+  CHECK(admit("s", 3) == cluster::admission_result::admitted);
+  filter.roll_back({"s", 2}); // Raft rejected write 2, which also invalidates write 3
+  CHECK(admit("s", 3) == cluster::admission_result::gap);
+  CHECK(admit("s", 2) == cluster::admission_result::admitted);
+  CHECK(admit("unknown", 1) == cluster::admission_result::gap);
+}
+
+TEST_CASE("reads: a read index covers only earlier reads, and only once it is applied") {
+  cluster::read_queue reads(0);
+  std::vector<std::uint64_t> served;
+  const auto serve = [&](log_index applied) {
+    served.clear();
+    reads.serve(applied, [&](const cluster::read_queue::read& read) {
+      served.push_back(read.request.key.client);
+      return true;
+    });
+    return served;
+  };
+  using clients = std::vector<std::uint64_t>;
+  reads.add(request(1, {"GET", "a"}), {1s});
+  const auto first_id = reads.start_request();
+  REQUIRE(first_id);
+  reads.add(request(2, {"GET", "a"}), {2s});
+  CHECK_FALSE(reads.start_request()); // one at a time
+  CHECK(serve({10}) == clients{});
+  reads.on_read_index(*first_id, {5});
+  CHECK(serve({4}) == clients{});
+  CHECK(serve({5}) == clients{1});
+  const auto second_id = reads.start_request();
+  REQUIRE(second_id);
+  reads.abandon_request(); // leader change
+  const auto retry_id = reads.start_request();
+  reads.on_read_index(*second_id, {5}); // from the old leader
+  CHECK(serve({10}) == clients{});
+  reads.on_read_index(*retry_id, {6});
+  CHECK(serve({10}) == clients{2});
+  CHECK(reads.is_empty());
+}
+
+TEST_CASE("reads: a client's reads can be removed from every stage of the queue") {
+  cluster::read_queue reads(0);
+  reads.add(request(1, {"GET", "1"}), {1s});
+  reads.add(request(2, {"GET", "1"}), {1s});
+  reads.on_read_index(*reads.start_request(), {5});
+  reads.add(request(1, {"GET", "2"}), {2s});
+  reads.start_request();
+  reads.add(request(1, {"GET", "3"}), {3s});
+  const auto taken = reads.take_for_client(1);
+  REQUIRE(taken.size() == 3);
+  for (std::size_t n = 0; n < taken.size(); ++n)
+    CHECK(command_of(taken[n].operation)[1] == std::to_string(n + 1));
+  CHECK(reads.take_for_client(1).empty());
+  CHECK_FALSE(reads.is_empty());
+  CHECK(reads.take_timed_out({2s}).size() == 1);
+  CHECK(reads.is_empty());
+}

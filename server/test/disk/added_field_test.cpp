@@ -1,0 +1,88 @@
+// The rules of docs/internals/formats.md, tried with structs that a later version might have.
+
+#include "actors/disk/metadata_file.hpp"
+#include "server/cluster/log_payload.hpp"
+#include "server/peer/frames.hpp"
+#include "test/actors/disk/disk_support.hpp"
+
+namespace troupe::test::formats {
+
+namespace {
+
+template <class Today>
+struct later : Today {
+  encoding::added<1, std::uint32_t> number{};
+  encoding::added<2, std::string> text{};
+  static constexpr auto fields() {
+    return std::tuple_cat(Today::fields(),
+                          std::tuple{field{"number", &later::number}, field{"text", &later::text}});
+  }
+};
+
+template <class T>
+std::string encode(const T& value) {
+  std::string bytes;
+  encoding::write(bytes, value);
+  return bytes;
+}
+
+/// Returns a `later<Today>` that was decoded from all of `bytes`.
+template <class Today>
+later<Today> decode_later(std::string_view bytes) {
+  encoding::reader in(bytes);
+  later<Today> value;
+  encoding::serializer<later<Today>>::read(in, value);
+  CHECK(in.is_at_end());
+  return value;
+}
+
+} // namespace
+
+TEST_CASE_FIXTURE(disk_fixture, "formats: both versions read each other's metadata files") {
+  using marker = disk::shutdown_marker;
+  disk::write_metadata(disk, marker{1, 2});
+  CHECK(disk::read_metadata<later<marker>>(disk)->durable_bytes == 2);
+  disk::write_metadata(disk, later<marker>{{3, 4}, {}, {"new"}});
+  CHECK(disk::read_metadata<marker>(disk)->durable_bytes == 4);
+  CHECK(disk::read_metadata<later<marker>>(disk)->number.value == 0);
+  CHECK(disk::read_metadata<later<marker>>(disk)->text.value == "new");
+}
+
+TEST_CASE("formats: both versions read each other's frames") {
+  const network::rejection today{"reason", true};
+  CHECK(decode_later<network::rejection>(encode(today)).reason == "reason");
+  const auto bytes =
+      encode(network::rejection::code) + encode(later<network::rejection>{today, {7}, {"new"}});
+  std::string error;
+  const auto decoded = network::decode_frame(bytes, error);
+  REQUIRE(decoded.has_value());
+  CHECK(encode(*decoded) == encode(network::frame{today}));
+  CHECK_FALSE(network::decode_frame(bytes.substr(0, bytes.size() - 1), error).has_value());
+  CHECK_FALSE(
+      network::decode_frame(bytes + bytes.substr(bytes.size() - 12), error).has_value()); // tag 2 again
+}
+
+TEST_CASE("formats: a payload is unchanged until its added field is used, and is never half understood") {
+  const cluster::log_payload today{{"s", 0}, 0, cluster::set_clock_offset{-2}};
+  const auto as_entry = [](const std::string& bytes) { return command{std::string("\xFF") + bytes}; };
+  CHECK(encode(today).ends_with("\x16\xFE\xFF\xFF\xFF\xFF\xFF\xFF\xFF"));
+  CHECK(decode_later<cluster::log_payload>(encode(today)).id.session == "s");
+  CHECK(as_entry(encode(later<cluster::log_payload>{today})) == cluster::encode_payload(today));
+  const auto bytes = encode(later<cluster::log_payload>{today, {7}});
+  CHECK(decode_later<cluster::log_payload>(bytes).number.value == 7);
+  CHECK_FALSE(cluster::decode_payload(as_entry(bytes)).has_value());
+}
+
+TEST_CASE_FIXTURE(disk_fixture,
+                  "formats: the directory of another group is refused, and not taken for damaged") {
+  auto identity = test_identity;
+  identity.cluster_name = "name";
+  REQUIRE(open_error(identity).empty());
+  auto text = disk.read(disk::identity_name);
+  text.resize(text.find(" crc32c"));
+  text.replace(text.find("group 0"), 7, "group 1");
+  disk.write(disk::identity_name, 0, fmt::format("{} crc32c {:08x}\n", text, disk::checksum(text)));
+  CHECK(open_error(identity) == "identity: the log belongs to group 1; this program has only group 0");
+}
+
+} // namespace troupe::test::formats

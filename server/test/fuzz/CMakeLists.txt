@@ -1,0 +1,3 @@
+troupe_fuzz(keyspace SOURCES keyspace_fuzz.cpp LIBRARIES troupe_store)
+troupe_fuzz(rdb SOURCES rdb_fuzz.cpp LIBRARIES troupe_store)
+troupe_fuzz(redis SOURCES redis_fuzz.cpp LIBRARIES troupe_redis)

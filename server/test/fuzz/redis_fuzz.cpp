@@ -1,0 +1,70 @@
+// Feeds arbitrary bytes to a Redis connection, in chunks whose size the first byte selects. The output must
+// not depend on the chunking, and must be valid RESP even if the backend's replies are not.
+
+#include "protocol/overloaded.hpp"
+#include "server/resp/connection.hpp"
+#include "server/store/ascii.hpp"
+#include "server/store/commands.hpp"
+#include "test/fuzz/fuzz.hpp"
+
+#include <algorithm>
+#include <memory>
+
+using namespace troupe;
+using test::require;
+
+namespace {
+
+const store::command_info* const commands[] = {store::find_command("GET"), store::find_command("SET")};
+
+/// Replies to each command with its last argument as raw RESP.
+void respond(redis::backend& backend, redis::connection& client) {
+  const overloaded handle{
+      [&](const cluster::store_request& request) {
+        const auto* const run = std::get_if<cluster::run_command>(&request.operation);
+        client.on_reply(request.key.ticket,
+                        run ? std::string(run->command.args().back()) + "\r\n" : "*-1\r\n");
+      },
+      [&](const redis::read_barrier_request&) { backend.users().finish_barrier(true, {}); },
+      [&](const redis::status_request&) { client.on_status(); },
+      [&](const redis::trace_request& request) { client.on_reply(request.key.ticket, "+OK\r\n"); },
+      [](const auto&) {}};
+  for (const auto& request : backend.take_requests())
+    std::visit(handle, request);
+}
+
+std::string output_for(std::string_view input, std::size_t chunk_size) {
+  redis::backend backend({});
+  redis::server_state server({}, commands, backend, {});
+  redis::connection client(server, {1, "127.0.0.1:1", "127.0.0.1:2"});
+  std::string output;
+  std::string buffer;
+  for (; !input.empty(); input.remove_prefix(std::min(chunk_size, input.size()))) {
+    const auto copy = std::make_unique<std::string>(input.substr(0, chunk_size));
+    client.receive(*copy);
+    do {
+      server.run_deferred();
+      respond(backend, client);
+      client.next_output(buffer);
+      output += buffer;
+    } while (!buffer.empty() || backend.has_requests());
+  }
+  return output;
+}
+
+} // namespace
+
+extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+  if (size == 0)
+    return 0;
+  const auto input = test::as_text(data, size).substr(1);
+  const auto unchunked = output_for(input, input.size());
+  const bool counts_bytes =
+      unchunked.find("qbuf=") != std::string::npos || unchunked.find("_input_bytes:") != std::string::npos;
+  const bool is_random = store::to_lower(input).find("genpass") != std::string::npos;
+  require(counts_bytes || is_random || output_for(input, 1 + data[0]) == unchunked,
+          "the output does not depend on chunking");
+  for (std::string_view rest = unchunked; !rest.empty();)
+    require(!store::next_reply(rest).empty(), "the output is valid RESP");
+  return 0;
+}

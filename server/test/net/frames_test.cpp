@@ -1,0 +1,142 @@
+// A cluster can run two releases during an upgrade, so the wire format must not change.
+
+#include "server/peer/frame_reader.hpp"
+
+#include <doctest/doctest.h>
+
+#include <set>
+
+using namespace troupe;
+
+namespace {
+
+std::string bytes_of(const network::frame& frame) {
+  std::string bytes;
+  network::append_frame(bytes, frame);
+  return bytes;
+}
+
+/// Ignores spaces.
+std::string from_hex(std::string digits) {
+  std::erase(digits, ' ');
+  std::string bytes;
+  for (std::size_t n = 0; n < digits.size(); n += 2)
+    bytes += static_cast<char>(std::stoi(digits.substr(n, 2), nullptr, 16));
+  return bytes;
+}
+
+std::optional<network::frame> receive(network::frame_reader& reader, std::string_view bytes) {
+  reader.commit(asio::buffer_copy(reader.prepare(), asio::buffer(bytes)));
+  return reader.next(network::max_frame_bytes);
+}
+
+std::string frame_error(std::string_view bytes) {
+  network::frame_reader reader;
+  const bool is_decoded = receive(reader, bytes).has_value();
+  CHECK(is_decoded == reader.error().empty());
+  return reader.error();
+}
+
+/// The decoding error for an append request in term 3 whose previous entry has index 5 and term 2.
+std::string append_error(std::vector<raft::entry_ptr> entries) {
+  return frame_error(
+      bytes_of(network::raft_frame{append_request{{3}, {1}, {5}, {2}, {0}, std::move(entries)}}));
+}
+
+raft::entry_ptr entry_at(std::uint64_t index, std::uint64_t term, raft::payload payload = raft::no_op{}) {
+  return std::make_shared<raft::entry>(raft::entry{{term}, {index}, std::move(payload)});
+}
+
+} // namespace
+
+TEST_CASE("frames: every frame type matches its golden bytes") {
+  using network::router_frame;
+  const std::vector<std::pair<network::frame, std::string>> golden_frames{
+      {network::hello{2, "c", {3}, "n", 4, "h", 5},
+       "1c000000 01 02000000 0100000063 0300 010000006e 0400 0100000068 05000000"},
+      {network::connect_back_request{{2, "c", {3}, "n", 4}},
+       "1b000000 18 02000000 0100000063 0300 010000006e 0400 00000000 00000000"},
+      {network::connect_back_response{"a", "e"}, "0b000000 19 0100000061 0100000065"},
+      {network::identify_request{{2, "c", {3}, "n", 4}},
+       "1b000000 1a 02000000 0100000063 0300 010000006e 0400 00000000 00000000"},
+      {network::raft_frame{timeout_now{{2}}}, "0a000000 02 09 0200000000000000"},
+      {router_frame{cluster::forward_request{2, {{{"c", "m"}, {"w"}}}}},
+       "21000000 03 01 0200000000000000 01000000 0100000063 010000006d 01000000 0100000077"},
+      {router_frame{cluster::forward_rejected{2}}, "0a000000 03 02 0200000000000000"},
+      {router_frame{cluster::read_index_request{2}}, "0a000000 03 03 0200000000000000"},
+      {router_frame{cluster::read_index_response{2, {3}, {4}}},
+       "1a000000 03 04 0200000000000000 0300000000000000 0400000000000000"},
+      {router_frame{cluster::clock_request{{duration(2)}}}, "0a000000 03 0a 0200000000000000"},
+      {router_frame{cluster::clock_response{{duration(2)}, {3}, 4, true}},
+       "1b000000 03 0b 0200000000000000 0300000000000000 0400000000000000 01"},
+      {router_frame{cluster::removed_notice{"w"}}, "07000000 03 05 0100000077"},
+      {router_frame{cluster::loss_notice{{2}, {3}}}, "0c000000 03 06 0200 0300000000000000"},
+      {router_frame{cluster::leader_busy{cluster::script_kind::function, duration(2)}},
+       "0b000000 03 07 01 0200000000000000"},
+      {router_frame{cluster::leader_idle{}}, "02000000 03 0c"},
+      {router_frame{cluster::kill_script{2, cluster::script_kind::function}},
+       "0b000000 03 08 0200000000000000 01"},
+      {router_frame{cluster::kill_response{2, cluster::kill_result::not_busy}},
+       "0b000000 03 09 0200000000000000 01"},
+      {router_frame{cluster::to_clients{cluster::subscriber_ack{2, true}}},
+       "0c000000 03 0d 02 0200000000000000 01"},
+      {network::rejoin_request{{2, "c", {3}, "n", 4}},
+       "1b000000 0b 02000000 0100000063 0300 010000006e 0400 00000000 00000000"},
+      {cluster::rejoin_response{{2}, true}, "04000000 0c 0200 01"},
+      {network::bootstrap_hello{{2, "c", {3}, "n", 4}, {5, 6, 7, "j", {8}}},
+       "36000000 14 02000000 0100000063 0300 010000006e 0400 00000000 00000000 "
+       "0500000000000000 0600000000000000 07000000 010000006a 0800"},
+      {cluster::bootstrap_response{2, 3, cluster::directory_is_empty{"n", 4, 5, {{"n", "a"}}, "c"}},
+       "36000000 15 0200000000000000 0300000000000000 01 010000006e 0400000000000000 05000000 "
+       "01000000 010000006e 0100000061 0100000063"},
+      {cluster::bootstrap_response{2, 3, cluster::cluster_exists{"c", {4}, {5}, "r"}},
+       "20000000 15 0200000000000000 0300000000000000 02 0100000063 0400 0500 0100000072"},
+      {network::superseded{{2}}, "03000000 0d 0200"},
+      {network::rejection{"w", true}, "07000000 04 0100000077 01"},
+      {cluster::status_report{1, 2, 3, {4}, {5}, 6, 7, 8, duration(9), duration(10), {11}, true, "h"},
+       "4d000000 05 0100 0200 0300 0400000000000000 0500000000000000 0600000000000000 "
+       "0700000000000000 0800000000000000 0900000000000000 0a00000000000000 0b00000000000000 01 0100000068"},
+      {cluster::status_report{1, 2, 3, {4}, {5}, 6, 7, 8, duration(9), duration(10), {11}, true, "h", {"t"}},
+       "57000000 05 0100 0200 0300 0400000000000000 0500000000000000 0600000000000000 "
+       "0700000000000000 0800000000000000 0900000000000000 0a00000000000000 0b00000000000000 01 0100000068 "
+       "01 05000000 0100000074"},
+      {network::peer_addresses{{{{2}, "n", "a"}}}, "11000000 06 01000000 0200 010000006e 0100000061"},
+      {network::echo{{duration(2)}}, "09000000 07 0200000000000000"},
+      {cluster::record_request{2, duration(3)}, "11000000 08 0200000000000000 0300000000000000"},
+      {cluster::record_response{2, "p", "t"}, "13000000 09 0200000000000000 0100000070 0100000074"},
+      {state_checksum{2, {3}, 4}, "15000000 0a 02000000 0300000000000000 0400000000000000"}};
+  std::set<std::size_t> frames, messages;
+  for (const auto& golden : golden_frames) {
+    CAPTURE(golden.second);
+    CHECK(bytes_of(golden.first) == from_hex(golden.second));
+    CHECK(frame_error(from_hex(golden.second)).empty());
+    frames.insert(golden.first.index());
+    if (const auto* const routed = std::get_if<router_frame>(&golden.first))
+      messages.insert(routed->message.index());
+  }
+  CHECK(frames.size() == std::variant_size_v<network::frame>);
+  CHECK(messages.size() == std::variant_size_v<cluster::message>);
+}
+
+TEST_CASE("frames: a frame that arrives byte by byte is decoded once complete") {
+  const auto bytes = bytes_of(network::rejection{"why"});
+  network::frame_reader reader;
+  for (std::size_t n = 0; n < bytes.size(); ++n)
+    CHECK(receive(reader, bytes.substr(n, 1)).has_value() == (n + 1 == bytes.size()));
+  CHECK(reader.error().empty());
+}
+
+TEST_CASE("frames: a zero-length frame is rejected") {
+  CHECK(frame_error(std::string(4, '\0')) == "malformed frame");
+}
+
+TEST_CASE("frames: invalid log entries are rejected before they reach Raft") {
+  const std::string prefix = "invalid append_request: ";
+  CHECK(append_error({entry_at(6, 2), entry_at(7, 3)}).empty());
+  CHECK(append_error({nullptr}) == prefix + "entries are not consecutive");
+  CHECK(append_error({entry_at(6, 2), entry_at(8, 2)}) == prefix + "entries are not consecutive");
+  CHECK(append_error({entry_at(6, 1)}) == prefix + "entry terms decrease");
+  CHECK(append_error({entry_at(6, 3), entry_at(7, 2)}) == prefix + "entry terms decrease");
+  CHECK(append_error({entry_at(6, 4)}) == prefix + "log term exceeds message term");
+  CHECK(append_error({entry_at(6, 3, raft::configuration{})}) == prefix + "configuration has no voters");
+}

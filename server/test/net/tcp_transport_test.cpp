@@ -1,0 +1,152 @@
+#include "server/peer/frame_reader.hpp"
+#include "server/peer/tcp_transport.hpp"
+
+#include <boost/asio/ssl/context.hpp>
+#include <doctest/doctest.h>
+
+#include <atomic>
+#include <future>
+
+using namespace troupe;
+using namespace std::chrono_literals;
+
+namespace {
+
+/// A transport whose only peer is a raw socket controlled by the test.
+struct transport_fixture {
+  static constexpr replica_id peer{2};
+
+  transport_fixture() {
+    transport.set_identity({"cluster", {1}, "alpha"});
+    transport.set_peers({{peer, "beta", network::format_endpoint(listener.local_endpoint())}});
+  }
+  void run_until(const bool& done) {
+    while (!done)
+      REQUIRE(io.run_one_for(30s) == 1);
+  }
+  /// Closes the current connection, and accepts the next one.
+  void reconnect() {
+    socket.close();
+    frames = {};
+    bool accepted = false;
+    listener.async_accept(socket, [&](boost::system::error_code) { accepted = true; });
+    run_until(accepted);
+    REQUIRE(std::holds_alternative<network::hello>(next_frame()));
+    REQUIRE(std::holds_alternative<network::peer_addresses>(next_frame()));
+  }
+  network::frame next_frame() {
+    for (;;) {
+      if (auto frame = frames.next(network::max_frame_bytes))
+        return std::move(*frame);
+      bool received = false;
+      socket.async_read_some(frames.prepare(), [&](boost::system::error_code error, std::size_t bytes) {
+        REQUIRE_FALSE(error);
+        frames.commit(bytes);
+        received = true;
+      });
+      run_until(received);
+    }
+  }
+
+  asio::io_context io;
+  asio::ip::tcp::acceptor listener{io, {asio::ip::address_v4::loopback(), 0}};
+  asio::ip::tcp::socket socket{io};
+  network::frame_reader frames;
+  network::tcp_transport transport{io, nullptr, {[](const auto&) {}, [](const std::string&) {}}};
+};
+
+} // namespace
+
+TEST_CASE_FIXTURE(transport_fixture,
+                  "tcp transport: the frames of a failed write do not reach the next connection") {
+  reconnect();
+  transport.send(peer, cluster::message{cluster::removed_notice{
+                           std::string(16 << 20, 'x')}}); // exceeds the socket buffers
+  reconnect();
+  transport.send(peer, cluster::message{cluster::read_index_request{7}});
+  CHECK(std::holds_alternative<cluster::read_index_request>(
+      std::get<network::router_frame>(next_frame()).message));
+}
+
+TEST_CASE("tcp transport: the reconnect time outlasts an attempt at a remote address that does not respond") {
+  asio::io_context io;
+  asio::ssl::context tls(asio::ssl::context::tls);
+  network::tcp_transport transport(io, &tls, {});
+  transport.raise_peer_timeout(20s);
+  CHECK(transport.max_reconnect_time().count() > 21);
+}
+
+TEST_CASE("addresses: valid ones become canonical, and others are rejected") {
+  const std::pair<std::string_view, std::string_view> cases[]{
+      {"db-0.db_1.svc.:65535", "db-0.db_1.svc.:65535"},
+      {"10.0.0.1", "10.0.0.1:0"},
+      {"[0:0::1]:7", "[::1]:7"},
+      {"FD00::5", "[fd00::5]:0"},
+      {"[::ffff:10.0.0.1]:7", "10.0.0.1:7"},
+      {"[fe80::1%eth0]:7", "[fe80::1%eth0]:7"}};
+  for (const auto& [text, canonical] : cases)
+    CHECK(to_string(parse_host_port(text).value()) == canonical);
+  for (const std::string_view text : {"", ":1", "h:", "h:0", "h:65536", "h:1x", "h:-1", "6379", "10.0.0.256",
+                                      "a..b", "a b", "[h]:1", "[::1", "[::1]1", "http://h:1"})
+    CHECK_MESSAGE(!parse_host_port(text), text);
+}
+
+TEST_CASE_FIXTURE(transport_fixture, "dialer: each attempt resolves the name again, and tries every result") {
+  auto lookups = std::make_shared<std::atomic<int>>(0);
+  network::resolver names(io, [lookups](const std::string&) {
+    network::resolver::result found{{asio::ip::make_address("127.0.0.9")}};
+    if (++*lookups > 1)
+      found.addresses.push_back(asio::ip::address_v4::loopback());
+    return found;
+  });
+  for (const bool has_moved : {false, true}) {
+    bool is_done = false;
+    std::make_shared<network::dialer>(io, nullptr,
+                                      network::dialer::target{{"beta", listener.local_endpoint().port()}})
+        ->start(names, [&](std::unique_ptr<network::stream> established, const std::string& error) {
+          CHECK((established != nullptr) == has_moved);
+          CHECK(error.starts_with("127.0.0.9: ") != has_moved);
+          is_done = true;
+        });
+    run_until(is_done);
+  }
+}
+
+TEST_CASE_FIXTURE(transport_fixture,
+                  "resolver: a lookup that hangs delays neither other names nor shutdown") {
+  std::promise<void> release; // outlives the resolver
+  network::resolver names(io, [released = release.get_future().share()](const std::string& host) {
+    if (host == "dead")
+      released.wait();
+    return network::resolver::result{.error = host};
+  });
+  bool is_done = false;
+  const auto on_done = std::make_shared<network::resolver::handler>([&](const auto& found) {
+    CHECK(found.error == "alive");
+    is_done = true;
+  });
+  for (int retry = 0; retry < 1'000; ++retry)
+    names.resolve("dead", on_done);
+  names.resolve("alive", on_done);
+  run_until(is_done);
+}
+
+TEST_CASE_FIXTURE(transport_fixture, "tcp transport: a hello for another Raft group is rejected") {
+  transport.listen("127.0.0.1", 0);
+  socket.connect({asio::ip::address_v4::loopback(), transport.port()});
+  std::string bytes;
+  network::append_frame(bytes,
+                        network::hello{network::peer_protocol_version, "cluster", peer, "beta", 1, "", 7});
+  socket.send(asio::buffer(bytes));
+  CHECK(std::get<network::rejection>(next_frame()).reason == "unknown Raft group 7");
+}
+
+TEST_CASE_FIXTURE(transport_fixture,
+                  "tcp transport: a node that has received no entries dials its contacts") {
+  asio::ip::tcp::acceptor contact(io, {asio::ip::address_v4::loopback(), 0});
+  transport.use_contacts({{"gamma", network::format_endpoint(contact.local_endpoint())}});
+  bool accepted = false;
+  contact.async_accept(socket, [&](boost::system::error_code) { accepted = true; });
+  run_until(accepted);
+  CHECK(std::get<network::hello>(next_frame()).name == "alpha");
+}

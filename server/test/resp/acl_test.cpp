@@ -1,0 +1,245 @@
+// ACL on one node: the rule language, enforcement, and the users in snapshots.
+
+#include "server/resp/redaction.hpp"
+#include "server/sim/command_generator.hpp"
+#include "server/store/acl/password.hpp"
+#include "server/store/acl/rules.hpp"
+#include "server/store/commands.hpp"
+#include "server/test/resp/node_fixture.hpp"
+
+#include <fmt/format.h>
+
+using namespace troupe;
+
+namespace acl_tests {
+
+/// `first` is the administrator, and `second` is logged in as `app`.
+struct acl_fixture : test::node_fixture {
+  acl_fixture() {
+    REQUIRE(send(first, "ACL SETUSER app on >secret +@all -@admin ~app:* &news") == "OK");
+    REQUIRE(send(second, "AUTH app secret") == "OK");
+  }
+  void change(const std::string& rules) { REQUIRE(send(first, "ACL SETUSER app " + rules) == "OK"); }
+  bool is_allowed(const std::string& rules, const std::string& request) {
+    change("reset " + rules);
+    return send(first, "ACL DRYRUN app " + request) == "OK";
+  }
+  /// The reason, context and object of the newest entry of ACL LOG.
+  std::string last_denial() {
+    const auto& denial = server().acl_log().entries().at(0).denial;
+    return fmt::format("{} {} {}", to_string(denial.reason), to_string(denial.context), denial.object);
+  }
+};
+
+const std::string key_denied = "NOPERM No permissions to access a key";
+
+bool has(std::string_view text, std::string_view part) { return text.find(part) != text.npos; }
+
+TEST_SUITE_BEGIN("redis: acl");
+
+TEST_CASE("passwords are hashed with SHA-256") {
+  CHECK(store::hash_password("") == "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855");
+}
+
+TEST_CASE_FIXTURE(acl_fixture, "rules allow commands, keys and channels") {
+  struct example {
+    const char *rules, *allowed, *denied;
+  };
+  const example examples[] = {
+      {"~* +@read -hget", "GET k", "HGET k f"},
+      {"~* -hget +@read", "HGET k f", "SET k v"},
+      {"+config -config|set", "CONFIG GET port", "CONFIG SET timeout 0"},
+      {"+select|0", "select 0", "SELECT 1"},
+      {"+@all -@admin", "ACL WHOAMI", "TROUPE MEMBERS"},
+      {"-@all", "AUTH a b", "SCRIPT HELP"},
+      {"+@all ~a*", "MGET a1 a2", "MGET a1 b"},
+      {"+@all %R~r %W~w", "COPY r w", "COPY w r"},
+      {"+@all %W~w", "SET w v", "SET w v GET"},
+      {"+@all %W~w", "STRLEN w", "SET w v IFEQ guess"},
+      {"+@all &a*", "PUBLISH ab m", "SPUBLISH b m"},
+      {"+@all &a*", "PSUBSCRIBE a*", "PSUBSCRIBE ab*"},
+      {"(+@all %R~r) ( +@all %W~w )", "DEL w", "COPY r w"},
+  };
+  for (const auto& [rules, allowed, denied] : examples) {
+    INFO(std::string(rules));
+    CHECK(is_allowed(rules, allowed));
+    CHECK_FALSE(is_allowed(rules, denied));
+  }
+}
+
+TEST_CASE_FIXTURE(acl_fixture, "a user without keys cannot make any command read or write one") {
+  const auto user = store::user_table::initial()->default_user();
+  auto restricted = *user;
+  restricted.selectors.front().has_all_keys = false;
+  testkit::command_generator generator(1);
+  for (const auto* const info : store::all_commands())
+    for (int round = 0;
+         round < 50 && !info->keys.empty() && info->group != "pubsub" && info->group != "scripting";
+         ++round) {
+      const auto request = test::to_command(generator.generate(*info));
+      if (store::find_command(request.args()) == info &&
+          store::validate_command(info, request.args()).empty() &&
+          !check_permission(restricted, *info, request.args()))
+        CHECK_MESSAGE(local.run(cluster::run_command{request}).starts_with("ERR"), to_string(request));
+    }
+}
+
+TEST_CASE_FIXTURE(acl_fixture,
+                  "an invalid or oversized ACL SETUSER changes nothing, and quotes no password") {
+  const auto before = send(first, "ACL LIST");
+  std::string many_rules;
+  for (std::size_t n = 0; n < store::max_user_rules; ++n)
+    many_rules += fmt::format(" ~{}", n);
+  for (const std::string& rules :
+       std::vector<std::string>{"+nosuch", "+@nosuch", "-get|k", "+config|get|port", "%~k", "~* ~k", "#abc",
+                                "(+get", "<hunter2", "\"on >hunter2\"", "\"(>hunter2)\"", many_rules}) {
+    const auto reply = send(first, "ACL SETUSER app off " + rules);
+    CHECK_MESSAGE((reply.starts_with("ERR") && !has(reply, "hunter2")), reply);
+  }
+  CHECK(send(first, "ACL LIST") == before);
+}
+
+TEST_CASE("the number of users is bounded") {
+  auto table = *store::user_table::initial();
+  while (table.entries().size() < store::user_table::max_users)
+    REQUIRE(table.put({std::to_string(table.entries().size())}).empty());
+  CHECK(table.put({"another"}).starts_with("ERR"));
+}
+
+TEST_CASE_FIXTURE(acl_fixture,
+                  "users survive a snapshot exactly, count as memory, and are undone by a savepoint") {
+  change("%R~r %W~* -get +select|0 skip-sanitize-payload \"(~a) +get)\"");
+  test::keyspace_fixture restored;
+  const auto reader = restored.state.make_snapshot_reader();
+  REQUIRE(!reader->read(local.snapshot(), true));
+  restored.state.load_snapshot(*reader);
+  CHECK(restored.state.used_bytes() == local.state.used_bytes());
+  CHECK(restored.state.used_bytes() > 0);
+  CHECK(has(restored.snapshot(), store::hash_password("secret")));
+  CHECK_FALSE(has(restored.snapshot(), "secret"));
+  {
+    const auto savepoint = restored.state.make_savepoint();
+    CHECK(restored.run("ACL DELUSER app") == "1");
+  }
+  CHECK(restored.snapshot() == local.snapshot());
+}
+
+TEST_CASE("the store denies a request that was allowed when its node sent it") {
+  const auto eval = "EVAL \"return redis.call('set', 'app:k', 1)\" 0";
+  for (const std::string request : {"SET app:k 1", "GET app:k", "MULTI;SET app:k 1;EXEC", eval}) {
+    acl_fixture node;
+    node.hold();
+    node.send(node.second, request);
+    node.apply_remote("ACL SETUSER app resetkeys");
+    node.step();
+    const auto reply = node.read(node.second);
+    CHECK_MESSAGE((has(reply, "NOPERM") || has(reply, "ACL failure in script")), reply);
+    CHECK(node.last_denial().ends_with(" app:k"));
+    CHECK(node.replica.run("DBSIZE") == "0");
+  }
+}
+
+TEST_CASE_FIXTURE(acl_fixture, "a transaction is checked when it is queued, and again by EXEC") {
+  CHECK(send(second, "MULTI;GET other;EXEC") ==
+        "OK; " + key_denied + "; EXECABORT Transaction discarded because of previous errors.");
+  CHECK(last_denial() == "key multi other");
+  change("+config");
+  send(second, "MULTI;INCR app:n;CONFIG SET timeout 7;EVAL \"return 1\" 0;SET app:k v");
+  change("-incr -config -eval");
+  const auto reply = send(second, "EXEC");
+  CHECK_MESSAGE(reply.ends_with("no permission to execute the command or subcommand OK]"), reply);
+  CHECK(server().statistics().denials[0] == 3);
+  CHECK(send(first, "EXISTS app:n;CONFIG GET timeout") == "0; [\"timeout\" \"0\"]");
+}
+
+TEST_CASE_FIXTURE(acl_fixture, "matching a user's patterns counts against max-request-steps") {
+  const auto increment = "INCR app:" + std::string(1'000, 'a') + ';';
+  change("resetkeys ~*" + std::string(100, 'a') + "b ~app:*");
+  REQUIRE(send(first, "CONFIG SET max-request-steps 30000") == "OK");
+  send(second, "MULTI;" + increment + increment + increment + "PING");
+  const auto reply = send(second, "EXEC");
+  CHECK_MESSAGE(reply.starts_with("[1 ERR request exceeds max-request-steps"), reply);
+  CHECK(replica.run("GET app:" + std::string(1'000, 'a')) == "\"1\"");
+}
+
+TEST_CASE_FIXTURE(acl_fixture, "scripts run with the permissions of their caller") {
+  change("-ping");
+  for (const std::string eval : {"EVAL", "EVAL_RO"}) {
+    CHECK(has(send(second, eval + " \"return redis.call('get', 'other')\" 0"), "ACL failure in script"));
+    CHECK(last_denial() == "key lua other");
+    CHECK(has(send(second, eval + " \"return redis.call('ping')\" 0"), "to run the 'ping' command"));
+  }
+  CHECK(send(second, "EVAL \"local f = redis.acl_check_cmd return {f('get', 'app:k'), f('get', 'k'), "
+                     "redis.call('incr', 'app:n')}\" 0") == "[1 nil 1]");
+  CHECK(replica.run("GET app:n") == "\"1\"");
+}
+
+TEST_CASE_FIXTURE(acl_fixture, "the patterns of SORT need read access to all keys") {
+  CHECK(send(second, "SORT app:l BY nosort") == "[]");
+  CHECK(send(second, "SORT app:l BY w*") ==
+        "ERR BY option of SORT denied due to insufficient ACL permissions.");
+  CHECK(has(send(second, "EVAL \"return redis.call('sort_ro', 'app:l', 'get', '*')\" 0"), "GET option"));
+  change("%R~*");
+  CHECK(send(second, "SORT app:l BY w* GET *") == "[]");
+}
+
+TEST_CASE_FIXTURE(acl_fixture, "a blocked client that has lost its key consumes nothing") {
+  send(second, "BLPOP app:q 0");
+  send(third, "BLPOP app:q 0");
+  change("resetkeys");
+  send(first, "RPUSH app:q a");
+  CHECK(read(second) == key_denied);
+  CHECK(read(third) == "[\"app:q\" \"a\"]");
+}
+
+TEST_CASE_FIXTURE(acl_fixture, "a subscriber is disconnected when it loses its channel") {
+  send(second, "SUBSCRIBE news");
+  change("resetchannels &n*");
+  CHECK_FALSE(is_closed(second));
+  change("resetchannels");
+  CHECK(is_closed(second));
+}
+
+TEST_CASE_FIXTURE(acl_fixture, "a login survives a new password, but not the deletion of its user") {
+  change("resetpass off +acl");
+  CHECK(send(second, "ACL WHOAMI") == "\"app\"");
+  SUBCASE("by the client itself, which gets the reply") {
+    CHECK(send(second, "ACL DELUSER app;PING") == "1");
+  }
+  SUBCASE("in a snapshot that has another user of that name") {
+    replica.run("ACL DELUSER app");
+    replica.run("ACL SETUSER app on nopass +@all");
+    install_snapshot();
+  }
+  CHECK(is_closed(second));
+}
+
+TEST_CASE_FIXTURE(acl_fixture, "requirepass applies to new and reset connections") {
+  send(third, "PING");
+  CHECK(send(first, "CONFIG SET requirepass hunter2;CONFIG GET requirepass") == "OK; [\"requirepass\" \"\"]");
+  CHECK(send(third, "PING;RESET;PING") == "PONG; RESET; NOAUTH Authentication required.");
+  CHECK(send(connect(), "PING;AUTH hunter2;PING") == "NOAUTH Authentication required.; OK; PONG");
+  CHECK_FALSE(has(local.snapshot(), "hunter2"));
+}
+
+TEST_CASE_FIXTURE(acl_fixture, "the node's password stands in for nopass, and adding one keeps it") {
+  server().node().users().set_node_password("file");
+  const auto is_accepted = [&](const std::string& password) {
+    return send(connect(), "AUTH " + password) == "OK";
+  };
+  CHECK((is_accepted("file") && !is_accepted("other")));
+  send(first, "ACL SETUSER default >new");
+  CHECK((is_accepted("file") && is_accepted("new")));
+  send(first, "ACL SETUSER default <file");
+  CHECK((!is_accepted("file") && is_accepted("new")));
+}
+
+TEST_CASE("MONITOR and SLOWLOG get no passwords") {
+  for (const auto* const line : {"auth u hunter2", "HELLO 3 auth u hunter2 SETNAME n",
+                                 "ACL SETUSER u >hunter2", "CONFIG SET timeout 0 REQUIREPASS hunter2"})
+    CHECK_FALSE(has(to_string(redis::redact(test::to_command(line).args())), "hunter2"));
+}
+
+TEST_SUITE_END();
+
+} // namespace acl_tests

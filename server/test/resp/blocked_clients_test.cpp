@@ -1,0 +1,231 @@
+// Blocking commands, with the test deciding when each request reaches the keyspace.
+
+#include "server/test/resp/node_fixture.hpp"
+
+using namespace troupe;
+using namespace std::chrono_literals;
+
+namespace {
+
+const std::string element_a = R"(["q" "a"])";
+const std::string element_b = R"(["q" "b"])";
+
+struct held_node : test::node_fixture {
+  held_node() { hold(); }
+  /// Sends a command and executes its first request.
+  void block(client from, const std::string& command) {
+    send(from, command);
+    step();
+    REQUIRE(connection(from).is_blocked());
+  }
+};
+
+/// Three clients blocked on the same list, in order.
+struct three_blocked_clients : held_node {
+  three_blocked_clients() {
+    for (const auto worker : {first, second, third})
+      block(worker, "BLPOP q 0");
+  }
+};
+
+} // namespace
+
+TEST_SUITE_BEGIN("redis: blocked clients");
+
+TEST_CASE_FIXTURE(held_node, "a blocked client submits a write only when its key has data") {
+  send(first, "SELECT 3;BLPOP p q 0");
+  CHECK(in_flight() == "1: db3 probe BLPOP p q 0");
+  step();
+  CHECK(connection(first).is_blocked());
+  apply_remote("RPUSH q a");
+  CHECK(in_flight() == "");
+  apply_remote("RPUSH q a", 3);
+  CHECK(in_flight() == "1: db3 retry BLPOP p q 0");
+  step();
+  CHECK(read(first) == element_a);
+  CHECK_FALSE(connection(first).is_blocked());
+}
+
+TEST_CASE_FIXTURE(held_node, "a blocked XREAD waits for entries after the resolved ids") {
+  apply_remote("XADD x 5-1 f old");
+  block(first, "XREAD BLOCK 0 STREAMS x $");
+  CHECK(in_flight() == "");
+  apply_remote("XGROUP CREATE x g $"); // a change that is not a new entry
+  CHECK(in_flight() == "1: probe XREAD BLOCK 0 STREAMS x 5-1");
+  step();
+  CHECK(in_flight() == "");
+  apply_remote("XADD x 6-1 f new");
+  step();
+  CHECK(read(first) == R"([["x" [["6-1" ["f" "new"]]]]])");
+}
+
+TEST_CASE_FIXTURE(held_node, "XREADGROUP submits a write only when its group has new entries") {
+  apply_remote("XGROUP CREATE x g $ MKSTREAM");
+  apply_remote("XGROUP CREATECONSUMER x g c");
+  block(first, "XREADGROUP GROUP g c BLOCK 100 STREAMS x >");
+  apply_remote("XADD x 1-1 f v");
+  CHECK(in_flight() == "1: probe XREADGROUP GROUP g c BLOCK 100 STREAMS x >");
+  step();
+  CHECK(in_flight() == "1: retry XREADGROUP GROUP g c BLOCK 100 STREAMS x >");
+  step();
+  CHECK(read(first) == R"([["x" [["1-1" ["f" "v"]]]]])");
+}
+
+TEST_CASE_FIXTURE(held_node, "deleting a stream unblocks XREADGROUP but not XREAD") {
+  apply_remote("XGROUP CREATE x g $ MKSTREAM");
+  apply_remote("XGROUP CREATECONSUMER x g c");
+  block(first, "XREADGROUP GROUP g c BLOCK 0 STREAMS x >");
+  block(second, "XREAD BLOCK 0 STREAMS x $");
+  apply_remote("DEL x");
+  step();
+  CHECK(read(first).starts_with("NOGROUP"));
+  CHECK(connection(second).is_blocked());
+}
+
+TEST_CASE_FIXTURE(held_node, "a stream that is replaced during a retry unblocks XREADGROUP but not XREAD") {
+  apply_remote("XGROUP CREATE x g $ MKSTREAM");
+  apply_remote("XGROUP CREATECONSUMER x g c");
+  block(first, "XREADGROUP GROUP g c BLOCK 0 STREAMS x >");
+  block(second, "XREAD BLOCK 0 STREAMS x $");
+  apply_remote("XADD x 1-1 f v");
+  apply_remote("SET x string");
+  step();
+  step();
+  CHECK(read(first).starts_with("WRONGTYPE"));
+  CHECK(connection(second).is_blocked());
+}
+
+TEST_CASE_FIXTURE(held_node, "BLPOP on a non-empty list needs no probe") {
+  apply_remote("RPUSH q a");
+  send(first, "BLPOP q 0");
+  CHECK(in_flight() == "1: first_attempt BLPOP q 0");
+  step();
+  CHECK(read(first) == element_a);
+}
+
+TEST_CASE_FIXTURE(held_node, "BLPOP finds data that was not yet applied locally, and returns errors") {
+  send(first, "BLPOP q 0;BLPOP q x");
+  apply_remote("RPUSH q a");
+  step();
+  CHECK(in_flight() == "1: first_attempt BLPOP q 0");
+  step();
+  step();
+  CHECK(read(first) == element_a + "; ERR timeout is not a float or out of range");
+  CHECK(server().peers().totals().blocked == 0);
+}
+
+TEST_CASE_FIXTURE(three_blocked_clients, "one client retries per element, in FIFO order") {
+  apply_remote("RPUSH q a b");
+  CHECK(in_flight() == "1: retry BLPOP q 0; 2: retry BLPOP q 0");
+  step();
+  step();
+  CHECK(read(first) == element_a);
+  CHECK(read(second) == element_b);
+  CHECK(connection(third).is_blocked());
+  CHECK(in_flight() == "");
+}
+
+TEST_CASE_FIXTURE(three_blocked_clients, "a client that loses the race keeps its queue position") {
+  apply_remote("RPUSH q a");
+  apply_remote("LPOP q");
+  step();
+  CHECK(read(first) == "");
+  apply_remote("RPUSH q b");
+  CHECK(in_flight() == "1: retry BLPOP q 0");
+}
+
+TEST_CASE_FIXTURE(held_node, "a failed or cancelled retry passes the element to the next client") {
+  apply_remote("SET destination string");
+  block(first, "BRPOPLPUSH q destination 0");
+  block(second, "BLPOP q 0");
+  block(third, "BLPOP q 0");
+  apply_remote("RPUSH q a");
+  step();
+  CHECK(read(first).starts_with("WRONGTYPE"));
+  CHECK(in_flight() == "2: retry BLPOP q 0");
+  send(first, "CLIENT KILL ID 2");
+  step(1);
+  CHECK(read(third) == element_a);
+}
+
+TEST_CASE_FIXTURE(three_blocked_clients, "a disconnected client consumes no element") {
+  receive(first, "", true);
+  CHECK(is_closed(first));
+  send(connect(), "CLIENT KILL ID 2");
+  apply_remote("RPUSH q a");
+  CHECK(in_flight() == "3: retry BLPOP q 0");
+}
+
+TEST_CASE_FIXTURE(held_node, "a client that half-closes during its probe does not block") {
+  receive(first, "BLPOP q 0\r\nBLPOP q 0\r\n", true);
+  step();
+  CHECK(read(first) == "nil");
+  CHECK(is_closed(first));
+  CHECK(in_flight() == "");
+}
+
+TEST_CASE_FIXTURE(held_node, "a client that is killed during its probe consumes no element") {
+  send(first, "BLPOP q 0");
+  apply_remote("RPUSH q a");
+  send(second, "CLIENT KILL ID 1");
+  step();
+  CHECK(in_flight() == "");
+}
+
+TEST_CASE_FIXTURE(held_node, "a blocking command times out by the local clock") {
+  block(first, "BLPOP q 0.05;PING");
+  CHECK(connection(first).wants_input()); // needed to detect a disconnect
+  advance(49ms);
+  CHECK(read(first) == "");
+  advance(1ms);
+  CHECK(read(first) == "nil; PONG");
+  apply_remote("RPUSH q a");
+  CHECK(in_flight() == "");
+}
+
+TEST_CASE_FIXTURE(held_node, "a client that times out during a retry gets the retry's result") {
+  for (const bool is_taken : {false, true}) {
+    block(first, "BLPOP q 1");
+    apply_remote("RPUSH q a");
+    if (is_taken)
+      apply_remote("LPOP q");
+    advance(2s);
+    CHECK(read(first) == "");
+    step();
+    CHECK(read(first) == (is_taken ? "nil" : element_a));
+    CHECK(server().peers().totals().blocked == 0);
+  }
+}
+
+TEST_CASE_FIXTURE(held_node, "a key of the wrong type does not wake a blocked client") {
+  block(first, "BLPOP q 0");
+  apply_remote("SADD q a");
+  CHECK(in_flight() == "");
+}
+
+TEST_CASE_FIXTURE(three_blocked_clients, "CLIENT UNBLOCK unblocks a client") {
+  const auto other = connect();
+  CHECK(send(other, "CLIENT LIST ID 2").find(" flags=b ") != std::string::npos);
+  CHECK(send(other, "INFO clients").find("blocked_clients:3") != std::string::npos);
+  CHECK(send(other, "CLIENT UNBLOCK 1;CLIENT UNBLOCK 2 error;CLIENT UNBLOCK 1") == "1; 1; 0");
+  CHECK(read(first) == "nil");
+  CHECK(read(second) == "UNBLOCKED client unblocked via CLIENT UNBLOCK");
+  apply_remote("RPUSH q a");
+  apply_remote("LPOP q");
+  CHECK(send(other, "CLIENT UNBLOCK 3") == "1"); // its retry is in flight
+  CHECK(read(third) == "");
+  step();
+  CHECK(read(third) == "nil");
+}
+
+TEST_CASE_FIXTURE(three_blocked_clients, "blocked clients do not retry while writes are paused") {
+  send(connect(), "CLIENT PAUSE 100 WRITE");
+  apply_remote("RPUSH q a");
+  CHECK(in_flight() == "");
+  advance(100ms);
+  CHECK(in_flight() == "1: retry BLPOP q 0");
+}
+
+TEST_CASE_FIXTURE(test::node_fixture, "blocking commands do not block inside a transaction") {
+  CHECK(send(first, "MULTI;BLPOP q 0;EXEC") == "OK; QUEUED; [nil]");
+}

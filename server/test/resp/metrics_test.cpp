@@ -1,0 +1,113 @@
+#include "server/resp/metrics.hpp"
+#include "server/resp/readiness.hpp"
+#include "server/test/resp/redis_fixture.hpp"
+
+#include <doctest/doctest.h>
+
+using namespace troupe;
+using namespace troupe::test;
+using namespace std::chrono_literals;
+
+namespace {
+
+/// The value of a sample; empty if it is missing.
+std::string value_of(const std::string& text, const std::string& name) {
+  const auto at = text.find('\n' + name + ' ');
+  const auto begin = at + name.size() + 2;
+  return at == text.npos ? "" : text.substr(begin, text.find('\n', begin) - begin);
+}
+
+} // namespace
+
+TEST_CASE("a node is ready only if it is loaded, a member, led and current") {
+  redis::cluster_status status;
+  status.id = "2";
+  status.members.resize(2);
+  auto &leader = status.members[0], &self = status.members[1];
+  const auto reason = [&] { return redis::unready_reason(status, false); };
+  CHECK(reason() == "the node is not a member of a cluster");
+  self.id = "2";
+  self.role = "learner";
+  CHECK(reason() == "the node has no contact with a leader");
+  leader.role = "voter";
+  leader.is_leader = true;
+  CHECK(reason() == "the node has no contact with a leader");
+  leader.is_reachable = true;
+  CHECK(reason() == "the node has not caught up since its start");
+  status.has_caught_up = true;
+  self.lag = redis::max_healthy_lag;
+  CHECK(reason() == "");
+  CHECK(redis::unready_reason(status, true) == "the node is loading its data");
+  ++self.lag;
+  CHECK(reason() == "the node lags by 10001 entries");
+  self.is_stalled = true;
+  CHECK(reason().starts_with("the node is stalled"));
+}
+
+TEST_CASE("a learner is ready only if it stays a learner") {
+  redis::cluster_status status;
+  status.id = "0";
+  status.has_caught_up = true;
+  const auto add = [&](const char* role) {
+    auto& member = status.members.emplace_back();
+    member.id = std::to_string(status.members.size() - 1);
+    member.role = role;
+    member.is_leader = member.id == "1";
+    member.is_reachable = true;
+  };
+  const auto reason = [&] { return redis::unready_reason(status, false); };
+  add("learner");
+  add("voter");
+  CHECK(reason() == "");
+  add("voter");
+  CHECK(reason() == "the node is about to become a voter");
+  add("voter");
+  CHECK(reason() == "");
+  add("learner");
+  CHECK(reason() == "the node is about to become a voter");
+  status.members.back().is_reachable = false;
+  CHECK(reason() == "");
+}
+
+TEST_CASE("metrics: commands are counted and timed by name") {
+  redis_fixture fixture;
+  fixture.send("SET a 1\r\nGET a\r\n");
+  fixture.advance(3ms);
+  fixture.reply("+OK\r\n");
+  fixture.reply("-ERR no\r\n");
+  fixture.report_status();
+  const auto text = redis::metrics(fixture.server);
+  CHECK(value_of(text, "troupe_commands_total{command=\"set\"}") == "1");
+  CHECK(value_of(text, "troupe_command_seconds_total{command=\"set\"}") == "0.003");
+  CHECK(value_of(text, "troupe_failed_commands_total{command=\"get\"}") == "1");
+  CHECK(value_of(text, "troupe_request_duration_seconds_bucket{le=\"0.002048\"}") == "0");
+  CHECK(value_of(text, "troupe_request_duration_seconds_bucket{le=\"0.004096\"}") == "2");
+  CHECK(value_of(text, "troupe_request_duration_seconds_bucket{le=\"+Inf\"}") == "2");
+  CHECK(value_of(text, "troupe_request_duration_seconds_sum") == "0.006");
+  CHECK(value_of(text, "troupe_connected_clients") == "1");
+}
+
+TEST_CASE("metrics: each node has its own samples, with an escaped label") {
+  redis_fixture fixture;
+  auto& status = fixture.status;
+  status.id = "0001";
+  status.applied_index = 70;
+  status.members.resize(2);
+  status.members[0].id = "0001";
+  status.members[0].name = "alpha";
+  status.members[1].id = "0002";
+  status.members[1].name = "b\"\\";
+  status.members[1].is_reachable = status.members[1].is_leader = true;
+  status.members[1].lag = 8;
+  status.members[1].traffic = {.sent_messages = 5, .round_trip = 2ms};
+  status.sync_latency.add(1ms);
+  fixture.report_status();
+  const auto text = redis::metrics(fixture.server);
+  CHECK(value_of(text, R"(troupe_peer_up{node="b\"\\"})") == "1");
+  CHECK(value_of(text, R"(troupe_is_leader{node="alpha"})") == "0");
+  CHECK(value_of(text, R"(troupe_lag_entries{node="b\"\\"})") == "8");
+  CHECK(value_of(text, R"(troupe_peer_sent_messages_total{node="b\"\\"})") == "5");
+  CHECK(value_of(text, R"(troupe_peer_sent_messages_total{node="alpha"})") == "");
+  CHECK(value_of(text, R"(troupe_peer_round_trip_seconds{node="b\"\\"})") == "0.002");
+  CHECK(value_of(text, "troupe_log_sync_duration_seconds_count") == "1");
+}

@@ -1,0 +1,155 @@
+#include "server/test/resp/node_fixture.hpp"
+
+#include "protocol/overloaded.hpp"
+#include "server/store/oom.hpp"
+#include "server/test/resp/redis_fixture.hpp"
+
+#include <algorithm>
+
+namespace troupe::test {
+
+namespace {
+
+redis::monotonic_micros to_micros(instant time) {
+  return std::chrono::duration_cast<redis::monotonic_micros>(time.since_start);
+}
+
+} // namespace
+
+node_fixture::node_fixture()
+    : frontend_({}, sockets_, std::bind_front(&node_fixture::on_requests, this), to_micros(now_),
+                std::chrono::seconds(1'700'000'000)) {
+  local.options.wants_key_ready = true;
+}
+
+node_fixture::client node_fixture::connect() {
+  redis::socket_event opened = redis::socket_opened{++last_client_, "127.0.0.1:50000", "127.0.0.1:6379"};
+  frontend_.on_socket_event(opened);
+  return last_client_;
+}
+
+void node_fixture::receive(client from, std::string bytes, bool is_at_end) {
+  redis::socket_event input = redis::socket_read{from, std::move(bytes), is_at_end};
+  frontend_.on_socket_event(input);
+  run_until_idle();
+}
+
+std::string node_fixture::send(client from, std::string commands) {
+  std::replace(commands.begin(), commands.end(), ';', '\n');
+  receive(from, commands + '\n');
+  return read(from);
+}
+
+std::string node_fixture::read(client from) {
+  auto bytes = read_bytes(from);
+  std::string replies;
+  for (std::string_view rest = bytes; !rest.empty();) {
+    if (rest.starts_with('>')) // a push message is shown as an array
+      bytes[bytes.size() - rest.size()] = '*';
+    replies += (replies.empty() ? "" : "; ") + format_reply(store::next_reply(rest));
+  }
+  return replies;
+}
+
+void node_fixture::apply_remote(std::string_view command, cluster::database_index database) {
+  auto result = execute(cluster::run_command{to_command(command)}, database);
+  responses_.add_events(result.events);
+  run_until_idle();
+}
+
+void node_fixture::install_snapshot() {
+  const auto reader = local.state.make_snapshot_reader();
+  REQUIRE(!reader->read(replica.snapshot(), true));
+  local.state.load_snapshot(*reader);
+  responses_.update_users(local.state.state().users);
+  blocked_.signal_all_keys_ready();
+  run_until_idle();
+}
+
+void node_fixture::advance(std::chrono::milliseconds time) {
+  replica.check_transcript("wait " + std::to_string(time.count()));
+  local.now.ms += time.count();
+  auto events = local.state.advance_time(local.now, local.options);
+  responses_.add_events(events);
+  now_ = now_ + time;
+  frontend_.update_time(to_micros(now_));
+  blocked_.handle_timeouts(now_);
+  run_until_idle();
+}
+
+void node_fixture::step(std::size_t index) {
+  REQUIRE(index < in_flight_.size());
+  execute_request(index);
+  run_until_idle();
+}
+
+std::string node_fixture::in_flight() const {
+  std::string text;
+  for (const auto& request : in_flight_)
+    text += (text.empty() ? "" : "; ") + std::to_string(request.key.client) + ": " + describe(request);
+  return text;
+}
+
+// ---- in place of the router
+
+void node_fixture::on_requests(redis::request_batch batch) {
+  blocked_.set_pause(batch.settings.pause);
+  local.options.max_reply_bytes = batch.settings.max_reply_bytes;
+  local.options.wants_modified_keys = batch.settings.wants_modified_keys;
+  const overloaded handle{
+      [&](cluster::store_request& request) {
+        if (actors::blocked_requests::may_block(request))
+          blocked_.add(std::move(request), now_);
+        else
+          in_flight_.push_back(std::move(request));
+      },
+      [&](const redis::status_request& request) { responses_.add_status_ready(request.client); },
+      [](const redis::trace_request&) {},
+      [](const redis::export_request&) {},
+      [](const redis::continue_export&) {},
+      [&](const redis::read_barrier_request& request) {
+        responses_.add_reply({request.client, 0}, "*0\r\n");
+      },
+      [&](const redis::unblock_request& request) { blocked_.unblock(request.key, request.reply); },
+      [&](const redis::kill_request& request) { responses_.add_reply(request.key, "-NOTBUSY\r\n"); },
+      [&](const redis::cancel_request& request) { blocked_.cancel(request.key); }};
+  for (auto& request : batch.requests)
+    std::visit(handle, request);
+}
+
+store::result node_fixture::execute(const cluster::operation& op, cluster::database_index database) {
+  replica.submit(op, database);
+  auto result = local.submit(op, database);
+  responses_.update_users(local.state.state().users);
+  const auto& settings = local.state.state().settings;
+  local.options.notifications = settings->notifications();
+  responses_.update_settings(settings);
+  blocked_.on_events(result.events);
+  return result;
+}
+
+void node_fixture::execute_request(std::size_t index) {
+  const auto request = std::move(in_flight_[index]);
+  in_flight_.erase(in_flight_.begin() + static_cast<std::ptrdiff_t>(index));
+  auto result = execute(request.operation, request.database);
+  if (blocked_.contains(request.key))
+    blocked_.on_result(request.key, std::move(result), now_);
+  else
+    responses_.add_result(request.key, std::move(result));
+}
+
+void node_fixture::run_until_idle() {
+  do {
+    if (!is_holding_ && !in_flight_.empty())
+      execute_request(0);
+    auto batch = responses_.take();
+    batch.is_out_of_memory = store::exceeds_maxmemory(local.state.state());
+    responses_.return_credit();
+    frontend_.on_responses(batch);
+    frontend_.flush();
+    for (auto& attempt : blocked_.take_attempts())
+      in_flight_.push_back(std::move(attempt));
+  } while (!responses_.is_empty() || (!is_holding_ && !in_flight_.empty()));
+}
+
+} // namespace troupe::test

@@ -1,0 +1,86 @@
+#pragma once
+// The Redis protocol layer and the router's blocked requests on top of a real keyspace, without sockets or
+// Raft.
+
+#include "server/actors/router/blocked_requests.hpp"
+#include "server/resp/frontend.hpp"
+#include "server/test/store/keyspace_fixture.hpp"
+
+#include <doctest/doctest.h>
+
+#include <deque>
+#include <map>
+#include <set>
+
+namespace troupe::test {
+
+/// Accepts all output at once.
+struct fake_sockets : redis::client_sockets {
+  void read(redis::client_id) override {}
+  bool write(redis::client_id to, std::string& bytes) override {
+    output[to] += bytes;
+    return true;
+  }
+  void close(redis::client_id id) override { closed.insert(id); }
+
+  std::map<redis::client_id, std::string> output;
+  std::set<redis::client_id> closed;
+};
+
+/// One node with three clients, and a replica that applies the same writes.
+class node_fixture {
+ public:
+  using client = redis::client_id;
+
+  node_fixture();
+
+  client connect();
+  /// Sends inline commands, separated by `;`, in one packet. Returns the replies as `read` does.
+  std::string send(client from, std::string commands);
+  void receive(client from, std::string bytes, bool is_at_end = false);
+  /// The client's unread replies, formatted by `format_reply` and separated by `; `.
+  std::string read(client from);
+  std::string read_bytes(client from) { return std::exchange(sockets_.output[from], {}); }
+  bool is_closed(client id) const { return sockets_.closed.contains(id); }
+  redis::connection& connection(client id) { return *server().connections().at(id); }
+  redis::server_state& server() { return frontend_.server(); }
+
+  /// Applies a command from a client of another node.
+  void apply_remote(std::string_view command, cluster::database_index database = 0);
+  /// Replaces the local state with a snapshot of the replica.
+  void install_snapshot();
+  void advance(std::chrono::milliseconds time);
+
+  /// From now on, requests stay in flight until `step`.
+  void hold() { is_holding_ = true; }
+  /// Executes one of the requests in flight.
+  void step(std::size_t index = 0);
+  /// The requests in flight, such as `2: retry BLPOP q 0` for client 2, separated by `; `.
+  std::string in_flight() const;
+
+  keyspace_fixture local;
+  keyspace_fixture replica;
+
+ private:
+  void on_requests(redis::request_batch batch);
+  store::result execute(const cluster::operation& op, cluster::database_index database);
+  void execute_request(std::size_t index);
+  void run_until_idle();
+
+  instant now_{std::chrono::seconds(1)};
+  actors::server_router_options options_;
+  actors::response_builder responses_{options_};
+  actors::blocked_requests blocked_{local.state, responses_};
+  std::deque<cluster::store_request> in_flight_;
+  bool is_holding_ = false;
+  fake_sockets sockets_;
+  client last_client_ = 0;
+  redis::frontend frontend_;
+
+ public:
+  const client first = connect();
+  const client second = connect();
+  const client third = connect();
+};
+
+} // namespace troupe::test

@@ -1,0 +1,123 @@
+#include "server/test/resp/redis_fixture.hpp"
+
+#include "protocol/overloaded.hpp"
+
+#include "server/store/commands.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace troupe::test {
+
+std::vector<const store::command_info*> fake_store_commands() {
+  std::vector<const store::command_info*> result;
+  for (const auto* const name :
+       {"BLPOP", "DEL", "DBSIZE", "EVAL", "GET", "MEMORY USAGE", "MSET", "SET", "XREAD", "XREADGROUP"})
+    result.push_back(store::find_command(name));
+  return result;
+}
+
+std::string describe(const cluster::store_request& request) {
+  const auto in = [](int database, const std::string& text) {
+    return database == 0 ? text : fmt::format("db{} {}", database, text);
+  };
+  const overloaded format{[&](const cluster::run_command& run) {
+                            return in(request.database, (run.phase == cluster::blocking_phase::non_blocking
+                                                             ? ""
+                                                             : fmt::format("{} ", to_string(run.phase))) +
+                                                            to_string(run.command));
+                          },
+                          [&](const cluster::watch_keys& watch) {
+                            return in(request.database,
+                                      (watch.assigns_versions ? "assign versions " : "read versions ") +
+                                          to_string(watch.keys));
+                          },
+                          [&](const cluster::run_transaction& transaction) {
+                            std::string text = transaction.watched.empty() ? "exec" : "exec watching";
+                            for (const auto& [database, key, version] : transaction.watched)
+                              text += fmt::format(" {}:{}={}", int{database}, key, version);
+                            for (const auto& [database, command, evaluated] : transaction.commands)
+                              text += "; " + in(database, to_string(command));
+                            return text;
+                          },
+                          [](const auto& other) { return std::string(other.type_name); }};
+  return std::visit(format, request.operation);
+}
+
+redis_fixture::redis_fixture(redis::settings config)
+    : server(std::move(config), fake_store_commands(), backend_, std::chrono::seconds(1'700'000'000)),
+      client(server, socket("127.0.0.1:50001")) {}
+
+void redis_fixture::report_status() {
+  redis::response_batch batch;
+  batch.status = std::make_shared<redis::node_status>(redis::node_status{stats, status, {}, loading});
+  backend_.update(batch);
+}
+
+bool redis_fixture::answer_settings(const cluster::store_request& request) {
+  if (const auto* const change = std::get_if<cluster::change_settings>(&request.operation))
+    redis::apply_changes(server.settings(), change->settings);
+  else if (!std::holds_alternative<cluster::get_settings>(request.operation))
+    return false;
+  server.connections().at(request.key.client)->on_reply(request.key.ticket, "+OK\r\n");
+  return true;
+}
+
+void redis_fixture::run() {
+  const overloaded handle{
+      [&](const cluster::store_request& request) {
+        if (answers_settings && answer_settings(request))
+          return;
+        submitted_ += describe(request) + "\n";
+        pending_.push_back(request.key);
+      },
+      [&](const redis::status_request& request) {
+        report_status();
+        server.connections().at(request.client)->on_status();
+      },
+      [&](const redis::read_barrier_request&) { backend_.users().finish_barrier(true, server.now()); },
+      [&](const redis::trace_request& request) { traces.push_back(request); },
+      [&](const auto& other) { submitted_ += std::string(other.type_name) + "\n"; }};
+  for (server.run_deferred(); backend_.has_requests(); server.run_deferred())
+    for (const auto& request : backend_.take_requests())
+      std::visit(handle, request);
+}
+
+std::string redis_fixture::send(redis::connection& connection, std::string_view bytes) {
+  // A temporary copy lets ASan detect any use of the input after this call.
+  const auto copy = std::make_unique<std::string>(bytes);
+  connection.receive(*copy);
+  return read(connection);
+}
+
+std::string redis_fixture::read(redis::connection& connection) {
+  std::string result;
+  std::string chunk;
+  do {
+    run();
+    connection.next_output(chunk);
+    result += chunk;
+  } while (!chunk.empty() || backend_.has_requests());
+  return result;
+}
+
+std::string redis_fixture::submitted() {
+  run();
+  return std::exchange(submitted_, {});
+}
+
+std::string redis_fixture::reply_nth(std::size_t index, std::string_view text) {
+  run();
+  const auto key = pending_.at(index);
+  pending_.erase(pending_.begin() + static_cast<std::ptrdiff_t>(index));
+  auto& receiver = *server.connections().at(key.client);
+  receiver.on_reply(key.ticket, std::string(text));
+  return read(receiver);
+}
+
+bool redis_fixture::was_woken(const redis::connection& connection) {
+  return std::ranges::count(backend_.take_woken(), connection.id()) > 0;
+}
+
+} // namespace troupe::test

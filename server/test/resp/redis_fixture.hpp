@@ -1,0 +1,77 @@
+#pragma once
+// The Redis protocol layer, with the test acting as sockets, router and clock.
+
+#include "server/resp/connection.hpp"
+
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+namespace troupe::test {
+
+/// A small part of the store's command table.
+std::vector<const store::command_info*> fake_store_commands();
+
+/// Describes a request on one line, such as `db3 GET a` or `exec watching 0:a=7; SET a 1; db5 GET b`.
+std::string describe(const cluster::store_request& request);
+
+class redis_fixture {
+ public:
+  explicit redis_fixture(redis::settings config = {});
+
+  /// A new socket, with the next client id.
+  redis::socket_opened socket(std::string address = "127.0.0.1:50002", bool has_certificate = false) {
+    return {++last_client_, std::move(address), "127.0.0.1:6379", redis::service::data, has_certificate};
+  }
+
+  /// Sends input and returns the immediate output.
+  std::string send(std::string_view bytes) { return send(client, bytes); }
+  std::string send(redis::connection& connection, std::string_view bytes);
+  /// Returns the client's pending output.
+  std::string read(redis::connection& connection);
+  /// Returns the requests submitted since the last call, one per line.
+  std::string submitted();
+  /// Replies to the oldest pending request, and returns its client's output.
+  std::string reply(std::string_view text) { return reply_nth(0, text); }
+  /// Like `reply`, for the pending request at `index`.
+  std::string reply_nth(std::size_t index, std::string_view text);
+  std::size_t pending_count() {
+    run();
+    return pending_.size();
+  }
+  void advance(std::chrono::microseconds time) {
+    server.update_time(server.now() + time);
+    run();
+  }
+  /// Whether the connection was woken since the last call.
+  bool was_woken(const redis::connection& connection);
+  /// Returns the number of receivers.
+  std::size_t publish(std::string_view channel, std::string_view message, bool is_sharded = false) {
+    const auto kind =
+        is_sharded ? redis::subscription_kind::shard_channel : redis::subscription_kind::channel;
+    return server.channels().publish(kind, channel, message);
+  }
+  /// Passes `stats` and `status` to the server.
+  void report_status();
+
+ private:
+  void run();
+  bool answer_settings(const cluster::store_request& request);
+
+  redis::client_id last_client_ = 0;
+  std::vector<cluster::request_key> pending_;
+  std::string submitted_;
+  redis::backend backend_{{}};
+
+ public:
+  redis::node_stats stats;
+  redis::cluster_status status;
+  std::optional<redis::loading_status> loading;
+  bool answers_settings = true; ///< requests for the cluster-wide settings succeed at once
+  std::vector<redis::trace_request> traces;
+  redis::server_state server;
+  redis::connection client;
+};
+
+} // namespace troupe::test

@@ -1,0 +1,77 @@
+// A server's requests and log entries in traces.
+
+#include "actors/trace/content.hpp"
+#include "server/actors/traced_payload.hpp"
+#include "server/sim/read_operation.hpp"
+
+#include <doctest/doctest.h>
+
+namespace troupe::test::traced_payloads {
+
+namespace {
+
+std::string entry_json(const cluster::operation& op) {
+  trace::packer packed(trace::pack_log_payload);
+  encoding::serializer<client_request>::write(packed,
+                                              {{"s/4", "7"}, cluster::encode_payload({{"s", 2}, 3, op})});
+  std::string text;
+  trace::json_writer writer(text);
+  trace::unpacker in(packed.bytes());
+  trace::printer<client_request>::print(in, writer);
+  CHECK(in.rest().empty());
+  return text;
+}
+
+trace::trace_record make_record(std::string type, std::string content) {
+  trace::trace_record record;
+  record.type = std::move(type);
+  record.content = std::move(content);
+  return record;
+}
+
+} // namespace
+
+TEST_CASE("trace: a server's log entry shows its command, session and database") {
+  CHECK(entry_json(cluster::run_command{{"SET", "k", "v"}}) ==
+        R"({"id":{"client":"s/4","MID":"7"},"command":["SET","k","v"],)"
+        R"("write":{"session":"s","sequence":2,"database":3}})");
+  CHECK(entry_json(cluster::remove_member{"beta"})
+            .ends_with(R"("command":["remove_member"],"write":{"session":"s","sequence":2,"database":3,)"
+                       R"("operation":{"type":"remove_member","name":"beta"}}})"));
+  CHECK(entry_json(cluster::run_command{{"SET", "k", std::string(9'000, 'v')}}).size() < 1'000);
+}
+
+TEST_CASE("trace: an operation can be read back") {
+  const cluster::operation operations[] = {
+      cluster::run_command{{"BLPOP", "l", "0"}, cluster::blocking_phase::retry},
+      cluster::run_transaction{{{15, "k", UINT64_MAX}}, {{1, {"SET", "k", ""}}}},
+      cluster::add_member{"beta", "host:2", 3, {1}, "host:1", {0xA4}}, cluster::set_clock_offset{-5}};
+  for (const auto& op : operations) {
+    const auto parsed = trace::read_operation(trace::parse(entry_json(op))["write"]["operation"]);
+    REQUIRE(parsed.has_value());
+    CHECK(cluster::encode_payload({{}, 0, *parsed}) == cluster::encode_payload({{}, 0, op}));
+  }
+  CHECK_FALSE(trace::read_operation(trace::parse(R"({"type":"other"})")).has_value());
+}
+
+TEST_CASE("trace: a server's requests and replies have the id of their log entry") {
+  const auto requests = trace::requests_in(make_record("request_batch", R"({"session":"s","requests":[
+    {"type":"status_request","client":4},
+    {"type":"store_request","key":{"client":4,"ticket":7},"database":3,
+     "operation":{"type":"watch_keys","keys":["k"],"assigns_versions":false}}]})"));
+  REQUIRE(requests.size() == 1);
+  CHECK(trace::read_command(requests[0]["command"]) == command{"WATCH", "k"});
+  const auto replies = trace::replies_in(make_record("response_batch", R"({"session":"s","responses":[
+    {"type":"store_reply","key":{"client":4,"ticket":7},"bytes":":1\r\n"},
+    {"type":"request_blocked","key":{"client":5,"ticket":1}},
+    {"type":"store_reply","key":{"client":4,"ticket":8},"bytes":"-TIMEOUT No quorum\r\n"}]})"));
+  REQUIRE(replies.size() == 2);
+  CHECK(replies[0]["result"].text == "1");
+  CHECK(replies[0]["bytes"].text == ":1\r\n");
+  CHECK(replies[1]["type"].text == "client_fail");
+  const auto label = trace::parse(entry_json(cluster::get_settings{}))["id"].print();
+  CHECK(requests[0]["id"].print() == label);
+  CHECK(replies[0]["id"].print() == label);
+}
+
+} // namespace troupe::test::traced_payloads

@@ -1,0 +1,13 @@
+# troupe-server-tools; see main.cpp.
+add_compile_options($<$<CONFIG:Release>:-O1> $<$<CONFIG:RelWithDebInfo>:-O0>)
+
+# Checks that a live cluster preserves acknowledged writes under faults.
+troupe_library(troupe_live
+  SOURCES lists.cpp
+  PUBLIC fmt::fmt)
+
+add_executable(troupe-server-tools connection.cpp live_command.cpp live_transactions.cpp main.cpp)
+target_link_libraries(troupe-server-tools
+  PRIVATE troupe_check_program troupe_sim_program troupe_trace_program troupe_live troupe_network troupe_server_sim
+          troupe_transactions troupe_options)
+troupe_precompile(troupe-server-tools cli)

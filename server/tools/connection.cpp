@@ -1,0 +1,96 @@
+#include "server/tools/connection.hpp"
+
+#include "server/store/numbers.hpp"
+
+#include <fmt/format.h>
+
+#include <thread>
+
+namespace troupe::check {
+
+using namespace std::chrono_literals;
+
+connection::session::session(const std::string& address, const std::string& password)
+    : client(io, address, {.password = password}, {.connect = 500ms, .reply = 10s}) {}
+
+std::optional<network::resp_reply> connection::execute(const std::vector<std::string>& command) {
+  if (!ensure_connected())
+    return std::nullopt;
+  try {
+    return session_->client.call(command);
+  } catch (const std::runtime_error&) {
+    disconnect();
+    return std::nullopt;
+  }
+}
+
+std::optional<network::resp_reply> connection::execute_write(const std::vector<std::string>& command) {
+  auto reply = execute(command);
+  if (target_.wait_replicas == 0 || outcome_of(reply) != live::outcome::ok)
+    return reply;
+  const auto replicas = execute({"WAIT", std::to_string(target_.wait_replicas), "1000"});
+  if (!replicas || store::parse_integer(replicas->text).value_or(0) < target_.wait_replicas)
+    return std::nullopt;
+  return reply;
+}
+
+bool connection::ensure_connected() {
+  if (!session_)
+    connect();
+  return session_ != nullptr;
+}
+
+void connection::disconnect() {
+  session_.reset();
+  ++next_address_;
+}
+
+bool connection::dial(const std::string& address, const std::string& password) {
+  server_ = address;
+  try {
+    session_ = std::make_unique<session>(address, password);
+    return true;
+  } catch (const std::runtime_error& error) {
+    dial_error_ = error.what();
+    return false;
+  }
+}
+
+bool connection::follow_sentinel(const std::string& address) {
+  if (!dial(address, ""))
+    return false;
+  const auto master = execute({"SENTINEL", "get-master-addr-by-name", target_.sentinel_master});
+  return master && master->elements.size() == 2 &&
+         dial(fmt::format("{}:{}", master->elements[0].text, master->elements[1].text), target_.password);
+}
+
+/// Skips Redis replicas: they reject writes and are allowed to serve stale reads.
+void connection::connect() {
+  const auto& address = target_.addresses[next_address_ % target_.addresses.size()];
+  const bool connected =
+      target_.sentinel_master.empty() ? dial(address, target_.password) : follow_sentinel(address);
+  if (!connected)
+    return back_off();
+  const auto role = execute({"ROLE"});
+  if (role && (role->elements.empty() || role->elements[0].text != "master"))
+    back_off();
+}
+
+void connection::back_off() {
+  disconnect();
+  std::this_thread::sleep_for(20ms);
+}
+
+live::outcome outcome_of(const std::optional<network::resp_reply>& reply) {
+  if (!reply)
+    return live::outcome::unknown;
+  if (!reply->is_error())
+    return live::outcome::ok;
+  const auto& error = reply->text;
+  const bool is_definite_failure = error.starts_with("CLUSTERDOWN") || error.starts_with("READONLY") ||
+                                   error.starts_with("MOVED") || error.starts_with("LOADING") ||
+                                   error.starts_with("NOREPLICAS");
+  return is_definite_failure ? live::outcome::failed : live::outcome::unknown;
+}
+
+} // namespace troupe::check

@@ -1,0 +1,63 @@
+#pragma once
+// Client connection with failover, for `troupe-check live`.
+
+#include "server/net/resp_client.hpp"
+#include "server/tools/lists.hpp"
+
+#include <chrono>
+#include <memory>
+#include <optional>
+
+namespace troupe::check {
+
+struct target_cluster {
+  std::vector<std::string> addresses; ///< HOST:PORT
+  std::string sentinel_master;        ///< Sentinel master name; empty if `addresses` are data nodes
+  std::string password;
+  int wait_replicas = 0; ///< replicas that must confirm each write; 0 sends no WAIT
+};
+
+/// A connection to a node that accepts writes. Moves to the next address after any error.
+class connection {
+ public:
+  connection(const target_cluster& target, std::size_t first_address)
+      : target_(target), next_address_(first_address) {}
+
+  /// HOST:PORT of the current node.
+  const std::string& server() const { return server_; }
+
+  /// Returns nullopt if the connection failed, in which case the outcome is indeterminate.
+  std::optional<network::resp_reply> execute(const std::vector<std::string>& command);
+  /// Like execute(), but also returns nullopt if WAIT reports fewer than `wait_replicas` replicas.
+  std::optional<network::resp_reply> execute_write(const std::vector<std::string>& command);
+  /// Unless already connected, tries one address. Returns false if it is unreachable or not a master.
+  bool ensure_connected();
+  void disconnect();
+  /// Why the last attempt to connect and log in failed.
+  const std::string& dial_error() const { return dial_error_; }
+
+ private:
+  /// A failed client leaves handlers in its io_context, so the two are discarded together.
+  struct session {
+    session(const std::string& address, const std::string& password);
+
+    asio::io_context io;
+    network::resp_client client;
+  };
+
+  bool dial(const std::string& address, const std::string& password);
+  bool follow_sentinel(const std::string& address);
+  void connect();
+  void back_off();
+
+  const target_cluster& target_;
+  std::size_t next_address_;
+  std::string server_;
+  std::string dial_error_;
+  std::unique_ptr<session> session_;
+};
+
+/// Classifies a reply. Only errors that guarantee that the command had no effect count as failed.
+live::outcome outcome_of(const std::optional<network::resp_reply>& reply);
+
+} // namespace troupe::check

@@ -1,0 +1,311 @@
+// troupe-check live: a Jepsen-style test of a running cluster under fault injection.
+
+#include "server/tools/live_command.hpp"
+#include "server/store/numbers.hpp"
+#include "server/tools/lists.hpp"
+#include "server/tools/live_transactions.hpp"
+#include "testkit/check/transactions/check.hpp"
+#include "testkit/check/transactions/read.hpp"
+
+#include <CLI/CLI.hpp>
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <atomic>
+#include <cerrno>
+#include <cstdlib>
+#include <cstring>
+#include <fstream>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <random>
+#include <sstream>
+#include <thread>
+
+namespace troupe::check {
+
+namespace {
+
+using namespace std::chrono_literals;
+using live::outcome;
+using live::timestamp;
+
+constexpr int active_list_count = 8;
+/// Clients switch to a new key at this size, to keep reads cheap.
+constexpr long long max_list_bytes = 1'000;
+
+struct live_options {
+  target_cluster servers;
+  double seconds = 30;
+  std::size_t fault_count = 0; ///< if not 0, it ends the test instead of `seconds`
+  int clients = 8;
+  int think_time_ms = 0;
+  std::string fault;
+  double fault_interval_s = 3;
+  std::string heal;
+  std::string history;
+};
+
+std::vector<std::string> split(std::string_view text) {
+  std::istringstream in{std::string(text)};
+  return {std::istream_iterator<std::string>(in), {}};
+}
+
+std::vector<std::string> split_lines(const std::string& text) {
+  std::vector<std::string> lines;
+  std::istringstream in(text);
+  for (std::string line; std::getline(in, line);)
+    lines.push_back(line);
+  return lines;
+}
+
+/// The clients retry after any error, so a wrong password would look like an outage.
+void check_password(const target_cluster& servers) {
+  connection conn(servers, 0);
+  conn.ensure_connected();
+  for (const auto* code : {"NOAUTH", "WRONGPASS"})
+    if (conn.dial_error().find(code) != std::string::npos)
+      throw usage_error("--password: " + conn.dial_error());
+}
+
+/// Runs the clients and the fault command, then checks the recorded history.
+class live_test {
+ public:
+  explicit live_test(const live_options& options) : options_(options) {
+    for (auto& generation : generations_)
+      generation = 0;
+  }
+
+  exit_status run() {
+    std::vector<std::jthread> clients;
+    for (int n = 0; n < options_.clients; ++n)
+      clients.emplace_back([this, n] { run_client(n); });
+    try {
+      run_nemesis();
+    } catch (...) {
+      stopped_ = true; // unwinding joins the clients
+      throw;
+    }
+    stopped_ = true;
+    duration_ = now();
+    clients.clear();
+    if (!options_.heal.empty() && std::system(options_.heal.c_str()) != 0)
+      throw usage_error("--heal: command failed");
+    return check_results();
+  }
+
+ private:
+  timestamp now() const {
+    return std::chrono::duration_cast<timestamp>(std::chrono::steady_clock::now() - start_time_);
+  }
+  std::string list_key(int slot, int generation) const {
+    return fmt::format("troupe-live:{}:{}.{}", run_id_, slot, generation);
+  }
+  std::string counter_key() const { return fmt::format("troupe-live:{}:count", run_id_); }
+
+  void run_nemesis() {
+    const auto end = options_.fault_count > 0 ? timestamp::max()
+                                              : timestamp(static_cast<std::int64_t>(options_.seconds * 1e6));
+    const timestamp interval(static_cast<std::int64_t>(options_.fault_interval_s * 1e6));
+    while (now() < end) {
+      std::this_thread::sleep_for(std::min(interval, end - now()));
+      if (options_.fault.empty() || now() >= end)
+        continue;
+      if (std::system(options_.fault.c_str()) != 0)
+        throw usage_error("--fault: command failed");
+      if (++faults_ == options_.fault_count)
+        return std::this_thread::sleep_for(interval); // the last fault lasts as long as the others
+    }
+  }
+
+  void run_client(int client_id) {
+    std::mt19937 rng(static_cast<unsigned>(client_id));
+    connection conn(options_.servers, static_cast<std::size_t>(client_id));
+    std::vector<live::append> appends;
+    std::vector<live::read> reads;
+    std::size_t increments_ok = 0, increments_unknown = 0;
+    int process = client_id;
+    timestamp max_latency{0};
+    for (int n = 0; !stopped_; ++n) {
+      if (!conn.ensure_connected())
+        continue;
+      const auto slot = static_cast<int>(rng() % active_list_count);
+      auto generation = generations_[slot].load();
+      const auto key = list_key(slot, generation);
+      const auto server = conn.server();
+      const auto call_time = now();
+      outcome status{};
+      switch (rng() % 4) {
+      case 0: {
+        const auto element = fmt::format("{}.{}", client_id, n);
+        const auto reply = conn.execute_write({"APPEND", key, element + ' '});
+        status = outcome_of(reply);
+        appends.push_back({key, element, server, call_time, now(), status});
+        if (status == outcome::ok && store::parse_integer(reply->text).value_or(0) > max_list_bytes)
+          generations_[slot].compare_exchange_strong(generation, generation + 1);
+        break;
+      }
+      case 1: {
+        const auto reply = conn.execute({"GET", key});
+        status = outcome_of(reply);
+        if (status == outcome::ok)
+          reads.push_back({key, split(reply->text), server, call_time, now()});
+        break;
+      }
+      case 2:
+        status = outcome_of(conn.execute_write({"INCR", counter_key()}));
+        increments_ok += status == outcome::ok ? 1 : 0;
+        increments_unknown += status == outcome::unknown ? 1 : 0;
+        break;
+      default:
+        status = transactions_.run_random_transaction(conn, process, rng);
+        process += status == outcome::unknown ? options_.clients : 0;
+      }
+      if (status == outcome::ok)
+        max_latency = std::max(max_latency, now() - call_time);
+      else
+        conn.disconnect();
+      std::this_thread::sleep_for(std::chrono::milliseconds(options_.think_time_ms));
+    }
+    const std::lock_guard lock(mutex_);
+    appends_.insert(appends_.end(), appends.begin(), appends.end());
+    reads_.insert(reads_.end(), reads.begin(), reads.end());
+    increments_ok_ += increments_ok;
+    increments_unknown_ += increments_unknown;
+    max_latency_ = std::max(max_latency_, max_latency);
+  }
+
+  /// Retries for a minute, because nodes may still be recovering.
+  std::optional<network::resp_reply> final_read(connection& conn, const std::string& key) const {
+    for (const auto start_time = now(); now() < start_time + 60s; conn.disconnect())
+      if (auto reply = conn.execute({"GET", key}); outcome_of(reply) == outcome::ok)
+        return reply;
+    throw usage_error("final read timed out after 60 s: verdict unknown");
+  }
+
+  exit_status check_results() {
+    connection conn(options_.servers, 0);
+    std::vector<live::read> final_reads;
+    for (int slot = 0; slot < active_list_count; ++slot)
+      for (int generation = 0; generation <= generations_[slot]; ++generation) {
+        const auto call_time = now();
+        const auto reply = final_read(conn, list_key(slot, generation));
+        final_reads.push_back(
+            {list_key(slot, generation), split(reply->text), conn.server(), call_time, now()});
+      }
+    const auto count = final_read(conn, counter_key());
+    auto anomalies = live::check_appends(appends_, reads_, final_reads);
+    const auto value = store::parse_integer(count->text).value_or(0);
+    for (auto& anomaly : live::check_counter(increments_ok_, increments_unknown_, value))
+      anomalies.push_back(std::move(anomaly));
+    for (auto& anomaly : check_transactions(conn))
+      anomalies.push_back(std::move(anomaly));
+    report(anomalies);
+    return anomalies.empty() ? check_passed : check_failed;
+  }
+
+  std::vector<live::anomaly> check_transactions(connection& conn) {
+    const auto start_time = now();
+    for (int process = -1; !transactions_.read_all(conn, process); --process, conn.disconnect())
+      if (now() > start_time + 60s)
+        throw usage_error("final read of the lists timed out after 60 s: verdict unknown");
+    if (!options_.history.empty() &&
+        !(std::ofstream(options_.history) << transactions_.history() << std::flush))
+      throw usage_error(fmt::format("{}: {}", options_.history, std::strerror(errno)));
+    const auto history = transactions::read(transactions_.history());
+    transaction_count_ = history.transactions.size();
+    std::vector<live::anomaly> anomalies;
+    for (const auto& anomaly : transactions::check(history).anomalies) {
+      auto example = split_lines(describe(anomaly));
+      example.erase(example.begin()); // the heading would repeat the description
+      anomalies.push_back({fmt::format("transactions are not strictly serializable, {}: {}", anomaly.name,
+                                       anomaly.description),
+                           anomaly.count, std::move(example)});
+    }
+    return anomalies;
+  }
+
+  void report(const std::vector<live::anomaly>& anomalies) const {
+    const auto appended = static_cast<std::size_t>(std::count_if(
+        appends_.begin(), appends_.end(), [](const auto& append) { return append.outcome == outcome::ok; }));
+    const auto unknown =
+        static_cast<std::size_t>(std::count_if(appends_.begin(), appends_.end(), [](const auto& append) {
+          return append.outcome == outcome::unknown;
+        }));
+    fmt::print("{} clients in {:.0f} s, {}: {} appends and {} increments acknowledged, {} reads completed, "
+               "{} transactions attempted.\n{} writes indeterminate. Maximum latency: {:.2f} s.\n",
+               options_.clients, std::chrono::duration<double>(duration_).count(),
+               app::pluralize(faults_, "fault"), appended, increments_ok_, reads_.size(), transaction_count_,
+               unknown + increments_unknown_, std::chrono::duration<double>(max_latency_).count());
+    if (anomalies.empty())
+      fmt::print(
+          "No lost writes, duplicate writes or stale reads. Transactions were strictly serializable.\n");
+    for (const auto& anomaly : anomalies) {
+      fmt::print("\n{} ({})\n", anomaly.description, app::pluralize(anomaly.count, "time"));
+      for (const auto& line : anomaly.example)
+        fmt::print("  {}\n", line);
+    }
+  }
+
+  const live_options& options_;
+  std::string run_id_ = fmt::format("{:08x}", std::random_device{}());
+  std::chrono::steady_clock::time_point start_time_ = std::chrono::steady_clock::now();
+  std::atomic<bool> stopped_{false};
+  std::array<std::atomic<int>, active_list_count> generations_;
+  std::size_t faults_ = 0;
+  timestamp duration_{0};
+
+  std::mutex mutex_;
+  std::vector<live::append> appends_;
+  std::vector<live::read> reads_;
+  std::size_t increments_ok_ = 0, increments_unknown_ = 0;
+  live_transactions transactions_{fmt::format("troupe-live:{}:list:", run_id_)};
+  std::size_t transaction_count_ = 0;
+  timestamp max_latency_{0};
+};
+
+} // namespace
+
+void set_up_live_command(CLI::App& command, exit_status& status) {
+  auto options = std::make_shared<live_options>();
+  command.footer("Works with any Redis-compatible server. Uses keys with the prefix troupe-live:.\nExit "
+                 "status: 0 if no anomaly was found, 1 if one was, 3 if the check could not be completed.");
+  command.add_option("ADDRESS", options->servers.addresses, "HOST:PORT of each node")->required();
+  command.add_option("--sentinel", options->servers.sentinel_master,
+                     "Treat the addresses as Sentinels and look up this master name");
+  command.add_option("--password", options->servers.password, "Password for AUTH")
+      ->envname("TROUPE_PASSWORD");
+  command
+      .add_option("--wait", options->servers.wait_replicas,
+                  "Count a write as acknowledged only if WAIT confirms this many replicas within a second")
+      ->check(CLI::Range(1, 1'000));
+  auto* seconds = command.add_option("--for", options->seconds, "Duration in seconds")->capture_default_str();
+  command.add_option("--clients", options->clients, "Number of concurrent clients")
+      ->capture_default_str()
+      ->check(CLI::Range(1, 1'000));
+  command.add_option("--think-time", options->think_time_ms, "Milliseconds between a client's operations")
+      ->capture_default_str()
+      ->check(CLI::Range(0, 10'000));
+  auto* fault =
+      command.add_option("--fault", options->fault, "Shell command that injects a fault; run periodically");
+  command.add_option("--faults", options->fault_count, "Stop after this many faults")
+      ->check(CLI::Range(1, 1'000'000))
+      ->needs(fault)
+      ->excludes(seconds);
+  command.add_option("--every", options->fault_interval_s, "Seconds between faults")->capture_default_str();
+  command.add_option("--heal", options->heal, "Shell command that heals all faults before the final check");
+  command.add_option("--history", options->history,
+                     "Write the transaction history to this file, for troupe-check history");
+  command.callback([options, &status] {
+    for (const auto& address : options->servers.addresses)
+      if (address.find(':') == address.npos)
+        throw usage_error(fmt::format("{}: missing port, expected HOST:PORT", address));
+    if (options->fault_count > 0 && options->fault.empty())
+      throw usage_error("--faults: the command of --fault is empty");
+    check_password(options->servers);
+    status = live_test(*options).run();
+  });
+}
+
+} // namespace troupe::check

@@ -1,0 +1,189 @@
+// The random setup and requests of a chaos run of the course replica.
+
+#include "testkit/cluster/chaos/random_values.hpp"
+#include "testkit/cluster/chaos/target.hpp"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+
+namespace troupe::testkit::chaos {
+
+namespace {
+
+using namespace std::chrono_literals;
+
+// ---- cluster options
+
+raft::options random_raft_options(random_source& rng) {
+  raft::options options;
+  options.election_timeout_min = uniform(rng, 100ms, 2s);
+  options.election_timeout_max = options.election_timeout_min +
+                                 uniform(rng, options.election_timeout_min / 8, options.election_timeout_min);
+  options.heartbeat_interval = options.election_timeout_min /
+                               static_cast<std::int64_t>(uniform(rng, std::uint64_t{2}, std::uint64_t{8}));
+  options.startup_delay = uniform(rng, 0ms, options.election_timeout_min);
+  options.lease = rng.bernoulli(0.2) ? 0ms
+                                     : uniform(rng, options.election_timeout_min / 2,
+                                               options.election_timeout_min * 95 / 100);
+  options.retry_min = std::min<duration>(uniform(rng, 1ms, 50ms), options.heartbeat_interval);
+  options.commit_notice_delay = rng.bernoulli(0.3) ? 0ms : uniform(rng, 5ms, 200ms);
+  options.max_inflight_messages = one_of<std::size_t>(rng, {1, 2, 4, 64});
+  options.max_uncommitted_entries = one_of<std::size_t>(rng, {4, 64, 16'384});
+  return options;
+}
+
+/// Keeps the relative drift within the margin between the lease and the minimum election timeout.
+std::vector<std::int64_t> random_clock_rates(random_source& rng, const raft::options& options,
+                                             std::size_t replicas) {
+  constexpr double max_drift = 0.1;
+  const double lease_fraction = options.lease.count() == 0
+                                    ? 0.8
+                                    : static_cast<double>(options.lease.count()) /
+                                          static_cast<double>(options.election_timeout_min.count());
+  const double drift = std::min(max_drift, 0.99 * (1 - lease_fraction) / (1 + lease_fraction));
+  std::vector<std::int64_t> rates;
+  for (std::size_t i = 0; i < replicas; ++i)
+    rates.push_back(static_cast<std::int64_t>(1e6 * uniform(rng, 1 - drift, 1 + drift)));
+  return rates;
+}
+
+cluster_options random_cluster_options(std::uint64_t seed, random_source& rng) {
+  cluster_options options;
+  options.seed = seed;
+  options.replicas = rng.bernoulli(0.85) ? one_of<std::size_t>(rng, {2, 3, 3, 3, 4, 5, 5, 5, 7})
+                                         : uniform(rng, std::uint64_t{1}, std::uint64_t{9});
+  options.raft = random_raft_options(rng);
+  options.clock_rates = random_clock_rates(rng, options.raft, options.replicas);
+  options.network.delay = uniform(rng, 10us, options.raft.election_timeout_min / 40);
+  options.network.jitter = uniform(rng, 0us, 2 * options.network.delay);
+  options.client_network = options.network;
+  options.transport.max_datagram_bytes = one_of<std::size_t>(rng, {4'096, 16'384, 65'507});
+  options.router.snapshot_after_bytes = one_of<std::size_t>(rng, {0, 1'000, 5'000, 50'000});
+  options.router.leader_contact_timeout = options.raft.heartbeat_interval;
+  options.storage_latency =
+      rng.bernoulli(0.3) ? 0us : uniform(rng, 1us, options.raft.election_timeout_min / 20);
+  return options;
+}
+
+// ---- requests
+
+struct request_mix {
+  std::uint64_t clients = 1;
+  std::uint64_t keys = 1;
+  std::size_t value_bytes = 0; ///< minimum size
+  double read_fraction = 0.5;
+};
+
+command random_command(random_source& rng, const request_mix& mix, std::size_t number,
+                       std::vector<std::string>& written) {
+  const auto key = fmt::format("k{}", rng.below(mix.keys));
+  if (rng.bernoulli(mix.read_fraction))
+    return {"GET", key};
+  // Values are unique, so that each read identifies its write.
+  auto value = fmt::format("v{}", number);
+  value.resize(std::max(value.size(), mix.value_bytes), '.');
+  switch (rng.below(8)) {
+  case 0:
+    return {"DEL", key};
+  case 1:
+  case 2: {
+    const auto expected =
+        written.empty() || rng.bernoulli(0.1)
+            ? "never written"
+            : written[written.size() - 1 - rng.below(std::min<std::size_t>(written.size(), 5))];
+    written.push_back(value);
+    return {"CAS", key, expected, value};
+  }
+  case 3:
+  case 4:
+    return {"APPEND", key, fmt::format("+{}", number)};
+  default:
+    written.push_back(value);
+    return {"SET", key, value};
+  }
+}
+
+std::vector<planned_request> random_requests(random_source& rng, const schedule& plan) {
+  const request_mix mix{uniform(rng, std::uint64_t{1}, std::uint64_t{12}),
+                        uniform(rng, std::uint64_t{1}, std::uint64_t{4}),
+                        rng.bernoulli(0.2) ? std::size_t{300} : 0,
+                        // With few writes, many replicas are up to date and can win an election.
+                        rng.bernoulli(0.25) ? 0.95 : uniform(rng, 0.1, 0.8)};
+  const auto count = uniform(rng, std::uint64_t{20}, std::uint64_t{400});
+  const auto retry_interval =
+      uniform(rng, plan.setup.raft.election_timeout_min / 2, 3 * plan.setup.raft.election_timeout_max);
+  const double no_retry_fraction = one_of(rng, {0.0, 0.2, 0.5});
+  std::vector<duration> times;
+  for (std::uint64_t i = 0; i < count; ++i)
+    times.push_back(uniform(rng, duration(0), plan.fault_phase));
+  std::sort(times.begin(), times.end());
+  std::vector<planned_request> all;
+  std::vector<std::string> written;
+  for (std::size_t i = 0; i < times.size(); ++i) {
+    planned_request request;
+    request.number = i;
+    request.at = times[i];
+    request.client = {static_cast<std::uint16_t>(first_client.value + rng.below(mix.clients))};
+    request.to = rng.bernoulli(0.8) ? no_replica
+                                    : replica_id{static_cast<std::uint16_t>(rng.below(plan.setup.replicas))};
+    request.command = random_command(rng, mix, i, written);
+    request.retry.retry_after =
+        rng.bernoulli(no_retry_fraction) ? 0ms : uniform(rng, retry_interval / 2, retry_interval);
+    all.push_back(std::move(request));
+  }
+  return all;
+}
+
+class course_replica final : public target {
+ public:
+  bool is_server() const override { return false; }
+
+  void choose_setup(random_source& rng, schedule& plan) const override {
+    plan.setup = random_cluster_options(plan.seed, rng);
+    plan.fault_phase = uniform(rng, 2s, 20s);
+  }
+  std::uint64_t choose_fault_limit(random_source& rng, fault_kind, const schedule&) const override {
+    return one_of<std::uint64_t>(rng, {0, 1, 3, 10, 30});
+  }
+  std::vector<planned_request> choose_requests(random_source& rng, const schedule& plan) const override {
+    return random_requests(rng, plan);
+  }
+
+  std::unique_ptr<cluster_driver> make_driver(const schedule& plan, trace::recorder* recorder,
+                                              note_logger) const override {
+    return make_replica_driver(plan, recorder);
+  }
+  std::string describe(const schedule& plan) const override {
+    const auto& options = plan.setup.raft;
+    return fmt::format(
+        "{} replicas; {} faults and {} requests in {:.3f} s\n"
+        "election timeout {:.3f} to {:.3f} s, heartbeat {:.3f} s, lease {:.3f} s, window {}, "
+        "clock rates {} ppm\n"
+        "network latency {} to {} us, storage latency {} us; max datagram {} bytes; snapshot after {} bytes",
+        plan.setup.replicas, plan.faults.size(), plan.requests.size(), in_seconds(plan.fault_phase),
+        in_seconds(options.election_timeout_min), in_seconds(options.election_timeout_max),
+        in_seconds(options.heartbeat_interval), in_seconds(options.lease), options.max_inflight_messages,
+        fmt::join(plan.setup.clock_rates, " "), plan.setup.network.delay.count() / 1000,
+        (plan.setup.network.delay + plan.setup.network.jitter).count() / 1000,
+        plan.setup.storage_latency.count() / 1000, plan.setup.transport.max_datagram_bytes,
+        plan.setup.router.snapshot_after_bytes);
+  }
+  std::string describe(const planned_request& request) const override {
+    return fmt::format("{} {}{}{}", to_string(request.client), to_string(request.command),
+                       request.to == no_replica ? "" : fmt::format(" at {}", to_string(request.to)),
+                       request.retry.retry_after > duration(0)
+                           ? fmt::format(", retry after {:.6f} s", in_seconds(request.retry.retry_after))
+                           : ", no retry");
+  }
+};
+
+} // namespace
+
+const target& replica_target() {
+  static const course_replica instance;
+  return instance;
+}
+
+} // namespace troupe::testkit::chaos

@@ -1,0 +1,41 @@
+#pragma once
+// The program that a chaos run tests. The simulator provides the machines, the faults, the phases of a run
+// and the shrinker. A target adds its configuration, its clients and its own checks: replica_target.cpp does
+// that for the course replica.
+
+#include "protocol/random_source.hpp"
+#include "testkit/cluster/chaos/cluster_driver.hpp"
+
+namespace troupe::testkit::chaos {
+
+class target {
+ public:
+  virtual ~target() = default;
+
+  /// Whether the nodes manage their own membership and survive the loss of their data. Only such nodes get
+  /// the faults for which `is_server_only` holds.
+  virtual bool is_server() const = 0;
+
+  // ---- generating a schedule. The results may depend only on the arguments.
+
+  /// Sets `setup`, `settings`, `request_timeout` and `fault_phase`. `plan.seed` is set.
+  virtual void choose_setup(random_source& rng, schedule& plan) const = 0;
+  /// The maximum number of faults of one kind in this run. It should vary between runs (swarm testing): a run
+  /// dominated by one kind finds bugs that an even mix hides.
+  virtual std::uint64_t choose_fault_limit(random_source& rng, fault_kind kind,
+                                           const schedule& plan) const = 0;
+  /// Returns the requests, sorted by time and numbered from 0.
+  virtual std::vector<planned_request> choose_requests(random_source& rng, const schedule& plan) const = 0;
+
+  // ---- running it
+
+  /// @param plan  must outlive the driver
+  virtual std::unique_ptr<cluster_driver> make_driver(const schedule& plan, trace::recorder* recorder,
+                                                      note_logger log) const = 0;
+  /// The cluster and its timing in several lines, without a trailing newline.
+  virtual std::string describe(const schedule& plan) const = 0;
+  /// What a request does, in one line.
+  virtual std::string describe(const planned_request& request) const = 0;
+};
+
+} // namespace troupe::testkit::chaos
