@@ -218,7 +218,14 @@ std::string describe_system_error(const std::system_error& error) {
 
 } // namespace
 
+namespace {
+std::string running_program;
+} // namespace
+
+const std::string& program_name() { return running_program; }
+
 int run_program(const std::string& name, int error_status, const std::function<int()>& run) {
+  running_program = name;
   reserve_standard_descriptors();
   out_of_memory = {fmt::format("{}: out of memory\n", name), error_status};
   std::set_new_handler(on_out_of_memory);

@@ -54,6 +54,9 @@ void reject_duplicate_outputs(const std::vector<std::string>& outputs);
 /// `error_status`.
 int run_program(const std::string& name, int error_status, const std::function<int()>& run);
 
+/// The name that was passed to `run_program`.
+const std::string& program_name();
+
 /// Validates an unsigned 64-bit option. CLI11 alone would wrap -1 around.
 CLI::Validator uint64_validator();
 

@@ -39,7 +39,7 @@ void hand_over_to_server_tools() {
     arguments.push_back(argument);
   if (arguments.empty())
     return;
-  arguments.front() = self.filename(); // selects the program
+  arguments.front() = program_name(); // selects the program
   std::vector<char*> argv;
   for (auto& argument : arguments)
     argv.push_back(argument.data());

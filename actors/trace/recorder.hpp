@@ -22,7 +22,7 @@
 namespace troupe::trace {
 
 /// Increment when a reader of the previous version could misinterpret a trace.
-inline constexpr int format_version = 3;
+inline constexpr int format_version = 4;
 
 /// The first line of a trace: the metadata needed to reproduce the run.
 struct header {

@@ -87,8 +87,8 @@ exit_status check_data_directory(const std::string& directory, bool shows_entrie
     require_log(files, directory);
     const auto identity = disk::read_identity(files);
     const auto recovered = disk::recover_existing(files, identity.self);
-    if (shows_entries && std::ranges::any_of(recovered.state.entries, has_binary_command))
-      app::hand_over_to_server_tools();
+    if (shows_entries && !pack_command && std::ranges::any_of(recovered.state.entries, has_binary_command))
+      app::require_server_tools("--entries for a server's log");
     print_log_summary(files, identity, recovered);
     if (shows_entries)
       for (const auto& entry : recovered.state.entries)

@@ -1,5 +1,6 @@
 #include "app/replica/serve.hpp"
 
+#include "actors/disk/metadata_file.hpp"
 #include "actors/json/json_transport.hpp"
 #include "actors/json/socket_reader.hpp"
 #include "actors/replica.hpp"
@@ -87,6 +88,26 @@ actors::replica_setup make_setup(const replica_arguments& args, simulator_transp
           .router = args.router};
 }
 
+/// Marks a directory whose log holds the commands of `key_value_store`.
+struct key_value_marker {
+  static constexpr std::string_view type_name = "key-value-store";
+  std::uint32_t version = 1;
+  static constexpr auto fields() { return std::tuple{field{"version", &key_value_marker::version}}; }
+};
+
+/// Marks a new directory. Refuses a log without the mark, whose Redis commands would silently have no effect.
+/// @throws disk::disk_error
+void claim_directory(const std::string& path) {
+  disk::posix_file_system files(path);
+  if (disk::file_exists(files, key_value_marker::type_name))
+    return;
+  if (disk::file_exists(files, disk::identity_name))
+    throw disk::disk_error(path +
+                           ": was written by troupe-server, or by troupe-replica 0.2.0 or older: use that "
+                           "program, or an empty directory");
+  disk::write_metadata(files, key_value_marker{});
+}
+
 /// Pre-faults enough heap for a whole scenario. Otherwise the growing log would cause a page fault on every
 /// other put.
 void warm_up_heap() {
@@ -168,6 +189,8 @@ int serve(const replica_arguments& args) {
   actors::loop_system this_thread(actors::time_source::real);
   network::event_loop loop(this_thread.scheduler(), 1); // further input stays in the socket buffer
   asio::signal_set signals(loop.io(), SIGTERM, SIGINT, SIGUSR1);
+  if (!args.data_dir.empty())
+    claim_directory(args.data_dir);
   any_storage storage(args.data_dir, {args.directory.self(), args.directory.members()}, host);
   const auto transport = connect(loop.io(), args);
   host.log(log_level::info,

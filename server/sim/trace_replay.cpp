@@ -104,8 +104,8 @@ class server_records {
   void add_request(const value& request, const value& details) {
     if (auto* const op = find(request["id"]); op && !op->details.has_value())
       op->details = replay::server_request{
-          database_of(details),
-          read_operation(details["operation"]).value_or(cluster::run_command{op->command})};
+          database_of(details), read_operation(details["operation"])
+                                    .value_or(cluster::run_command{read_command(request["command"])})};
   }
   void add_reply(const value& reply) {
     if (auto* const op = find(reply["id"]); op && !op->reply && reply["type"].text == "client_ok")

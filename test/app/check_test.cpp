@@ -101,7 +101,7 @@ TEST_CASE("unreadable input exits with 3 and reports the location and reason") {
   };
   CHECK(error_for("") == "troupe-check: file:1: empty history\n");
   CHECK(error_for("hello\n") == "troupe-check: file:1: unknown history format: \"hello\"\n");
-  CHECK(error_for("{\"event\":\"header\",\"format\":3}\n").starts_with("troupe-check: file: is a trace: "));
+  CHECK(error_for("{\"event\":\"header\",\"format\":4}\n").starts_with("troupe-check: file: is a trace: "));
   CHECK(error_for(std::string("\x7F"
                               "ELF\x02\x01\0\xFF",
                               8)) == "troupe-check: file:1: is not UTF-8 text\n");

@@ -184,7 +184,7 @@ TEST_CASE("tools: write errors are reported and inputs are never overwritten") {
   CHECK(twice.status == 3);
   CHECK(twice.err == "troupe-check: ./a.jsonl is given twice\n");
   dir.write("network.jsonl",
-            "{\"event\":\"header\",\"format\":3}\n{\"event\":\"end\",\"at\":1,\"text\":\"\"}\n");
+            "{\"event\":\"header\",\"format\":4}\n{\"event\":\"end\",\"at\":1,\"text\":\"\"}\n");
   const auto empty_trace = run_process(dir, {TROUPE_CHECK, "trace", "network.jsonl"});
   CHECK(empty_trace.status == 2);
   CHECK(empty_trace.out.starts_with("unknown: "));

@@ -4,6 +4,8 @@
 #include "actors/disk/posix_file_system.hpp"
 #include "test/app/replica_process.hpp"
 
+#include <map>
+
 using namespace troupe::test;
 
 namespace {
@@ -77,6 +79,26 @@ TEST_CASE("troupe-check log: a partly initialized directory counts as unused, as
   std::filesystem::remove(sim.data + "/identity");
   CHECK(check_log(sim.data, output) == 1);
   CHECK(output.find("identity: is missing, although a log exists") != std::string::npos);
+}
+
+TEST_CASE("troupe-replica: refuses the log of another state machine, and leaves it untouched") {
+  single_replica sim;
+  const auto contents = [&] {
+    troupe::disk::posix_file_system files(sim.data);
+    std::map<std::string, std::string> all;
+    for (const auto& name : files.list())
+      all[name] = files.read(name);
+    return all;
+  };
+  {
+    troupe::disk::posix_file_system files(sim.data);
+    const troupe::disk::disk_log log(files, {troupe::replica_id{0}, {troupe::replica_id{0}}});
+  }
+  const auto before = contents();
+  process replica(sim.arguments);
+  CHECK(replica.wait() == 2);
+  CHECK(replica.err.find("or by troupe-replica 0.2.0 or older") != std::string::npos);
+  CHECK(contents() == before);
 }
 
 TEST_CASE("troupe-replica: rejects a foreign, locked or damaged directory with a one-line error") {

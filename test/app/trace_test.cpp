@@ -98,7 +98,7 @@ TEST_CASE("trace: check, show, explain, stats and diff work on a virtual run") {
 
 TEST_CASE("trace: equal MIDs from different clients are distinct requests") {
   const scratch_dir dir;
-  std::string text = R"({"event":"header","format":3,"program":"0","mode":"real","seed":1})"
+  std::string text = R"({"event":"header","format":4,"program":"0","mode":"real","seed":1})"
                      "\n";
   int at = 0;
   const auto add = [&](const std::string& to, const std::string& type, const std::string& content) {
@@ -342,7 +342,7 @@ TEST_CASE("trace: the files of real replicas merge into one timeline") {
 
 TEST_CASE("trace: a run removes only the stale replica traces of an earlier run") {
   const scratch_dir dir;
-  dir.write("t.jsonl.0003", "{\"event\":\"header\",\"format\":3}\n");
+  dir.write("t.jsonl.0003", "{\"event\":\"header\",\"format\":4}\n");
   dir.write("t.jsonl.0004", "");
   for (const auto* other : {"t.jsonl.0005", "t.jsonl.12", "t.jsonl.copy", "u.jsonl.0003"})
     dir.write(other, "unrelated\n");

@@ -87,7 +87,7 @@ TEST_CASE("reader: rejects excessive nesting and invalid UTF-8") {
 TEST_CASE("reader: rejects timestamps whose differences could overflow") {
   for (const std::string at : {"9223372036854775807", "-9223372036854775808"}) {
     const auto recording = trace::read(
-        "{\"event\":\"header\",\"format\":3}\n{\"event\":\"end\",\"at\":" + at + ",\"text\":\"\"}\n");
+        "{\"event\":\"header\",\"format\":4}\n{\"event\":\"end\",\"at\":" + at + ",\"text\":\"\"}\n");
     CHECK(recording.parse_error == "line 2 at is out of range: ignoring the rest of the file");
     CHECK(recording.records.empty());
   }

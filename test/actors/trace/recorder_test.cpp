@@ -62,10 +62,10 @@ TEST_CASE("trace: content follows the field list and omits absent fields") {
 
 /// Increment `format_version` when any of these lines changes.
 TEST_CASE("trace: the line format is stable") {
-  static_assert(trace::format_version == 3);
+  static_assert(trace::format_version == 4);
   const instant at{std::chrono::seconds(2)};
   CHECK(format(trace::header{"0.1.0", "real", "", 7, "troupe-replica 1 0000", "0000", 2, at, {{0}, {1}}}) ==
-        R"({"event":"header","format":3,"program":"0.1.0","mode":"real","replica":"0000","replicas":2,)"
+        R"({"event":"header","format":4,"program":"0.1.0","mode":"real","replica":"0000","replicas":2,)"
         R"("members":["0000","0001"],"seed":7,"began":2000000000,"command":"troupe-replica 1 0000"})"
         "\n");
 

@@ -262,7 +262,7 @@ TEST_CASE("porcupine: a non-linearizable history gets a partial linearization") 
 TEST_CASE("porcupine: escapes client data and omits empty linearizations") {
   const std::string markup = "</script><b>&amp;";
   const auto out = export_as(target::porcupine,
-                             timeline_of("{\"event\":\"header\",\"format\":3}\n" +
+                             timeline_of("{\"event\":\"header\",\"format\":4}\n" +
                                          request_line(1, "SET", markup, markup) + reply_line(2, 1, markup) +
                                          request_line(3, "GET", "k", "") + reply_line(4, 3, "never written")))
                        .text;
@@ -302,7 +302,7 @@ TEST_CASE("history: the export round-trips through the checker's reader") {
 
 TEST_CASE("export: a history with unsupported commands is rejected with the command name") {
   const auto timeline =
-      timeline_of("{\"event\":\"header\",\"format\":3}\n" + request_line(1, "SET", "k", "v") +
+      timeline_of("{\"event\":\"header\",\"format\":4}\n" + request_line(1, "SET", "k", "v") +
                   reply_line(2, 1, "") + request_line(3, "INCR", "n", ""));
   for (const auto to : {target::history, target::porcupine})
     CHECK_THROWS_WITH_AS(export_as(to, timeline),
@@ -314,7 +314,7 @@ TEST_CASE("export: a history with unsupported commands is rejected with the comm
 
 TEST_CASE("export: a trace without clients has no history") {
   const auto empty_trace = timeline_of(
-      "{\"event\":\"header\",\"format\":3}\n{\"event\":\"end\",\"id\":1,\"at\":5,\"text\":\"\"}\n");
+      "{\"event\":\"header\",\"format\":4}\n{\"event\":\"end\",\"id\":1,\"at\":5,\"text\":\"\"}\n");
   CHECK_THROWS_AS(export_as(target::history, empty_trace), trace::export_error);
   CHECK_THROWS_AS(export_as(target::porcupine, empty_trace), trace::export_error);
   CHECK(parse_json(export_as(target::perfetto, empty_trace).text)["traceEvents"].IsArray());

@@ -73,7 +73,7 @@ TEST_CASE("reorder_buffer: restores the causal order of a shuffled trace") {
 }
 
 TEST_CASE("export: extreme timestamps and special characters produce valid output") {
-  std::string text = "{\"event\":\"header\",\"format\":3}\n";
+  std::string text = "{\"event\":\"header\",\"format\":4}\n";
   for (const auto* at : {"3162240000000000000", "-3162240000000000000", "0"})
     text += fmt::format(
         "{{\"event\":\"message\",\"id\":7,\"cause\":7,\"replica\":\"a "

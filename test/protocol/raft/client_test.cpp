@@ -1,5 +1,5 @@
 // Proposal outcomes, and which replica replies to clients. Deduplication (pitfall 22) belongs to the state
-// machine, and is tested in test/actors/router/.
+// machine, and is tested in test/actors/state/.
 
 #include "protocol/invariant.hpp"
 #include "test/support/core_fixture.hpp"

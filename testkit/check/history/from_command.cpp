@@ -8,8 +8,6 @@ std::optional<operation> from_command(const command& cmd) {
   operation op;
   op.key = cmd[1];
   const auto name = cmd[0];
-  const bool is_cas = name == "CAS" && cmd.size() == 4;
-  const bool is_set_if_equal = name == "SET" && cmd.size() == 6 && cmd[3] == "IFEQ" && cmd[5] == "GET";
   if (name == "GET" && cmd.size() == 2)
     return op;
   if (name == "DEL" && cmd.size() == 2) {
@@ -17,10 +15,10 @@ std::optional<operation> from_command(const command& cmd) {
   } else if (name == "SET" && cmd.size() == 3) {
     op.kind = operation_kind::put;
     op.value = cmd[2];
-  } else if ((is_cas && !cmd[2].empty()) || (is_set_if_equal && !cmd[4].empty())) {
+  } else if (name == "CAS" && cmd.size() == 4 && !cmd[2].empty()) {
     op.kind = operation_kind::cas;
-    op.expected = cmd[is_cas ? 2 : 4];
-    op.value = cmd[is_cas ? 3 : 2];
+    op.expected = cmd[2];
+    op.value = cmd[3];
   } else if (name == "APPEND" && cmd.size() == 3) {
     op.kind = operation_kind::append;
     op.value = cmd[2];

@@ -11,9 +11,8 @@
 
 namespace troupe::history {
 
-/// Converts GET, SET, APPEND, single-key DEL, and a compare-and-swap: `CAS key expected value`, or Redis's
-/// `SET key value IFEQ expected GET`. Leaves the timestamps unset. Returns nullopt for other commands, and
-/// for an empty `expected`, which a reply cannot tell from a missing key.
+/// Converts the commands of `key_value_store`, leaving the timestamps unset. Returns nullopt for other
+/// commands, and for a CAS that expects an empty value, which a reply cannot tell from a missing key.
 std::optional<operation> from_command(const command& cmd);
 
 /// Keys that cannot be checked because an unmodelled command may have changed them.

@@ -19,6 +19,12 @@ bool has_truncated_text(const value& node) {
          std::ranges::any_of(node.members, has_truncated_text, &member::val);
 }
 
+/// A server spells a compare-and-swap `SET key value IFEQ expected GET`.
+command from_redis(const command& cmd) {
+  const bool is_cas = cmd.size() == 6 && cmd[0] == "SET" && cmd[3] == "IFEQ" && cmd[5] == "GET";
+  return is_cas ? command{"CAS", cmd[1], cmd[4], cmd[2]} : cmd;
+}
+
 bool is_from_server(const trace_record& record) {
   return record.type == "request_batch" || record.to == "peer_network";
 }
@@ -87,6 +93,8 @@ std::size_t history_collector::add_request(const value& request, std::int64_t ca
   auto& op = observations_.emplace_back();
   op.id = {id["client"].text, id["MID"].text};
   op.command = read_command(request["command"]);
+  if (request.has("write") || request.has("operation"))
+    op.command = from_redis(op.command);
   const auto& details = request.has("write") ? request["write"] : request;
   if (details["database"].number() != 0)
     in_other_database_.insert(position->second);
@@ -119,6 +127,7 @@ void history_collector::on_commit(const value& entries) {
     committed_ = index;
     const auto entry =
         std::make_shared<raft::entry>(raft::entry{{item["term"].number()}, {index}, raft::no_op{}});
+    entry->time = {static_cast<std::int64_t>(item["time"].number())};
     log_.push_back(entry);
     const auto& request = item["payload"];
     if (request["type"].text != client_request::type_name)
