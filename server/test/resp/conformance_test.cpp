@@ -54,13 +54,23 @@ std::vector<std::string> elements(std::string_view aggregate) {
   return all;
 }
 
+std::string format_flags(std::string_view flags, const std::set<std::string>& ignored) {
+  std::string text;
+  for (const auto& flag : elements(flags))
+    if (!ignored.contains(format_reply(flag)))
+      text += " " + format_reply(flag);
+  return text;
+}
+
 /// The key specifications in a reply to COMMAND INFO, without Redis's explanatory notes.
-std::string format_key_specs(std::string_view specs) {
+std::string format_key_specs(std::string_view specs, const std::set<std::string>& ignored) {
   std::string text;
   for (const auto& spec : elements(specs)) {
     const auto fields = elements(spec);
     for (std::size_t n = 0; n < fields.size(); n += 2)
-      if (!fields[n].ends_with("notes\r\n"))
+      if (fields[n].ends_with("\nflags\r\n"))
+        text += format_flags(fields.at(n + 1), ignored);
+      else if (!fields[n].ends_with("notes\r\n"))
         text += fields[n] + fields.at(n + 1);
   }
   return text;
@@ -73,12 +83,9 @@ std::string metadata(std::string_view reply, const std::set<std::string>& ignore
                           format_reply(fields.at(5)));
   if (!ignored.contains("arity"))
     text += " arity " + format_reply(fields.at(1));
-  for (const auto& flags : {fields.at(2), fields.at(6)})
-    for (const auto& flag : elements(flags))
-      if (!ignored.contains(format_reply(flag)))
-        text += " " + format_reply(flag);
+  text += format_flags(fields.at(2), ignored) + format_flags(fields.at(6), ignored);
   if (!ignored.contains("key specs"))
-    text += format_key_specs(fields.at(8));
+    text += format_key_specs(fields.at(8), ignored);
   return text;
 }
 
@@ -94,6 +101,8 @@ std::set<std::string> ignored_properties(const store::command_info& command, boo
     ignored.insert("noscript");
   if (command.name == "WAIT")
     ignored.insert({"noscript", "blocking", "@blocking"});
+  if (command.name.starts_with("GEORADIUS") || command.name.starts_with("XREAD"))
+    ignored.insert("incomplete"); // Debian 13's Redis 8.0 adds it to their key specifications
   if (is_redis_7_0)
     return ignored;
   ignored.insert("loading");

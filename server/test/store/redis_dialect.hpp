@@ -73,11 +73,14 @@ class redis_dialect {
 
   /// Removes version-dependent details from a reply as formatted by `format_reply`: the estimates of a
   /// consumer group's position, and before 7.2 the new XINFO fields and the surplus digits of a double.
+  /// Redis 8 writes coordinates in their shortest form, and Valkey with 17 decimals.
   std::string normalize(const std::string& reply) const {
     static const std::regex estimate(R"re("(lag|entries-read)" (nil|-?\d+) )re");
     static const std::regex new_field(R"re("(active-time|inactive)" (~|-?\d+) )re");
     const auto rest = std::regex_replace(reply, estimate, "");
-    return is_older_ ? normalize_doubles(std::regex_replace(rest, new_field, "")) : rest;
+    return is_older_    ? normalize_doubles(std::regex_replace(rest, new_field, ""))
+           : is_valkey_ ? rest
+                        : normalize_coordinates(rest);
   }
 
  private:
@@ -101,6 +104,15 @@ class redis_dialect {
     std::string result;
     for (std::smatch match; std::regex_search(rest, match, number); rest = match.suffix())
       result += fmt::format("{}{}", match.prefix().str(), std::strtod(match.str().c_str(), nullptr));
+    return result + rest;
+  }
+
+  static std::string normalize_coordinates(std::string rest) {
+    static const std::regex position(R"(\[(-?\d+\.[-\de]+) (-?\d+\.[-\de]+)\])");
+    std::string result;
+    for (std::smatch match; std::regex_search(rest, match, position); rest = match.suffix())
+      result +=
+          fmt::format("{}[{:.17f} {:.17f}]", match.prefix().str(), std::stod(match[1]), std::stod(match[2]));
     return result + rest;
   }
 
