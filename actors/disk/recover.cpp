@@ -9,6 +9,7 @@
 #include <algorithm>
 #include <deque>
 #include <sstream>
+#include <utility>
 
 namespace troupe::disk {
 

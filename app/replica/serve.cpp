@@ -98,7 +98,7 @@ struct key_value_marker {
 /// Marks a new directory. Refuses a log without the mark, whose Redis commands would silently have no effect.
 /// @throws disk::disk_error
 void claim_directory(const std::string& path) {
-  disk::posix_file_system files(path);
+  disk::posix_file_system files(path, disk::posix_file_system::access::exclusive);
   if (disk::file_exists(files, key_value_marker::type_name))
     return;
   if (disk::file_exists(files, disk::identity_name))

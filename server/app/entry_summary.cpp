@@ -1,6 +1,7 @@
 #include "server/app/entry_summary.hpp"
 
 #include "protocol/overloaded.hpp"
+#include "protocol/raft/entry.hpp"
 #include "server/store/commands.hpp"
 
 #include <fmt/chrono.h>

@@ -153,10 +153,10 @@ cluster::request_key connection::defer_reply() {
   return last_key();
 }
 
-void connection::begin_export(export_request request) {
-  request.key = defer_reply();
+void connection::begin_export(export_request wanted) {
+  wanted.key = defer_reply();
   wait_ = wait::export_chunk;
-  server_.node().submit(request);
+  server_.node().submit(wanted);
 }
 
 void connection::on_export_chunk(const export_chunk& chunk) {

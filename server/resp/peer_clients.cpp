@@ -271,25 +271,25 @@ void peer_clients::advance_queries() {
 
 void peer_clients::on_message(replica_id from, const cluster::client_query& query) {
   const auto before = last_change_;
-  cluster::client_query_response response{query.id, run_client_operation(server_, query.operation, nullptr)};
+  cluster::client_query_response answer{query.id, run_client_operation(server_, query.operation, nullptr)};
   if (last_change_ == before)
-    server_.node().send_to_peer(from, std::move(response));
+    server_.node().send_to_peer(from, std::move(answer));
   else
-    peers_.at(from).held_responses.emplace_back(last_change_, std::move(response));
+    peers_.at(from).held_responses.emplace_back(last_change_, std::move(answer));
 }
 
 void peer_clients::release_responses(replica_id id, peer& node) {
-  for (auto& [change, response] : std::exchange(node.held_responses, {}))
+  for (auto& [change, answer] : std::exchange(node.held_responses, {}))
     if (node.feed.is_started() && change > node.feed.acknowledged_change())
-      node.held_responses.emplace_back(change, std::move(response));
+      node.held_responses.emplace_back(change, std::move(answer));
     else
-      server_.node().send_to_peer(id, std::move(response));
+      server_.node().send_to_peer(id, std::move(answer));
 }
 
-void peer_clients::on_message(replica_id from, cluster::client_query_response& response) {
-  const auto query = std::ranges::find(queries_, response.id, &pending_query::id);
+void peer_clients::on_message(replica_id from, cluster::client_query_response& answer) {
+  const auto query = std::ranges::find(queries_, answer.id, &pending_query::id);
   if (query != queries_.end() && query->awaited.erase(from) > 0)
-    add_result(query->result, std::move(response.result));
+    add_result(query->result, std::move(answer.result));
 }
 
 // ---- CLIENT TRACKING

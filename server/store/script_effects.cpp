@@ -1,6 +1,7 @@
 #include "server/store/script_effects.hpp"
 
 #include "protocol/overloaded.hpp"
+#include "server/cluster/log_payload.hpp"
 #include "server/store/acl/authorization.hpp"
 #include "server/store/keyspace_state.hpp"
 #include "server/store/savepoint.hpp"

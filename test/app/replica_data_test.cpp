@@ -84,14 +84,14 @@ TEST_CASE("troupe-check log: a partly initialized directory counts as unused, as
 TEST_CASE("troupe-replica: refuses the log of another state machine, and leaves it untouched") {
   single_replica sim;
   const auto contents = [&] {
-    troupe::disk::posix_file_system files(sim.data);
+    troupe::disk::posix_file_system files(sim.data, troupe::disk::posix_file_system::access::exclusive);
     std::map<std::string, std::string> all;
     for (const auto& name : files.list())
       all[name] = files.read(name);
     return all;
   };
   {
-    troupe::disk::posix_file_system files(sim.data);
+    troupe::disk::posix_file_system files(sim.data, troupe::disk::posix_file_system::access::exclusive);
     const troupe::disk::disk_log log(files, {troupe::replica_id{0}, {troupe::replica_id{0}}});
   }
   const auto before = contents();

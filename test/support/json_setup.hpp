@@ -9,8 +9,8 @@ namespace troupe::test {
 
 /// Configures a replica for the course's JSON protocol, with default limits.
 struct json_setup {
-  json_setup(const std::string& self, const std::vector<std::string>& peers, json::transport& out)
-      : replicas(self, peers), adapter(json::codec(replicas, {}), out, [](const std::string&) {}) {}
+  json_setup(const std::string& id, const std::vector<std::string>& peers, json::transport& out)
+      : replicas(id, peers), adapter(json::codec(replicas, {}), out, [](const std::string&) {}) {}
 
   actors::replica_setup setup(actors::storage& disk, actors::host host, const raft::options& raft = {},
                               const actors::router_options& router = {}) {

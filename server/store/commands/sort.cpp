@@ -1,5 +1,6 @@
 // SORT and SORT_RO: sort a collection numerically, lexicographically, or by the values of other keys.
 
+#include "server/store/acl/user.hpp"
 #include "server/store/commands.hpp"
 #include "server/store/commands/arguments.hpp"
 #include "server/store/numbers.hpp"

@@ -1,5 +1,6 @@
 // The encoding of a server's log entries.
 
+#include "protocol/raft/entry.hpp"
 #include "server/cluster/log_payload.hpp"
 #include "server/store/relative_ttl.hpp"
 

@@ -10,7 +10,7 @@ TEST_CASE("busy actors do not starve I/O in the event loop") {
       runtime.system().spawn([] { return troupe::actors::actor_interface<int>::behavior_type{[](int) {}}; });
   int iterations = 0;
   int polled_at = 0;
-  asio::post(loop.io(), [&] { polled_at = iterations; });
+  boost::asio::post(loop.io(), [&] { polled_at = iterations; });
   loop.run([&] {
     if (++iterations < 100)
       caf::anon_send(busy, iterations);
@@ -34,7 +34,7 @@ TEST_CASE("actors that keep each other busy do not starve I/O in the event loop"
         [&, actor](int) { ++handled < total ? actor->send(actor, 0) : loop.stop(); }};
   });
   caf::anon_send(busy, 0);
-  asio::post(loop.io(), [&] { polled_at = handled; });
+  boost::asio::post(loop.io(), [&] { polled_at = handled; });
   loop.run();
   CHECK(polled_at < total / 10);
 }
