@@ -97,7 +97,7 @@ TEST_CASE("reader: rejects a missing header or an unsupported version") {
   for (const std::string bad : {"", "hello\n", "{}\n", "{\"event\":\"header\"}\n", "{\"op\":\"put\"}\n"})
     CHECK_THROWS_AS(trace::read(bad), trace::read_error);
   CHECK_THROWS_WITH(trace::read("{\"event\":\"header\",\"format\":1}\n"),
-                    "unsupported trace format 1 (expected 3)");
+                    "unsupported trace format 1 (expected 4)");
 }
 
 TEST_CASE("timeline: links a send in one process to the receive in another") {
