@@ -109,7 +109,7 @@ test("operation details show the command, client and reply", async () => {
   const [, key, value] = request.content.command;
   const { page } = await openPage(browser, viewUrl(killed.url, secondsOf(request), 0.01, `&event=${request.id}`));
   const fields = await page.locator("#details h3:text-is('Operation') + dl dd").allTextContents();
-  assert.deepEqual(fields.slice(0, 4), [`SET ${key}`, request.content.id.client, value, "OK"]);
+  assert.deepEqual(fields.slice(0, 4), [`SET ${key}`, request.content.id.client, value, "ok, no value"]);
   assert.ok(fields.some((field) => /^\d.*, entry \d+$/.test(field)), fields.join());
   await page.close();
 });

@@ -71,7 +71,7 @@ export class Details {
   private describe(op: Operation): HTMLElement[] {
     const fields: [string, string][] = [["command", `${op.kind} ${op.key}`], ["client", op.client]];
     if (op.value) fields.push(["value", op.value]);
-    fields.push(["reply", [outcomeLabels[op.outcome], op.result].filter(Boolean).join(": ")]);
+    fields.push(["reply", [outcomeLabels[op.outcome], op.result].filter(Boolean).join(": ") || "ok, no value"]);
     if (op.outcome !== Outcome.unanswered) fields.push(["latency", formatDuration(op.done - op.call)]);
     if (!Number.isNaN(op.linearizationTime)) fields.push(["linearized at", `${formatTime(op.linearizationTime)}${op.index > 0 ? `, entry ${op.index}` : ""}`]);
     const redirects = op.attempts.filter((a) => a.step === Step.redirected).length;
