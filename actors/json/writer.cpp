@@ -59,8 +59,10 @@ void json_writer::number(std::uint64_t value) {
 void json_writer::signed_number(std::int64_t value) {
   impl_->write([=](auto& out) { out.Int64(value); });
 }
-void json_writer::real(double value) {
+void json_writer::real([[maybe_unused]] double value) {
+#ifndef __clang_analyzer__ // it reports an impossible buffer underflow inside RapidJSON
   impl_->write([=](auto& out) { out.Double(value); });
+#endif
 }
 void json_writer::boolean(bool value) {
   impl_->write([=](auto& out) { out.Bool(value); });
