@@ -18,15 +18,18 @@ void replicated_state::record_applied(const raft::entry& entry, std::size_t allo
   applied_term_ = entry.term;
   applied_time_ = entry.time;
   const auto bytes = raft::encoded_bytes(entry.payload);
-  applied_bytes_ += bytes;
+  last_snapshot_.later_bytes += bytes;
   const auto due_bytes = snapshot_pace * std::max(bytes, allocated_bytes);
   if (pending_)
-    pending_->due_offset = std::max(pending_->due_offset, pending_->offset) + due_bytes;
+    pending_->due_offset += due_bytes;
   if (hashing_)
-    hashing_->due_offset = std::max(hashing_->due_offset, hashing_->offset) + due_bytes;
+    hashing_->due_offset += due_bytes;
 }
 
-void replicated_state::set_last_snapshot(const raft::snapshot_data& data) {
+void replicated_state::set_last_snapshot(log_index index, const raft::snapshot_data& data, std::uint64_t later_bytes) {
+  last_snapshot_ = {index, data.stored_size(), later_bytes};
+  retry_after_bytes_ = 0;
+  abandoned_in_a_row_ = 0;
   interval_bytes_ =
       std::max<std::uint64_t>({options_.snapshot_after_bytes, data.stored_size(), data.size() / 2});
 }
@@ -64,11 +67,10 @@ void replicated_state::finish_load() {
   state_.load_snapshot(*loaded->reader);
   if (loaded->hasher)
     last_checksum_ = {version_, snapshot.last_index, loaded->hasher->value()};
-  applied_ = snapshot_index_ = snapshot.last_index;
+  applied_ = snapshot.last_index;
   applied_term_ = snapshot.last_term;
   applied_time_ = snapshot.time;
-  applied_bytes_ = 0;
-  set_last_snapshot(*snapshot.data);
+  set_last_snapshot(snapshot.last_index, *snapshot.data, 0);
 }
 
 std::optional<std::string> replicated_state::load_snapshot(const install_snapshot& message) {
@@ -80,8 +82,14 @@ std::optional<std::string> replicated_state::load_snapshot(const install_snapsho
 
 // ---- taking
 
+double replicated_state::snapshot_backlog() const {
+  if (options_.snapshot_after_bytes == 0 || last_snapshot_.later_bytes < retry_after_bytes_)
+    return 0;
+  return static_cast<double>(last_snapshot_.later_bytes) / static_cast<double>(interval_bytes_);
+}
+
 void replicated_state::maybe_begin_snapshot() {
-  if (options_.snapshot_after_bytes > 0 && !pending_ && applied_bytes_ >= interval_bytes_)
+  if (!pending_ && snapshot_backlog() >= 1)
     begin_snapshot();
 }
 
@@ -91,45 +99,74 @@ void replicated_state::begin_checksum() {
   pending_->hasher.emplace();
 }
 
-void replicated_state::begin_snapshot() {
+void replicated_state::begin_snapshot(std::optional<std::uint64_t> keep_bytes) {
   // The leader keeps 32 times this for a reachable follower: at least twice the uncompressed snapshot, which
   // covers the writes during a transfer.
-  const auto keep_bytes =
-      options_.needs_data ? std::max(options_.snapshot_after_bytes / 4, interval_bytes_ / 8) : 0;
-  const auto entries = applied_ - std::exchange(snapshot_index_, applied_);
-  const auto bytes = std::exchange(applied_bytes_, 0);
+  if (!keep_bytes)
+    keep_bytes = options_.needs_data ? std::max(options_.snapshot_after_bytes / 4, interval_bytes_ / 8) : 0;
+  const auto entries = applied_ - last_snapshot_.index;
+  const auto bytes = last_snapshot_.later_bytes;
   auto& pending = pending_.emplace();
-  pending.result = {applied_, nullptr, bytes == 0 ? 0 : entries * keep_bytes / bytes, applied_time_};
+  pending.result = {applied_, nullptr, bytes == 0 ? 0 : entries * *keep_bytes / bytes, applied_time_};
+  pending.covered_bytes = bytes;
   pending.writer = state_.take_snapshot();
 }
 
+std::optional<write_snapshot> replicated_state::abandon_dropped_views() {
+  if (hashing_ && hashing_->writer->is_abandoned())
+    hashing_.reset();
+  if (!pending_ || !pending_->writer || !pending_->writer->is_abandoned())
+    return std::nullopt;
+  pending_.reset();
+  ++abandoned_in_a_row_;
+  ++parts_in_flight_;
+  return write_snapshot{};
+}
+
 write_snapshot replicated_state::write_part() {
+  for (;;)
+    if (auto part = write_step(options_.snapshot_chunk_bytes))
+      return std::move(*part);
+}
+
+std::optional<write_snapshot> replicated_state::write_step(std::size_t bytes) {
   auto& pending = *pending_;
-  raft::snapshot_part part{pending.result.last_index, pending.offset, {}, true};
-  if (options_.needs_data || pending.hasher)
-    part.is_last = pending.writer->write_chunk(part.data, options_.snapshot_chunk_bytes);
+  const auto size_before = pending.part.size();
+  const bool is_last =
+      (!options_.needs_data && !pending.hasher) ||
+      pending.writer->write_chunk(pending.part, std::min(bytes, options_.snapshot_chunk_bytes - size_before));
+  pending.offset += pending.part.size() - size_before;
+  if (!is_last && bytes < options_.snapshot_chunk_bytes && pending.part.size() < options_.snapshot_chunk_bytes)
+    return std::nullopt;
+  raft::snapshot_part part{pending.result.last_index, pending.offset - pending.part.size(),
+                           std::exchange(pending.part, {}), is_last};
   if (pending.hasher)
     pending.hasher->add_chunk(part.data);
   if (!options_.needs_data)
-    part.data = {};
-  pending.offset += part.data.size();
+    part = {part.last_index, 0, {}, is_last};
   ++parts_in_flight_;
-  if (part.is_last)
+  if (is_last)
     pending.writer.reset();
-  if (part.is_last && pending.hasher)
+  if (is_last && pending.hasher)
     last_checksum_ = {version_, part.last_index, pending.hasher->value()};
-  return {std::move(part)};
+  return write_snapshot{std::move(part)};
 }
 
 std::optional<snapshot_taken> replicated_state::on_part_written(const snapshot_written& response) {
   --parts_in_flight_;
   const auto& [last_index, data] = response.staged;
-  if (!data || !pending_ || pending_->result.last_index != last_index)
+  if (!pending_ || pending_->result.last_index != last_index)
     return std::nullopt;
-  auto result = std::exchange(pending_, std::nullopt)->result;
-  result.data = data;
-  set_last_snapshot(*data);
-  return result;
+  if (response.is_out_of_space) {
+    pending_.reset();
+    retry_after_bytes_ = last_snapshot_.later_bytes + interval_bytes_ / 4;
+  }
+  if (!data || !pending_)
+    return std::nullopt;
+  auto finished = *std::exchange(pending_, std::nullopt);
+  finished.result.data = data;
+  set_last_snapshot(last_index, *data, last_snapshot_.later_bytes - finished.covered_bytes);
+  return std::move(finished.result);
 }
 
 // ---- hashing
@@ -140,9 +177,9 @@ void replicated_state::begin_hashing() {
   hashing_ = pending_hash{applied_, state_.take_snapshot()};
 }
 
-void replicated_state::hash_part() {
+void replicated_state::hash_part(std::size_t max_bytes) {
   std::string part;
-  const bool is_last = hashing_->writer->write_chunk(part, options_.snapshot_chunk_bytes);
+  const bool is_last = hashing_->writer->write_chunk(part, std::min(max_bytes, options_.snapshot_chunk_bytes));
   hashing_->hasher.add_chunk(part);
   hashing_->offset += part.size();
   if (!is_last)

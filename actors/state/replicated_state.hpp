@@ -63,9 +63,29 @@ class replicated_state {
 
   // ---- taking. The caller sends each part to the log store, and passes the responses to `on_part_written`.
 
-  /// Starts a snapshot if the entries since the last one exceed its stored size, and half of its uncompressed
-  /// size. The first rule bounds the disk writes, the second the CPU time.
+  /// The entries since the last snapshot, as a multiple of those that make the next one due: they must exceed its
+  /// stored size, and half of its uncompressed size. The first rule bounds the disk writes, the second the CPU
+  /// time. 0 while snapshots are disabled, or postponed because one has run out of space.
+  double snapshot_backlog() const;
+
+  /// Starts a snapshot if one is due.
   void maybe_begin_snapshot();
+
+  /// Precondition: no snapshot is in progress, and `applied()` is after `last_snapshot().index`.
+  /// @param keep_bytes  how much of the log to keep for lagging followers; see `raft::compact`
+  void begin_snapshot(std::optional<std::uint64_t> keep_bytes = std::nullopt);
+
+  struct snapshot_summary {
+    log_index index;
+    std::uint64_t stored_bytes = 0;
+    std::uint64_t later_bytes = 0; ///< of the entries that have been applied since
+  };
+  const snapshot_summary& last_snapshot() const { return last_snapshot_; }
+
+  /// Gives up the snapshot and the checksum whose views the state has dropped. Call after changing the state, and
+  /// before writing parts. Returns the message that deletes the unfinished file, if there is one.
+  std::optional<write_snapshot> abandon_dropped_views();
+
   /// Starts a snapshot that also computes the state checksum. Aborts any snapshot in progress.
   void begin_checksum();
   bool is_snapshotting() const { return pending_.has_value(); }
@@ -76,14 +96,19 @@ class replicated_state {
   /// Whether the next part should precede further entries. Every value that is overwritten during a snapshot
   /// exists twice, so the snapshot must outrun the writes.
   bool is_part_overdue() const { return can_write_part() && pending_->offset < pending_->due_offset; }
-  /// Whether further entries must wait, because the log store does not keep up with the overdue parts.
+  /// Whether further entries must wait, because the log store does not keep up with the overdue parts, or because
+  /// the previous snapshots were abandoned. One that no write interrupts always finishes.
   bool is_far_behind() const {
-    constexpr std::uint64_t max_overdue_parts = 512;
+    constexpr std::uint64_t max_overdue_parts = 256;
+    constexpr unsigned max_abandoned = 2;
     return pending_ && pending_->writer &&
-           pending_->due_offset > pending_->offset + max_overdue_parts * options_.snapshot_chunk_bytes;
+           (abandoned_in_a_row_ >= max_abandoned ||
+            pending_->due_offset > pending_->offset + max_overdue_parts * options_.snapshot_chunk_bytes);
   }
   /// Precondition: can_write_part().
   write_snapshot write_part();
+  /// Like `write_part`, but serializes only about `bytes`, and returns nothing until a part is complete.
+  std::optional<write_snapshot> write_step(std::size_t bytes);
   /// Returns the message for Raft once the snapshot is complete.
   std::optional<snapshot_taken> on_part_written(const snapshot_written& response);
 
@@ -95,7 +120,7 @@ class replicated_state {
   /// See `is_part_overdue`.
   bool is_hashing_overdue() const { return hashing_ && hashing_->offset < hashing_->due_offset; }
   /// Precondition: is_hashing().
-  void hash_part();
+  void hash_part(std::size_t max_bytes = SIZE_MAX);
 
   /// The most recent state checksum. Its index is 0 if there is none.
   const state_checksum& last_checksum() const { return last_checksum_; }
@@ -108,8 +133,10 @@ class replicated_state {
     snapshot_taken result;                   ///< without data
     std::unique_ptr<snapshot_writer> writer; ///< null after the last part
     std::optional<stable_hasher> hasher;     ///< set if a checksum was requested
-    std::uint64_t offset = 0;                ///< the bytes written so far
+    std::string part;                        ///< serialized, but not sent yet
+    std::uint64_t offset = 0;                ///< the bytes serialized so far
     std::uint64_t due_offset = 0;
+    std::uint64_t covered_bytes = 0; ///< of the entries since the last snapshot
   };
   struct pending_hash {
     log_index index;
@@ -124,9 +151,8 @@ class replicated_state {
     std::optional<stable_hasher> hasher;
   };
 
-  void begin_snapshot();
   void finish_load();
-  void set_last_snapshot(const raft::snapshot_data& data);
+  void set_last_snapshot(log_index index, const raft::snapshot_data& data, std::uint64_t later_bytes);
 
   snapshottable& state_;
   snapshot_options options_;
@@ -134,8 +160,9 @@ class replicated_state {
   log_index applied_;
   term_number applied_term_;
   wall_time applied_time_;
-  log_index snapshot_index_;
-  std::uint64_t applied_bytes_ = 0; ///< since the last snapshot
+  snapshot_summary last_snapshot_;
+  std::uint64_t retry_after_bytes_ = 0; ///< compared with `later_bytes`
+  unsigned abandoned_in_a_row_ = 0;
   std::uint64_t interval_bytes_ = options_.snapshot_after_bytes;
   std::optional<pending_snapshot> pending_;
   std::size_t parts_in_flight_ = 0;

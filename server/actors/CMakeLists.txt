@@ -9,6 +9,8 @@ troupe_library(troupe_server_actors INSTALL PRECOMPILE caf
     router/client_service.cpp
     router/cluster_monitor.cpp
     router/data_exports.cpp
+    router/disk_monitor.cpp
+    router/snapshot_scheduler.cpp
     router/leader_service.cpp
     router/loading_monitor.cpp
     router/response_builder.cpp

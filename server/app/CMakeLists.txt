@@ -11,6 +11,18 @@ troupe_library(troupe_crash_report
   SOURCES crash_report.cpp
   PUBLIC troupe_protocol)
 
+# A separate target, because a test reads made-up control groups with it.
+troupe_library(troupe_resources
+  SOURCES resources.cpp
+  PUBLIC troupe_store)
+if(TROUPE_SANITIZE) # sanitizers replace the allocator
+  target_link_libraries(troupe_resources PRIVATE troupe_counted_heap)
+else()
+  # Memory is often freed by another thread. With jemalloc, a SET uses a third less CPU than with glibc's malloc.
+  target_link_libraries(troupe_resources PUBLIC ${JEMALLOC_LIBRARY})
+  target_compile_definitions(troupe_resources PRIVATE TROUPE_HAS_JEMALLOC)
+endif()
+
 # The cluster status page is generated and committed, like the trace viewer: see app/web/CMakeLists.txt.
 troupe_embed_text(${PROJECT_SOURCE_DIR}/app/web/live.html live_page.cpp
   HEADER server/app/live_page.hpp NAMESPACE troupe::app FUNCTION live_page)
@@ -57,10 +69,6 @@ add_executable(troupe-server  addresses.cpp
   import/translation.cpp
   ${CMAKE_CURRENT_BINARY_DIR}/live_page.cpp)
 target_link_libraries(troupe-server
-  PRIVATE troupe_server_logging troupe_crash_report troupe_server_actors troupe_server_disk troupe_peer
+  PRIVATE troupe_server_logging troupe_crash_report troupe_resources troupe_server_actors troupe_server_disk troupe_peer
           troupe_command_line troupe_options)
 troupe_precompile(troupe-server cli)
-if(NOT TROUPE_SANITIZE) # sanitizers replace the allocator
-  # Memory is often freed by another thread. With jemalloc, a SET uses a third less CPU than with glibc's malloc.
-  target_link_libraries(troupe-server PRIVATE ${JEMALLOC_LIBRARY})
-endif()

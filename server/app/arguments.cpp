@@ -7,6 +7,7 @@
 #include "server/app/memory_limit.hpp"
 #include "server/app/parameter_options.hpp"
 #include "server/app/redis_conf.hpp"
+#include "server/app/resources.hpp"
 
 #include <fmt/format.h>
 #include <unistd.h>
@@ -225,17 +226,11 @@ std::optional<server_arguments> parse_server_arguments(CLI::App& app, int argc, 
       ->envname("TROUPE_PEER_CERTS");
   app.add_option("--maxmemory", args.clients.limits.maxmemory,
                  "cluster-wide memory limit for data, such as 500MB or 4GB, unless the cluster already has "
-                 "one; CONFIG SET changes it")
+                 "one; CONFIG SET changes it. The default follows from the memory of the smallest node")
       ->envname("TROUPE_MAXMEMORY")
       ->transform(size_in_bytes());
   add_timeout_options(app, args.timeouts);
   add_retention_options(app, args.retention);
-  app.add_option("--max-reply-size", args.clients.max_reply_bytes,
-                 "the largest reply to a command or transaction; a larger one becomes an error")
-      ->envname("TROUPE_MAX_REPLY_SIZE")
-      ->transform(size_in_bytes())
-      ->check(CLI::Range(redis::min_reply_limit, std::uint64_t{INT64_MAX}).description(""))
-      ->capture_default_str();
   app.add_option("--log-level", level, "error, warning, info or debug")
       ->envname("TROUPE_LOG_LEVEL")
       ->check(CLI::IsMember({"error", "warning", "info", "debug"}))
@@ -249,6 +244,7 @@ std::optional<server_arguments> parse_server_arguments(CLI::App& app, int argc, 
       ->envname("TROUPE_CHECKSUM_INTERVAL")
       ->type_name("SECONDS")
       ->capture_default_str();
+  args.clients.max_client_memory = default_client_memory(process_memory_limit());
   const parameter_options parameters(app);
   reject_redis_conf(app, argc > 1 ? argv[1] : "");
   // CLI11 reads the environment only after the configuration file.

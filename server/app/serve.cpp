@@ -24,6 +24,7 @@
 #include "server/peer/tcp_transport.hpp"
 #include "server/resp/limits.hpp"
 #include "server/resp/server_state.hpp"
+#include "server/app/resources.hpp"
 
 #include <boost/asio/post.hpp>
 #include <boost/asio/signal_set.hpp>
@@ -72,7 +73,12 @@ actors::server_router_options router_options(const server_arguments& arguments) 
   const auto& timeouts = arguments.timeouts;
   // Without a disk, the whole log is in memory, and compacting it is free.
   const bool has_disk = !arguments.data_dir.empty();
+  const auto memory_limit = process_memory_limit();
+  // A write in flight exists in several buffers, and the leader holds those of all nodes.
+  auto window = actors::server_router_options{}.backpressure_window;
+  window.bytes = std::clamp<std::size_t>(memory_limit / 128, 4 * mebibyte, window.bytes);
   return {.snapshots = {.snapshot_after_bytes = (has_disk ? 64 : 4) * mebibyte, .needs_data = has_disk},
+          .backpressure_window = window,
           .request_timeout = timeouts.request,
           .retransmit_timeout =
               std::max<duration>(actors::server_router_options{}.retransmit_timeout, timeouts.election),
@@ -81,7 +87,9 @@ actors::server_router_options router_options(const server_arguments& arguments) 
           .initial_settings = arguments.initial_settings,
           .listed_members = arguments.initial_cluster.size(),
           .is_restored = has_restored_marker(arguments.data_dir),
-          .checksum_interval = std::chrono::seconds(arguments.checksum_interval_s)};
+          .checksum_interval = std::chrono::seconds(arguments.checksum_interval_s),
+          .gauges = process_gauges(),
+          .memory_limit = memory_limit};
 }
 
 /// Raises the open file limit, often 1,024 by default, and lowers maxclients if it still does not fit.
@@ -421,6 +429,7 @@ void run_node(server_arguments args, const actors::host& host) {
 } // namespace
 
 int serve(const server_arguments& args) {
+  use_small_thread_stacks();
   install_crash_report(args.data_dir);
   const auto host = make_host(args);
   try {

@@ -21,7 +21,7 @@ enum class verdict : unsigned char { healthy, degraded, unavailable };
 constexpr std::array<std::string_view, 3> verdict_names{"healthy", "degraded", "unavailable"};
 
 struct member_status {
-  std::string name, address, role, state, checksum;
+  std::string name, address, role, state, disk, checksum;
   std::optional<std::int64_t> lag; ///< unknown if it is unreachable
 };
 
@@ -59,7 +59,7 @@ member_status parse_member(std::string_view line) {
   return {std::string(line.substr(0, name_end)),
           fields["address"],
           fields["role"],
-          fields["state"],
+          fields["state"], fields["disk"],
           fields["checksum"],
           store::parse_integer(fields["lag"])};
 }
@@ -74,6 +74,8 @@ void judge_member(const member_status& member, cluster_report& report) {
     degrade("is still joining");
   else if (std::cmp_greater(member.lag.value_or(0), redis::max_healthy_lag))
     degrade(fmt::format("lags by {} entries", *member.lag));
+  if (!member.disk.empty() && member.disk != "ok")
+    degrade(member.disk == "low" ? "is low on disk space" : "has a full disk");
   if (member.checksum == "mismatch")
     degrade("has a different checksum");
 }
@@ -98,6 +100,8 @@ void examine(const migration::endpoint& node, cluster_report& report) {
     judge_member(report.members.emplace_back(parse_member(fields[fmt::format("raft_member{}", n)])), report);
   if (const auto& reason = fields["raft_unready_reason"]; !reason.empty())
     report.add_problem(report.leader.empty() ? verdict::unavailable : verdict::degraded, reason);
+  if (const auto& reason = fields["raft_write_limit_reason"]; !reason.empty())
+    report.add_problem(verdict::degraded, reason);
   if (report.health == verdict::unavailable)
     return;
   // Only a read proves that the leader still has a quorum. A monitoring user may not be allowed to.
@@ -142,6 +146,7 @@ void write_member(json::json_writer& out, const member_status& member) {
   out.member("state", member.state);
   out.key("lag");
   member.lag ? out.signed_number(*member.lag) : out.null();
+  out.member("disk", member.disk);
   out.member("checksum", member.checksum);
   out.end_object();
 }

@@ -13,6 +13,7 @@
 #include "server/cluster/blocking_phase.hpp"
 #include "server/cluster/script_effects.hpp"
 #include "server/cluster/setting.hpp"
+#include "server/cluster/disk_level.hpp"
 
 namespace troupe::raft {
 struct entry;
@@ -261,11 +262,12 @@ struct log_payload {
   write_id id;
   database_index database = 0;
   cluster::operation operation;
-  /// The operation runs Lua, so the leader must replace it with its effects. False in the log.
-  bool needs_evaluation = false;
+  // See `write_class`.
+  bool needs_trial = false;
+  disk_level tolerated = disk_level::exhausted;
   static constexpr auto fields() {
     return std::tuple{field{"id", &log_payload::id},
-                      field{"needs_evaluation", &log_payload::needs_evaluation},
+                      field{"needs_trial", &log_payload::needs_trial}, field{"tolerated", &log_payload::tolerated},
                       field{"database", &log_payload::database}, field{"operation", &log_payload::operation}};
   }
 };
@@ -274,10 +276,11 @@ struct log_payload {
 struct payload_header {
   static constexpr std::string_view type_name = "payload_header";
   write_id id;
-  bool needs_evaluation = false;
+  bool needs_trial = false;
+  disk_level tolerated = disk_level::exhausted;
   static constexpr auto fields() {
     return std::tuple{field{"id", &payload_header::id},
-                      field{"needs_evaluation", &payload_header::needs_evaluation}};
+                      field{"needs_trial", &payload_header::needs_trial}, field{"tolerated", &payload_header::tolerated}};
   }
 };
 

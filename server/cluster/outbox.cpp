@@ -4,12 +4,12 @@
 
 namespace troupe::cluster {
 
-void outbox::add(store_request request, instant now, bool needs_evaluation) {
+void outbox::add(store_request request, instant now, write_class kind) {
   const auto bytes = size_of(request.operation);
   waiting_.push_back({.request = std::move(request),
                       .bytes = bytes,
                       .arrived_at = now,
-                      .needs_evaluation = needs_evaluation});
+                      .kind = kind});
   last_by_client_.insert_or_assign(waiting_.back().request.key.client, std::prev(waiting_.end()));
 }
 
@@ -30,7 +30,7 @@ std::vector<client_request> outbox::next_batch(const window& limits) {
         encode_payload({{session_, next.sequence},
                         request.database,
                         std::exchange(request.operation, {}),
-                        next.needs_evaluation})};
+                        next.kind.needs_trial, next.kind.tolerated})};
     in_flight_bytes_ += next.bytes;
     batch.push_back(next.proposal);
     in_flight_.splice(in_flight_.end(), waiting_, waiting_.begin());
@@ -50,8 +50,8 @@ std::size_t outbox::on_leader_lost() {
   constexpr unsigned max_lost_leaders = 2;
   std::size_t replaced = 0;
   for (auto& pending : in_flight_)
-    if (pending.needs_evaluation && (++pending.lost_leaders == max_lost_leaders || pending.timed_out)) {
-      pending.needs_evaluation = false;
+    if (pending.kind.needs_trial && (++pending.lost_leaders == max_lost_leaders || pending.timed_out)) {
+      pending.kind = {};
       pending.proposal.command = encode_payload(
           {{session_, pending.sequence}, 0, script_effects{{}, std::string(abandoned_script_error)}});
       ++replaced;

@@ -24,7 +24,7 @@ class outbox {
     instant arrived_at;
     std::uint64_t sequence = 0; ///< 0: waiting for a leader or for window space
     bool timed_out = false;
-    bool needs_evaluation = false;         ///< see `log_payload`
+    write_class kind{};
     unsigned lost_leaders = 0;             ///< leaders that it was sent to, and that are gone
     std::vector<store_request> reads = {}; ///< the same client's reads, pipelined after this write
   };
@@ -36,7 +36,7 @@ class outbox {
 
   explicit outbox(std::string session) : session_(std::move(session)) {}
 
-  void add(store_request request, instant now, bool needs_evaluation = false);
+  void add(store_request request, instant now, write_class kind = {});
   /// The client's latest pending write, or null.
   write* last_write_of(std::uint64_t client);
 
@@ -45,9 +45,9 @@ class outbox {
   /// All forwarded writes in sequence order, for retransmission.
   std::vector<client_request> in_flight() const;
 
-  /// Call when the leader that has all forwarded writes is gone. A script might have crashed it. A script
-  /// that has outlived two leaders, or whose client has timed out, is therefore replaced with an error under
-  /// the same sequence number. Whichever commits first decides the reply. Returns the number of scripts
+  /// Call when the leader that has all forwarded writes is gone. Its trial of a write might have crashed it.
+  /// Such a write that has outlived two leaders, or whose client has timed out, is therefore replaced with an error under
+  /// the same sequence number. Whichever commits first decides the reply. Returns the number of writes
   /// replaced.
   std::size_t on_leader_lost();
 

@@ -111,7 +111,7 @@ struct report_truncated {
 using script_effect = std::variant<replay_command, cache_script, register_library, access_denied,
                                    reported_command, report_truncated>;
 
-/// The outcome of a command that the leader has run in Lua. Valid only at the log position and with the
+/// The outcome of a command that the leader has run in Lua, or the error of a write that it has refused. Valid only at the log position and with the
 /// timestamp for which it was evaluated, unless it has no effects.
 struct script_effects {
   static constexpr std::string_view type_name = "script_effects";
@@ -123,9 +123,9 @@ struct script_effects {
   }
 };
 
-/// The reply to a script that its origin has stopped retransmitting; see `outbox::on_leader_lost`.
+/// The reply to a tried write that its origin has stopped retransmitting; see `outbox::on_leader_lost`.
 inline constexpr std::string_view abandoned_script_error =
-    "-ERR The leader changed twice while this script was pending; this command had no "
+    "-ERR The leader changed twice while this request was pending; this command had no "
     "effect\r\n";
 
 } // namespace troupe::cluster

@@ -110,7 +110,7 @@ void connection::on_peer_result(cluster::client_result result) {
   if (is_closed())
     return;
   partial_reply_.fill(std::move(result),
-                      std::max(server_.settings().max_reply_bytes, store::reply::default_limit));
+                      std::max(server_.settings().limits.reply_bytes, store::reply::default_limit));
   if (!partial_reply_.is_waiting())
     on_reply(replies_.last_ticket(), partial_reply_.take());
   report_memory();

@@ -167,7 +167,7 @@ void connection::run_local(registered_command& command) {
   scratch_.truncate(0);
   local_context ctx{*this, server_, args_, scratch_};
   // A low limit must not lock an operator out of INFO and CONFIG. EXEC applies the limit per command.
-  scratch_.set_limit(std::max(server_.settings().max_reply_bytes, store::reply::default_limit));
+  scratch_.set_limit(std::max(server_.settings().limits.reply_bytes, store::reply::default_limit));
   if (!command.info().has(store::command_flag::not_queued))
     scratch_.begin_command();
   command.info().local_handler(ctx);

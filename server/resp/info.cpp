@@ -115,6 +115,8 @@ void persistence_section(const info_source& source, section_writer add) {
     add("loading_remaining_entries", loading->remaining_entries);
   }
   add("rdb_bgsave_in_progress", source.stats.is_snapshotting ? 1 : 0);
+  if (source.stats.disk_available != UINT64_MAX)
+    add.bytes("disk_available", source.stats.disk_available).bytes("disk_reserve", source.stats.disk_reserve);
   add("aof_enabled", server.settings().is_durable ? 1 : 0);
 }
 
@@ -126,6 +128,7 @@ void stats_section(const info_source& source, section_writer add) {
   auto& server = *source.server;
   const auto& counters = server.statistics();
   add("total_connections_received", counters.connections)("total_commands_processed", counters.commands);
+  add("log_lines_dropped", source.stats.dropped_log_lines);
   add("instantaneous_ops_per_sec", server.commands_per_second())("total_net_input_bytes",
                                                                  counters.input_bytes);
   add("total_net_output_bytes", counters.output_bytes)("rejected_connections", counters.rejected_connections);
@@ -243,6 +246,7 @@ void raft_section(const info_source& source, section_writer add) {
                                                                                         leader);
   add("raft_applied_index", status.applied_index);
   add("raft_unready_reason", unready_reason(status, source.server && source.server->node().loading()));
+  add("raft_write_limit_reason", write_limit_reason(status));
   add("raft_write_usec", format_percentiles(status.write_latency))("raft_apply_usec",
                                                                    format_percentiles(status.apply_latency));
   add("raft_log_sync_usec", format_percentiles(status.sync_latency))("raft_members", status.members.size());
@@ -250,14 +254,14 @@ void raft_section(const info_source& source, section_writer add) {
     const auto& member = status.members[n];
     add(fmt::format("raft_member{}", n),
         fmt::format("name={},address={},role={},state={},lag={},round_trip_usec={},sent_bytes={},"
-                    "received_bytes={},dropped_messages={},checksum={}",
+                    "received_bytes={},dropped_messages={},disk={},checksum={}",
                     member.name, member.address, member.role,
                     member.is_stalled     ? "stalled"
                     : member.is_reachable ? "online"
                                           : "unreachable",
                     member.is_reachable ? std::to_string(member.lag) : "?",
                     member.traffic.round_trip / std::chrono::microseconds(1), member.traffic.sent_bytes,
-                    member.traffic.received_bytes, member.traffic.dropped_messages,
+                    member.traffic.received_bytes, member.traffic.dropped_messages, to_string(member.disk),
                     !member.checksum_matches   ? "unknown"
                     : *member.checksum_matches ? "ok"
                                                : "mismatch"));

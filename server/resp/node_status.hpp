@@ -5,6 +5,7 @@
 #include "protocol/state_checksum.hpp"
 #include "server/cluster/status_report.hpp"
 #include "server/resp/topology.hpp"
+#include "server/cluster/disk_level.hpp"
 
 #include <array>
 #include <cstdint>
@@ -45,6 +46,9 @@ struct node_stats {
     std::uint64_t resident = 0;
   } allocator;
   std::uint64_t lazy_free_objects = 0;
+  std::uint64_t disk_available = UINT64_MAX; ///< including what the node can delete; the default: no limit
+  std::uint64_t disk_reserve = 0;            ///< with less available, the node is low on space
+  std::uint64_t dropped_log_lines = 0;
   /// Since startup.
   struct keyspace_counters {
     std::uint64_t hits = 0;
@@ -74,6 +78,7 @@ struct cluster_status {
     std::optional<bool> checksum_matches{}; ///< compared with this node's; nullopt if unknown
     cluster::status_report last_report;
     cluster::traffic_stats traffic;
+    cluster::disk_level disk = cluster::disk_level::ok;
   };
   std::string name;    ///< the unique cluster name
   std::string id;      ///< this node's id
@@ -91,6 +96,8 @@ struct cluster_status {
   /// This node, and then the peers that have sent it a report. Available during a load, unlike `members`.
   std::vector<node_endpoint> endpoints{};
   redis::topology topology = topology::standalone;
+  cluster::disk_level disk = cluster::disk_level::ok; ///< of a majority, which decides what is refused
+  bool is_out_of_memory = false; ///< the data exceeds `maxmemory`
   bool has_caught_up = false; ///< this node has applied all entries that were committed before it started
   bool is_forming = false;    ///< this node refuses writes until the nodes in `--initial-cluster` have joined
 };

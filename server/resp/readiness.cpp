@@ -45,4 +45,12 @@ std::string unready_reason(const cluster_status& status, bool is_loading) {
   return {};
 }
 
+std::string write_limit_reason(const cluster_status& status) {
+  if (status.disk >= cluster::disk_level::full)
+    return "the disks of a majority are full: only deletions are accepted";
+  if (status.disk == cluster::disk_level::low)
+    return "a majority is low on disk space: writes that add data are refused";
+  return status.is_out_of_memory ? "the data exceeds maxmemory: writes that add data are refused" : "";
+}
+
 } // namespace troupe::redis

@@ -18,4 +18,7 @@ inline std::uint64_t slow_syncs(const cluster_status& status) {
   return status.sync_latency.count() - status.sync_latency.count_below(exponent);
 }
 
+/// Why the cluster refuses some writes although it is ready; empty if it does not.
+std::string write_limit_reason(const cluster_status& status);
+
 } // namespace troupe::redis

@@ -98,9 +98,16 @@ struct continue_export {
   static constexpr auto fields() { return std::tuple{field{"key", &continue_export::key}}; }
 };
 
+/// BGSAVE. There is no response.
+struct snapshot_request {
+  static constexpr std::string_view type_name = "snapshot_request";
+  static constexpr std::uint8_t code = 16;
+  static constexpr auto fields() { return std::tuple{}; }
+};
+
 /// A `store_request` blocks if its operation is a `run_command` in the phase `first_attempt`.
 using request = std::variant<cluster::store_request, status_request, read_barrier_request, trace_request,
-                             unblock_request, cancel_request, kill_request, export_request, continue_export>;
+                             unblock_request, cancel_request, kill_request, export_request, continue_export, snapshot_request>;
 
 /// The commands that CLIENT PAUSE holds back.
 enum class pause_mode : std::uint8_t { none, writes, all };
@@ -112,7 +119,6 @@ constexpr bool is_paused(pause_mode mode, bool is_write) {
 /// The part of the client settings that the router acts on.
 struct router_settings {
   pause_mode pause = pause_mode::none;
-  std::size_t max_reply_bytes = store::reply::default_limit;
   bool wants_modified_keys = false; ///< a client uses CLIENT TRACKING
   bool operator==(const router_settings&) const = default;
 };

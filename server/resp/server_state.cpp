@@ -21,7 +21,7 @@ server_state::server_state(redis::settings config, std::span<const store::comman
 }
 
 router_settings server_state::router_settings() const {
-  return {pause_, settings_.max_reply_bytes, tracking_.is_active()};
+  return {pause_,  tracking_.is_active()};
 }
 
 void server_state::update_time(monotonic_micros now) {

@@ -6,7 +6,7 @@
 #include "server/cluster/setting.hpp"
 #include "server/resp/parser.hpp"
 #include "server/resp/topology.hpp"
-#include "server/store/budget.hpp"
+#include "server/store/meter.hpp"
 #include "server/store/rdb/format.hpp"
 #include "server/store/reply.hpp"
 
@@ -39,7 +39,6 @@ struct settings {
   /// The limit for the buffers of all clients, in bytes. Above it the largest client is evicted. 0 means
   /// unlimited.
   std::uint64_t max_client_memory = std::uint64_t{1} << 30;
-  std::uint64_t max_reply_bytes = store::reply::default_limit; ///< of one command or transaction
   std::uint64_t idle_timeout_s = 0;                            ///< 0 disables the timeout
   std::int64_t slow_command_us = 10'000;   ///< the SLOWLOG threshold; negative disables it
   std::uint64_t busy_threshold_ms = 5'000; ///< how long a script runs before other commands get BUSY
@@ -51,12 +50,10 @@ struct settings {
   std::string keyspace_events{};
   bool tracks_latency = true; ///< for INFO latencystats
   std::vector<double> latency_percentiles{50, 99, 99.9};
-  store::apply_limits limits{}; ///< only for CONFIG GET: the store enforces them
+  store::apply_limits limits{}; ///< the store enforces them, except on the replies of local commands
   /// The Redis tuning parameters that have been set. They have no effect, but applications read them back.
   std::map<std::string, std::string, std::less<>> ignored{};
 };
-
-inline constexpr std::uint64_t min_reply_limit = 1'024; ///< the lowest valid `max-reply-size`, in bytes
 
 /// Parses a size such as `100mb`. As in Redis, `k` is 1000 and `kb` is 1024. Returns nullopt if invalid.
 std::optional<std::uint64_t> parse_memory(std::string_view value);

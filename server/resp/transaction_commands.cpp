@@ -27,7 +27,7 @@ std::string finish_exec(connection& client, server_state& server, const transact
     return reply;
   auto rest = std::string_view(reply).substr(reply.find('\n') + 1);
   store::reply merged;
-  merged.set_limit(server.settings().max_reply_bytes);
+  merged.set_limit(server.settings().limits.reply_bytes);
   merged.array(txn.commands().size());
   std::size_t store_position = 0;
   for (const auto& queued : txn.commands()) {

@@ -91,7 +91,7 @@ class reference_store final : public replay::model {
       : store_(initial_members), checksums_(checksums) {
     store_.set_script_host(script_host_);
     for (const auto& request : requests)
-      if (store::needs_evaluation(request_of(request).operation) &&
+      if (store::needs_trial(request_of(request).operation) &&
           is_repeatable(request_of(request).operation))
         scripts_.emplace(request.id, &request);
   }

@@ -20,7 +20,10 @@ troupe_library(troupe_store INSTALL
     rdb/stream_writer.cpp
     rdb/value_reader.cpp
     rdb/value_writer.cpp
-    budget.cpp
+    limits.cpp
+    meter.cpp
+    keyspace_view.cpp
+    write_class.cpp
     command_context.cpp
     commands/set_operations.cpp
     commands.cpp
@@ -110,3 +113,11 @@ target_include_directories(troupe_store SYSTEM
   PRIVATE ${ISAL_INCLUDE_DIR} ${LZF_INCLUDE_DIR} ${LUA_INCLUDE_DIR} ${OPENSSL_INCLUDE_DIR})
 # Results must be identical on all nodes: disable fused multiply-add, and make char signed (it is unsigned on arm64).
 target_compile_options(troupe_store PRIVATE -ffp-contract=off -fsigned-char)
+
+# Replaces operator new in the programs that link it.
+troupe_library(troupe_counted_heap INSTALL
+  SOURCES counted_heap.cpp
+  PUBLIC troupe_store)
+if(TROUPE_SANITIZE MATCHES "address|thread")
+  target_compile_definitions(troupe_counted_heap PRIVATE TROUPE_SANITIZER_OWNS_HEAP)
+endif()

@@ -23,11 +23,13 @@ command_error command_error::unknown_subcommand(std::string_view container, std:
 command_context::command_context(keyspace_state& state, std::size_t db_index, arg_span args, bool may_write,
                                  request_context& request, reply& output)
     : out(output), state_(state), shared_(state.shared), db_(state.databases[db_index]), request_(request),
-      budget_(request.budget), db_index_(db_index), args_(args), may_write_(may_write) {}
+      meter_(state.meter), db_index_(db_index), args_(args), may_write_(may_write) {}
 
 bool command_context::is_in_script() const { return request_.is_script; }
 
 const acl_user* command_context::restricted_user() const { return request_.restricted_user.get(); }
+
+std::uint64_t& command_context::acl_steps_left() const { return request_.acl_steps_left; }
 
 std::int64_t command_context::integer_arg(std::size_t index) const {
   if (const auto parsed = parse_integer(args_[index]))
@@ -49,10 +51,8 @@ double command_context::double_arg(std::size_t index) const {
 }
 
 bool command_context::matches(std::string_view pattern, std::string_view text) {
-  budget().charge_steps(1);
-  const auto before = matcher_.steps_used();
+  meter_.poll();
   const auto result = matcher_.matches(pattern, text);
-  budget().record_steps((matcher_.steps_used() - before) / glob_steps_per_budget_step);
   if (result)
     return *result;
   throw command_error{"ERR this pattern takes too long to match"};
@@ -84,8 +84,7 @@ exceeded_limit execute(keyspace_state& state, std::size_t db_index, arg_span arg
   if (info && info->version > state.version)
     info = nullptr;
   const bool uses_lua = info && info->has(command_flag::runs_lua); // no exception may pass through Lua
-  const bool can_abort = info && !changes_state(*info) && !uses_lua;
-  const auto begin = out.begin_command(can_abort ? reply::on_overflow::abort : reply::on_overflow::finish);
+  const auto begin = out.begin_command(uses_lua ? reply::on_overflow::finish : reply::on_overflow::abort);
   auto result = exceeded_limit::none;
   try {
     if (auto message = validate_command(info, args); !info || !message.empty())
@@ -100,12 +99,12 @@ exceeded_limit execute(keyspace_state& state, std::size_t db_index, arg_span arg
   } catch (const command_error& error) {
     out.truncate(begin);
     out.error(error.message);
-    result = error.is_over_budget ? exceeded_limit::budget : exceeded_limit::none;
+    result = error.is_over_limit ? exceeded_limit::request : exceeded_limit::none;
   } catch (const reply::too_large&) {
-    result = exceeded_limit::reply_limit;
+    result = exceeded_limit::reply_size;
   }
   state.shared.counts_lookups = false;
-  return out.end_command(begin) ? result : exceeded_limit::reply_limit;
+  return out.end_command(begin) ? result : exceeded_limit::reply_size;
 }
 
 } // namespace troupe::store

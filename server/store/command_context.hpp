@@ -2,7 +2,7 @@
 // The interface between the command dispatcher and the command handlers.
 
 #include "server/store/ascii.hpp"
-#include "server/store/budget.hpp"
+#include "server/store/meter.hpp"
 #include "server/store/command_error.hpp"
 #include "server/store/command_info.hpp"
 #include "server/store/database.hpp"
@@ -56,13 +56,15 @@ class command_context {
   std::size_t db_index() const { return db_index_; }
   /// Defined in keyspace_state.hpp.
   keyspace_state& state() const { return state_; }
-  store::budget& budget() const { return budget_; }
+  /// A loop that is not bounded by the arguments must poll it, unless it calls `find` or `mutate`, which do.
+  store::meter& meter() const { return meter_; }
   /// A number below `bound`, the same on every node that applies this entry.
   std::uint64_t random(std::uint64_t bound) const;
 
   /// Returns null if the key does not exist. Throws WRONGTYPE if it holds another type.
   template <class T>
   const T* find(std::string_view key) const {
+    meter_.poll();
     const auto* const stored = db().find(key);
     if (!stored)
       return nullptr;
@@ -74,7 +76,7 @@ class command_context {
   /// Throws WRONGTYPE if the key holds another type. A missing key reads as an empty T.
   template <class T>
   write_guard<T> open_for_write(std::string_view key) const {
-    return {db(), key, find<T>(key)};
+    return {db(), meter_, key, find<T>(key)};
   }
 
   /// Queues a value for incremental freeing.
@@ -84,13 +86,15 @@ class command_context {
   bool is_in_script() const;
   /// Null if the caller may do everything.
   const acl_user* restricted_user() const;
+  /// See `check_permission`.
+  std::uint64_t& acl_steps_left() const;
 
  private:
   keyspace_state& state_;
   db_context& shared_;
   database& db_;
   request_context& request_;
-  store::budget& budget_;
+  store::meter& meter_;
   std::size_t db_index_;
   arg_span args_;
   bool may_write_;
@@ -102,7 +106,7 @@ class command_context {
 template <class T>
 class write_guard {
  public:
-  write_guard(database& db, std::string_view key, const T* found) : db_(db), key_(key), value_(found) {}
+  write_guard(database& db, meter& usage, std::string_view key, const T* found) : db_(db), meter_(usage), key_(key), value_(found) {}
   write_guard(const write_guard&) = delete;
   write_guard& operator=(const write_guard&) = delete;
   ~write_guard() {
@@ -118,12 +122,22 @@ class write_guard {
   const T* operator->() const { return &**this; }
 
   /// Invalidates WATCH on the key, so call it only for an actual modification.
-  T& mutate() { return open(&database::begin_write); }
+  T& mutate() {
+    meter_.poll();
+    return open(&database::begin_write);
+  }
   /// Reports the modification as something other than `written`.
   void report_as(key_change change) { change_ = change; }
   /// Like `mutate`, for a caller that only overwrites or appends these bytes of a string. Such a change can
   /// be undone without a copy of the string. Use only one of the two functions on a guard.
   T& mutate_range(std::size_t offset, std::size_t size) {
+    constexpr std::size_t min_announced_bytes = 16 << 10;
+    meter_.poll();
+    if (const auto new_size = std::max((*this)->size(), offset + size); new_size >= min_announced_bytes) {
+      const bool is_copied = value_ && !item_ && db_.prepare_string_write(key_) > 0;
+      if (is_copied || (*this)->reallocates_for(new_size))
+        meter_.announce_stored(allocation_size(new_size));
+    }
     auto& bytes = open(&database::begin_patch);
     db_.prepare_patch(key_, *item_, offset, size);
     return bytes;
@@ -141,6 +155,7 @@ class write_guard {
   }
 
   database& db_;
+  meter& meter_;
   std::string_view key_;
   const T* value_;
   item* item_ = nullptr;
@@ -155,7 +170,7 @@ inline void reply_size(command_context& ctx, std::size_t size) {
 void container_command(command_context& ctx);
 
 /// The limit that a command exceeded, if any. The command then replies with an error.
-enum class exceeded_limit : unsigned char { none, budget, reply_limit };
+enum class exceeded_limit : unsigned char { none, request, reply_size };
 
 /// Looks up, validates and executes a command, and appends its reply or error to `out`.
 exceeded_limit execute(keyspace_state& state, std::size_t db_index, arg_span args, bool may_write,

@@ -5,10 +5,11 @@
 
 namespace troupe::store {
 
-/// Thrown by a handler before it modifies anything. The dispatcher turns it into an error reply.
+/// The dispatcher turns it into an error reply. A handler throws it before it modifies anything, unless a limit
+/// is exceeded: then the trial reverts the whole request.
 struct command_error {
   std::string message; ///< starts with an error code, such as ERR
-  bool is_over_budget = false;
+  bool is_over_limit = false;
 
   static command_error wrong_type() {
     return {"WRONGTYPE Operation against a key holding the wrong kind of value"};

@@ -40,7 +40,7 @@ enum class command_flag : std::uint64_t {
   block_option = 1 << 23, ///< blocks only with the BLOCK option: XREAD, XREADGROUP
   relative_ttl = 1 << 24, ///< may set a TTL that counts from now
   ttl_option = 1 << 25,   ///< like `relative_ttl`, but only with the EX or PX option
-  may_grow = 1 << 26,     ///< not `denyoom`, but can use any amount of memory; see `growth_guard`
+  may_grow = 1 << 26,     ///< not `denyoom`, but can use any amount of memory; see `exceeds_hard_limit`
 
   // Troupe's flags for local commands.
   not_queued = 1ULL << 27,       ///< runs immediately inside a transaction: EXEC, DISCARD

@@ -33,6 +33,27 @@ struct blocking_on {
   std::string_view type;
 };
 
+/// How many stored elements the commands of a cheap request may return or copy. A string can be much longer than
+/// an element, and counts as several.
+inline constexpr std::size_t max_stored_elements = 8;
+inline constexpr std::size_t one_element = 1;
+inline constexpr std::size_t one_string = 4;
+inline constexpr std::size_t not_cheap = max_stored_elements + 1;
+
+/// Row option: the command's memory and work are bounded by its arguments and this many stored elements. Such
+/// a write enters the log without a trial, so nothing limits it. The heap oracle checks the claim. A read with
+/// this option can be part of a cheap transaction.
+struct cheap {
+  /// Gets arguments of the right number, which may be invalid. May return `not_cheap`.
+  using element_counter = std::size_t (*)(arg_span);
+
+  constexpr explicit cheap(std::size_t count = 0) : elements(count) {}
+  constexpr explicit cheap(element_counter function) : counter(function) {}
+
+  std::size_t elements = 0;
+  element_counter counter = nullptr; ///< if set, it takes precedence
+};
+
 struct command_info {
   using store_handler_type = void (*)(command_context&);
   using local_handler_type = void (*)(redis::local_context&);
@@ -46,7 +67,7 @@ struct command_info {
     local_handler_type local = nullptr;
   };
 
-  /// @param options  any of `acl` categories, `since`, `blocking_on` and a `key_finder`
+  /// @param options  any of `acl` categories, `since`, `cheap`, `blocking_on` and a `key_finder`
   template <class... Options>
   constexpr command_info(std::string_view full_name, int argument_count, any_handler function,
                          command_flag flag_set, const key_specs& specs, std::string_view group_name,
@@ -71,6 +92,7 @@ struct command_info {
   std::string_view arguments; ///< `key value [NX | XX] [GET]`: for help and fuzzing
   std::string_view summary;   ///< one sentence
   key_specs keys;
+  cheap cost{not_cheap};
   key_finder custom_key_finder = nullptr; ///< if set, it takes precedence over `keys`
 
   /// Whether the command has at least one of the flags.
@@ -79,6 +101,7 @@ struct command_info {
  private:
   constexpr void apply(acl categories) { extra_categories = categories; }
   constexpr void apply(since introduced) { version = static_cast<std::uint32_t>(introduced); }
+  constexpr void apply(cheap bound) { cost = bound; }
   constexpr void apply(key_finder finder) { custom_key_finder = finder; }
   constexpr void apply(blocking_on value) {
     blocks_on = value.type;

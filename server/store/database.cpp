@@ -1,4 +1,5 @@
 #include "server/store/database.hpp"
+#include "server/store/keyspace_view.hpp"
 
 namespace troupe::store {
 
@@ -91,7 +92,6 @@ void database::replace(std::string_view key, wall_time expires_at, Fill fill) {
   auto owned = slot && !slot->value.is_shared() ? std::move(slot->value) : shared_item({});
   auto& data = owned.mutate();
   fill(data.value);
-  shared_->new_value_bytes += value_bytes(data.value);
   data.expires_at = expires_at;
   data.version = ++shared_->last_version;
   if (slot) {
@@ -137,25 +137,16 @@ void database::insert(hashed_key key, shared_item stored) {
 
 void database::move(std::string_view key, database& target, std::string_view target_key) {
   const hashed_key_view view(key);
-  const auto& slot = *items_.find(view);
-  const bool is_in_place = shared_->undo.protects_in_place(*slot.value);
-  if (!is_in_place)
-    save_for_undo(slot);
+  save_for_undo(*items_.find(view));
   auto source = extract(view);
   notify(key, key_change::moved);
   auto& data = source.mutate();
-  const auto allocated = shared_->new_value_bytes; // moving allocates nothing
   target.put(target_key, std::move(data.value), data.expires_at);
-  shared_->new_value_bytes = allocated;
-  if (is_in_place)
-    shared_->undo.add_in_place(undo_log::moved_string{index_, hashed_key(view), data.version, target.index_,
-                                                      hashed_key(hashed_key_view(target_key))},
-                               shared_->last_version);
 }
 
 void database::clear() {
   if (shared_->undo.is_active() && !items_.empty())
-    shared_->undo.add(undo_log::flushed_database{index_, items_, expires_, hash_expires_, expiring_, bytes_});
+    shared_->undo.add(undo_log::flushed_database{index_, boxed<undo_log::flushed_database::contents>({items_, expires_, hash_expires_, expiring_, bytes_})});
   drop_contents();
   shared_->events.all_keys_changed();
 }
@@ -185,27 +176,34 @@ void database::set_expire(std::string_view key, wall_time expires_at) {
   notify(key, expires_at == max_wall_time ? key_change::persisted : key_change::expire_set);
 }
 
-/// A shared string is copied whole. A collection copies only the nodes that change.
-item& database::make_writable(shared_item& stored) {
-  if (stored.is_shared() && stored->value.as<byte_string>())
-    shared_->new_value_bytes += value_bytes(stored->value);
-  return stored.mutate();
+/// A collection needs nothing like this, because a write copies only the nodes that it changes.
+std::size_t database::prepare_string_write(std::string_view key) {
+  const auto is_shared = [&] {
+    const auto& stored = items_.find_mutable(hashed_key_view(key))->value;
+    return stored.is_shared() || stored->value.as<byte_string>()->is_shared();
+  };
+  if (!is_shared())
+    return 0;
+  const auto bytes = value_bytes(find(key)->value);
+  for (auto* const view : shared_->views)
+    view->make_room(bytes);
+  return is_shared() ? bytes : 0;
 }
 
 item& database::begin_write(std::string_view key) {
   auto& slot = *items_.find_mutable(hashed_key_view(key));
   save_for_undo(slot);
   untrack(slot.key, *slot.value);
-  return make_writable(slot.value);
+  return slot.value.mutate();
 }
 
 item& database::begin_patch(std::string_view key) {
   auto& slot = *items_.find_mutable(hashed_key_view(key));
-  // A string that is shared has to be copied anyway.
+  // An item that is shared has to be replaced anyway.
   if (slot.value.is_shared() || !shared_->undo.protects_in_place(*slot.value))
     save_for_undo(slot);
   untrack(slot.key, *slot.value);
-  return make_writable(slot.value);
+  return slot.value.mutate();
 }
 
 void database::prepare_patch(std::string_view key, const item& data, std::size_t offset, std::size_t size) {
@@ -213,7 +211,7 @@ void database::prepare_patch(std::string_view key, const item& data, std::size_t
     return;
   const auto bytes = data.value.as<byte_string>()->view();
   offset = std::min(offset, bytes.size());
-  shared_->undo.add_in_place(undo_log::patched_string{index_, hashed_key(hashed_key_view(key)),
+  shared_->undo.add_in_place(undo_log::patched_string{index_, items_.find(hashed_key_view(key))->key,
                                                       data.expires_at, data.version, bytes.size(), offset,
                                                       std::string(bytes.substr(offset, size))},
                              shared_->last_version + 1);
@@ -385,23 +383,18 @@ void database::undo(undo_log::patched_string& change) {
   data.version = change.version;
   auto& bytes = *data.value.as<byte_string>();
   bytes.resize(change.size);
-  bytes.write_at(change.offset, change.bytes);
-  insert(change.key, std::move(stored));
-}
-
-void database::undo(undo_log::moved_string& change, database& target) {
-  auto stored = target.extract(change.target_key);
-  stored.mutate().version = change.version;
+  if (!change.bytes.empty()) // reverting a TTL must not copy a shared string
+    bytes.write_at(change.offset, change.bytes);
   insert(change.key, std::move(stored));
 }
 
 void database::undo(undo_log::flushed_database& change) {
   drop_contents();
-  items_ = std::move(change.items);
-  expires_ = std::move(change.expires);
-  hash_expires_ = std::move(change.hash_expires);
-  expiring_ = std::move(change.expiring);
-  bytes_ = change.bytes;
+  items_ = std::move(change.old->items);
+  expires_ = std::move(change.old->expires);
+  hash_expires_ = std::move(change.old->hash_expires);
+  expiring_ = std::move(change.old->expiring);
+  bytes_ = change.old->bytes;
 }
 
 } // namespace troupe::store

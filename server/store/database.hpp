@@ -6,11 +6,14 @@
 #include "server/store/undo_log.hpp"
 #include "server/store/unix_offset.hpp"
 #include "server/store/watch_table.hpp"
+#include "server/store/meter.hpp"
 
 #include <cstdint>
 #include <string_view>
 
 namespace troupe::store {
+
+class keyspace_view;
 
 /// What this node has done since it started, for INFO. Not replicated.
 struct keyspace_counters {
@@ -31,8 +34,10 @@ struct db_context {
   event_collector events;
   std::span<const std::string_view> current_args; ///< arguments of the running command, for notifications
   undo_log undo;
-  /// An estimate of what the current entry has allocated for new values and for copies of shared strings.
-  std::size_t new_value_bytes = 0;
+  resource_gauges gauges;
+  std::vector<keyspace_view*> views; ///< each adds and removes itself
+  /// What a view may keep alive, in addition to a third of the data.
+  std::size_t min_view_allowance = 32 << 20;
   keyspace_counters counters;
   bool counts_lookups = false; ///< a read-only command is running
 };
@@ -83,6 +88,10 @@ class database {
 
   /// Returns the item for modification. The caller must then call `end_write`. Precondition: the key exists.
   item& begin_write(std::string_view key);
+  /// Call before modifying a string that may be long. Drops the views that cannot afford a copy of it, and returns
+  /// the size of the copy that is still needed, or 0. Precondition: the key holds a string.
+  std::size_t prepare_string_write(std::string_view key);
+
   /// Like `begin_write` for a string, but the caller must call `prepare_patch` before each change.
   item& begin_patch(std::string_view key);
   /// Declares that these bytes will be overwritten or appended.
@@ -130,7 +139,6 @@ class database {
   /// These revert a change, without notifications. Precondition: all later changes have been reverted.
   void undo(undo_log::replaced_item& change);
   void undo(undo_log::patched_string& change);
-  void undo(undo_log::moved_string& change, database& target);
   void undo(undo_log::flushed_database& change);
 
  private:
@@ -149,7 +157,6 @@ class database {
   void remove(const hashed_key_view& key);
   /// Update the memory accounting and the expiry index. Untrack an item before modifying it, and track it
   /// afterwards.
-  item& make_writable(shared_item& stored);
   void track(const hashed_key& key, const item& data);
   void untrack(const hashed_key& key, const item& data);
   void assign(std::string_view key, value val, wall_time expires_at);

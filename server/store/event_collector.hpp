@@ -8,7 +8,7 @@
 
 namespace troupe::store {
 
-/// Node-local: nothing that it holds may influence the state or the budgets.
+/// Node-local: nothing that it holds may influence the state.
 class event_collector {
  public:
   /// @param client_reply  the reply that `publication::count_offset` refers to; used until `finish`

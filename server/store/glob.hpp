@@ -7,9 +7,6 @@
 
 namespace troupe::store {
 
-/// A step of matching is cheaper than a step of `budget`.
-inline constexpr std::uint64_t glob_steps_per_budget_step = 4;
-
 /// Each pattern byte examined takes one of `steps_left`. Returns nullopt when they run out.
 std::optional<bool> glob_match(std::string_view pattern, std::string_view text, std::uint64_t& steps_left);
 

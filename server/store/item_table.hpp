@@ -11,14 +11,16 @@ namespace troupe::store {
 /// Copying is O(1). The first write after a copy duplicates the bucket array, and each write copies a path in
 /// its bucket; see tree.hpp. A table can be freed incrementally.
 class item_table {
+  public:
   using bucket = tree<hashed_key, shared_item>;
-
- public:
   using entry = bucket::entry;
   static constexpr std::size_t entry_bytes = bucket::entry_bytes;
 
   std::size_t size() const { return size_; }
   bool empty() const { return size_ == 0; }
+
+  /// In hash order.
+  const cow_array<bucket>& buckets() const { return buckets_; }
 
   /// Returns null if not found.
   const entry* find(const hashed_key_view& key) const {

@@ -4,6 +4,7 @@
 #include "server/store/operations.hpp"
 #include "server/store/snapshot_loader.hpp"
 #include "server/store/snapshot_serializer.hpp"
+#include "protocol/overloaded.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -21,7 +22,7 @@ constexpr std::size_t frees_after_entry = 4096;
 constexpr std::size_t added_bytes_per_free = 16;
 
 /// Expired hash fields that each entry reclaims per database, and the growth for which it reclaims one more.
-/// Like the budget, these are part of the log's semantics.
+/// These are part of the log's semantics.
 constexpr std::size_t fields_per_entry = 1000;
 constexpr std::size_t added_bytes_per_field = 64;
 
@@ -32,52 +33,96 @@ std::size_t allocated_bytes(const keyspace_state& state) {
   return sum;
 }
 
-/// Frees its view lazily, because it may hold the last reference to much deleted data.
-class lazily_freed_serializer final : public snapshot_serializer {
+/// What an operation has allocated for its caller.
+std::size_t heap_bytes(const result& outcome) {
+  const auto text_bytes = [](const std::string& text) {
+    return text.capacity() > std::string().capacity() ? allocation_size(text.capacity() + 1) : 0;
+  };
+  const overloaded event_bytes{
+      [&](const key_ready& ready) { return text_bytes(ready.key); },
+      [&](const key_modified& modified) { return text_bytes(modified.key); },
+      [&](const notification& sent) { return text_bytes(sent.key) + text_bytes(sent.name); },
+      [&](const publication& sent) { return text_bytes(sent.channel) + text_bytes(sent.message); },
+      [](const command_executed& executed) { return allocation_size(executed.command.total_bytes()); },
+      [](const auto&) { return std::size_t{0}; },
+  };
+  auto sum = text_bytes(outcome.reply) + allocation_size(outcome.events.capacity() * sizeof(event));
+  for (const auto& next : outcome.events)
+    sum += std::visit(event_bytes, next);
+  return sum;
+}
+
+/// Measures the memory that views and savepoints keep alive: the growth of the heap that the growth of the data
+/// does not explain. It charges that to every view, because it cannot tell which one needs it.
+class retention_gauge {
  public:
-  explicit lazily_freed_serializer(keyspace_state& state)
-      : snapshot_serializer(state), queue_(state.shared.lazy_free) {}
-  ~lazily_freed_serializer() override { release(queue_); }
+  explicit retention_gauge(keyspace_state& state)
+      : state_(state), is_needed_(!state.shared.views.empty() || state.shared.undo.is_active()),
+        before_(is_needed_ ? unexplained_bytes() : 0) {}
+
+  /// Returns the bytes that have been retained since construction, and drops the views that have too many.
+  std::size_t finish(const result& outcome = {}) const {
+    if (!is_needed_)
+      return 0;
+    const auto bytes = unexplained_bytes() - before_ - static_cast<std::int64_t>(heap_bytes(outcome));
+    for (auto* const view : state_.shared.views) {
+      view->add_retained(bytes);
+      view->make_room(0);
+    }
+    return static_cast<std::size_t>(std::max<std::int64_t>(bytes, 0));
+  }
 
  private:
-  lazy_free_queue& queue_;
+  std::int64_t unexplained_bytes() const {
+    const auto data_bytes = allocated_bytes(state_) + state_.scripts.used_bytes() + state_.libraries.used_bytes();
+    return state_.shared.gauges.heap_bytes() - static_cast<std::int64_t>(data_bytes);
+  }
+
+  keyspace_state& state_;
+  bool is_needed_;
+  std::int64_t before_;
 };
 
 } // namespace
 
 result keyspace::apply(const entry_stamp& entry, cluster::database_index database,
                        const cluster::operation& op, const output_options& options) {
+  const retention_gauge retention(state_);
   reply out;
   begin_entry(entry.time, options, out);
   state_.rng_seed = entry.index.value;
   state_.rng_stream = entry.term.value;
   const auto bytes_before = allocated_bytes(state_);
-  state_.shared.new_value_bytes = 0;
+  const auto heap_before = state_.shared.gauges.heap_bytes();
   auto outcome = run(database, op, true, options, out);
   const auto growth = std::max(allocated_bytes(state_), bytes_before) - bytes_before;
-  outcome.allocated_bytes = std::max(growth, state_.shared.new_value_bytes);
-  outcome.events = finish_entry(outcome.allocated_bytes);
+  // A write that replaces a large value frees it lazily, so the heap grows although the data does not.
+  const auto heap_growth = std::max<std::int64_t>(state_.shared.gauges.heap_bytes() - heap_before, 0);
+  outcome.events = finish_entry(std::max(growth, static_cast<std::size_t>(heap_growth)));
+  outcome.allocated_bytes = std::max(growth, retention.finish(outcome));
   return outcome;
 }
 
 cluster::operation keyspace::evaluate(const entry_stamp& entry, cluster::database_index database,
-                                      cluster::operation op) {
+                                      cluster::operation op, cluster::disk_level disk) {
   const reply none;
   begin_entry(entry.time, {}, none);
   state_.rng_seed = entry.index.value;
   state_.rng_stream = entry.term.value;
-  auto evaluated = evaluate_operation(state_, database, std::move(op));
+  auto evaluated = evaluate_operation(state_, database, std::move(op), disk);
   finish_entry();
   return evaluated;
 }
 
 std::vector<event> keyspace::advance_time(wall_time now, const output_options& options) {
+  const retention_gauge retention(state_);
   const reply none;
   is_expiry_held_ = options.holds_expiry;
   begin_entry(now, options, none);
-  auto events = finish_entry();
+  result outcome{.events = finish_entry()};
   is_expiry_held_ = false;
-  return events;
+  retention.finish(outcome);
+  return std::move(outcome.events);
 }
 
 std::vector<event> keyspace::reclaim_expired(const output_options& options) {
@@ -124,7 +169,6 @@ std::vector<event> keyspace::finish_entry(std::size_t added_bytes) {
 
 result keyspace::run(cluster::database_index database, const cluster::operation& op, bool may_write,
                      const output_options& options, reply& out) {
-  out.set_limit(options.max_reply_bytes);
   if (!options.needs_reply)
     out.discard();
   auto blocking = execute_operation(state_, database, op, may_write, out);
@@ -147,7 +191,11 @@ wall_time keyspace::next_expiry() const {
 }
 
 std::unique_ptr<snapshot_writer> keyspace::take_snapshot() {
-  return std::make_unique<lazily_freed_serializer>(state_);
+  return std::make_unique<snapshot_serializer>(state_, open_view());
+}
+
+std::unique_ptr<keyspace_view> keyspace::open_view() {
+  return std::make_unique<keyspace_view>(state_.databases, &state_.shared);
 }
 
 std::unique_ptr<raft::snapshot_reader> keyspace::make_snapshot_reader() const {
@@ -177,7 +225,9 @@ void keyspace::discard_keys() {
 
 bool keyspace::free_step() {
   const bool has_work = !state_.shared.lazy_free.empty();
-  state_.shared.lazy_free.drain(4 * frees_after_entry);
+  const retention_gauge retention(state_);
+  state_.shared.lazy_free.drain(frees_after_entry);
+  retention.finish();
   return has_work;
 }
 

@@ -6,6 +6,8 @@
 #include "server/store/keyspace_state.hpp"
 #include "server/store/result.hpp"
 #include "server/store/savepoint.hpp"
+#include "server/store/keyspace_view.hpp"
+#include "server/store/write_class.hpp"
 
 #include <algorithm>
 #include <cstdint>
@@ -32,10 +34,16 @@ class keyspace final : public snapshottable {
   /// data. Precondition: all database indexes are valid, as in a decoded payload.
   result apply(const entry_stamp& entry, cluster::database_index database, const cluster::operation& op,
                const output_options& options);
-  /// Executes a write for which `needs_evaluation` holds, and returns the operation to log in its place; see
+  /// Tries a write for which `needs_trial` holds, and returns the operation to log in its place; see
   /// `evaluate_operation`. The caller must revert the changes with a savepoint.
-  cluster::operation evaluate(const entry_stamp& entry, cluster::database_index database,
-                              cluster::operation op);
+  cluster::operation evaluate(const entry_stamp& entry, cluster::database_index database, cluster::operation op,
+                              cluster::disk_level disk = cluster::disk_level::ok);
+
+  /// By default, the keyspace sees no heap, and counts polls instead of reading a clock.
+  void set_gauges(const resource_gauges& gauges) { state_.shared.gauges = gauges; }
+  /// See `db_context::min_view_allowance`.
+  void set_min_view_allowance(std::size_t bytes) { state_.shared.min_view_allowance = bytes; }
+
   savepoint make_savepoint() { return savepoint(state_); }
   /// Replaces the default, a `step_counting_host`. The host must outlive its use.
   void set_script_host(script_host& host) { state_.host = &host; }
@@ -67,10 +75,10 @@ class keyspace final : public snapshottable {
   void load_snapshot(raft::snapshot_reader& reader) override;
   /// Makes room for a snapshot. No command may run until it is loaded.
   void discard_keys();
-  /// Frees a few milliseconds' worth of deleted data. Returns false if there was none.
+  /// Frees about a millisecond's worth of deleted data. Returns false if there was none.
   bool free_step();
-  /// Queues a copy-on-write view of a database for `free_step`.
-  void lazy_free(item_table view) { state_.shared.lazy_free.add(std::move(view)); }
+  /// The view must not outlive the keyspace.
+  std::unique_ptr<keyspace_view> open_view();
 
   /// Describes a key without executing a command. The type is empty if the key is missing or expired.
   key_info peek(std::size_t database, std::string_view key) const;

@@ -33,6 +33,10 @@ void lazy_free_queue::drain(std::size_t elements) {
       freed += cost_of(tables_.back().free_step([this](shared_item& stored) { add(std::move(stored)); }));
       if (tables_.back().empty())
         tables_.pop_back();
+    } else if (!buckets_.empty()) {
+      freed += cost_of(buckets_.back().free_step([this](shared_item& stored) { add(std::move(stored)); }));
+      if (buckets_.back().empty())
+        buckets_.pop_back();
     } else if (!expiring_sums_.empty()) {
       freed += cost_of(expiring_sums_.back().free_step([](std::size_t) {}));
       if (expiring_sums_.back().empty())

@@ -20,6 +20,10 @@ class lazy_free_queue {
     if (!table.empty())
       tables_.push_back(std::move(table));
   }
+  void add(item_table::bucket items) {
+    if (!items.empty())
+      buckets_.push_back(std::move(items));
+  }
   void add(expire_index index) {
     if (!index.empty())
       expire_indexes_.push_back(std::move(index));
@@ -33,12 +37,13 @@ class lazy_free_queue {
   /// The number of values and tables that are not completely freed.
   std::size_t size() const { return values_.size() + tables_.size(); }
   bool empty() const {
-    return values_.empty() && tables_.empty() && expire_indexes_.empty() && expiring_sums_.empty();
+    return values_.empty() && tables_.empty() && buckets_.empty() && expire_indexes_.empty() && expiring_sums_.empty();
   }
 
  private:
   std::vector<value> values_;
   std::vector<item_table> tables_;
+  std::vector<item_table::bucket> buckets_;
   std::vector<expire_index> expire_indexes_;
   std::vector<expiring_bytes> expiring_sums_;
 };

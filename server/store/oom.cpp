@@ -46,25 +46,11 @@ bool exceeds_hard_limit(const keyspace_state& state, std::size_t extra_bytes) {
 }
 
 bool is_denied_for_memory(const keyspace_state& state, arg_span args) {
-  return state.is_out_of_memory && command_oom_policy(state, args) == oom_policy::deny;
-}
-
-bool can_use_memory(const keyspace_state& state, arg_span args) {
-  const auto* const command = find_enabled_command(state, args);
-  return command && (command->has(command_flag::denyoom) || command->has(command_flag::may_grow));
-}
-
-growth_guard::~growth_guard() {
-  if (events_before_)
-    state_.shared.events = std::move(*events_before_);
-}
-
-bool growth_guard::try_commit() {
-  if (exceeds_hard_limit(state_) && used_bytes(state_) > bytes_before_)
+  if (!state.is_out_of_memory)
     return false;
-  before_.release();
-  events_before_.reset();
-  return true;
+  const auto* const command = find_enabled_command(state, args);
+  return command_oom_policy(state, args) == oom_policy::deny ||
+         (command && command->has(command_flag::may_grow) && exceeds_hard_limit(state));
 }
 
 } // namespace troupe::store

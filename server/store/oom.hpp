@@ -30,27 +30,7 @@ oom_policy script_oom_policy(const keyspace_state& state, arg_span args);
 /// The policy of a function. `allow` if it is unknown.
 oom_policy function_oom_policy(const keyspace_state& state, std::string_view function_name);
 
-/// Whether the command may not start, because `state.is_out_of_memory`.
+/// Whether the command may not start, because `state.is_out_of_memory`. One with the flag `may_grow` is denied only
+/// above the hard limit.
 bool is_denied_for_memory(const keyspace_state& state, arg_span args);
-/// Whether the command has the flag `denyoom` or `may_grow`.
-bool can_use_memory(const keyspace_state& state, arg_span args);
-
-/// Reverts a request, and drops its events, unless `try_commit` succeeds.
-class growth_guard {
- public:
-  explicit growth_guard(keyspace_state& state)
-      : state_(state), bytes_before_(used_bytes(state)), events_before_(state.shared.events), before_(state) {
-  }
-  ~growth_guard();
-
-  /// Fails if the data has grown and exceeds the hard limit.
-  bool try_commit();
-
- private:
-  keyspace_state& state_;
-  std::size_t bytes_before_;
-  std::optional<event_collector> events_before_; ///< empty once committed
-  savepoint before_;
-};
-
 } // namespace troupe::store

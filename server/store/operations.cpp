@@ -18,6 +18,9 @@ namespace {
 
 static_assert(cluster::database_count == keyspace_state::db_count);
 
+/// Without the script cache, to which even a script that only deletes is added.
+std::size_t key_bytes(const keyspace_state& state) { return used_bytes(state) - state.scripts.used_bytes(); }
+
 bool is_read_command(const command& request) {
   const auto* const info = find_command(request.args());
   return info && !changes_state(*info);
@@ -56,8 +59,8 @@ std::optional<cluster::script_effects> deny_script(keyspace_state& state, cluste
   state.denials.clear();
   try {
     authenticate(state, caller);
-    // Applying the entry does not repeat this check, so it must not reduce the replicated budget.
-    authorize(state, args, context, state.local.budget);
+    // Applying the entry does not repeat this check, so it must not use up replicated steps.
+    authorize(state, args, context, state.local.acl_steps_left);
     return std::nullopt;
   } catch (const command_error& error) {
     auto outcome = script_error(error.message);
@@ -71,7 +74,7 @@ std::optional<cluster::script_effects> deny_script(keyspace_state& state, cluste
 bool authorize_queued(keyspace_state& state, cluster::user_id user, arg_span args, reply& out) {
   try {
     authenticate(state, {user});
-    authorize(state, args, cluster::denial_context::multi, state.replicated.budget);
+    authorize(state, args, cluster::denial_context::multi, state.replicated.acl_steps_left);
     return true;
   } catch (const command_error& error) {
     const auto begin = out.begin_command();
@@ -109,8 +112,21 @@ settings_ptr changed_settings(const keyspace_state& state, std::span<const clust
   return changed;
 }
 
+/// Throws `command_error` if the request that is being tried has exceeded a limit.
+void check_trial(keyspace_state& state, const reply& out) {
+  state.meter.check();
+  if (out.has_lost_output())
+    throw_limit_error(state.limits, reply_limit);
+}
+
+void append_script_reply(const cluster::script_effects& script, reply& out) {
+  const auto begin = out.begin_command();
+  out.append_raw(script.reply);
+  out.end_command(begin);
+}
+
 /// Replaces each script with its effects. The other commands stay, and run again when the entry is applied.
-cluster::operation evaluate_transaction(keyspace_state& state, cluster::run_transaction op) {
+cluster::operation evaluate_transaction(keyspace_state& state, cluster::run_transaction op, reply& out) {
   if (auto denied =
           deny_script(state, op.caller, {}, cluster::denial_context::multi)) // checks only the login
     return std::move(*denied);
@@ -123,18 +139,19 @@ cluster::operation evaluate_transaction(keyspace_state& state, cluster::run_tran
     return cluster::script_effects{{}, "*-1\r\n"};
   savepoint before(state);
   script_request scripts(state, op.report, plain_bytes);
-  reply ignored;
-  ignored.discard();
-  for (std::size_t position = 0; position < op.commands.size(); ++position)
+  for (std::size_t position = 0; position < op.commands.size(); ++position) {
     if (auto& queued = op.commands[position]; runs_lua(queued.command)) {
       queued.evaluated =
           deny_script(state, {op.caller.user}, queued.command.args(), cluster::denial_context::multi);
       if (!queued.evaluated)
         queued.evaluated = scripts.evaluate(queued.database, queued.command.args());
       queued.command = {queued.command[0]};
+      append_script_reply(*queued.evaluated, out);
     } else {
-      execute_queued(state, op, position, ignored);
+      execute_queued(state, op, position, out);
     }
+    check_trial(state, out);
+  }
   // The errors of aborted scripts and the framing are not counted above. They must not overflow an entry.
   constexpr std::size_t max_uncounted_bytes = 4 << 20;
   cluster::operation evaluated = std::move(op);
@@ -144,7 +161,7 @@ cluster::operation evaluate_transaction(keyspace_state& state, cluster::run_tran
   return evaluated;
 }
 
-cluster::operation evaluate_command(keyspace_state& state, cluster::database_index database,
+cluster::script_effects evaluate_script(keyspace_state& state, cluster::database_index database,
                                     const cluster::run_command& op) {
   const auto args = op.command.args();
   if (auto denied = deny_script(state, op.caller, args, cluster::denial_context::toplevel))
@@ -155,17 +172,29 @@ cluster::operation evaluate_command(keyspace_state& state, cluster::database_ind
   return script_request(state, op.report).evaluate(database, args);
 }
 
-/// Throws `command_error` only if it has modified nothing.
+enum class execution : unsigned char {
+  read,  ///< on one node, under the limits
+  trial, ///< on the leader, under the limits and a savepoint
+  apply  ///< on every node, without limits
+};
+
+void start_read_limits(keyspace_state& state, reply& out) {
+  state.meter = meter(state.shared.gauges, state.limits);
+  out.set_limit(state.limits.reply_bytes);
+}
+
+/// Outside a trial, throws `command_error` only if it has modified nothing.
 struct operation_executor {
   keyspace_state& state;
   std::size_t db_index;
-  bool may_write;
+  execution mode;
   reply& out;
+  bool may_write = mode != execution::read;
 
   void operator()(const cluster::run_command& op) const {
     const auto args = op.command.args();
     authenticate(state, op.caller);
-    authorize(state, args, cluster::denial_context::toplevel, state.replicated.budget);
+    authorize(state, args, cluster::denial_context::toplevel, state.replicated.acl_steps_left);
     if (op.phase != blocking_phase::non_blocking)
       if (const auto* const info = find_command(args); info && !info->blocks_on.empty())
         state.blocking.phase = op.phase;
@@ -175,9 +204,7 @@ struct operation_executor {
       read_only_script.emplace(state, op.report);
     if (is_write && is_denied_for_memory(state, args))
       throw command_error{std::string(oom_error)};
-    run_bounded(is_write && state.is_out_of_memory && can_use_memory(state, args), [&] {
-      execute(state, db_index, args, is_write, is_write ? state.replicated : state.local, out);
-    });
+    execute(state, db_index, args, is_write, is_write ? state.replicated : state.local, out);
     if (read_only_script)
       read_only_script->emit_reports();
   }
@@ -194,12 +221,17 @@ struct operation_executor {
     if (!are_watched_keys_unchanged(state, op))
       return out.null_array();
     auto settings = changed_settings(state, op.settings);
-    const auto can_grow = [&](const auto& queued) { return can_use_memory(state, queued.command.args()); };
-    run_bounded(is_limited && std::ranges::any_of(op.commands, can_grow), [&] {
-      out.array(op.commands.size());
-      for (std::size_t position = 0; position < op.commands.size(); ++position)
-        execute_queued(state, op, position, out);
-    });
+    // Such a transaction has had no trial, but nothing is lost if one of its reads fails.
+    if (!out.is_discarded() && std::ranges::all_of(op.commands, [](const auto& queued) {
+          return !queued.evaluated && is_read_command(queued.command);
+        }))
+      start_read_limits(state, out);
+    out.array(op.commands.size());
+    for (std::size_t position = 0; position < op.commands.size(); ++position) {
+      execute_queued(state, op, position, out);
+      if (mode == execution::trial)
+        check_trial(state, out);
+    }
     if (!op.settings.empty() && may_change_settings(state, op.caller.user))
       state.use_settings(std::move(settings));
   }
@@ -228,8 +260,9 @@ struct operation_executor {
 
   void operator()(const cluster::get_settings&) const {
     out.set_limit(reply::default_limit); // a low limit must not lock an operator out of CONFIG
-    out.map(state.settings->values().size());
-    for (const auto& [name, text] : state.settings->values()) {
+    const auto values = state.settings->effective_values();
+    out.map(values.size());
+    for (const auto& [name, text] : values) {
       out.bulk(name);
       out.bulk(text);
     }
@@ -258,21 +291,6 @@ struct operation_executor {
       throw command_error{"ERR this operation is not a read"};
   }
 
-  /// Calls `run`. If `is_guarded`, replaces its changes and reply with an error if it exceeds the hard limit.
-  template <class F>
-  void run_bounded(bool is_guarded, F run) const {
-    if (!is_guarded)
-      return run();
-    const auto begin = out.bytes().size();
-    growth_guard guard(state);
-    run();
-    if (guard.try_commit())
-      return;
-    state.blocking = {};
-    out.truncate(begin);
-    throw command_error{std::string(hard_limit_error)};
-  }
-
   /// See watch_table.hpp.
   void assign_versions(arg_span keys) const {
     require_write();
@@ -287,6 +305,43 @@ struct operation_executor {
   }
 };
 
+void begin_request(keyspace_state& state, bool may_write) {
+  state.replicated.reset();
+  state.local.reset();
+  state.is_out_of_memory = may_write && exceeds_maxmemory(state);
+}
+
+/// Returns the outcome of a blocking command.
+blocking_state end_request(keyspace_state& state) {
+  state.meter = {};
+  return std::exchange(state.blocking, {});
+}
+
+/// Executes a write, and replaces its scripts with their effects.
+void try_write(keyspace_state& state, cluster::database_index database, cluster::operation& op, reply& out) {
+  const auto* const single = std::get_if<cluster::run_command>(&op);
+  auto* const transaction = std::get_if<cluster::run_transaction>(&op);
+  if (single && runs_lua(single->command)) {
+    auto script = evaluate_script(state, database, *single);
+    append_script_reply(script, out);
+    op = std::move(script);
+  } else if (transaction && std::ranges::any_of(transaction->commands,
+                                                [](const auto& queued) { return runs_lua(queued.command); })) {
+    auto settings = changed_settings(state, transaction->settings);
+    op = evaluate_transaction(state, std::move(*transaction), out);
+    if (const auto* const evaluated = std::get_if<cluster::run_transaction>(&op); // it was not aborted
+        evaluated && may_change_settings(state, evaluated->caller.user))
+      state.use_settings(std::move(settings));
+  } else {
+    try {
+      std::visit(operation_executor{state, database, execution::trial, out}, op);
+    } catch (const command_error& error) {
+      if (error.is_over_limit) // any other error recurs when the entry is applied
+        throw;
+    }
+  }
+}
+
 } // namespace
 
 bool is_read_only(const cluster::operation& op) {
@@ -300,52 +355,54 @@ bool is_read_only(const cluster::operation& op) {
   return std::holds_alternative<cluster::get_settings>(op);
 }
 
-bool needs_evaluation(const cluster::operation& op) {
-  if (const auto* const transaction = std::get_if<cluster::run_transaction>(&op))
-    return std::ranges::any_of(transaction->commands, [](const auto& queued) {
-      return !queued.evaluated && runs_lua(queued.command);
-    });
-  const auto* const single = std::get_if<cluster::run_command>(&op);
-  return single && runs_lua(single->command) && !is_read_only(op);
-}
-
 cluster::operation evaluate_operation(keyspace_state& state, cluster::database_index database,
-                                      cluster::operation op) {
-  state.replicated.reset(state.limits);
-  state.local.reset(state.limits);
-  state.is_out_of_memory = exceeds_maxmemory(state);
-  auto settings = state.settings;
+                                      cluster::operation op, cluster::disk_level disk) {
+  begin_request(state, true);
+  const auto limits = state.limits; // a transaction can change them, for the requests after it
+  const std::uint64_t bytes_before = used_bytes(state);
+  constexpr std::size_t max_effects_on_low_disk = 1 << 20;
+  const auto request_bytes = cluster::size_of(op);
+  const auto key_bytes_before = key_bytes(state);
+  savepoint before(state);
+  state.meter = meter(state.shared.gauges, limits, limits.maxmemory - std::min(limits.maxmemory, bytes_before));
+  reply out;
+  out.set_limit(limits.reply_bytes);
   try {
-    if (const auto* const transaction = std::get_if<cluster::run_transaction>(&op))
-      settings = changed_settings(state, transaction->settings);
+    state.meter.check(); // starts its clock
+    try_write(state, database, op, out);
+    check_trial(state, out);
+    if (const std::uint64_t bytes = used_bytes(state); bytes > bytes_before) {
+      state.meter.check_data_growth(bytes - bytes_before);
+      if (limits.maxmemory > 0 && bytes > limits.maxmemory + limits.memory_bytes)
+        throw command_error{std::string(hard_limit_error)};
+      if (disk != cluster::disk_level::ok && key_bytes(state) > key_bytes_before)
+        throw command_error{std::string(no_space_error(disk))};
+    }
+    // A short script can have large effects, for which the leader has not reserved any space.
+    if (disk != cluster::disk_level::ok && cluster::size_of(op) > request_bytes + max_effects_on_low_disk)
+      throw command_error{std::string(no_space_error(disk))};
+    before.release();
   } catch (const command_error& error) {
-    return script_error(error.message);
+    op = script_error(error.message);
   }
-  growth_guard guard(state);
-  if (auto* const transaction = std::get_if<cluster::run_transaction>(&op))
-    op = evaluate_transaction(state, std::move(*transaction));
-  else
-    op = evaluate_command(state, database, std::get<cluster::run_command>(op));
-  if (!guard.try_commit())
-    op = script_error(hard_limit_error);
+  end_request(state);
   state.denials.clear(); // they are reported when the entry is applied
-  if (const auto* const transaction = std::get_if<cluster::run_transaction>(&op); // it was not aborted
-      transaction && may_change_settings(state, transaction->caller.user))
-    state.use_settings(std::move(settings));
   return op;
 }
 
 blocking_state execute_operation(keyspace_state& state, cluster::database_index database,
                                  const cluster::operation& op, bool may_write, reply& out) {
-  state.replicated.reset(state.limits);
-  state.local.reset(state.limits);
-  state.is_out_of_memory = may_write && exceeds_maxmemory(state);
+  begin_request(state, may_write);
+  if (may_write)
+    out.set_limit(SIZE_MAX); // the write is cheap, or its trial has built this reply
+  else
+    start_read_limits(state, out);
   try {
-    std::visit(operation_executor{state, database, may_write, out}, op);
+    std::visit(operation_executor{state, database, may_write ? execution::apply : execution::read, out}, op);
   } catch (const command_error& error) {
     out.error(error.message);
   }
-  return std::exchange(state.blocking, {});
+  return end_request(state);
 }
 
 bool reads_expiring_key(const keyspace_state& state, cluster::database_index database,

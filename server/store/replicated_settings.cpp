@@ -23,6 +23,22 @@ const named_limit* find_limit(std::string_view name) {
   return limit == std::end(named_limits) ? nullptr : limit;
 }
 
+void replicated_settings::set_node_memory(std::uint64_t bytes) {
+  node_memory_ = bytes;
+  const auto defaults = default_limits_for(bytes);
+  for (const auto& limit : named_limits)
+    if (!values_.contains(limit.name))
+      limits_.*limit.value = defaults.*limit.value;
+}
+
+replicated_settings::value_map replicated_settings::effective_values() const {
+  auto effective = values_;
+  if (node_memory_ > 0)
+    for (const auto& limit : named_limits)
+      effective.emplace(limit.name, std::to_string(limits_.*limit.value));
+  return effective;
+}
+
 bool replicated_settings::set(std::string_view name, std::string_view value) {
   if (std::max(name.size(), value.size()) > max_text_bytes ||
       (values_.size() == max_count && !values_.contains(name)))
@@ -32,6 +48,11 @@ bool replicated_settings::set(std::string_view name, std::string_view value) {
     if (!number || std::cmp_less(*number, limit->min_value) || std::cmp_greater(*number, limit->max_value))
       return false;
     limits_.*limit->value = static_cast<std::uint64_t>(*number);
+  } else if (name == node_memory_setting) {
+    const auto bytes = parse_integer(value);
+    if (!bytes || *bytes <= 0)
+      return false;
+    set_node_memory(static_cast<std::uint64_t>(*bytes));
   } else if (name == keyspace_events_setting) {
     const auto classes = parse_event_classes(value);
     if (!classes)

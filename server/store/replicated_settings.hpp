@@ -1,7 +1,7 @@
 #pragma once
 // The cluster-wide settings. See docs/decisions/0026-topologies-and-settings.md.
 
-#include "server/store/budget.hpp"
+#include "server/store/meter.hpp"
 #include "server/store/result.hpp"
 
 #include <map>
@@ -15,6 +15,9 @@ namespace troupe::store {
 inline constexpr std::string_view keyspace_events_setting = "notify-keyspace-events";
 /// Changes the user `default` instead of being kept. The value is a password hash, or empty for `nopass`.
 inline constexpr std::string_view default_password_setting = "requirepass";
+/// The memory of the smallest node, in bytes. The leader sets it, and the limits that are not set follow from it.
+inline constexpr std::string_view node_memory_setting = "node-memory";
+
 /// The event classes in Redis's order. `A` is an alias for the first ten.
 inline constexpr std::string_view event_letters = "g$lshzxetdnKEm";
 inline constexpr std::string_view all_event_letters = event_letters.substr(0, 10);
@@ -38,11 +41,18 @@ class replicated_settings {
   bool set(std::string_view name, std::string_view value);
 
   const value_map& values() const { return values_; }
+  /// Also has the limits that follow from `node_memory_setting`.
+  value_map effective_values() const;
+  /// 0 if it is not set.
+  std::uint64_t node_memory() const { return node_memory_; }
   const apply_limits& limits() const { return limits_; }
   const event_classes& notifications() const { return notifications_; }
 
  private:
+  void set_node_memory(std::uint64_t bytes);
+
   value_map values_;
+  std::uint64_t node_memory_ = 0;
   apply_limits limits_;
   event_classes notifications_;
 };

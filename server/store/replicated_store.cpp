@@ -22,6 +22,8 @@ class store_writer final : public snapshot_writer {
     return keys_->write_chunk(out, bytes);
   }
 
+  bool is_abandoned() const override { return keys_->is_abandoned(); }
+
  private:
   std::string metadata_; ///< until it is written
   std::unique_ptr<snapshot_writer> keys_;
@@ -67,20 +69,25 @@ applied_entry replicated_store::apply(const raft::entry& entry,
           .is_checksum_requested = admin->is_checksum_requested};
 }
 
-client_request replicated_store::speculation::execute(const entry_stamp& entry, client_request write) {
+client_request replicated_store::speculation::execute(const entry_stamp& entry, client_request write, cluster::disk_level disk) {
   auto payload = cluster::decode_payload(write.command);
-  if (!payload || !needs_evaluation(payload->operation)) {
-    store_.apply({entry.term, entry.index, write, entry.time}, payload, {.needs_reply = false});
+  if (!payload || !payload->needs_trial) {
+    const raft::entry logged{entry.term, entry.index, write, entry.time};
+    heap_growth_ += store_.apply(logged, payload, {.needs_reply = false}).result.allocated_bytes;
     return write;
   }
   store_.cluster_.advance_time(entry.time);
   if (store_.cluster_.accept(payload->id)) {
-    payload->operation = store_.keyspace_.evaluate(entry, payload->database, std::move(payload->operation));
+    const auto heap_bytes = store_.keyspace_.state().shared.gauges.heap_bytes;
+    const auto before = heap_bytes();
+    payload->operation = store_.keyspace_.evaluate(entry, payload->database, std::move(payload->operation), disk);
+    heap_growth_ += static_cast<std::size_t>(std::max<std::int64_t>(heap_bytes() - before, 0));
   } else {
     store_.keyspace_.advance_time(entry.time); // a skipped entry reclaims hash fields too
     payload->operation = script_error("ERR This entry is out of order in its session, and is skipped");
   }
-  payload->needs_evaluation = false;
+  payload->needs_trial = false;
+  payload->tolerated = cluster::disk_level::exhausted;
   return {std::move(write.id), cluster::encode_payload(*payload)};
 }
 

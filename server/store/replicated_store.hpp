@@ -48,6 +48,10 @@ class replicated_store final : public snapshottable {
   /// See `keyspace::set_script_host`.
   void set_script_host(script_host& host) { keyspace_.set_script_host(host); }
 
+  /// See the same functions of `keyspace`.
+  void set_gauges(const resource_gauges& gauges) { keyspace_.set_gauges(gauges); }
+  void set_min_view_allowance(std::size_t bytes) { keyspace_.set_min_view_allowance(bytes); }
+
   const cluster::cluster_state& cluster() const { return cluster_; }
   const store::keyspace& keyspace() const { return keyspace_; }
 
@@ -61,7 +65,9 @@ class replicated_store final : public snapshottable {
   /// See `keyspace::discard_keys` and `keyspace::free_step`.
   void discard_keys() { keyspace_.discard_keys(); }
   bool free_step() { return keyspace_.free_step(); }
-  void lazy_free(item_table view) { keyspace_.lazy_free(std::move(view)); }
+  
+  /// See `keyspace::open_view`.
+  std::unique_ptr<keyspace_view> open_view() { return keyspace_.open_view(); }
   /// Like `troupe::checksum`, for callers with read-only access.
   std::uint64_t checksum() const;
 
@@ -81,13 +87,18 @@ class replicated_store::speculation {
   speculation& operator=(const speculation&) = delete;
 
   /// Executes a write as the next entry. Returns the request to append at exactly that position, in which
-  /// scripts are replaced with their effects.
-  client_request execute(const entry_stamp& entry, client_request write);
+  /// scripts are replaced with their effects. A write that fails its trial is replaced with its error.
+  client_request execute(const entry_stamp& entry, client_request write,
+                         cluster::disk_level disk = cluster::disk_level::ok);
+
+  /// About how much memory the writes so far hold, their undo log included.
+  std::size_t heap_growth() const { return heap_growth_; }
 
  private:
   replicated_store& store_;
   cluster::cluster_state cluster_;
   savepoint savepoint_;
+  std::size_t heap_growth_ = 0;
 };
 
 } // namespace troupe::store

@@ -23,9 +23,10 @@ bool reply::end_command(std::size_t offset) {
   max_size_ = SIZE_MAX;
   if (!has_overflowed_)
     return true;
+  has_lost_output_ = true;
   wasted_bytes_ += buffer_.size() - offset;
   truncate(offset);
-  error(fmt::format("ERR reply exceeds max-reply-size ({} bytes); the command was executed", limit_));
+  error(fmt::format("ERR reply exceeds max-reply-size ({} bytes)", limit_));
   return false;
 }
 

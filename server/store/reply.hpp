@@ -17,7 +17,7 @@ class reply {
 
   /// What happens to a command whose reply exceeds the limit.
   enum class on_overflow : unsigned char {
-    finish, ///< it runs to completion, because it may write
+    finish, ///< it runs to completion: no exception may pass through Lua
     abort,  ///< `too_large` is thrown
   };
   struct too_large {};
@@ -63,8 +63,11 @@ class reply {
   /// Declares that at least `bytes` bytes follow. Returns whether they will be stored.
   bool expect(std::size_t bytes);
 
-  /// Whether further output is dropped. This is node-local: it must not influence writes or their budget.
+  /// Whether further output is dropped. This is node-local: it must not influence writes.
   bool is_full() const { return is_discarded_ || has_overflowed_; }
+  /// Whether the reply of any command has exceeded the limit.
+  bool has_lost_output() const { return has_lost_output_; }
+
   const std::string& bytes() const { return buffer_; }
   /// Moves the bytes out, without much spare capacity: client output is accounted by size.
   std::string take();
@@ -80,6 +83,7 @@ class reply {
   std::size_t wasted_bytes_ = 0;    ///< stored, then replaced with the overflow error
   on_overflow action_ = on_overflow::finish;
   bool has_overflowed_ = false;
+  bool has_lost_output_ = false;
   bool is_discarded_ = false;
 };
 

@@ -101,7 +101,6 @@ inline const event_classes all_event_classes = event_classes().set();
 /// What this node wants from an operation. The options differ between nodes, so they never affect the state.
 struct output_options {
   bool needs_reply = true; ///< false if no client of this node is waiting
-  std::size_t max_reply_bytes = reply::default_limit;
   bool wants_key_ready = false;
   event_classes notifications{};
   bool wants_modified_keys = false;
@@ -125,8 +124,8 @@ struct result {
   /// keep their original meaning. Otherwise empty.
   troupe::command resolved{};
   std::vector<event> events{}; ///< in the order of occurrence
-  std::size_t allocated_bytes =
-      0; ///< by a write, without subtracting what it freed; an estimate for this node
+  /// What a write has added to the data, or made this node keep for views and savepoints if that is more.
+  std::size_t allocated_bytes = 0;
   std::vector<cluster::access_denied> denials{};
 };
 

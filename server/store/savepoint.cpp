@@ -21,18 +21,13 @@ savepoint::~savepoint() {
   auto& undo = state_.shared.undo;
   undo.base_version_ = enclosing_version_;
   is_released_ ? merge_into_enclosing() : roll_back();
-  constexpr std::size_t max_retained_records = 4'096;
-  if (!undo.is_active() &&
-      (undo.records_.capacity() > max_retained_records || !undo.changed_in_place_.empty()))
+  if (!undo.is_active() && !undo.changed_in_place_.empty())
     undo = {};
 }
 
 void savepoint::roll_back() {
   auto& databases = state_.databases;
   const overloaded revert{
-      [&](undo_log::moved_string& change) {
-        databases[change.database].undo(change, databases[change.target_database]);
-      },
       [&](undo_log::swapped_databases& change) {
         databases[change.database].swap_contents(databases[change.other]);
       },

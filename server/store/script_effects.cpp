@@ -36,7 +36,6 @@ void apply_effect(keyspace_state& state, const cluster::script_effect& effect) {
   const overloaded apply{
       [&](const cluster::replay_command& write) {
         request_context context;
-        context.budget = budget::unlimited();
         reply ignored;
         ignored.discard();
         execute_effect(state, write.database, write.command.args(), context, ignored);
@@ -61,7 +60,6 @@ script_request::script_request(keyspace_state& state, cluster::command_report re
     : state_(state), bytes_left_(state.limits.script_effect_bytes -
                                  std::min<std::size_t>(reserved_bytes, state.limits.script_effect_bytes)),
       report_(report) {
-  context_.reset(state.limits);
   context_.is_script = true;
   state_.running_request = this;
   host().begin_request();
@@ -86,7 +84,7 @@ cluster::script_effects script_request::evaluate(std::size_t database, arg_span 
     return {std::move(effects), out.take()};
   }
   bytes_left_ = bytes_before;
-  return exceeded == exceeded_limit::budget ? cluster::script_effects{{}, out.take()}
+  return exceeded == exceeded_limit::request ? cluster::script_effects{{}, out.take()}
                                             : script_error(limit_error(state_.limits, script_effects_limit));
 }
 
@@ -142,7 +140,7 @@ std::uint64_t script_request::next_random_seed() {
 
 void script_request::reserve(std::size_t bytes) {
   if (bytes > bytes_left_)
-    context_.budget.reject(script_effects_limit);
+    throw_limit_error(state_.limits, script_effects_limit);
   bytes_left_ -= bytes;
 }
 

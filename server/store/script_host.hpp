@@ -15,6 +15,9 @@ inline cluster::script_kind kind_of_script(lua::arg_span command) {
   return is_function ? cluster::script_kind::function : cluster::script_kind::script;
 }
 
+/// A step is about 5 ns of work. This is the cost of a command, and of each element that it visits.
+inline constexpr std::uint64_t element_steps = 20;
+
 class script_host {
  public:
   struct progress {
@@ -25,9 +28,12 @@ class script_host {
   /// Enclose the scripts of one command or transaction, which share a timeout.
   virtual void begin_request() = 0;
   virtual void end_request() = 0;
+  /// Tells whether the interpreter runs, as opposed to a command. Only then is a lack of polls a stall.
+  virtual void set_in_lua(bool) {}
+
   /// Called frequently while Lua runs. Must not use the keyspace.
   /// @param command  such as `EVAL script 0`
-  /// @param steps  the work since the last call; see budget.hpp
+  /// @param steps  the work since the last call; see `element_steps`
   virtual progress poll(lua::arg_span command, std::uint64_t steps) = 0;
   virtual void log(lua::log_level level, std::string_view message) = 0;
   /// The text of INFO.

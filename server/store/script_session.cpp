@@ -119,6 +119,13 @@ script_session::script_session(const command_context& ctx, script_permissions pe
       database_(ctx.db_index()), may_write_(permissions.may_write),
       denies_growth_(state_.is_out_of_memory && permissions.on_oom != oom_policy::allow) {
   request_.context().restricted_user = state_.replicated.restricted_user;
+  state_.meter.pause();
+  host().set_in_lua(true);
+}
+
+script_session::~script_session() {
+  host().set_in_lua(false);
+  state_.meter.resume();
 }
 
 void script_session::call(arg_span args, reply& out) {
@@ -137,7 +144,7 @@ void script_session::call(arg_span args, reply& out) {
                                                : command_error{"ERR Unknown command called from script"};
     }
   } catch (const command_error& error) {
-    if (error.is_over_budget)
+    if (error.is_over_limit)
       abort_error_ = error.message;
     out.truncate(0);
     out.error(error.message);
@@ -176,26 +183,58 @@ std::optional<bool> script_session::is_permitted(arg_span args) const {
 }
 
 void script_session::execute_in_store(const command_info& info, arg_span args, reply& out) {
-  auto& context = request_.context();
   std::size_t argument_bytes = 0; // one Lua string can be passed thousands of times
   for (const auto arg : args)
     argument_bytes += arg.size();
   if (argument_bytes > memory_limit())
-    context.budget.reject(script_memory_limit);
+    throw_limit_error(state_.limits, script_memory_limit);
   out.set_limit(memory_limit());
-  const auto budget_before = context.budget;
-  const auto exceeded = changes_state(info) ? request_.execute_write(database_, args, out)
-                                            : execute(state_, database_, args, false, context, out);
-  command_steps_ += element_steps + budget_before.steps_left() - context.budget.steps_left();
-  // Only the writes add up, because every node repeats them. The timeout bounds the reads.
-  if (!changes_state(info))
-    context.budget = budget_before;
-  if (exceeded == exceeded_limit::reply_limit)
-    context.budget.reject(script_memory_limit);
-  if (exceeded == exceeded_limit::budget) {
+  const auto exceeded = execute_metered(info, args, out);
+  if (exceeded == exceeded_limit::reply_size)
+    throw_limit_error(state_.limits, script_memory_limit);
+  if (exceeded == exceeded_limit::request) {
     std::string_view error = out.bytes();
     throw command_error{std::string(next_token(error).value().text), true};
   }
+}
+
+/// Only the writes add up, because every node repeats them. The script's timeout bounds its reads.
+exceeded_limit script_session::execute_metered(const command_info& info, arg_span args, reply& out) {
+  /// Leaves Lua for the duration of one command.
+  class command_scope {
+   public:
+    command_scope(script_session& session, bool is_write) : session_(session), meter_(session.state_.meter) {
+      if (is_write)
+        meter_.resume();
+      else
+        paused_ = std::exchange(meter_, meter(session.state_.shared.gauges, session.state_.limits));
+      polls_before_ = meter_.polls();
+      session_.host().set_in_lua(false);
+    }
+    command_scope(const command_scope&) = delete;
+    command_scope& operator=(const command_scope&) = delete;
+    ~command_scope() {
+      session_.host().set_in_lua(true);
+      session_.command_steps_ += element_steps * (1 + meter_.polls() - polls_before_);
+      if (paused_)
+        meter_ = *paused_;
+      else
+        meter_.pause();
+    }
+
+   private:
+    script_session& session_;
+    meter& meter_;
+    std::optional<meter> paused_;
+    std::uint64_t polls_before_ = 0;
+  };
+
+  const command_scope scope(*this, changes_state(info));
+  if (!changes_state(info))
+    return execute(state_, database_, args, false, request_.context(), out);
+  const auto exceeded = request_.execute_write(database_, args, out);
+  state_.meter.check();
+  return exceeded;
 }
 
 bool script_session::should_abort(std::uint64_t steps) {
@@ -216,7 +255,7 @@ void script_session::check_finished(lua::run_status status) const {
   if (!abort_error_.empty())
     throw command_error{abort_error_, true};
   if (status != lua::run_status::finished)
-    request_.context().budget.reject(script_memory_limit);
+    throw_limit_error(state_.limits, script_memory_limit);
 }
 
 void check_numkeys(const command_context& ctx) {

@@ -12,11 +12,15 @@ struct script_permissions {
   oom_policy on_oom = oom_policy::allow;
 };
 
-/// The environment of one script run, which acts like a connection of its own.
+/// The environment of one script run, which acts like a connection of its own. It pauses the request's meter,
+/// except for the script's writes.
 class script_session final : public lua::environment {
  public:
   /// Precondition: a `script_request` exists.
   explicit script_session(const command_context& ctx, script_permissions permissions = {});
+  ~script_session();
+  script_session(const script_session&) = delete;
+  script_session& operator=(const script_session&) = delete;
 
   void call(arg_span args, reply& out) override;
   std::optional<bool> is_permitted(arg_span args) const override;
@@ -39,6 +43,7 @@ class script_session final : public lua::environment {
   void check_allowed(const command_info& info, arg_span args);
   void authorize(const command_info& info, arg_span args);
   void execute_in_store(const command_info& info, arg_span args, reply& out);
+  exceeded_limit execute_metered(const command_info& info, arg_span args, reply& out);
 
   keyspace_state& state_;
   script_request& request_;

@@ -39,15 +39,13 @@ void write_library(std::string& out, std::string_view name, const function_libra
 
 } // namespace
 
-snapshot_serializer::snapshot_serializer(const keyspace_state& state)
+snapshot_serializer::snapshot_serializer(const keyspace_state& state, std::unique_ptr<keyspace_view> keys)
     : now_(state.shared.now), last_version_(state.shared.last_version), users_(state.users),
+      keys_(keys ? std::move(keys) : std::make_unique<keyspace_view>(state.databases)),
       scripts_(state.scripts.all()), libraries_(state.libraries.all()),
       markers_(state.shared.watches.markers()), settings_(state.settings) {
-  for (const auto& database : state.databases) {
-    tables_.push_back(database.items());
+  for (const auto& database : state.databases) 
     touched_versions_.push_back(database.touched_version());
-  }
-  next_ = tables_[0].begin();
 }
 
 bool snapshot_serializer::write_chunk(std::string& out, std::size_t bytes) {
@@ -66,13 +64,10 @@ bool snapshot_serializer::write_chunk(std::string& out, std::size_t bytes) {
     if (value_) {
       if (value_->visit([&](const auto& val) { return write_chunk(val, out, end); }))
         value_ = nullptr;
-    } else if (next_ != tables_[database_].end()) {
+    } else if (const auto* const entry = keys_->next()) {
       // All nodes reclaim a hash with field TTLs at the same entry, so it is included even if it has expired.
-      if (next_->value->expires_at > now_ || has_field_expiries(*next_->value))
-        begin_item(out);
-      ++next_;
-    } else if (database_ + 1 < tables_.size()) {
-      next_ = tables_[++database_].begin();
+      if (entry->value->expires_at > now_ || has_field_expiries(*entry->value))
+        begin_item(*entry, out);
     } else if (next_script_ < scripts_.size()) {
       const auto& [sha1, script] = scripts_.at(next_script_++);
       write_text(out, "script");
@@ -112,14 +107,14 @@ void snapshot_serializer::write_touched_versions(std::string& out) const {
     }
 }
 
-void snapshot_serializer::begin_item(std::string& out) {
-  const auto& stored = *next_->value;
+void snapshot_serializer::begin_item(const item_table::entry& entry, std::string& out) {
+  const auto& stored = *entry.value;
   write_text(out, type_name(stored.value));
-  write_number(out, database_);
+  write_number(out, keys_->database_index());
   write_number(out, stored.version);
   write_number(out,
                stored.expires_at == max_wall_time ? 0 : static_cast<std::uint64_t>(stored.expires_at.ms));
-  write_text(out, next_->key.view());
+  write_text(out, entry.key.view());
   value_ = &stored.value;
   offset_ = 0;
 }
@@ -162,11 +157,6 @@ bool snapshot_serializer::write_chunk(const Collection& collection, std::string&
     collection.write(offset_++, out);
   while (offset_ < collection.size() && out.size() < end);
   return offset_ == collection.size();
-}
-
-void snapshot_serializer::release(lazy_free_queue& queue) {
-  for (auto& items : tables_)
-    queue.add(std::move(items));
 }
 
 } // namespace troupe::store

@@ -3,11 +3,13 @@
 
 #include "server/store/hash_expiry_index.hpp"
 #include "server/store/lazy_free.hpp"
+#include "server/store/types/boxed.hpp"
 
 #include <optional>
 #include <unordered_set>
 #include <variant>
 #include <vector>
+#include <deque>
 
 namespace troupe::store {
 
@@ -32,28 +34,24 @@ class undo_log {
     std::size_t offset;
     std::string bytes;
   };
-  /// A large string was renamed, or moved to another database.
-  struct moved_string {
-    std::size_t database;
-    hashed_key key;
-    std::uint64_t version;
-    std::size_t target_database;
-    hashed_key target_key;
-  };
   struct flushed_database {
+    struct contents {
+      item_table items;
+      expire_index expires;
+      hash_expiry_index hash_expires;
+      expiring_bytes expiring;
+      std::size_t bytes;
+    };
     std::size_t database;
-    item_table items;
-    expire_index expires;
-    hash_expiry_index hash_expires;
-    expiring_bytes expiring;
-    std::size_t bytes;
+    boxed<contents> old; ///< inline, it would double the size of every record
   };
+
   struct swapped_databases {
     std::size_t database;
     std::size_t other;
   };
   using record =
-      std::variant<replaced_item, patched_string, moved_string, flushed_database, swapped_databases>;
+      std::variant<replaced_item, patched_string, flushed_database, swapped_databases>;
 
   /// Whether a savepoint exists.
   bool is_active() const { return base_version_.has_value(); }
@@ -62,7 +60,7 @@ class undo_log {
   bool protects(const item& data) const {
     return is_active() && (data.version <= *base_version_ || changed_in_place_.contains(data.version));
   }
-  /// Whether a change to this item needs a `patched_string` or `moved_string`.
+  /// Whether a change to this item needs a `patched_string`.
   bool protects_in_place(const item& data) const {
     const auto* const bytes = data.value.as<byte_string>();
     return bytes && bytes->size() >= min_large_string_bytes && protects(data);
@@ -84,7 +82,7 @@ class undo_log {
 
   static constexpr std::size_t min_large_string_bytes = 256;
 
-  std::vector<record> records_;
+  std::deque<record> records_; ///< grows without a large allocation, which no meter would be told of
   std::optional<std::uint64_t> base_version_; ///< the highest item version at the innermost savepoint
   std::unordered_set<std::uint64_t> changed_in_place_; ///< item versions
 };

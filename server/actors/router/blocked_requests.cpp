@@ -107,7 +107,8 @@ void blocked_requests::block(waiter& request, instant now) {
 }
 
 void blocked_requests::finish(waiter& request, store::result result) {
-  responses_.add_result(request.key, std::move(result));
+  using enum response_builder::reply_kind;
+  responses_.add_result(request.key, std::move(result), changes_state(*request.info) ? write : read);
   remove(request);
 }
 

@@ -3,6 +3,8 @@
 #include "server/cluster/session.hpp"
 #include "server/store/operations.hpp"
 
+#include <fmt/format.h>
+
 namespace troupe::actors {
 
 namespace {
@@ -24,8 +26,7 @@ std::string_view no_effect_error(const router_context& context) {
 
 } // namespace
 
-client_service::client_service(router_context& context, timekeeper& time)
-    : context_(context), time_(time), responses_(context.setup.options),
+client_service::client_service(router_context& context, timekeeper& time, const disk_monitor& disk) : context_(context), time_(time), disk_(disk), responses_(context.setup.options),
       blocked_(context.state.keyspace(), responses_), writes_(context),
       reads_(cluster::initial_request_id(context.setup.session)) {}
 
@@ -43,7 +44,6 @@ void client_service::configure(const redis::router_settings& settings) {
 
 store::output_options client_service::output_options(bool needs_reply) const {
   return {needs_reply,
-          settings_.max_reply_bytes,
           !blocked_.is_empty(),
           replicated_settings()->notifications(),
           settings_.wants_modified_keys,
@@ -60,8 +60,10 @@ void client_service::submit(cluster::store_request request, instant now) {
 
 void client_service::start(cluster::store_request request, instant now) {
   if (!server_state_machine::is_read(request.operation)) {
-    const bool needs_evaluation = store::needs_evaluation(request.operation);
-    return writes_.outbox().add(std::move(request), now, needs_evaluation);
+    const auto kind = store::classify_write(request.operation);
+    if (const auto level = disk_.cluster_level(); level > kind.tolerated)
+      return complete(request, {fmt::format("-{}\r\n", no_space_error(level))});
+    return writes_.outbox().add(std::move(request), now, kind);
   }
   if (auto* earlier = writes_.outbox().last_write_of(request.key.client))
     earlier->reads.push_back(std::move(request));
@@ -86,7 +88,7 @@ bool client_service::advance() {
   return !attempts.empty();
 }
 
-void client_service::complete(const cluster::store_request& request, store::result result) {
+void client_service::complete(const cluster::store_request& request, store::result result, response_builder::reply_kind kind) {
   if (request.needs_status)
     responses_.request_status();
   if (blocked_.contains(request.key))
@@ -94,7 +96,7 @@ void client_service::complete(const cluster::store_request& request, store::resu
   else if (exports_.contains(request.key))
     exports_.on_read(request.key, std::move(result.reply));
   else
-    responses_.add_result(request.key, std::move(result));
+    responses_.add_result(request.key, std::move(result), kind);
 }
 
 void client_service::on_leader_changed() {
@@ -189,7 +191,7 @@ applied_entry client_service::apply(const raft::entry& entry) {
   blocked_.on_events(applied.result.events);
   auto write = is_local ? writes_.on_applied(payload->id.sequence, applied.is_skipped) : std::nullopt;
   if (write && !write->timed_out)
-    complete(write->request, std::move(applied.result));
+    complete(write->request, std::move(applied.result), response_builder::reply_kind::write);
   else
     responses_.add_events(applied.result.events);
   if (write) {

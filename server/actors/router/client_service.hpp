@@ -6,6 +6,7 @@
 #include "server/actors/router/timekeeper.hpp"
 #include "server/actors/router/write_forwarder.hpp"
 #include "server/cluster/read_queue.hpp"
+#include "server/actors/router/disk_monitor.hpp"
 
 namespace troupe::actors {
 
@@ -14,7 +15,7 @@ namespace troupe::actors {
 /// Clients stay connected across leader changes, and their commands execute exactly once and in order.
 class client_service {
  public:
-  client_service(router_context& context, timekeeper& time);
+  client_service(router_context& context, timekeeper& time, const disk_monitor& disk);
 
   response_builder& responses() { return responses_; }
   blocked_requests& blocked() { return blocked_; }
@@ -67,11 +68,12 @@ class client_service {
   store::output_options output_options(bool needs_reply) const;
 
   void publish_users();
-  void complete(const cluster::store_request& request, store::result result);
+  void complete(const cluster::store_request& request, store::result result, response_builder::reply_kind kind = response_builder::reply_kind::read);
   void fail(cluster::outbox::write pending, bool may_take_effect);
 
   router_context& context_;
   timekeeper& time_;
+  const disk_monitor& disk_;
   redis::router_settings settings_;
   response_builder responses_;
   blocked_requests blocked_;

@@ -20,6 +20,7 @@ std::string client_host(const cluster::status_report& report, std::string_view p
 
 cluster_monitor::cluster_monitor(const router_context& context) : context_(context) {
   const auto& advertised = context.setup.advertised;
+  local_report_.memory_limit = context.setup.options.memory_limit;
   local_report_.client_host = advertised.clients.host;
   local_report_.client_port = advertised.clients.port;
   local_report_.sentinel_port = advertised.sentinel_port;
@@ -92,7 +93,7 @@ redis::node_stats cluster_monitor::node_stats() const {
   stats.scripts = keyspace.state().scripts.all().size();
   stats.libraries = keyspace.state().libraries.all().size();
   stats.functions = keyspace.state().libraries.function_count();
-  stats.is_snapshotting = context_.state.is_snapshotting();
+  stats.is_snapshotting = local_report_.is_snapshotting;
   stats.used_memory = keyspace.used_bytes();
   stats.script_memory = keyspace.state().scripts.used_bytes() + keyspace.state().libraries.used_bytes();
   stats.lazy_free_objects = keyspace.state().shared.lazy_free.size();
@@ -220,6 +221,28 @@ void cluster_monitor::on_report(replica_id from, const std::string& address,
 bool cluster_monitor::is_reachable(replica_id id) const {
   const auto peer = peers_.find(id);
   return peer != peers_.end() && is_reachable(peer->second);
+}
+
+bool cluster_monitor::is_peer_snapshotting() const {
+  return std::ranges::any_of(peers_, [this](const auto& peer) {
+    return peer.second.report.is_snapshotting && is_reachable(peer.second);
+  });
+}
+
+/// An absent member keeps its last report. If this node has none, the member may be the smallest, so the setting
+/// can only fall.
+std::optional<std::uint64_t> cluster_monitor::node_memory_update() const {
+  const auto current = context_.state.keyspace().state().settings->node_memory();
+  auto smallest = UINT64_MAX;
+  for (const auto& node : context_.state.cluster().members()) {
+    const auto peer = peers_.find(node.id);
+    const auto bytes = node.id == context_.self() ? local_report_.memory_limit
+                       : peer != peers_.end()     ? peer->second.report.memory_limit
+                                                  : current;
+    if (bytes > 0)
+      smallest = std::min(smallest, bytes);
+  }
+  return smallest > INT64_MAX || smallest == current ? std::nullopt : std::optional(smallest);
 }
 
 void cluster_monitor::on_leader_changed() {

@@ -35,7 +35,15 @@ class cluster_monitor {
   void on_report(replica_id from, const std::string& address, const cluster::status_report& report);
   void on_checksum(replica_id from, const state_checksum& checksum) { checksums_[from] = checksum; }
   bool is_reachable(replica_id id) const;
+  bool is_peer_snapshotting() const;
   void on_leader_changed();
+  /// Returns whether this is a change.
+  bool set_snapshotting(bool is_active) { return std::exchange(local_report_.is_snapshotting, is_active) != is_active; }
+  void set_disk_available(std::uint64_t bytes) { local_report_.disk_available = bytes; }
+
+  /// The memory of the smallest member, if the cluster's `node-memory` should change to it.
+  std::optional<std::uint64_t> node_memory_update() const;
+
   void set_loading(bool is_loading) { local_report_.is_loading = is_loading; }
   /// Keeps the peer's last report.
   void mark_unreachable(replica_id id);

@@ -15,9 +15,9 @@ namespace {
 class rdb_reply final : public snapshot_writer {
  public:
   rdb_reply(router_context& context, const redis::export_request& request)
-      : state_(context.state), file_(state_.keyspace().state(), request.dialect,
+      : file_(context.state.keyspace().state(), request.dialect,
                                      request.is_functions_only ? store::rdb::file_contents::libraries
-                                                               : store::rdb::file_contents::all) {
+                                                               : store::rdb::file_contents::all, context.state.open_view()) {
     // The size is not known in advance, so the file ends with a mark. The mark is chosen when the view is
     // taken, so a client cannot put it into a value to truncate the file.
     constexpr std::size_t mark_bytes = 40;
@@ -28,12 +28,7 @@ class rdb_reply final : public snapshot_writer {
       prefix_ = fmt::format("+FULLRESYNC {} 0\r\n", store::to_lower(rng.hex_string(mark_bytes)));
     prefix_ += fmt::format("$EOF:{}\r\n", eof_mark_);
   }
-  rdb_reply(const rdb_reply&) = delete;
-  rdb_reply& operator=(const rdb_reply&) = delete;
-  ~rdb_reply() override {
-    for (auto& table : file_.release())
-      state_.lazy_free(std::move(table));
-  }
+  bool is_abandoned() const override { return file_.is_abandoned(); }
 
   /// Precondition: `out` is empty.
   bool write_chunk(std::string& out, std::size_t bytes) override {
@@ -46,7 +41,6 @@ class rdb_reply final : public snapshot_writer {
   }
 
  private:
-  server_state_machine& state_;
   store::rdb::file_writer file_;
   std::string prefix_; ///< until it is written
   std::string eof_mark_;
@@ -56,6 +50,8 @@ class rdb_reply final : public snapshot_writer {
 class backup_reply final : public snapshot_writer {
  public:
   explicit backup_reply(store::backup_view view) : view_(std::move(view)) {}
+
+  bool is_abandoned() const override { return view_.data->is_abandoned(); }
 
   bool write_chunk(std::string& out, std::size_t bytes) override {
     if (!std::exchange(has_header_, true))
@@ -127,6 +123,8 @@ void data_exports::step() {
 
 void data_exports::write_chunk(transfer& current) {
   constexpr std::size_t chunk_bytes = 128 << 10;
+  if (current.reply->is_abandoned())
+    return abort(current, "too much of the data has changed meanwhile, and its old version no longer fits into memory");
   const auto key = current.request.key;
   std::string bytes;
   bool is_last = false;

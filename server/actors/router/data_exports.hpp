@@ -13,7 +13,7 @@ namespace troupe::actors {
 /// linearizable. It produces one chunk for each `continue_export`.
 class data_exports {
  public:
-  /// Each view can keep a copy of everything that is written while it exists.
+  /// Each view can keep old data alive, up to its allowance.
   static constexpr std::size_t max_count = 2;
   /// How long a client may leave its output unread; `repl-timeout` in Redis.
   static constexpr duration stall_timeout = std::chrono::seconds(60);

@@ -1,17 +1,19 @@
 #include "server/actors/router/leader_service.hpp"
+#include "server/store/script_effects.hpp"
 
 namespace troupe::actors {
 
 namespace {
 
-/// Bounds the undo log of one batch.
+/// Ends a batch, whose entries and undo log all stay in memory until its end.
 constexpr std::size_t max_batch_bytes = 8 << 20;
 
 } // namespace
 
 void leader_service::on_leader_changed() {
   waiting_.clear();
-  waiting_scripts_ = 0;
+  waiting_trials_ = 0;
+  unapplied_bytes_ = 0;
   log_end_ = {};
   is_ready_ = false;
   deferred_.clear();
@@ -22,6 +24,8 @@ void leader_service::on_leader_changed() {
 void leader_service::advance() {
   try_become_ready();
   if (is_drained()) {
+    if (waiting_.empty()) // rejected proposals are never applied
+      unapplied_bytes_ = 0;
     time_.hold_expiry(!waiting_.empty());
     if (!waiting_.empty() && !context_.must_yield())
       evaluate_batch();
@@ -65,22 +69,34 @@ void leader_service::on_message(replica_id from, cluster::forward_request messag
       continue;
     if (verdict == cluster::admission_result::gap)
       return reject(from, message.round);
+    refuse_without_space(*header, write);
     time_.before_proposal(write);
-    enqueue({{from, message.round, std::move(header->id)}, std::move(write), header->needs_evaluation});
+    enqueue({{from, message.round, std::move(header->id)}, std::move(write), header->needs_trial});
   }
 }
 
+/// The write has a sequence number, so its error takes its place in the log. Most writes are refused before they
+/// get one, by their own node.
+void leader_service::refuse_without_space(cluster::payload_header& header, client_request& write) const {
+  const auto level = disk_.projected_level(unapplied_bytes_ + write.command.total_bytes());
+  if (level <= header.tolerated)
+    return;
+  write.command = cluster::encode_payload({header.id, 0, store::script_error(no_space_error(level))});
+  header.needs_trial = false;
+}
+
 void leader_service::enqueue(waiting_write write) {
-  if (waiting_.empty() && !write.needs_evaluation)
+  unapplied_bytes_ += write.request.command.total_bytes();
+  if (waiting_.empty() && !write.needs_trial)
     return propose(std::move(write.origin), std::move(write.request));
-  waiting_scripts_ += write.needs_evaluation ? 1 : 0;
+  waiting_trials_ += write.needs_trial ? 1 : 0;
   waiting_.push_back(std::move(write));
 }
 
 leader_service::waiting_write leader_service::take_waiting() {
   auto next = std::move(waiting_.front());
   waiting_.pop_front();
-  waiting_scripts_ -= next.needs_evaluation ? 1 : 0;
+  waiting_trials_ -= next.needs_trial ? 1 : 0;
   return next;
 }
 
@@ -96,18 +112,26 @@ void leader_service::evaluate_batch() {
   context_.output.proposals.base = base;
   std::size_t bytes = 0;
   auto index = base.index;
+  const auto started_at = context_.now();
+  const auto busy_before = context_.busy_time;
   auto speculation = state.speculate();
   do {
     auto next = take_waiting();
     index = index + 1;
-    auto evaluated = speculation.execute({index, base.term, base.time}, std::move(next.request));
+    const auto level = disk_.projected_level(unapplied_bytes_);
+    on_applied(next.request.command.total_bytes());
+    auto evaluated = speculation.execute({index, base.term, base.time}, std::move(next.request), level);
+    unapplied_bytes_ += evaluated.command.total_bytes();
+    context_.busy_time = busy_before + (context_.now() - started_at);
     bytes += evaluated.command.total_bytes();
     propose(std::move(next.origin), std::move(evaluated));
-  } while (waiting_scripts_ > 0 && bytes < max_batch_bytes && !context_.must_yield());
-  while (!waiting_.empty() && !waiting_.front().needs_evaluation) { // no script of this batch depends on them
+  } while (waiting_trials_ > 0 && bytes + speculation.heap_growth() < max_batch_bytes && !context_.must_yield());
+  while (!waiting_.empty() && !waiting_.front().needs_trial) { // no trial of this batch depends on them
     auto next = take_waiting();
     propose(std::move(next.origin), std::move(next.request));
   }
+  if (context_.busy_time - busy_before >= router_context::max_busy_time)
+    context_.last_busy_at = context_.now();
 }
 
 void leader_service::propose(pending_proposal origin, client_request write) {

@@ -1,9 +1,10 @@
 #pragma once
 // The leader's side of forwarding: proposes the writes of all nodes, and answers their ReadIndex requests.
-// Scripts are evaluated here, and proposed as their effects: see docs/decisions/0021-script-effects.md.
+// Scripts and expensive writes are tried here first: see docs/decisions/0021-script-effects.md and 0036-trials.md.
 
 #include "server/actors/router/timekeeper.hpp"
 #include "server/cluster/admission_filter.hpp"
+#include "server/actors/router/disk_monitor.hpp"
 
 #include <deque>
 #include <map>
@@ -12,11 +13,11 @@ namespace troupe::actors {
 
 class leader_service {
  public:
-  leader_service(router_context& context, timekeeper& time) : context_(context), time_(time) {}
+  leader_service(router_context& context, timekeeper& time, const disk_monitor& disk) : context_(context), time_(time), disk_(disk) {}
 
   /// Whether this node leads, has applied all earlier terms, and knows the time.
   bool is_ready() const { return is_ready_; }
-  bool has_waiting_scripts() const { return !waiting_.empty(); }
+  bool has_waiting_trials() const { return !waiting_.empty(); }
   void on_leader_changed();
   /// Becomes ready if possible, and proposes the writes that have waited. Call after each message.
   void advance();
@@ -24,6 +25,9 @@ class leader_service {
   /// Both do nothing unless this node is the leader. The sender retries when it learns of the new one.
   void on_message(replica_id from, cluster::forward_request message);
   void on_message(replica_id from, const cluster::read_index_request& request);
+
+  /// @param bytes  the size of an entry that has been applied
+  void on_applied(std::size_t bytes) { unapplied_bytes_ -= std::min(unapplied_bytes_, bytes); }
 
   void on_outcome(const raft::proposal_outcome& outcome);
   /// @param commit  the last index that Raft had sent to the router when it confirmed the read
@@ -46,7 +50,7 @@ class leader_service {
   struct waiting_write {
     pending_proposal origin;
     client_request request;
-    bool needs_evaluation = false;
+    bool needs_trial = false;
   };
 
   void try_become_ready();
@@ -55,17 +59,20 @@ class leader_service {
   waiting_write take_waiting();
   /// Whether the applied state is the state at the end of the log, as far as this router knows.
   bool is_drained() const;
+  void refuse_without_space(cluster::payload_header& header, client_request& write) const;
   void evaluate_batch();
   void propose(pending_proposal origin, client_request write);
   void reject(replica_id from, std::uint64_t round);
 
   router_context& context_;
   timekeeper& time_;
+  const disk_monitor& disk_;
   bool is_ready_ = false;
   cluster::admission_filter admission_;
   std::vector<std::pair<replica_id, cluster::forward_request>> deferred_; ///< received before it was ready
-  std::deque<waiting_write> waiting_; ///< begins with a script, or is empty
-  std::size_t waiting_scripts_ = 0;
+  std::deque<waiting_write> waiting_; ///< begins with a trial, or is empty
+  std::size_t waiting_trials_ = 0;
+  std::size_t unapplied_bytes_ = 0; ///< of the writes that are waiting or proposed
   log_index log_end_;                              ///< the highest index that Raft has reported in this term
   std::deque<pending_proposal> pending_proposals_; ///< awaiting an outcome from Raft
   std::map<replica_id, std::uint64_t> rejected_rounds_; ///< the last one of each node

@@ -28,9 +28,9 @@ void response_builder::add(redis::response response, std::size_t bytes) {
   responses_.push_back(std::move(response));
 }
 
-void response_builder::add_result(cluster::request_key key, store::result result) {
+void response_builder::add_result(cluster::request_key key, store::result result, reply_kind kind) {
   const bool has_client = key.client != 0;
-  const bool is_admitted = has_client && admit_reply(key.client, result.reply.size());
+  const bool is_admitted = has_client && (admit_reply(key.client, result.reply.size()) || kind == reply_kind::write);
   add_events(result.events, key, is_admitted);
   if (!has_client)
     return;
@@ -98,7 +98,7 @@ void response_builder::add_settings(const store::settings_ptr& current) {
   settings_ = current;
   redis::settings_changed changed;
   std::size_t bytes = 0;
-  for (const auto& [name, value] : current->values()) {
+  for (const auto& [name, value] : current->effective_values()) {
     changed.settings.push_back({name, value});
     bytes += sizeof(cluster::setting) + name.size() + value.size();
   }

@@ -19,8 +19,11 @@ class response_builder {
   bool has_room() const { return window_.has_credit() && !window_.would_use_half(bytes_); }
   void return_credit() { window_.return_credit(); }
 
+  /// The reply to a write is never dropped, because it may hold data that the write has removed.
+  enum class reply_kind : unsigned char { read, write };
+
   /// Adds the notifications and publications of `result`, and then its reply.
-  void add_result(cluster::request_key key, store::result result);
+  void add_result(cluster::request_key key, store::result result, reply_kind kind = reply_kind::read);
   /// Adds the notifications and publications of an operation that gets no reply here.
   void add_events(std::vector<store::event>& events) { add_events(events, {}, false); }
   /// Makes the clients that use CLIENT TRACKING drop their caches.

@@ -44,7 +44,9 @@ struct router_output {
 struct router_context {
   router_context(router_setup router_setup, const actors::host& node_host, std::function<instant()> clock)
       : setup(std::move(router_setup)), host(node_host), now(std::move(clock)),
-        state(setup.initial_members, setup.options.snapshots, setup.options.max_command_version) {}
+        state(setup.initial_members, setup.options.snapshots, setup.options.max_command_version) {
+    state.set_gauges(setup.options.gauges, setup.options.min_view_allowance);
+  }
 
   replica_id self() const { return setup.self.id; }
   bool has_leader() const { return soft_state.leader != no_replica; }
@@ -56,8 +58,9 @@ struct router_context {
   bool is_forming() const;
   /// How long a command waits while nothing commits, including the extension for high latency.
   duration request_timeout() const { return setup.options.request_timeout + timeout_extension; }
-  /// If so, further scripts and reads wait until the router has handled the messages in its mailbox.
-  bool must_yield() const { return script_time >= std::chrono::milliseconds(10); }
+  /// If so, further trials and reads wait until the router has handled the messages in its mailbox.
+  bool must_yield() const { return busy_time >= max_busy_time; }
+  static constexpr duration max_busy_time = std::chrono::milliseconds(10);
   /// Sends to the router of any node, including this one.
   void send(replica_id to, cluster::message message) {
     if (to == self())
@@ -84,7 +87,7 @@ struct router_context {
   bool is_restored = setup.options.is_restored; ///< until the cluster has a second voter
   duration timeout_extension{0};
   instant last_busy_at;    ///< when a slow script last delayed the requests, here or on the leader
-  duration script_time{0}; ///< spent in scripts since the last tick
+  duration busy_time{0}; ///< spent in scripts and trials since the last tick
   router_output output;
 };
 

@@ -17,12 +17,12 @@ constexpr std::size_t max_script_log_bytes = 64 << 10;
 void script_watchdog::begin_request() {
   const auto now = context_.now();
   current_ = {.started_at = now, .next_yield_at = now + script_yield_interval};
-  context_.setup.script->set_heartbeat(++heartbeats_);
 }
 
+void script_watchdog::set_in_lua(bool is_in_lua) { context_.setup.script->set_heartbeat(is_in_lua ? ++heartbeats_ : 0); }
+
 void script_watchdog::end_request() {
-  context_.setup.script->set_heartbeat(0);
-  context_.script_time += context_.now() - current_.started_at;
+  context_.busy_time += context_.now() - current_.started_at;
   if (current_.published == nullptr)
     return;
   context_.setup.script->clear();

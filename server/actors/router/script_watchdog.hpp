@@ -16,6 +16,7 @@ class script_watchdog final : public store::script_host {
 
   void begin_request() override;
   void end_request() override;
+  void set_in_lua(bool is_in_lua) override;
   progress poll(store::lua::arg_span command, std::uint64_t steps) override;
   void log(store::lua::log_level level, std::string_view message) override;
   std::string info(store::lua::arg_span sections) override;

@@ -10,6 +10,13 @@ namespace troupe::actors {
 
 using namespace std::chrono_literals;
 
+namespace {
+
+/// What one step of a snapshot serializes. With small keys, that takes about half a millisecond.
+constexpr std::size_t step_bytes = 16 << 10;
+
+} // namespace
+
 server_router::server_router(caf::actor_config& config, handles_ptr<server_handles> actors,
                              router_setup setup, host node_host)
     : actor_base(config, actor_kind::router, std::move(actors), std::move(node_host)),
@@ -35,6 +42,7 @@ server_router::behavior_type server_router::make_behavior() {
       handler<cluster::bootstrap_requested>(),
       handler<snapshot_tick>(),
       handler<snapshot_written>(),
+      handler<disk_space>(),
       [this](lease_expired) { clients_.set_lease(std::nullopt); },
       [this](timeouts_extended update) { context_.timeout_extension = update.extension; },
       [this](const storage_stats& stats) { monitor_.update(stats); },
@@ -48,6 +56,7 @@ server_router::behavior_type server_router::make_behavior() {
 // ---- from the client network
 
 void server_router::on_message(redis::request_batch& batch) {
+  has_had_requests_ = true;
   clients_.configure(batch.settings);
   const auto arrived_at = now();
   const overloaded dispatch{
@@ -71,6 +80,7 @@ void server_router::on_message(redis::request_batch& batch) {
       },
       [&](const redis::continue_export& request) { clients_.exports().resume(request.key); },
       [&](const redis::kill_request& request) { kills_.submit(request); },
+      [&](const redis::snapshot_request&) { snapshots_.request(); },
   };
   for (auto& request : batch.requests)
     std::visit(dispatch, request);
@@ -81,6 +91,9 @@ void server_router::on_message(const client_stats& stats) {
   for (auto& update : monitor_.address_updates())
     clients_.submit({{}, 0, std::move(update)}, now());
   init_settings();
+  update_node_memory();
+  if (const auto successor = disk_.successor(); successor != no_replica && context_.is_leader())
+    send(actors_->raft, transfer_leadership{successor});
   if (monitor_.take_checksum_request())
     clients_.submit({{}, 0, cluster::request_checksum{.takes_snapshot = false}}, now());
   if (auto reason = monitor_.checksum_mismatch(); !reason.empty())
@@ -91,17 +104,25 @@ void server_router::on_message(const client_stats& stats) {
   publish_members(); // the link must know the peers before it can send to them
   send(actors_->peers, broadcast_status{monitor_.make_report(stats), context_.state.last_checksum()});
   send(actors_->raft, storage_stats_request{});
+  send(actors_->log_store, disk_space_request{});
   report_progress();
   send(actors_->clients, status_update{make_status()});
 }
 
-duration server_router::script_timeout() const {
-  return std::chrono::milliseconds(context_.state.keyspace().state().settings->limits().script_time_ms);
+/// How long one request may keep this actor busy.
+duration server_router::max_pause() const {
+  const auto& limits = context_.state.keyspace().state().limits;
+  return std::chrono::milliseconds(std::max(limits.script_time_ms, limits.time_ms));
+}
+
+void server_router::update_node_memory() {
+  if (const auto bytes = leader_.is_ready() ? monitor_.node_memory_update() : std::nullopt)
+    clients_.submit({{}, 0, cluster::change_settings{{{std::string(store::node_memory_setting), std::to_string(*bytes)}}}}, now());
 }
 
 void server_router::report_progress() {
-  reported_script_timeout_ = script_timeout();
-  send(actors_->raft, raft::apply_progress{context_.state.applied(), reported_script_timeout_});
+  reported_max_pause_ = max_pause();
+  send(actors_->raft, raft::apply_progress{context_.state.applied(), reported_max_pause_});
 }
 
 /// Proposes the initial settings until the cluster has them all, and then warns of those that differ.
@@ -126,6 +147,12 @@ std::shared_ptr<const redis::node_status> server_router::make_status() {
   status->cluster.write_latency = clients_.write_latency();
   status->cluster.apply_latency = apply_latency_;
   status->loading = loading_.status();
+  status->stats.disk_available = disk_.local_available();
+  status->stats.disk_reserve = disk_.reserve();
+  status->cluster.disk = disk_.cluster_level();
+  status->cluster.is_out_of_memory = store::exceeds_maxmemory(context_.state.keyspace().state());
+  for (auto& member : status->cluster.members)
+    member.disk = disk_.level_of(parse_replica_id(member.id).value());
   // The store's time stands still while nothing is written.
   const auto idle_ms =
       std::max<std::int64_t>(time_.log_time().ms - context_.state.keyspace().state().shared.now.ms, 0);
@@ -137,6 +164,7 @@ std::shared_ptr<const redis::node_status> server_router::make_status() {
 // ---- from raft
 
 void server_router::on_message(committed& commit) {
+  has_had_requests_ = true;
   time_.observe(commit.entries.back()->time, now());
   backlog_.insert(backlog_.end(), std::make_move_iterator(commit.entries.begin()),
                   std::make_move_iterator(commit.entries.end()));
@@ -163,6 +191,7 @@ void server_router::load_snapshot_step() {
   if (context_.state.is_version_unsupported())
     return stop_on_unsupported_version();
   time_.observe(context_.state.cluster().time(), now());
+  snapshots_.on_loaded();
   clients_.on_snapshot_installed();
 }
 
@@ -179,6 +208,13 @@ void server_router::on_message(const role_changed& change) {
   clients_.responses().request_status(); // HELLO and Sentinel subscribers follow the leader
   if (context_.has_leader() && !context_.is_leader() && !monitor_.is_reachable(change.soft_state.leader))
     introduce_to(change.soft_state.leader);
+}
+
+/// For changes that cannot wait for the periodic report.
+void server_router::report_to_peers() {
+  for (const auto& member : context_.state.cluster().members())
+    if (monitor_.is_reachable(member.id))
+      introduce_to(member.id);
 }
 
 /// Sends this node's report ahead of the periodic one. A peer that has none yet replies with its own, so both
@@ -212,7 +248,9 @@ void server_router::on_peer_message(replica_id from, cluster::message& message) 
   const overloaded dispatch{
       [&](cluster::forward_request& request) { leader_.on_message(from, std::move(request)); },
       [&](const cluster::forward_rejected& rejection) { clients_.writes().on_rejected(rejection.round); },
-      [&](const cluster::read_index_request& request) { leader_.on_message(from, request); },
+      [&](const cluster::read_index_request& request) {
+ has_had_requests_ = true;
+ leader_.on_message(from, request); },
       [&](const cluster::read_index_response& response) {
         time_.observe(response.log_time, now());
         clients_.on_read_index(response);
@@ -247,6 +285,7 @@ void server_router::on_message(const cluster::notice_received& received) {
           clients_.responses().request_status();
         }
         monitor_.on_report(received.from, received.address, report);
+        disk_.on_peer_space(received.from, report.disk_available);
         notify_if_removed(received.from);
       },
       [&](const state_checksum& checksum) { monitor_.on_checksum(received.from, checksum); },
@@ -310,7 +349,7 @@ void server_router::on_message(const tick& timer) {
     host_.fatal(stop_->reason);
     return quit();
   }
-  context_.script_time = {};
+  context_.busy_time = {};
   time_.on_tick();
   clients_.on_tick();
 }
@@ -322,14 +361,18 @@ void server_router::advance() {
     return;
   for (bool has_work = true; has_work;) {
     apply_backlog();
-    if (script_timeout() != reported_script_timeout_) // before a script makes use of a longer timeout
+    if (max_pause() != reported_max_pause_) // before a script makes use of a longer timeout
       report_progress();
     check_membership();
     for (auto& loopback = context_.output.to_self; !loopback.empty(); loopback.pop_front())
       on_peer_message(context_.self(), loopback.front());
-    if (leader_.has_waiting_scripts()) // a slow script must not hold back the replies that are ready
+    if (leader_.has_waiting_trials()) // a slow script must not hold back the replies that are ready
       send_responses();
+    const bool was_ready = leader_.is_ready();
     leader_.advance();
+    update_snapshots(); // after the trials, which can drop a view too
+    if (!was_ready)
+      update_node_memory();
     has_work = clients_.advance() || !context_.output.to_self.empty();
     if (!clients_.responses().has_room() && !clients_.responses().is_empty()) {
       send_responses();
@@ -360,7 +403,9 @@ void server_router::apply_backlog() {
     apply_latency_.add(finished_at - started_at);
     time_.on_commit();
     clients_.on_applied(finished_at);
-    context_.state.maybe_begin_snapshot();
+    snapshots_.update_estimate();
+    if (disk_.take_request())
+      send(actors_->log_store, disk_space_request{});
   }
   if (!backlog_.empty()) // the state lags the commit index
     return clients_.set_lease(std::nullopt);
@@ -371,6 +416,9 @@ void server_router::apply_backlog() {
 void server_router::apply(const raft::entry& entry) {
   const auto& state = context_.state;
   const auto applied = clients_.apply(entry);
+  const auto bytes = raft::encoded_bytes(entry.payload);
+  disk_.on_applied(bytes);
+  leader_.on_applied(bytes);
   // A removed node may still be needed to commit its own removal, which does not require newer commands.
   if (state.is_version_unsupported() && state.cluster().find(context_.self()) != nullptr)
     stop_on_unsupported_version();
@@ -401,33 +449,75 @@ void server_router::stop_soon(std::string reason) {
 void server_router::on_message(snapshot_tick) {
   is_snapshot_tick_pending_ = false;
   clients_.exports().step();
-  auto& state = context_.state;
-  if (state.loading())
+  if (context_.state.loading())
     load_snapshot_step();
-  else if (state.snapshots().can_write_part())
-    send(actors_->log_store, state.snapshots().write_part());
-  else if (state.snapshots().is_hashing())
-    state.snapshots().hash_part();
-  else
-    state.free_step();
+  else if (now() >= rest_until_)
+    background_step();
+}
+
+/// While requests arrive, each step is followed by a longer rest, so that most of them never wait for one. Writes
+/// still force the parts that are overdue.
+void server_router::background_step() {
+  constexpr int rest_per_work = 3;
+  auto& snapshots = context_.state.snapshots();
+  const auto started_at = now();
+  if (snapshots.can_write_part()) {
+    if (auto part = snapshots.write_step(step_bytes))
+      send(actors_->log_store, std::move(*part));
+  } else if (snapshots.is_hashing()) {
+    snapshots.hash_part(step_bytes);
+  } else {
+    context_.state.free_step();
+  }
+  if (const auto finished_at = now(); std::exchange(has_had_requests_, false))
+    rest_until_ = finished_at + rest_per_work * (finished_at - started_at);
 }
 
 void server_router::on_message(const snapshot_written& response) {
-  if (auto snapshot = context_.state.snapshots().on_part_written(response))
+  const bool was_snapshotting = context_.state.is_snapshotting();
+  if (auto snapshot = context_.state.snapshots().on_part_written(response)) {
+    snapshots_.on_stored();
     send(actors_->raft, std::move(*snapshot));
+  } else if (was_snapshotting && !context_.state.is_snapshotting()) {
+    snapshots_.on_out_of_space();
+  }
+}
+
+void server_router::on_message(const disk_space& space) {
+  const auto before = disk_.level_of(context_.self());
+  monitor_.set_disk_available(space.available);
+  if (disk_.on_local_space(space))
+    report_to_peers();
+  const auto level = disk_.level_of(context_.self());
+  if (level != before && level != cluster::disk_level::ok)
+    host_.log(log_level::warning,
+              fmt::format("disk space is {}: {} bytes are available, and the next snapshot and the log need {}",
+                          to_string(level), space.available, disk_.reserve()));
+}
+
+void server_router::update_snapshots() {
+  if (auto discard = context_.state.snapshots().abandon_dropped_views()) {
+    host_.log(log_level::info, "restarting the snapshot, because too much of its data has changed");
+    send(actors_->log_store, std::move(*discard));
+  }
+  if (snapshots_.advance())
+    clients_.submit({{}, 0, cluster::change_settings{}}, now());
+  if (monitor_.set_snapshotting(snapshots_.is_in_progress()))
+    report_to_peers();
 }
 
 void server_router::continue_background_work() {
-  auto& state = context_.state;
-  while (state.snapshots().is_part_overdue())
-    send(actors_->log_store, state.snapshots().write_part());
-  while (state.snapshots().is_hashing_overdue())
-    state.snapshots().hash_part();
-  const bool has_work = state.loading() || state.snapshots().can_write_part() ||
-                        state.snapshots().is_hashing() || state.has_deleted_data() ||
-                        clients_.exports().has_work();
+  auto& snapshots = context_.state.snapshots();
+  while (snapshots.is_part_overdue())
+    if (auto part = snapshots.write_step(step_bytes))
+      send(actors_->log_store, std::move(*part));
+  while (snapshots.is_hashing_overdue())
+    snapshots.hash_part(step_bytes);
+  const bool is_urgent = context_.state.loading() || clients_.exports().has_work();
+  const bool has_work =
+      is_urgent || snapshots.can_write_part() || snapshots.is_hashing() || context_.state.has_deleted_data();
   if (has_work && !std::exchange(is_snapshot_tick_pending_, true))
-    send_at(now(), snapshot_tick{});
+    send_at(is_urgent ? now() : std::max(now(), rest_until_), snapshot_tick{});
   if (loading_.update()) {
     monitor_.set_loading(loading_.status().has_value());
     clients_.responses().request_status();

@@ -10,6 +10,7 @@
 #include "server/actors/router/script_watchdog.hpp"
 #include "server/actors/router/trace_coordinator.hpp"
 #include "server/actors/server_interfaces.hpp"
+#include "server/actors/router/snapshot_scheduler.hpp"
 
 #include <deque>
 #include <set>
@@ -70,6 +71,7 @@ class server_router : public actor_base<server_router_actor, server_handles> {
   void on_leader_busy(const cluster::leader_busy& busy);
   // from the log store
   void on_message(const snapshot_written& response);
+  void on_message(const disk_space& space);
   // timers
   void on_message(snapshot_tick);
   void on_message(const tick& timer);
@@ -80,10 +82,14 @@ class server_router : public actor_base<server_router_actor, server_handles> {
   void stop_on_unsupported_version();
   void stop_soon(std::string reason);
   void load_snapshot_step();
+  void background_step();
+  void update_snapshots();
   void continue_background_work();
+  void update_node_memory();
+  void report_to_peers();
   void check_membership();
   void init_settings();
-  duration script_timeout() const;
+  duration max_pause() const;
   void report_progress();
   void introduce_to(replica_id peer);
   std::shared_ptr<const redis::node_status> make_status();
@@ -95,9 +101,11 @@ class server_router : public actor_base<server_router_actor, server_handles> {
 
   router_context context_;
   timekeeper time_{context_};
-  leader_service leader_{context_, time_};
-  client_service clients_{context_, time_};
   cluster_monitor monitor_{context_};
+  disk_monitor disk_{context_, monitor_};
+  snapshot_scheduler snapshots_{context_, monitor_, disk_};
+  leader_service leader_{context_, time_, disk_};
+  client_service clients_{context_, time_, disk_};
   loading_monitor loading_{context_};
   script_watchdog watchdog_{context_, monitor_, [this] { send_to_peers(); }};
   kill_forwarder kills_{context_, clients_.responses()};
@@ -109,12 +117,14 @@ class server_router : public actor_base<server_router_actor, server_handles> {
   std::chrono::microseconds reported_unix_origin_{0}; ///< known to the client network actor
   bool reported_out_of_memory_ = false;               ///< the same
   bool are_settings_settled_ = false;                 ///< see `init_settings`
-  duration reported_script_timeout_{0};               ///< known to the raft actor
+  duration reported_max_pause_{0};               ///< known to the raft actor
   published_revisions published_;
   std::set<replica_id> rejoining_; ///< nodes whose request has been logged
   std::optional<pending_stop> stop_;
   deadline_timers timers_;
   bool is_snapshot_tick_pending_ = false;
+  bool has_had_requests_ = false; ///< since the last `background_step`
+  instant rest_until_;            ///< the earliest time for the next one
 };
 
 } // namespace troupe::actors

@@ -4,6 +4,7 @@
 #include "server/actors/server_timeouts.hpp"
 #include "server/cluster/outbox.hpp"
 #include "server/store/command_info.hpp"
+#include "server/store/meter.hpp"
 
 namespace troupe::actors {
 
@@ -32,6 +33,12 @@ struct server_router_options {
   duration checksum_interval{0};
   /// If set, scripts are timed by their steps instead of the clock, which stands still in a simulation.
   std::optional<duration> script_step_time = std::nullopt;
+  /// Measure the requests; see `store::meter`.
+  store::resource_gauges gauges = {};
+  /// The bytes that this process may use, from which the cluster's default limits follow. 0: unknown.
+  std::uint64_t memory_limit = 0;
+  /// See `store::db_context::min_view_allowance`.
+  std::size_t min_view_allowance = 32 << 20;
   /// The highest command version that this node supports. Lowered to simulate an older binary.
   std::uint32_t max_command_version = store::latest_command_version;
 };

@@ -46,12 +46,6 @@ std::optional<std::string> server_state_machine::load_step() {
   return std::nullopt;
 }
 
-void server_state_machine::maybe_begin_snapshot() {
-  // A node that skipped commands of a newer version must not persist the resulting state.
-  if (!is_version_unsupported())
-    progress_.maybe_begin_snapshot();
-}
-
 void server_state_machine::set_configuration(const raft::configuration& config) {
   configuration_ = config;
   ++configuration_changes_;

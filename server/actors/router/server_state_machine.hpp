@@ -32,6 +32,11 @@ class server_state_machine {
   store::replicated_store::speculation speculate() { return store::replicated_store::speculation(store_); }
   void set_script_host(store::script_host& host) { store_.set_script_host(host); }
 
+  void set_gauges(const store::resource_gauges& gauges, std::size_t min_view_allowance) {
+    store_.set_gauges(gauges);
+    store_.set_min_view_allowance(min_view_allowance);
+  }
+
   /// Whether the operation cannot change the state, and so bypasses the log.
   static bool is_read(const cluster::operation& op);
   /// Executes a read against the applied state.
@@ -68,10 +73,10 @@ class server_state_machine {
   /// Frees some old keys, or parses one chunk.
   std::optional<std::string> load_step();
   const replicated_state::load_progress* loading() const { return progress_.loading(); }
-  void maybe_begin_snapshot();
   store::backup_view take_backup() { return store_.take_backup(applied(), applied_term()); }
   /// For the functions that write the parts.
   replicated_state& snapshots() { return progress_; }
+  const replicated_state& snapshots() const { return progress_; }
   bool is_snapshotting() const { return progress_.is_snapshotting(); }
   bool is_hashing() const { return progress_.is_hashing(); }
   /// See `keyspace::reclaim_expired`.
@@ -80,7 +85,7 @@ class server_state_machine {
   }
   /// Frees some deleted data. Returns false if there was none.
   bool free_step() { return store_.free_step(); }
-  void lazy_free(store::item_table view) { store_.lazy_free(std::move(view)); }
+  std::unique_ptr<store::keyspace_view> open_view() { return store_.open_view(); }
   bool has_deleted_data() const { return !keyspace().state().shared.lazy_free.empty(); }
   /// The result of the last `request_checksum`. Its index is 0 if there is none.
   const state_checksum& last_checksum() const { return progress_.last_checksum(); }

@@ -50,7 +50,7 @@ void write_forwarder::on_new_leader() {
   if (std::exchange(leader_term_, context_.soft_state.term) != context_.soft_state.term)
     if (const auto abandoned = outbox_.on_leader_lost(); abandoned > 0)
       context_.host.log(log_level::warning,
-                        fmt::format("not retrying {} scripts that may have stopped a leader", abandoned));
+                        fmt::format("not retrying {} requests that may have stopped a leader", abandoned));
   retransmit();
 }
 

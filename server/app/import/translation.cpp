@@ -77,7 +77,7 @@ void translate_restore(const replicated_command& command, milliseconds delay, co
     reject_command(command, "its payload has an unknown version or a wrong checksum");
   key_record record{command.database, args[1], {}, {}};
   try {
-    auto unlimited = store::budget::unlimited();
+    store::meter unlimited;
     record.value = store::rdb::decode_payload(args[3], unlimited);
   } catch (const store::rdb::format_error& error) {
     reject_command(command, error.what());

@@ -18,31 +18,24 @@ namespace {
 using cluster::denial_reason;
 using argument_span = std::span<const std::string_view>;
 
-/// Bounds the work of one check, which is the product of the patterns and the arguments.
+/// Bounds the work of matching, which is the product of the patterns and the arguments.
 class pattern_matcher {
  public:
-  explicit pattern_matcher(budget* charged) : charged_(charged) {}
+  explicit pattern_matcher(std::uint64_t& steps_left) : steps_left_(steps_left) {}
 
   /// Counts one rule. Returns false if the check has taken too long.
   bool try_rule() {
     if (steps_left_ == 0)
       return false;
     --steps_left_;
-    if (charged_ != nullptr)
-      charged_->charge_steps(1);
     return true;
   }
   bool matches(std::string_view pattern, std::string_view text) {
-    const auto before = steps_left_;
-    const bool is_match = glob_match(pattern, text, steps_left_).value_or(false);
-    if (charged_ != nullptr)
-      charged_->record_steps((before - steps_left_) / glob_steps_per_budget_step);
-    return is_match;
+    return glob_match(pattern, text, steps_left_).value_or(false);
   }
 
  private:
-  budget* charged_;
-  std::uint64_t steps_left_ = 100'000'000;
+  std::uint64_t& steps_left_;
 };
 
 bool allows_key(const acl_selector& selector, std::string_view key, key_flag flags,
@@ -79,8 +72,8 @@ struct denied_argument {
 /// Checks one request against any number of selectors.
 class request_checker {
  public:
-  request_checker(const command_info& info, argument_span args, budget* charged)
-      : info_(info), args_(args), matcher_(charged) {}
+  request_checker(const command_info& info, argument_span args, std::uint64_t& steps_left)
+      : info_(info), args_(args), matcher_(steps_left) {}
 
   std::optional<denied_argument> check(const acl_selector& selector) {
     if (!info_.has(command_flag::no_auth) && !allows_command(selector))
@@ -138,8 +131,9 @@ bool has_password(const acl_user& user, std::string_view hash) {
 
 std::optional<cluster::access_denied> check_permission(const acl_user& user, const command_info& info,
                                                        std::span<const std::string_view> args,
-                                                       budget* charged) {
-  permissions::request_checker checker(info, args, charged);
+                                                       std::uint64_t* steps_left) {
+  auto own_steps = max_acl_steps;
+  permissions::request_checker checker(info, args, steps_left != nullptr ? *steps_left : own_steps);
   permissions::denied_argument closest; // of the selector that got furthest
   for (const auto& selector : user.selectors) {
     const auto denied = checker.check(selector);
@@ -152,8 +146,8 @@ std::optional<cluster::access_denied> check_permission(const acl_user& user, con
 }
 
 bool can_read_any_key(const acl_user& user, const command_info& info, std::span<const std::string_view> args,
-                      budget& charged) {
-  permissions::request_checker checker(info, args, &charged);
+                      std::uint64_t& steps_left) {
+  permissions::request_checker checker(info, args, steps_left);
   const auto reads_all = [](const key_rule& rule) { return rule.may_read && rule.pattern == "*"; };
   return std::ranges::any_of(user.selectors, [&](const acl_selector& selector) {
     return (selector.has_all_keys || std::ranges::any_of(selector.keys, reads_all)) &&

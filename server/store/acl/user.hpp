@@ -2,8 +2,8 @@
 // An ACL user, and what it may do. See https://valkey.io/topics/acl/.
 
 #include "server/cluster/access.hpp"
-#include "server/store/budget.hpp"
 #include "server/store/command_info.hpp"
+#include "server/store/command_error.hpp"
 
 #include <memory>
 #include <optional>
@@ -61,16 +61,19 @@ using user_ptr = std::shared_ptr<const acl_user>;
 /// Whether the hash is one of the user's. Ignores `is_enabled` and `has_nopass`. Takes constant time.
 bool has_password(const acl_user& user, std::string_view hash);
 
+/// Bounds the matching of patterns for one request. It is part of the log's semantics.
+inline constexpr std::uint64_t max_acl_steps = 100'000'000;
+
 /// Returns why the user may not run the command, or nullopt if it may. Deterministic and bounded: if matching
 /// the patterns takes too long, access is denied. Precondition: `validate_command` accepts the arguments.
-/// @param charged  if set, it pays for matching the patterns, and throws `command_error` once it is used up
+/// @param steps_left  shared by the commands of a request; null: this command has `max_acl_steps` to itself
 std::optional<cluster::access_denied> check_permission(const acl_user& user, const command_info& info,
                                                        std::span<const std::string_view> args,
-                                                       budget* charged = nullptr);
+                                                       std::uint64_t* steps_left = nullptr);
 
 /// Whether a selector that allows the command may also read every key, as the patterns of SORT require.
 bool can_read_any_key(const acl_user& user, const command_info& info, std::span<const std::string_view> args,
-                      budget& charged);
+                      std::uint64_t& steps_left);
 
 /// @param is_pattern  as for PSUBSCRIBE, which needs a rule with exactly this pattern
 bool can_access_channel(const acl_user& user, std::string_view channel, bool is_pattern);

@@ -60,4 +60,14 @@ std::int64_t negatable_arg(const command_context& ctx, std::size_t index) {
   return number;
 }
 
+std::size_t elements_of_pop(arg_span args) {
+  const auto count = args.size() > 2 ? parse_integer(args.back()).value_or(0) : 1;
+  return static_cast<std::size_t>(std::max<std::int64_t>(count, 0));
+}
+
+std::size_t elements_of_multi_pop(arg_span args) {
+  // Without COUNT, the last argument is the side.
+  return std::max(elements_of_pop(args), one_element);
+}
+
 } // namespace troupe::store

@@ -37,10 +37,14 @@ struct multi_pop_args {
   std::size_t count(const command_context& ctx) const;
 };
 
+/// For `cheap`: `key [count]`, as in LPOP.
+std::size_t elements_of_pop(arg_span args);
+/// For `cheap`: a command that ends with `[COUNT count]`, as LMPOP does.
+std::size_t elements_of_multi_pop(arg_span args);
+
 /// Overwrites the key with a collection and replies with its size. An empty collection deletes the key.
 template <class Collection>
 void store_result(command_context& ctx, std::string_view key, Collection result) {
-  ctx.budget().allocate(result.bytes());
   ctx.out.integer(static_cast<std::int64_t>(result.size()));
   if (result.size() == 0)
     ctx.db().erase(key);

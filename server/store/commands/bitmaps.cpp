@@ -48,7 +48,6 @@ void setbit(command_context& ctx) {
   const bool old = get_bit(*value, offset);
   const bool bit = ctx[3] == "1";
   if (old != bit || offset / 8 >= value->size()) {
-    ctx.budget().grow(value->size(), offset / 8 + 1);
     auto& bytes = value.mutate_range(offset / 8, 1);
     bytes.extend(offset / 8 + 1);
     set_bit(bytes, offset, bit);
@@ -108,10 +107,12 @@ void bitcount(command_context& ctx) {
   if (!str || (requested.start < 0 && requested.end < requested.start))
     return ctx.out.integer(0);
   const auto bits = requested.resolve(str->size());
-  ctx.budget().charge_elements(0, bits.size() / 8);
   std::int64_t count = 0;
-  for (auto byte = bits.begin / 8; byte * 8 < bits.end; ++byte)
+  for (auto byte = bits.begin / 8; byte * 8 < bits.end; ++byte) {
+    if (byte % 65'536 == 0)
+      ctx.meter().poll();
     count += std::popcount(masked(*str, byte, bits));
+  }
   ctx.out.integer(count);
 }
 
@@ -128,8 +129,8 @@ void bitpos(command_context& ctx) {
   const auto bits = requested.resolve(str->size());
   const char skip_byte = bit == 1 ? '\x00' : '\xFF';
   for (auto n = bits.begin; n < bits.end;) {
-    if (n % 64 == 0)
-      ctx.budget().charge_steps(1);
+    if (n % 65'536 == 0)
+      ctx.meter().poll();
     if (n % 8 == 0 && (*str)[n / 8] == skip_byte) {
       n += 8; // skip a byte with no matching bit
     } else if (get_bit(*str, n) == (bit == 1)) {
@@ -155,15 +156,13 @@ void bitop(command_context& ctx) {
   std::size_t size = 0;
   for (const auto key : ctx.args_from(3))
     size = std::max(size, lookup_string(ctx, key).size());
-  ctx.budget().require_memory(size);
-  ctx.budget().charge_elements(0, size * ctx.args_from(3).size());
-  const auto* const replaced = ctx.db().find(ctx[2]); // a replaced string is freed immediately
-  const auto* const old = replaced ? replaced->value.as<byte_string>() : nullptr;
-  ctx.budget().grow(old ? old->size() : 0, size);
-  byte_string result(lookup_string(ctx, ctx[3]));
+  ctx.meter().announce(allocation_size(size));
+  byte_string result;
   result.resize(size);
+  result.write_at(0, lookup_string(ctx, ctx[3]));
   const std::span bytes(result.data(), size);
   for (const auto key : ctx.args_from(4)) {
+    ctx.meter().check();
     const auto other = lookup_string(ctx, key);
     for (std::size_t n = 0; n < size; ++n) {
       const char byte = n < other.size() ? other[n] : '\0';
@@ -272,7 +271,6 @@ std::vector<field_operation> parse_field_operations(const command_context& ctx) 
 }
 
 void bitfield(command_context& ctx) {
-  constexpr std::size_t max_field_bytes = 9; // 64 bits that are not aligned
   const auto operations = parse_field_operations(ctx);
   auto value = ctx.open_for_write<byte_string>(ctx[1]);
   // As in Redis, the string is extended even if an overflow later prevents the write.
@@ -280,7 +278,6 @@ void bitfield(command_context& ctx) {
   for (const auto& operation : operations)
     if (operation.kind != 'G')
       size = std::max(size, (operation.offset + operation.type.width + 7) / 8);
-  ctx.budget().grow(value->size(), size);
   if (size > value->size())
     value.mutate_range(value->size(), size - value->size()).extend(size);
   ctx.out.array(operations.size());
@@ -288,7 +285,7 @@ void bitfield(command_context& ctx) {
     const auto old = operation.type.read(*value, operation.offset);
     const auto updated = operation.kind == 'G' ? old : operation.result(old);
     if (operation.kind != 'G' && updated)
-      operation.type.write(value.mutate_range(operation.offset / 8, max_field_bytes), operation.offset,
+      operation.type.write(value.mutate_range(operation.offset / 8, (operation.offset % 8 + operation.type.width + 7) / 8), operation.offset,
                            *updated);
     if (updated)
       ctx.out.integer(operation.kind == 'S' ? old : *updated);
@@ -306,6 +303,10 @@ void bitfield_ro(command_context& ctx) {
   ctx.out.array(operations.size());
   for (const auto& operation : operations)
     ctx.out.integer(operation.type.read(bytes, operation.offset));
+}
+
+std::size_t elements_of_setbit(arg_span args) {
+  return parse_integer(args[2]).value_or(0) / 8 <= max_cheap_offset ? 0 : not_cheap;
 }
 
 /// BITFIELD only reads if all its operations are GET or OVERFLOW.
@@ -339,9 +340,9 @@ constexpr command_info command_defs[] = {
     {"BITPOS", -3, bitpos, readonly, key_at(1, RO | access), "bitmap", "key bit [start [end [BYTE | BIT]]]",
      "Returns the position of the first 1 or 0 bit."},
     {"GETBIT", 3, getbit, readonly | fast, key_at(1, RO | access), "bitmap", "key offset",
-     "Returns the bit at an offset."},
+     "Returns the bit at an offset.", cheap()},
     {"SETBIT", 4, setbit, write | denyoom, key_at(1, RW | access | update), "bitmap", "key offset value",
-     "Sets a bit and returns its previous value."},
+     "Sets a bit and returns its previous value.", cheap(elements_of_setbit)},
 };
 
 } // namespace

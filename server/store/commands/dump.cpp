@@ -27,9 +27,7 @@ void dump(command_context& ctx) {
   const auto* const stored = ctx.db().find(ctx[1]);
   if (!stored)
     return ctx.out.null();
-  const auto bytes = value_bytes(stored->value);
-  ctx.budget().require_memory(bytes);
-  ctx.budget().charge_elements(element_count(stored->value), bytes);
+  ctx.meter().announce(value_bytes(stored->value));
   ctx.out.bulk(rdb::encode_payload(stored->value, configured_dialect(ctx), ctx.offset(), ctx.now()));
 }
 
@@ -67,7 +65,7 @@ restore_options parse_restore_options(const command_context& ctx) {
 value decode_restored(const command_context& ctx, std::string_view payload) {
   check_payload_footer(payload);
   try {
-    return rdb::decode_payload(payload, ctx.budget(), ctx.offset());
+    return rdb::decode_payload(payload, ctx.meter(), ctx.offset());
   } catch (const rdb::format_error& error) {
     throw command_error{"ERR Bad data format for key " + rdb::quote_key(ctx[1]) + ": " + error.what()};
   }

@@ -138,24 +138,24 @@ using enum key_flag;
 
 constexpr command_info command_defs[] = {
     {"EXPIRE", -3, expire, write | fast | relative_ttl, key_at(1, RW | update), "generic",
-     "key seconds [NX | XX | GT | LT]", "Sets a key's TTL in seconds.", acl::keyspace},
+     "key seconds [NX | XX | GT | LT]", "Sets a key's TTL in seconds.", acl::keyspace, cheap()},
     {"EXPIREAT", -3, expireat, write | fast, key_at(1, RW | update), "generic",
-     "key unix-time-seconds [NX | XX | GT | LT]", "Expires a key at a Unix time in seconds.", acl::keyspace},
+     "key unix-time-seconds [NX | XX | GT | LT]", "Expires a key at a Unix time in seconds.", acl::keyspace, cheap()},
     {"EXPIRETIME", 2, expiretime, readonly | fast, key_at(1, RO | access), "generic", "key",
-     "Returns a key's expiry as a Unix time in seconds.", acl::keyspace},
+     "Returns a key's expiry as a Unix time in seconds.", acl::keyspace, cheap()},
     {"PERSIST", 2, persist, write | fast, key_at(1, RW | update), "generic", "key", "Clears a key's TTL.",
-     acl::keyspace},
+     acl::keyspace, cheap()},
     {"PEXPIRE", -3, pexpire, write | fast | relative_ttl, key_at(1, RW | update), "generic",
-     "key milliseconds [NX | XX | GT | LT]", "Sets a key's TTL in milliseconds.", acl::keyspace},
+     "key milliseconds [NX | XX | GT | LT]", "Sets a key's TTL in milliseconds.", acl::keyspace, cheap()},
     {"PEXPIREAT", -3, pexpireat, write | fast, key_at(1, RW | update), "generic",
      "key unix-time-milliseconds [NX | XX | GT | LT]", "Expires a key at a Unix time in milliseconds.",
-     acl::keyspace},
+     acl::keyspace, cheap()},
     {"PEXPIRETIME", 2, pexpiretime, readonly | fast, key_at(1, RO | access), "generic", "key",
-     "Returns a key's expiry as a Unix time in milliseconds.", acl::keyspace},
+     "Returns a key's expiry as a Unix time in milliseconds.", acl::keyspace, cheap()},
     {"PTTL", 2, pttl, readonly | fast, key_at(1, RO | access), "generic", "key",
-     "Returns a key's remaining TTL in milliseconds.", acl::keyspace},
+     "Returns a key's remaining TTL in milliseconds.", acl::keyspace, cheap()},
     {"TTL", 2, ttl, readonly | fast, key_at(1, RO | access), "generic", "key",
-     "Returns a key's remaining TTL in seconds.", acl::keyspace},
+     "Returns a key's remaining TTL in seconds.", acl::keyspace, cheap()},
 };
 
 } // namespace

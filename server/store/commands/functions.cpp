@@ -148,14 +148,14 @@ void dump(command_context& ctx) {
   std::vector<std::string_view> codes;
   for (const auto& library : ctx.state().libraries.all())
     codes.push_back(library.value.code.view());
-  ctx.budget().require_memory(ctx.state().libraries.used_bytes());
+  ctx.meter().announce(ctx.state().libraries.used_bytes());
   ctx.out.bulk(rdb::encode_libraries(codes));
 }
 
 std::vector<std::string> decode_codes(const command_context& ctx, std::string_view payload) {
   check_payload_footer(payload);
   try {
-    return rdb::decode_libraries(payload, ctx.budget());
+    return rdb::decode_libraries(payload, ctx.meter());
   } catch (const rdb::format_error& error) {
     throw command_error{fmt::format("ERR {}", error.what())};
   }

@@ -261,9 +261,8 @@ std::vector<geo::search_match> find_matches(const command_context& ctx, const se
     return {};
   const auto limit = query.count.value_or(SIZE_MAX);
   auto matches =
-      geo::find_in_area(*query.members, query.area, query.takes_any ? limit : SIZE_MAX, ctx.budget());
+      geo::find_in_area(*query.members, query.area, query.takes_any ? limit : SIZE_MAX, ctx.meter());
   if (query.sort_order != search_query::order::none) {
-    ctx.budget().charge_steps(matches.size() * static_cast<std::uint64_t>(std::bit_width(matches.size())));
     // Stable, so that ties do not depend on the standard library.
     std::ranges::stable_sort(matches, [&](const auto& left, const auto& right) {
       return query.sort_order == search_query::order::ascending ? left.distance < right.distance
@@ -289,7 +288,6 @@ void reply_match(command_context& ctx, const search_query& query, const geo::sea
 void run_search(command_context& ctx, const search_query& query) {
   const auto matches = find_matches(ctx, query);
   if (!query.destination) {
-    ctx.budget().charge_elements(matches.size() * (1 + query.detail_count()), 0);
     ctx.out.array(matches.size());
     for (std::size_t n = 0; n < matches.size() && !ctx.out.is_full(); ++n)
       reply_match(ctx, query, matches[n]);
@@ -297,8 +295,7 @@ void run_search(command_context& ctx, const search_query& query) {
   }
   sorted_set result;
   for (const auto& [element, distance] : matches) {
-    ctx.budget().require_memory(result.bytes() + element.member.size());
-    ctx.budget().charge_lookup(element.member, result.search_length());
+    ctx.meter().poll();
     result.put(element.member, query.stores_distance ? distance / query.unit_metres : element.score);
   }
   store_result(ctx, *query.destination, std::move(result));
@@ -362,7 +359,7 @@ std::vector<key_reference> find_georadius_keys(arg_span args) {
 constexpr command_info command_defs[] = {
     {"GEOADD", -5, geoadd, write | denyoom, key_at(1, RW | update), "geo",
      "key [NX | XX] [CH] longitude latitude member [longitude latitude member ...]",
-     "Adds members with their positions.", since(3)},
+     "Adds members with their positions.", since(3), cheap()},
     {"GEODIST", -4, geodist, readonly, key_at(1, RO | access), "geo", "key member member [M | KM | FT | MI]",
      "Returns the distance between two members.", since(3)},
     {"GEOHASH", -2, geohash, readonly, key_at(1, RO | access), "geo", "key [member ...]",

@@ -240,6 +240,9 @@ void hsetex(command_context& ctx) {
   ctx.out.integer(1);
 }
 
+/// Counts the options too, which is simpler than finding the fields.
+std::size_t elements_of_field_list(arg_span args) { return args.size() - 4; }
+
 using enum command_flag;
 using enum key_flag;
 using enum time_unit;
@@ -248,28 +251,28 @@ using enum time_base;
 constexpr command_info command_defs[] = {
     {"HEXPIRE", -6, hexpire<seconds, now>, write | may_grow | fast | relative_ttl, key_at(1, RW | update),
      "hash", "key seconds [NX | XX | GT | LT] FIELDS numfields field [field ...]",
-     "Sets the TTL of fields in seconds.", since(3)},
+     "Sets the TTL of fields in seconds.", since(3), cheap()},
     {"HEXPIREAT", -6, hexpire<seconds, unix_epoch>, write | may_grow | fast, key_at(1, RW | update), "hash",
      "key unix-time-seconds [NX | XX | GT | LT] FIELDS numfields field [field ...]",
-     "Expires fields at a Unix time in seconds.", since(3)},
+     "Expires fields at a Unix time in seconds.", since(3), cheap()},
     {"HEXPIRETIME", -5, httl<seconds, unix_epoch>, readonly | fast, key_at(1, RO | access), "hash",
      "key FIELDS numfields field [field ...]", "Returns the expiry of fields as a Unix time in seconds.",
      since(3)},
     {"HGETDEL", -5, hgetdel, write | fast, key_at(1, RW | access | delete_), "hash",
-     "key FIELDS numfields field [field ...]", "Returns the values of fields and deletes them.", since(3)},
+     "key FIELDS numfields field [field ...]", "Returns the values of fields and deletes them.", since(3), cheap(elements_of_field_list)},
     {"HGETEX", -5, hgetex, write | may_grow | fast | ttl_option, key_at(1, RW | access | update), "hash",
      "key [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | PERSIST] "
      "FIELDS numfields field [field ...]",
-     "Returns the values of fields and changes their TTL.", since(3)},
+     "Returns the values of fields and changes their TTL.", since(3), cheap(elements_of_field_list)},
     {"HPERSIST", -5, hpersist, write | fast, key_at(1, RW | update), "hash",
-     "key FIELDS numfields field [field ...]", "Clears the TTL of fields.", since(3)},
+     "key FIELDS numfields field [field ...]", "Clears the TTL of fields.", since(3), cheap()},
     {"HPEXPIRE", -6, hexpire<milliseconds, now>, write | may_grow | fast | relative_ttl,
      key_at(1, RW | update), "hash",
      "key milliseconds [NX | XX | GT | LT] FIELDS numfields field [field ...]",
-     "Sets the TTL of fields in milliseconds.", since(3)},
+     "Sets the TTL of fields in milliseconds.", since(3), cheap()},
     {"HPEXPIREAT", -6, hexpire<milliseconds, unix_epoch>, write | may_grow | fast, key_at(1, RW | update),
      "hash", "key unix-time-milliseconds [NX | XX | GT | LT] FIELDS numfields field [field ...]",
-     "Expires fields at a Unix time in milliseconds.", since(3)},
+     "Expires fields at a Unix time in milliseconds.", since(3), cheap()},
     {"HPEXPIRETIME", -5, httl<milliseconds, unix_epoch>, readonly | fast, key_at(1, RO | access), "hash",
      "key FIELDS numfields field [field ...]", "Returns the expiry of fields as a Unix time in milliseconds.",
      since(3)},
@@ -279,7 +282,7 @@ constexpr command_info command_defs[] = {
     {"HSETEX", -6, hsetex, write | denyoom | fast | ttl_option, key_at(1, RW | update), "hash",
      "key [NX | XX] [FNX | FXX] [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT "
      "unix-time-milliseconds | KEEPTTL] FIELDS numfields field value [field value ...]",
-     "Sets fields of a hash and their TTL.", since(3)},
+     "Sets fields of a hash and their TTL.", since(3), cheap()},
     {"HTTL", -5, httl<seconds, now>, readonly | fast, key_at(1, RO | access), "hash",
      "key FIELDS numfields field [field ...]", "Returns the remaining TTL of fields in seconds.", since(3)},
 };

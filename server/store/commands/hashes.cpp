@@ -132,7 +132,6 @@ void hincrbyfloat(command_context& ctx) {
     throw command_error{"ERR hash value is not a float"};
   if (sum->empty())
     throw command_error{"ERR increment would produce NaN or Infinity"};
-  ctx.budget().grow(ctx[3].size() + (old ? old->size() : 0), sum->size());
   fields.mutate().put_keeping_ttl(ctx[2], *sum, ctx.now());
   ctx.out.bulk(*sum);
 }
@@ -155,7 +154,7 @@ void hrandfield(command_context& ctx) {
     return;
   }
   const auto size = fields->live_size(ctx.now());
-  ctx.budget().charge_elements(fields->size() - size, 0);
+  ctx.meter().announce((fields->size() - size) * sizeof(std::size_t));
   const auto expired_ranks = fields->expired_ranks(ctx.now());
   if (with_values)
     ctx.out.pairs(resolve_count(size, count));
@@ -180,33 +179,33 @@ using enum key_flag;
 
 constexpr command_info command_defs[] = {
     {"HDEL", -3, hdel, write | fast, key_at(1, RW | delete_), "hash", "key field [field ...]",
-     "Deletes fields of a hash."},
+     "Deletes fields of a hash.", cheap()},
     {"HEXISTS", 3, hexists, readonly | fast, key_at(1, RO), "hash", "key field",
-     "Returns whether a field exists."},
+     "Returns whether a field exists.", cheap()},
     {"HGET", 3, hget, readonly | fast, key_at(1, RO | access), "hash", "key field",
-     "Returns the value of a field."},
+     "Returns the value of a field.", cheap(one_element)},
     {"HGETALL", 2, hgetall, readonly, key_at(1, RO | access), "hash", "key",
      "Returns all fields with their values."},
     {"HINCRBY", 4, hincrby, write | denyoom | fast, key_at(1, RW | access | update), "hash",
-     "key field increment", "Adds an integer to a field's value."},
+     "key field increment", "Adds an integer to a field's value.", cheap()},
     {"HINCRBYFLOAT", 4, hincrbyfloat, write | denyoom | fast, key_at(1, RW | access | update), "hash",
-     "key field increment", "Adds a floating-point number to a field's value."},
+     "key field increment", "Adds a floating-point number to a field's value.", cheap()},
     {"HKEYS", 2, hkeys, readonly, key_at(1, RO | access), "hash", "key", "Returns all fields."},
-    {"HLEN", 2, hlen, readonly | fast, key_at(1, RO), "hash", "key", "Returns the number of fields."},
+    {"HLEN", 2, hlen, readonly | fast, key_at(1, RO), "hash", "key", "Returns the number of fields.", cheap()},
     {"HMGET", -3, hmget, readonly | fast, key_at(1, RO | access), "hash", "key field [field ...]",
      "Returns the values of fields."},
     {"HMSET", -4, hmset, write | denyoom | fast, key_at(1, RW | update), "hash",
-     "key field value [field value ...]", "Deprecated form of HSET."},
+     "key field value [field value ...]", "Deprecated form of HSET.", cheap()},
     {"HRANDFIELD", -2, hrandfield, readonly, key_at(1, RO | access), "hash", "key [count [WITHVALUES]]",
      "Returns random fields."},
     {"HSCAN", -3, hscan, readonly, key_at(1, RO | access), "hash",
      "key cursor [MATCH pattern] [COUNT count] [NOVALUES]", "Scans fields and values with a cursor."},
     {"HSET", -4, hset, write | denyoom | fast, key_at(1, RW | update), "hash",
-     "key field value [field value ...]", "Sets fields of a hash."},
+     "key field value [field value ...]", "Sets fields of a hash.", cheap()},
     {"HSETNX", 4, hsetnx, write | denyoom | fast, key_at(1, RW | insert), "hash", "key field value",
-     "Sets a field if it doesn't exist."},
+     "Sets a field if it doesn't exist.", cheap()},
     {"HSTRLEN", 3, hstrlen, readonly | fast, key_at(1, RO), "hash", "key field",
-     "Returns the length of a field's value."},
+     "Returns the length of a field's value.", cheap()},
     {"HVALS", 2, hvals, readonly, key_at(1, RO | access), "hash", "key", "Returns the values of all fields."},
 };
 

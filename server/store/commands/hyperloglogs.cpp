@@ -170,7 +170,6 @@ register_array merge_registers(const command_context& ctx, arg_span keys) {
   register_array registers{};
   for (const auto key : keys)
     if (const auto* const bytes = find_hll(ctx, key)) {
-      ctx.budget().charge_elements(0, 2 * register_count);
       const auto other = decode(*bytes);
       for (std::size_t n = 0; n < register_count; ++n)
         registers[n] = std::max(registers[n], other[n]);
@@ -266,7 +265,6 @@ void pfadd(command_context& ctx) {
         is_changed = true;
       }
   } else {
-    ctx.budget().charge_elements(0, register_count / 2);
     auto registers = found ? decode_sparse(*found) : register_array{};
     for (const auto element : ctx.args_from(2))
       if (const register_update update(element); registers[update.index] < update.run) {
@@ -284,7 +282,6 @@ void pfcount(command_context& ctx) { ctx.out.integer(estimate(merge_registers(ct
 void pfmerge(command_context& ctx) {
   const auto bytes = encode(merge_registers(ctx, ctx.args_from(1)));
   auto destination = ctx.open_for_write<byte_string>(ctx[1]);
-  ctx.budget().grow(destination->size(), bytes.size());
   destination.mutate().assign(bytes);
   ctx.out.ok();
 }
@@ -294,7 +291,7 @@ using enum key_flag;
 
 constexpr command_info command_defs[] = {
     {"PFADD", -2, pfadd, write | denyoom | fast, key_at(1, RW | insert), "hyperloglog", "key [element ...]",
-     "Records elements in a HyperLogLog."},
+     "Records elements in a HyperLogLog.", cheap()},
     {"PFCOUNT", -2, pfcount, readonly, keys_from(1, RW | access), "hyperloglog", "key [key ...]",
      "Estimates the number of distinct elements across HyperLogLogs."},
     {"PFMERGE", -2, pfmerge, write | denyoom, key_at(1, RW | access | insert) + keys_from(2, RO | access),

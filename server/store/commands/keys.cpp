@@ -11,8 +11,10 @@ namespace {
 
 void del(command_context& ctx) {
   std::int64_t deleted = 0;
-  for (const auto key : ctx.args_from(1))
+  for (const auto key : ctx.args_from(1)) {
+    ctx.meter().poll();
     deleted += ctx.db().erase(key);
+  }
   ctx.out.integer(deleted);
 }
 
@@ -121,10 +123,8 @@ void copy(command_context& ctx) {
   auto& target = ctx.state().databases[db_index];
   const auto* const source = ctx.db().find(ctx[1]);
   const bool is_copied = source && (replace || !target.find(ctx[2]));
-  if (is_copied) {
-    ctx.budget().allocate(value_bytes(source->value)); // collections share memory, but not in a snapshot
+  if (is_copied)
     target.put(ctx[2], value(source->value), source->expires_at);
-  }
   ctx.out.integer(is_copied);
 }
 
@@ -136,7 +136,6 @@ void swapdb(command_context& ctx) {
     throw command_error{"ERR invalid first DB index"};
   if (!parse_integer(ctx[2]))
     throw command_error{"ERR invalid second DB index"};
-  ctx.budget().charge_elements(2 * ctx.state().shared.watches.markers().size(), 0);
   auto& left = ctx.state().databases[db_index_arg(ctx, 1)];
   auto& right = ctx.state().databases[db_index_arg(ctx, 2)];
   if (&left == &right)
@@ -202,22 +201,22 @@ constexpr command_info command_defs[] = {
     {"COPY", -3, copy, write | denyoom, key_at(1, RO | access) + key_at(2, OW | update), "generic",
      "source destination [DB destination-db] [REPLACE]", "Copies a value to another key.", acl::keyspace},
     {"DBSIZE", 1, dbsize, readonly | fast, no_keys, "server", "", "Returns the number of keys.",
-     acl::keyspace},
+     acl::keyspace, cheap()},
     {"DEL", -2, del, write, keys_from(1, RM | delete_), "generic", "key [key ...]", "Deletes keys.",
-     acl::keyspace},
+     acl::keyspace, cheap()},
     {"EXISTS", -2, exists, readonly | fast, keys_from(1, RO), "generic", "key [key ...]",
-     "Counts how many of these keys exist.", acl::keyspace},
+     "Counts how many of these keys exist.", acl::keyspace, cheap()},
     {"FLUSHALL", -1, flushall, write, no_keys, "server", "[ASYNC | SYNC]",
-     "Deletes all keys of all databases.", acl::keyspace | acl::dangerous},
+     "Deletes all keys of all databases.", acl::keyspace | acl::dangerous, cheap()},
     {"FLUSHDB", -1, flushdb, write, no_keys, "server", "[ASYNC | SYNC]", "Deletes all keys of this database.",
-     acl::keyspace | acl::dangerous},
+     acl::keyspace | acl::dangerous, cheap()},
     {"KEYS", 2, keys, readonly, no_keys, "generic", "pattern", "Returns all keys that match a pattern.",
      acl::keyspace | acl::dangerous},
     {"MEMORY", -2, container_command, container, no_keys, "server", "subcommand", "Inspects memory usage."},
     {"MEMORY USAGE", -3, memory_usage, readonly, key_at(2, RO), "server", "key [SAMPLES count]",
      "Returns the approximate size of a key and its value in bytes."},
     {"MOVE", 3, move, write | fast, key_at(1, RW | access | update), "generic", "key db",
-     "Moves a key to another database.", acl::keyspace},
+     "Moves a key to another database.", acl::keyspace, cheap()},
     {"OBJECT", -2, container_command, container, no_keys, "generic", "subcommand", "Inspects a key."},
     {"OBJECT ENCODING", 3, object_encoding, readonly, key_at(2, RO), "generic", "key",
      "Returns the encoding of a value.", acl::keyspace},
@@ -229,20 +228,20 @@ constexpr command_info command_defs[] = {
      "Returns 1 if the key exists.", acl::keyspace},
     {"RANDOMKEY", 1, randomkey, readonly, no_keys, "generic", "", "Returns a random key.", acl::keyspace},
     {"RENAME", 3, rename, write | may_grow, key_at(1, RW | access | delete_) + key_at(2, OW | update),
-     "generic", "key newkey", "Renames a key.", acl::keyspace},
+     "generic", "key newkey", "Renames a key.", acl::keyspace, cheap()},
     {"RENAMENX", 3, renamenx, write | may_grow | fast,
      key_at(1, RW | access | delete_) + key_at(2, OW | insert), "generic", "key newkey",
-     "Renames a key unless the new name exists.", acl::keyspace},
+     "Renames a key unless the new name exists.", acl::keyspace, cheap()},
     {"SCAN", -2, scan, readonly, no_keys, "generic", "cursor [MATCH pattern] [COUNT count] [TYPE type]",
      "Scans keys with a cursor.", acl::keyspace},
     {"SWAPDB", 3, swapdb, write | fast, no_keys, "server", "index1 index2", "Swaps two databases.",
      acl::keyspace | acl::dangerous},
     {"TOUCH", -2, exists, readonly | fast, keys_from(1, RO), "generic", "key [key ...]",
-     "Counts how many of these keys exist.", acl::keyspace},
+     "Counts how many of these keys exist.", acl::keyspace, cheap()},
     {"TYPE", 2, type, readonly | fast, key_at(1, RO), "generic", "key", "Returns the type of a key's value.",
-     acl::keyspace},
+     acl::keyspace, cheap()},
     {"UNLINK", -2, del, write | fast, keys_from(1, RM | delete_), "generic", "key [key ...]", "Deletes keys.",
-     acl::keyspace},
+     acl::keyspace, cheap()},
 };
 
 } // namespace

@@ -44,18 +44,19 @@ struct lcs_match {
 /// The dynamic programming table: the LCS length for each pair of prefixes.
 class lcs_table {
  public:
-  lcs_table(std::string_view left, std::string_view right, budget& request_budget)
+  lcs_table(std::string_view left, std::string_view right, meter& usage)
       : width_(right.size() + 1) {
     const auto cells = (left.size() + 1) * width_;
     if (cells > max_string_bytes / sizeof(std::uint32_t))
       throw command_error{"ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len"};
-    request_budget.require_memory(cells * sizeof(std::uint32_t));
-    request_budget.charge_steps(cells);
+    usage.announce(cells * sizeof(std::uint32_t));
     lengths_.resize(cells);
-    for (std::size_t i = 1; i <= left.size(); ++i)
+    for (std::size_t i = 1; i <= left.size(); ++i) {
+      usage.poll();
       for (std::size_t j = 1; j <= right.size(); ++j)
         lengths_[i * width_ + j] =
             left[i - 1] == right[j - 1] ? at(i - 1, j - 1) + 1 : std::max(at(i - 1, j), at(i, j - 1));
+    }
   }
   std::uint32_t at(std::size_t i, std::size_t j) const { return lengths_[i * width_ + j]; }
 
@@ -107,7 +108,7 @@ void lcs(command_context& ctx) {
   const auto left = lookup_string(ctx, ctx[1]);
   const auto right = lookup_string(ctx, ctx[2]);
   const lcs_options options(ctx);
-  const lcs_table lengths(left, right, ctx.budget());
+  const lcs_table lengths(left, right, ctx.meter());
   const auto length = lengths.at(left.size(), right.size());
   if (options.length_only) {
     ctx.out.integer(length);

@@ -108,7 +108,6 @@ void move(command_context& ctx, side from, side to) {
     return;
   }
   auto source = ctx.open_for_write<list>(ctx[1]);
-  ctx.budget().charge_elements(0, source->at(from == side::left ? 0 : source->size() - 1).size());
   if (is_rotation) {
     const auto element = pop(source.mutate(), from);
     push(source.mutate(), to, element);
@@ -196,23 +195,25 @@ void ltrim(command_context& ctx) {
     if (is_cheap_to_copy(changed, range.begin, range.end)) {
       // Copy the few remaining elements to a new list, and free the old one lazily.
       list rest;
-      for (auto n = range.begin; n < range.end; ++n)
+      for (auto n = range.begin; n < range.end; ++n) {
+        ctx.meter().poll();
         push(rest, side::right, changed.at(n));
+      }
       std::swap(changed, rest);
       ctx.lazy_free(std::move(rest));
     } else {
       while (changed.size() > range.end)
-        changed.erase(changed.size() - 1);
+        elements.mutate().erase(changed.size() - 1);
       for (std::size_t n = 0; n < range.begin; ++n)
-        changed.erase(0);
+        elements.mutate().erase(0);
     }
   }
   ctx.out.ok();
 }
 
-/// One comparison of a linear search, charged to the budget.
+/// One comparison of a linear search.
 bool is_match(const command_context& ctx, std::string_view element, std::string_view needle) {
-  ctx.budget().charge_steps(1 + (element.size() == needle.size() ? byte_steps(needle.size()) : 0));
+  ctx.meter().poll();
   return element == needle;
 }
 
@@ -249,8 +250,6 @@ void lrem(command_context& ctx) {
         positions.push_back(element.rank());
     std::reverse(positions.begin(), positions.end());
   }
-  constexpr std::uint64_t steps_per_removal = 100; // each one rewrites a block
-  ctx.budget().charge_steps(positions.size() * steps_per_removal);
   for (const auto index : positions) // in descending order, so that the remaining indexes stay valid
     elements.mutate().erase(index);
   reply_size(ctx, positions.size());
@@ -315,53 +314,53 @@ using enum key_flag;
 constexpr command_info command_defs[] = {
     {"BLMOVE", 6, blmove, write | denyoom, key_at(1, RW | access | delete_) + key_at(2, RW | insert), "list",
      "source destination <LEFT | RIGHT> <LEFT | RIGHT> timeout", "Blocking form of LMOVE.",
-     blocking_on(list::type_name), since(2)},
+     blocking_on(list::type_name), since(2), cheap(one_element)},
     {"BLMPOP", -5, blmpop, write, numkeys_at(2, RW | access | delete_), "list",
      "timeout numkeys key [key ...] <LEFT | RIGHT> [COUNT count]", "Blocking form of LMPOP.",
-     blocking_on(list::type_name), since(2)},
+     blocking_on(list::type_name), since(2), cheap(elements_of_multi_pop)},
     {"BLPOP", -3, blpop, write, key_range(1, -2, RW | access | delete_), "list", "key [key ...] timeout",
      "Pops the head of the first non-empty list, blocking if all are empty.", blocking_on(list::type_name),
-     since(2)},
+     since(2), cheap(one_element)},
     {"BRPOP", -3, brpop, write, key_range(1, -2, RW | access | delete_), "list", "key [key ...] timeout",
      "Pops the tail of the first non-empty list, blocking if all are empty.", blocking_on(list::type_name),
-     since(2)},
+     since(2), cheap(one_element)},
     {"BRPOPLPUSH", 4, brpoplpush, write | denyoom, key_at(1, RW | access | delete_) + key_at(2, RW | insert),
      "list", "source destination timeout", "Blocking form of RPOPLPUSH.", blocking_on(list::type_name),
-     since(2)},
+     since(2), cheap(one_element)},
     {"LINDEX", 3, lindex, readonly, key_at(1, RO | access), "list", "key index",
-     "Returns the element at an index."},
+     "Returns the element at an index.", cheap(one_element)},
     {"LINSERT", 5, linsert, write | denyoom, key_at(1, RW | insert), "list",
      "key <BEFORE | AFTER> pivot element", "Inserts an element next to a pivot element."},
-    {"LLEN", 2, llen, readonly | fast, key_at(1, RO), "list", "key", "Returns the length of a list."},
+    {"LLEN", 2, llen, readonly | fast, key_at(1, RO), "list", "key", "Returns the length of a list.", cheap()},
     {"LMOVE", 5, lmove, write | denyoom, key_at(1, RW | access | delete_) + key_at(2, RW | insert), "list",
-     "source destination <LEFT | RIGHT> <LEFT | RIGHT>", "Moves an element from one list to another."},
+     "source destination <LEFT | RIGHT> <LEFT | RIGHT>", "Moves an element from one list to another.", cheap(one_element)},
     {"LMPOP", -4, lmpop, write, numkeys_at(1, RW | access | delete_), "list",
-     "numkeys key [key ...] <LEFT | RIGHT> [COUNT count]", "Pops elements from the first non-empty list."},
+     "numkeys key [key ...] <LEFT | RIGHT> [COUNT count]", "Pops elements from the first non-empty list.", cheap(elements_of_multi_pop)},
     {"LPOP", -2, lpop, write | fast, key_at(1, RW | access | delete_), "list", "key [count]",
-     "Removes and returns the first elements."},
+     "Removes and returns the first elements.", cheap(elements_of_pop)},
     {"LPOS", -3, lpos, readonly, key_at(1, RO | access), "list",
      "key element [RANK rank] [COUNT num-matches] [MAXLEN len]",
      "Finds the indexes at which an element occurs."},
     {"LPUSH", -3, lpush, write | denyoom | fast, key_at(1, RW | insert), "list", "key element [element ...]",
-     "Pushes elements onto the head of a list."},
+     "Pushes elements onto the head of a list.", cheap()},
     {"LPUSHX", -3, lpushx, write | denyoom | fast, key_at(1, RW | insert), "list",
-     "key element [element ...]", "Like LPUSH, but only if the list exists."},
+     "key element [element ...]", "Like LPUSH, but only if the list exists.", cheap()},
     {"LRANGE", 4, lrange, readonly, key_at(1, RO | access), "list", "key start stop",
      "Returns the elements in an index range."},
     {"LREM", 4, lrem, write, key_at(1, RW | delete_), "list", "key count element",
      "Removes occurrences of an element."},
     {"LSET", 4, lset, write | denyoom, key_at(1, RW | update), "list", "key index element",
-     "Replaces the element at an index."},
+     "Replaces the element at an index.", cheap()},
     {"LTRIM", 4, ltrim, write, key_at(1, RW | delete_), "list", "key start stop",
      "Trims a list to an index range."},
     {"RPOP", -2, rpop, write | fast, key_at(1, RW | access | delete_), "list", "key [count]",
-     "Removes and returns the last elements."},
+     "Removes and returns the last elements.", cheap(elements_of_pop)},
     {"RPOPLPUSH", 3, rpoplpush, write | denyoom, key_at(1, RW | access | delete_) + key_at(2, RW | insert),
-     "list", "source destination", "Moves the last element of a list to the front of another."},
+     "list", "source destination", "Moves the last element of a list to the front of another.", cheap(one_element)},
     {"RPUSH", -3, rpush, write | denyoom | fast, key_at(1, RW | insert), "list", "key element [element ...]",
-     "Pushes elements onto the tail of a list."},
+     "Pushes elements onto the tail of a list.", cheap()},
     {"RPUSHX", -3, rpushx, write | denyoom | fast, key_at(1, RW | insert), "list",
-     "key element [element ...]", "Like RPUSH, but only if the list exists."},
+     "key element [element ...]", "Like RPUSH, but only if the list exists.", cheap()},
 };
 
 } // namespace

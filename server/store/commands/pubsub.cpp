@@ -20,9 +20,9 @@ using enum key_flag;
 
 constexpr command_info command_defs[] = {
     {"PUBLISH", 3, publish<false>, may_replicate | pubsub | loading | stale | fast, no_keys, "pubsub",
-     "channel message", "Sends a message to the subscribers of a channel."},
+     "channel message", "Sends a message to the subscribers of a channel.", cheap()},
     {"SPUBLISH", 3, publish<true>, may_replicate | pubsub | loading | stale | fast, key_at(1, not_key),
-     "pubsub", "shardchannel message", "Sends a message to the subscribers of a shard channel."},
+     "pubsub", "shardchannel message", "Sends a message to the subscribers of a shard channel.", cheap()},
 };
 
 } // namespace

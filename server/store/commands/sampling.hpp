@@ -32,19 +32,20 @@ void sample_ranks(command_context& ctx, std::size_t size, std::int64_t count, F 
   constexpr std::size_t min_element_bytes = 6;
   if (!ctx.out.expect(std::min(sample_size, SIZE_MAX / min_element_bytes) * min_element_bytes))
     return;
-  ctx.budget().charge_elements(sample_size, 0);
   if (count < 0) {
-    for (std::size_t n = 0; n < sample_size; ++n)
+    for (std::size_t n = 0; n < sample_size; ++n) {
+      ctx.meter().poll();
       callback(ctx.random(size));
+    }
     return;
   }
-  constexpr std::size_t set_node_bytes = 48;
-  ctx.budget().require_memory(sample_size * set_node_bytes);
   // Floyd's algorithm for uniform sampling without replacement.
   std::set<std::size_t> chosen;
-  for (auto n = size - sample_size; n < size; ++n)
+  for (auto n = size - sample_size; n < size; ++n) {
+    ctx.meter().poll();
     if (!chosen.insert(ctx.random(n + 1)).second)
       chosen.insert(n);
+  }
   for (const auto rank : chosen)
     callback(rank);
 }

@@ -18,7 +18,7 @@ struct scan_options {
   void parse_options(const command_context& ctx, std::size_t first);
 
   bool matches(command_context& ctx, std::string_view name) const {
-    ctx.budget().charge_steps(1);
+    ctx.meter().poll();
     return !pattern || ctx.matches(*pattern, name);
   }
 };

@@ -21,10 +21,8 @@ struct source {
   std::size_t size() const { return zset ? zset->size() : plain_set ? plain_set->size() : 0; }
   /// Returns the weighted score, or nullopt for a non-member. As in Redis, 0 times an infinite weight is NaN
   /// here, which makes a sum 0.
-  std::optional<double> score(budget& request_budget, std::string_view member) const {
-    request_budget.charge_lookup(member, zset        ? zset->search_length()
-                                         : plain_set ? plain_set->search_length()
-                                                     : 0);
+  std::optional<double> score(meter& usage, std::string_view member) const {
+    usage.poll();
     if (plain_set)
       return plain_set->contains(member) ? std::optional(weight) : std::nullopt;
     const auto found = zset ? zset->score(member) : std::nullopt;
@@ -62,7 +60,7 @@ double combine(aggregate aggregation, double accumulated, double score) {
 /// Parses `numkeys key... [WEIGHTS weight...] [AGGREGATE SUM | MIN | MAX] [WITHSCORES] [LIMIT limit]`. Each
 /// command allows a subset of the options.
 struct arguments {
-  budget& request_budget;
+  meter& usage;
   std::vector<source> sources;
   aggregate aggregation = aggregate::sum;
   bool with_scores = false;
@@ -76,7 +74,7 @@ struct arguments {
 
   /// @param first  the position of `numkeys`
   arguments(const command_context& ctx, std::size_t first, allowed_options allowed)
-      : request_budget(ctx.budget()) {
+      : usage(ctx.meter()) {
     const auto count = ctx.integer_arg(first);
     if (count < 1)
       throw command_error{fmt::format("ERR at least 1 input key is needed for '{}' command", ctx.name())};
@@ -135,12 +133,12 @@ template <class F>
 void intersect(arguments& args, F callback) {
   sort_by_size(args.sources);
   bool keep_going = true;
-  args.request_budget.charge_steps(args.sources[0].size());
   args.sources[0].for_each([&](std::string_view member, double score) {
     if (!keep_going)
       return;
+    args.usage.poll();
     for (std::size_t n = 1; n < args.sources.size(); ++n) {
-      const auto other = args.sources[n].score(args.request_budget, member);
+      const auto other = args.sources[n].score(args.usage, member);
       if (!other)
         return;
       score = combine(args.aggregation, score, *other);
@@ -149,17 +147,15 @@ void intersect(arguments& args, F callback) {
   });
 }
 
-void add_member(budget& request_budget, sorted_set& result, std::string_view member, double score) {
-  request_budget.charge_elements(2, member.size()); // a sorted set has two trees
-  request_budget.charge_steps(result.search_length());
+void add_member(meter& usage, sorted_set& result, std::string_view member, double score) {
+  usage.poll();
   result.put(member, score);
-  request_budget.require_memory(result.bytes());
 }
 
 sorted_set intersection(arguments& args) {
   sorted_set result;
   intersect(args, [&](std::string_view member, double score) {
-    add_member(args.request_budget, result, member, score);
+    add_member(args.usage, result, member, score);
     return true;
   });
   return result;
@@ -170,14 +166,13 @@ sorted_set union_of(arguments& args) {
   member_map<double> scores;
   for (const auto& input : args.sources)
     input.for_each([&](std::string_view member, double score) {
-      args.request_budget.charge_elements(2, member.size());
+      args.usage.poll();
       const auto* const other = scores.find(member);
       scores.put(member, other ? combine(args.aggregation, *other, score) : score);
-      args.request_budget.require_memory(scores.bytes());
     });
   sorted_set result;
   for (const auto& member : scores.entries())
-    add_member(args.request_budget, result, member.key.view(), member.value);
+    add_member(args.usage, result, member.key.view(), member.value);
   return result;
 }
 
@@ -186,9 +181,9 @@ sorted_set difference(arguments& args) {
   args.sources[0].for_each([&](std::string_view member, double score) {
     const bool is_excluded =
         std::any_of(args.sources.begin() + 1, args.sources.end(),
-                    [&](const source& input) { return input.score(args.request_budget, member); });
+                    [&](const source& input) { return input.score(args.usage, member); });
     if (!is_excluded)
-      add_member(args.request_budget, result, member, score);
+      add_member(args.usage, result, member, score);
   });
   return result;
 }

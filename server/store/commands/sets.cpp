@@ -115,82 +115,81 @@ std::vector<const set*> find_all(const command_context& ctx, arg_span keys) {
   return found;
 }
 
-bool has_member(budget& request_budget, const set* members, std::string_view member) {
-  request_budget.charge_lookup(member, members ? members->search_length() : 0);
+bool has_member(meter& usage, const set* members, std::string_view member) {
+  usage.poll();
   return members && members->contains(member);
 }
 
-void add_member(budget& request_budget, set& result, std::string_view member) {
-  request_budget.charge_lookup(member, result.search_length());
+void add_member(meter& usage, set& result, std::string_view member) {
+  usage.poll();
   result.put(member);
-  request_budget.require_memory(result.bytes());
 }
 
 /// Calls `callback` with each member of the intersection, until it returns false.
 template <class F>
-void intersect(budget& request_budget, std::vector<const set*> sets, F callback) {
+void intersect(meter& usage, std::vector<const set*> sets, F callback) {
   if (std::find(sets.begin(), sets.end(), nullptr) != sets.end())
     return;
   std::stable_sort(sets.begin(), sets.end(), [](auto* a, auto* b) { return a->size() < b->size(); });
   sets[0]->for_each_while([&](std::string_view member) {
-    request_budget.charge_steps(1);
+    usage.poll();
     const bool is_in_all = std::all_of(sets.begin() + 1, sets.end(), [&](auto* set_value) {
-      return has_member(request_budget, set_value, member);
+      return has_member(usage, set_value, member);
     });
     return !is_in_all || callback(member);
   });
 }
 
-set intersection(budget& request_budget, const std::vector<const set*>& sets) {
+set intersection(meter& usage, const std::vector<const set*>& sets) {
   set result;
-  intersect(request_budget, sets, [&](std::string_view member) {
-    add_member(request_budget, result, member);
+  intersect(usage, sets, [&](std::string_view member) {
+    add_member(usage, result, member);
     return true;
   });
   return result;
 }
 
-set union_of(budget& request_budget, const std::vector<const set*>& sets) {
+set union_of(meter& usage, const std::vector<const set*>& sets) {
   set result;
   for (const auto* const set_value : sets)
     if (set_value && result.size() == 0 && set_value->size() > set::max_intset_entries)
       result = *set_value; // a smaller set is rebuilt, because its members may fit a more compact encoding
     else if (set_value)
-      set_value->for_each([&](std::string_view member) { add_member(request_budget, result, member); });
+      set_value->for_each([&](std::string_view member) { add_member(usage, result, member); });
   return result;
 }
 
-set difference(budget& request_budget, const std::vector<const set*>& sets) {
+set difference(meter& usage, const std::vector<const set*>& sets) {
   set result;
   if (!sets[0])
     return result;
   sets[0]->for_each([&](std::string_view member) {
     const bool is_excluded = std::any_of(sets.begin() + 1, sets.end(), [&](auto* set_value) {
-      return has_member(request_budget, set_value, member);
+      return has_member(usage, set_value, member);
     });
     if (!is_excluded)
-      add_member(request_budget, result, member);
+      add_member(usage, result, member);
   });
   return result;
 }
 
 void sinter(command_context& ctx) {
-  reply_members(ctx, intersection(ctx.budget(), find_all(ctx, ctx.args_from(1))));
+  reply_members(ctx, intersection(ctx.meter(), find_all(ctx, ctx.args_from(1))));
 }
 void sunion(command_context& ctx) {
-  reply_members(ctx, union_of(ctx.budget(), find_all(ctx, ctx.args_from(1))));
+  reply_members(ctx, union_of(ctx.meter(), find_all(ctx, ctx.args_from(1))));
 }
 void sdiff(command_context& ctx) {
-  reply_members(ctx, difference(ctx.budget(), find_all(ctx, ctx.args_from(1))));
+  reply_members(ctx, difference(ctx.meter(), find_all(ctx, ctx.args_from(1))));
 }
 void sinterstore(command_context& ctx) {
-  store_result(ctx, ctx[1], intersection(ctx.budget(), find_all(ctx, ctx.args_from(2))));
+  store_result(ctx, ctx[1], intersection(ctx.meter(), find_all(ctx, ctx.args_from(2))));
 }
 void sunionstore(command_context& ctx) {
-  store_result(ctx, ctx[1], union_of(ctx.budget(), find_all(ctx, ctx.args_from(2))));
+  store_result(ctx, ctx[1], union_of(ctx.meter(), find_all(ctx, ctx.args_from(2))));
 }
 void sdiffstore(command_context& ctx) {
-  store_result(ctx, ctx[1], difference(ctx.budget(), find_all(ctx, ctx.args_from(2))));
+  store_result(ctx, ctx[1], difference(ctx.meter(), find_all(ctx, ctx.args_from(2))));
 }
 
 void sintercard(command_context& ctx) {
@@ -204,7 +203,7 @@ void sintercard(command_context& ctx) {
     limit = non_negative_arg(ctx, n + 1, "LIMIT");
   }
   std::size_t size = 0;
-  intersect(ctx.budget(), find_all(ctx, ctx.args_from(2).first(numkeys)),
+  intersect(ctx.meter(), find_all(ctx, ctx.args_from(2).first(numkeys)),
             [&](std::string_view) { return ++size != limit; });
   reply_size(ctx, size);
 }
@@ -214,8 +213,8 @@ using enum key_flag;
 
 constexpr command_info command_defs[] = {
     {"SADD", -3, sadd, write | denyoom | fast, key_at(1, RW | insert), "set", "key member [member ...]",
-     "Adds members to a set."},
-    {"SCARD", 2, scard, readonly | fast, key_at(1, RO), "set", "key", "Returns the number of members."},
+     "Adds members to a set.", cheap()},
+    {"SCARD", 2, scard, readonly | fast, key_at(1, RO), "set", "key", "Returns the number of members.", cheap()},
     {"SDIFF", -2, sdiff, readonly, keys_from(1, RO | access), "set", "key [key ...]",
      "Subtracts the other sets from the first."},
     {"SDIFFSTORE", -3, sdiffstore, write | denyoom, key_at(1, OW | update) + keys_from(2, RO | access), "set",
@@ -227,18 +226,18 @@ constexpr command_info command_defs[] = {
     {"SINTERSTORE", -3, sinterstore, write | denyoom, key_at(1, RW | update) + keys_from(2, RO | access),
      "set", "destination key [key ...]", "Like SINTER, but stores the result."},
     {"SISMEMBER", 3, sismember, readonly | fast, key_at(1, RO), "set", "key member",
-     "Tests a value for set membership."},
+     "Tests a value for set membership.", cheap()},
     {"SMEMBERS", 2, smembers, readonly, key_at(1, RO | access), "set", "key", "Returns all members."},
     {"SMISMEMBER", -3, smismember, readonly | fast, key_at(1, RO | access), "set", "key member [member ...]",
      "Tests several values for set membership."},
     {"SMOVE", 4, smove, write | may_grow | fast, key_at(1, RW | access | delete_) + key_at(2, RW | insert),
-     "set", "source destination member", "Moves a member to another set."},
+     "set", "source destination member", "Moves a member to another set.", cheap()},
     {"SPOP", -2, spop, write | fast, key_at(1, RW | access | delete_), "set", "key [count]",
-     "Removes and returns random members."},
+     "Removes and returns random members.", cheap(elements_of_pop)},
     {"SRANDMEMBER", -2, srandmember, readonly, key_at(1, RO | access), "set", "key [count]",
      "Returns random members."},
     {"SREM", -3, srem, write | fast, key_at(1, RW | delete_), "set", "key member [member ...]",
-     "Removes members."},
+     "Removes members.", cheap()},
     {"SSCAN", -3, sscan, readonly, key_at(1, RO | access), "set", "key cursor [MATCH pattern] [COUNT count]",
      "Scans members with a cursor."},
     {"SUNION", -2, sunion, readonly, keys_from(1, RO | access), "set", "key [key ...]",

@@ -16,7 +16,7 @@ namespace {
 void require_all_keys(const command_context& ctx, const std::string& option) {
   const auto args = ctx.args_from(0);
   if (ctx.restricted_user() &&
-      !can_read_any_key(*ctx.restricted_user(), *find_command(args), args, ctx.budget()))
+      !can_read_any_key(*ctx.restricted_user(), *find_command(args), args, ctx.acl_steps_left()))
     throw command_error{"ERR " + option + " option of SORT denied due to insufficient ACL permissions."};
 }
 
@@ -66,8 +66,7 @@ std::vector<std::string_view> collect_elements(const command_context& ctx, const
     return result;
   constexpr std::size_t bytes_per_element = 88; // includes the temporary vectors used for sorting
   const auto size = store::element_count(stored->value);
-  ctx.budget().require_memory(size * bytes_per_element);
-  ctx.budget().charge_steps(size);
+  ctx.meter().announce(size * bytes_per_element);
   result.reserve(size);
   if (const auto* const elements = stored->value.as<list>())
     result.assign(elements->begin(), elements->end());
@@ -84,7 +83,7 @@ std::vector<std::string_view> collect_elements(const command_context& ctx, const
 /// or hash field. `#` yields the element itself.
 std::optional<std::string_view> lookup_by_pattern(const command_context& ctx, std::string_view pattern,
                                                   std::string_view element) {
-  ctx.budget().charge_elements(1, pattern.size() + element.size());
+  ctx.meter().poll();
   if (pattern == "#")
     return element;
   const auto star = pattern.find('*');
@@ -105,7 +104,6 @@ std::optional<std::string_view> lookup_by_pattern(const command_context& ctx, st
   const auto* const fields = stored->value.as<hash>();
   if (!fields)
     return {};
-  ctx.budget().charge_steps(fields->search_length());
   return fields->find(pattern.substr(arrow + 2), ctx.now());
 }
 
@@ -119,14 +117,10 @@ struct sort_entry {
 void sort(const command_context& ctx, const sort_options& options, std::vector<std::string_view>& elements) {
   std::vector<sort_entry> entries;
   entries.reserve(elements.size());
-  // Estimated comparisons per element. The actual count depends on the standard library, and could differ
-  // between nodes.
-  const auto comparisons = static_cast<std::uint64_t>(std::bit_width(elements.size()));
   for (const auto element : elements) {
     sort_entry entry{element,
                      options.by_pattern ? lookup_by_pattern(ctx, *options.by_pattern, element) : element};
-    ctx.budget().charge_steps(comparisons *
-                              (2 + byte_steps(element.size() + entry.text.value_or("").size())));
+    ctx.meter().poll();
     if (!options.is_alpha && entry.text) {
       const auto number = parse_double_lenient(*entry.text);
       const bool is_too_large =
@@ -138,6 +132,7 @@ void sort(const command_context& ctx, const sort_options& options, std::vector<s
     entries.push_back(entry);
   }
   std::stable_sort(entries.begin(), entries.end(), [&](const sort_entry& x, const sort_entry& y) {
+    ctx.meter().poll();
     const auto& [a, b] = options.is_descending ? std::tie(y, x) : std::tie(x, y);
     if (options.is_alpha)
       return a.text < b.text;
@@ -154,8 +149,8 @@ void emit(command_context& ctx, const sort_options& options, arg_span elements) 
     if (!options.destination)
       return found ? ctx.out.bulk(*found) : ctx.out.null();
     const auto bytes = found.value_or("");
-    ctx.budget().require_memory(stored.bytes() + bytes.size());
-    ctx.budget().charge_elements(1, bytes.size());
+    ctx.meter().poll();
+    ctx.meter().announce(bytes.size());
     stored.insert(stored.size(), bytes);
   };
   if (!options.destination)

@@ -5,6 +5,7 @@
 #include "server/store/commands/sampling.hpp"
 #include "server/store/commands/scan.hpp"
 #include "server/store/commands/zset_range.hpp"
+#include "server/store/commands/arguments.hpp"
 
 #include <cmath>
 #include <deque>
@@ -261,10 +262,8 @@ void zrangestore(command_context& ctx) {
   options.parse(ctx, 5, false);
   sorted_set selected;
   selection(ctx, ctx[2], 3, options).for_each([&](const scored_member& element) {
-    ctx.budget().charge_elements(2, element.member.size());
-    ctx.budget().charge_steps(selected.search_length());
+    ctx.meter().poll();
     selected.put(element.member, element.score);
-    ctx.budget().require_memory(selected.bytes());
   });
   store_result(ctx, ctx[1], std::move(selected));
 }
@@ -372,32 +371,32 @@ using enum key_flag;
 constexpr command_info command_defs[] = {
     {"BZMPOP", -5, bzmpop, write, numkeys_at(2, RW | access | delete_), "sorted-set",
      "timeout numkeys key [key ...] <MIN | MAX> [COUNT count]", "Blocking form of ZMPOP.",
-     blocking_on(sorted_set::type_name), since(2)},
+     blocking_on(sorted_set::type_name), since(2), cheap(elements_of_multi_pop)},
     {"BZPOPMAX", -3, bzpopmax, write | fast, key_range(1, -2, RW | access | delete_), "sorted-set",
      "key [key ...] timeout", "Pops the highest-scoring member, blocking until one is available.",
-     blocking_on(sorted_set::type_name), since(2)},
+     blocking_on(sorted_set::type_name), since(2), cheap(one_element)},
     {"BZPOPMIN", -3, bzpopmin, write | fast, key_range(1, -2, RW | access | delete_), "sorted-set",
      "key [key ...] timeout", "Pops the lowest-scoring member, blocking until one is available.",
-     blocking_on(sorted_set::type_name), since(2)},
+     blocking_on(sorted_set::type_name), since(2), cheap(one_element)},
     {"ZADD", -4, zadd, write | denyoom | fast, key_at(1, RW | update), "sorted-set",
      "key [NX | XX] [GT | LT] [CH] [INCR] score member [score member ...]",
-     "Adds members or updates their scores."},
+     "Adds members or updates their scores.", cheap()},
     {"ZCARD", 2, zcard, readonly | fast, key_at(1, RO), "sorted-set", "key",
-     "Returns the number of members."},
+     "Returns the number of members.", cheap()},
     {"ZCOUNT", 4, zcount, readonly | fast, key_at(1, RO | access), "sorted-set", "key min max",
-     "Counts the members in a score range."},
+     "Counts the members in a score range.", cheap()},
     {"ZINCRBY", 4, zincrby, write | denyoom | fast, key_at(1, RW | access | update), "sorted-set",
-     "key increment member", "Increments a member's score."},
+     "key increment member", "Increments a member's score.", cheap()},
     {"ZLEXCOUNT", 4, zlexcount, readonly | fast, key_at(1, RO | access), "sorted-set", "key min max",
      "Counts the members in a lexicographic range."},
     {"ZMPOP", -4, zmpop, write, numkeys_at(1, RW | access | delete_), "sorted-set",
-     "numkeys key [key ...] <MIN | MAX> [COUNT count]", "Pops members from the first non-empty sorted set."},
+     "numkeys key [key ...] <MIN | MAX> [COUNT count]", "Pops members from the first non-empty sorted set.", cheap(elements_of_multi_pop)},
     {"ZMSCORE", -3, zmscore, readonly | fast, key_at(1, RO | access), "sorted-set", "key member [member ...]",
      "Returns the scores of members."},
     {"ZPOPMAX", -2, zpopmax, write | fast, key_at(1, RW | access | delete_), "sorted-set", "key [count]",
-     "Removes and returns members with the highest scores."},
+     "Removes and returns members with the highest scores.", cheap(elements_of_pop)},
     {"ZPOPMIN", -2, zpopmin, write | fast, key_at(1, RW | access | delete_), "sorted-set", "key [count]",
-     "Removes and returns members with the lowest scores."},
+     "Removes and returns members with the lowest scores.", cheap(elements_of_pop)},
     {"ZRANDMEMBER", -2, zrandmember, readonly, key_at(1, RO | access), "sorted-set",
      "key [count [WITHSCORES]]", "Returns random members."},
     {"ZRANGE", -4, zrange, readonly, key_at(1, RO | access), "sorted-set",
@@ -411,9 +410,9 @@ constexpr command_info command_defs[] = {
      "sorted-set", "dst src min max [BYSCORE | BYLEX] [REV] [LIMIT offset count]",
      "Like ZRANGE, but stores the result."},
     {"ZRANK", -3, zrank, readonly | fast, key_at(1, RO | access), "sorted-set", "key member [WITHSCORE]",
-     "Returns a member's rank, counted from the lowest score."},
+     "Returns a member's rank, counted from the lowest score.", cheap()},
     {"ZREM", -3, zrem, write | fast, key_at(1, RW | delete_), "sorted-set", "key member [member ...]",
-     "Removes members."},
+     "Removes members.", cheap()},
     {"ZREMRANGEBYLEX", 4, zremrangebylex, write, key_at(1, RW | delete_), "sorted-set", "key min max",
      "Removes the members in a lexicographic range."},
     {"ZREMRANGEBYRANK", 4, zremrangebyrank, write, key_at(1, RW | delete_), "sorted-set", "key start stop",
@@ -431,7 +430,7 @@ constexpr command_info command_defs[] = {
     {"ZSCAN", -3, zscan, readonly, key_at(1, RO | access), "sorted-set",
      "key cursor [MATCH pattern] [COUNT count] [NOSCORES]", "Scans members and scores with a cursor."},
     {"ZSCORE", 3, zscore, readonly | fast, key_at(1, RO | access), "sorted-set", "key member",
-     "Returns the score of a member."},
+     "Returns the score of a member.", cheap()},
 };
 
 } // namespace

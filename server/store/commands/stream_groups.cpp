@@ -102,8 +102,16 @@ void delete_consumer(command_context& ctx) {
   auto stream_value = open_group_stream(ctx);
   const auto* const consumer = stream_value->find_group(ctx[3])->consumers().find(compact_string(ctx[4]));
   ctx.out.integer(consumer ? static_cast<std::int64_t>(consumer->value.pending.size()) : 0);
-  if (consumer)
-    stream_value.mutate().update_group(ctx[3], [&](consumer_group& group) { group.remove_consumer(ctx[4]); });
+  if (!consumer)
+    return;
+  const auto pending = consumer->value.pending; // iterate over a copy, because acknowledging modifies the tree
+  stream_value.mutate().update_group(ctx[3], [&](consumer_group& group) {
+    for (const auto& entry : pending) {
+      ctx.meter().poll();
+      group.acknowledge(entry.key);
+    }
+    group.remove_consumer(ctx[4]);
+  });
 }
 
 // ---- XACK and XPENDING
@@ -118,8 +126,10 @@ void xack(command_context& ctx) {
         pending.push_back(id);
     if (!pending.empty())
       stream_value.mutate().update_group(ctx[2], [&](consumer_group& group) {
-        for (const auto id : pending)
+        for (const auto id : pending) {
+          ctx.meter().poll();
           acknowledged += group.acknowledge(id);
+        }
       });
   }
   ctx.out.integer(acknowledged);
@@ -141,7 +151,6 @@ void reply_pending_summary(command_context& ctx, const consumer_group& group) {
   }
   ctx.out.bulk(format_id(pending.at(0).key));
   ctx.out.bulk(format_id(pending.at(pending.size() - 1).key));
-  ctx.budget().charge_steps(group.consumers().size());
   const auto has_pending = [](const auto& consumer) { return !consumer.value.pending.empty(); };
   ctx.out.array(static_cast<std::size_t>(
       std::count_if(group.consumers().begin(), group.consumers().end(), has_pending)));
@@ -184,7 +193,7 @@ void reply_pending(command_context& ctx, const consumer_group& group, const Tree
   const auto range = ranks_of(ids, options.ids);
   for (auto cursor = ids.iterator_at(range.begin); cursor.rank() < range.end && found.size() < options.count;
        ++cursor) {
-    ctx.budget().charge_elements(1, 0);
+    ctx.meter().poll();
     if (const auto* const delivery = group.pending().find(cursor->key);
         options.min_idle_ms <= 0 || ctx.now().ms - delivery->value.time.ms >= options.min_idle_ms)
       found.push_back(delivery);
@@ -319,18 +328,9 @@ struct claim_options {
   }
 };
 
-/// Charges for examining and claiming pending entries. A snapshot repeats the consumer's name in every
-/// pending entry, so each claim is charged for the name.
-void charge_claims(const command_context& ctx, std::size_t examined, std::size_t claimed) {
-  const auto name_bytes = claimed * ctx[3].size();
-  ctx.budget().charge_elements(examined + claimed, name_bytes);
-  ctx.budget().allocate(name_bytes);
-}
-
 void xclaim(command_context& ctx) {
   check_group(ctx);
   const claim_options options(ctx);
-  charge_claims(ctx, options.ids.size(), options.ids.size());
   auto stream_value = ctx.open_for_write<stream>(ctx[1]);
   auto& changed = stream_value.mutate();
   std::vector<stream_entry> claimed;
@@ -338,6 +338,7 @@ void xclaim(command_context& ctx) {
     touch_consumer(ctx, ctx[1], group, options.claim.consumer);
     group.last_id = std::max(group.last_id, options.last_id);
     for (const auto id : options.ids) {
+      ctx.meter().poll();
       const auto entry = changed.entries().find(id);
       if (!entry)
         group.acknowledge(id); // the entry was deleted, so it is no longer pending
@@ -377,10 +378,6 @@ struct autoclaim_options {
 void xautoclaim(command_context& ctx) {
   const autoclaim_options options(ctx);
   check_group(ctx);
-  const auto candidates =
-      ranks_of(ctx.find<stream>(ctx[1])->find_group(ctx[2])->pending(), {options.first}).size();
-  const auto requested = static_cast<std::size_t>(options.count);
-  charge_claims(ctx, std::min(candidates, requested * 10), std::min(candidates, requested));
   auto stream_value = ctx.open_for_write<stream>(ctx[1]);
   auto& changed = stream_value.mutate();
   std::vector<stream_entry> claimed;
@@ -393,6 +390,7 @@ void xautoclaim(command_context& ctx) {
     auto remaining = options.count;
     for (auto attempts = options.count * 10; attempts > 0 && remaining > 0 && cursor != pending.end();
          --attempts, ++cursor) {
+      ctx.meter().poll();
       const auto entry = changed.entries().find(cursor->key);
       if (!entry) {
         group.acknowledge(cursor->key);
@@ -415,12 +413,15 @@ void xautoclaim(command_context& ctx) {
     ctx.out.bulk(format_id(id));
 }
 
+/// Each ID looks up its consumer, whose name may be long.
+std::size_t elements_of_xack(arg_span args) { return (args.size() + 63) / 64; }
+
 using enum command_flag;
 using enum key_flag;
 
 constexpr command_info command_defs[] = {
     {"XACK", -4, xack, write | fast, key_at(1, RW | update), "stream", "key group id [id ...]",
-     "Acknowledges pending entries."},
+     "Acknowledges pending entries.", cheap(elements_of_xack)},
     {"XAUTOCLAIM", -6, xautoclaim, write | may_grow | fast, key_at(1, RW | delete_), "stream",
      "key group consumer min-idle-time start [COUNT count] [JUSTID]",
      "Scans for idle pending entries and transfers them to a consumer."},
@@ -431,14 +432,14 @@ constexpr command_info command_defs[] = {
     {"XGROUP", -2, container_command, container, no_keys, "stream", "subcommand", "Manages consumer groups."},
     {"XGROUP CREATE", -5, create, write | denyoom, key_at(2, RW | insert), "stream",
      "key group <id | $> [MKSTREAM] [ENTRIESREAD entries-read]",
-     "Creates a group that starts reading after an ID."},
+     "Creates a group that starts reading after an ID.", cheap()},
     {"XGROUP CREATECONSUMER", 5, create_consumer, write | denyoom, key_at(2, RW | insert), "stream",
-     "key group consumer", "Adds a consumer to a group."},
+     "key group consumer", "Adds a consumer to a group.", cheap()},
     {"XGROUP DELCONSUMER", 5, delete_consumer, write, key_at(2, RW | delete_), "stream", "key group consumer",
      "Removes a consumer and its pending entries."},
-    {"XGROUP DESTROY", 4, destroy, write, key_at(2, RW | delete_), "stream", "key group", "Removes a group."},
+    {"XGROUP DESTROY", 4, destroy, write, key_at(2, RW | delete_), "stream", "key group", "Removes a group.", cheap()},
     {"XGROUP SETID", -5, set_id, write, key_at(2, RW | update), "stream",
-     "key group <id | $> [ENTRIESREAD entries-read]", "Moves a group's read position to an ID."},
+     "key group <id | $> [ENTRIESREAD entries-read]", "Moves a group's read position to an ID.", cheap()},
     {"XPENDING", -3, xpending, readonly, key_at(1, RO | access), "stream",
      "key group [[IDLE min-idle-time] start end count [consumer]]",
      "Lists entries that were delivered but not acknowledged."},

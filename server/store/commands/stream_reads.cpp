@@ -145,14 +145,16 @@ bool read_stream(const command_context& ctx, std::string_view key, stream_id aft
 }
 
 /// Redelivers the consumer's pending entries. Deleted entries have null in place of their fields.
-void read_pending(const stream& stream_value, consumer_group& group, stream_id after,
-                  const read_options& options, wall_time now, reply& out) {
-  const auto& pending = group.consumers().find(compact_string(options.consumer))->value.pending;
+void read_pending(const stream& stream_value, consumer_group& group, stream_id after, const read_options& options, const command_context& ctx) {
+  auto& out = ctx.out;
+  const auto name = group.name_of(options.consumer);
+  const auto& pending = group.consumers().find(name)->value.pending;
   const auto found = ranks_after(pending, after, options.count);
   out.array(found.size());
   for (auto cursor = pending.iterator_at(found.begin); cursor.rank() < found.end; ++cursor) {
+    ctx.meter().poll();
     if (const auto entry = stream_value.entries().find(cursor->key)) {
-      group.deliver(cursor->key, options.consumer, now,
+      group.deliver(cursor->key, name, ctx.now(),
                     group.saturating_increment(group.pending().find(cursor->key)->value.count));
       reply_entry(out, *entry);
     } else {
@@ -163,21 +165,36 @@ void read_pending(const stream& stream_value, consumer_group& group, stream_id a
   }
 }
 
-void read_new(const stream& stream_value, consumer_group& group, const read_options& options, wall_time now,
-              reply& out) {
-  const auto found = ranks_after(stream_value.entries(), group.last_id, options.count);
-  reply_entries(out, stream_value, found);
+/// COUNT is only an upper bound, so a read may stop early. That makes it cheap, whatever the entries' size. The
+/// quota is part of the log's semantics.
+range within_quota(const stream_entries& entries, range found) {
+  constexpr std::size_t quota_bytes = 1 << 20;
+  std::size_t bytes = 0;
+  auto end = found.begin;
+  for (; end < found.end && bytes < quota_bytes; ++end)
+    bytes += entries.at(end).fields.packed_size();
+  return {found.begin, end};
+}
+
+void read_new(const stream& stream_value, consumer_group& group, const read_options& options,
+              const command_context& ctx) {
+  auto found = ranks_after(stream_value.entries(), group.last_id, options.count);
+  if (options.count != SIZE_MAX)
+    found = within_quota(stream_value.entries(), found);
+  reply_entries(ctx.out, stream_value, found);
+  const auto name = group.name_of(options.consumer);
   for (auto rank = found.begin; rank < found.end; ++rank) {
+    ctx.meter().poll();
     const auto id = stream_value.entries().at(rank).id;
     const bool is_contiguous = group.entries_read && stream_value.is_contiguous_after(group.last_id);
     group.entries_read =
         is_contiguous ? group.saturating_increment(*group.entries_read) : stream_value.entries_up_to(id);
     group.last_id = id;
     if (!options.noack)
-      group.deliver(id, options.consumer, now, 1);
+      group.deliver(id, name, ctx.now(), 1);
   }
   if (!options.noack)
-    group.set_active_time(options.consumer, now);
+    group.set_active_time(options.consumer, ctx.now());
 }
 
 /// Whether a blocking read that finds nothing is worth a write, to create its consumer or to show that it
@@ -206,8 +223,8 @@ bool read_group(command_context& ctx, std::string_view key, stream_id after, con
     if (!has_reply)
       return;
     out.bulk(key);
-    after == undelivered_id ? read_new(changed, group, options, ctx.now(), out)
-                            : read_pending(changed, group, after, options, ctx.now(), out);
+    after == undelivered_id ? read_new(changed, group, options, ctx)
+                            : read_pending(changed, group, after, options, ctx);
   });
   return has_reply;
 }
@@ -233,42 +250,8 @@ void reply_no_entries(command_context& ctx, const std::vector<stream_id>& after,
     blocking.resolved = has_group ? command(ctx.args_from(0)) : with_start_ids(ctx, after);
 }
 
-/// Charges for all deliveries of XREADGROUP before the first one is made.
-void charge_deliveries(const command_context& ctx, const read_options& options,
-                       const std::vector<stream_id>& after) {
-  std::size_t new_entries = 0;
-  std::size_t redeliveries = 0;
-  std::size_t new_consumers = 0;
-  std::map<const stream*, std::size_t> new_by_stream; // a key may be given again, to read its history
-  ctx.budget().charge_elements(0, options.streams * options.consumer.size());
-  const compact_string consumer_name(options.consumer);
-  for (std::size_t n = 0; n < options.streams; ++n) {
-    const auto* const source = ctx.find<stream>(ctx[options.first_key + n]);
-    const auto& group = *source->find_group(options.group);
-    const auto* const consumer = group.consumers().find(consumer_name);
-    new_consumers += consumer == nullptr;
-    if (after[n] == undelivered_id) {
-      const auto count = ranks_after(source->entries(), group.last_id, options.count).size();
-      new_entries += count;
-      new_by_stream[source] += count;
-    } else {
-      const auto pending =
-          consumer ? ranks_after(consumer->value.pending, after[n], options.count).size() : 0;
-      redeliveries += std::min(options.count, pending + new_by_stream[source]);
-    }
-  }
-  ctx.budget().charge_elements(2 * (new_entries + redeliveries), 0);
-  ctx.budget().charge_elements(0, (new_entries + redeliveries) * options.consumer.size());
-  constexpr std::size_t record_bytes = 96; // excludes the consumer's name, which snapshots repeat per record
-  const auto records = new_consumers + (options.noack ? 0 : new_entries);
-  ctx.budget().allocate(records * (record_bytes + options.consumer.size()));
-}
-
 void xread_generic(command_context& ctx, const read_options& options) {
-  ctx.budget().charge_elements(0, options.streams * options.group.size());
   const auto after = parse_start_ids(ctx, options);
-  if (options.has_group && ctx.may_write())
-    charge_deliveries(ctx, options, after);
   const auto begin = ctx.out.bytes().size();
   std::size_t streams = 0;
   for (std::size_t n = 0; n < options.streams; ++n) {
@@ -282,6 +265,23 @@ void xread_generic(command_context& ctx, const read_options& options) {
 }
 void xread(command_context& ctx) { xread_generic(ctx, read_options(ctx, false)); }
 void xreadgroup(command_context& ctx) { xread_generic(ctx, read_options(ctx, true)); }
+
+/// A read of a limited number of new entries returns `within_quota` of each stream, and so at most one large entry.
+std::size_t elements_of_xreadgroup(arg_span args) {
+  constexpr std::int64_t max_count = 1'000;
+  constexpr std::size_t max_name_bytes = 1'024;
+  const auto first_key = locate_stream_options(args).first_key;
+  std::int64_t count = 0;
+  for (std::size_t n = 1; n + 1 < first_key; n += option_length(args[n]))
+    if (equals_ignore_case(args[n], "COUNT"))
+      count = parse_integer(args[n + 1]).value_or(0);
+  const auto streams = (args.size() - first_key) / 2;
+  const bool is_bounded =
+      count > 0 && count <= max_count &&
+      std::ranges::all_of(args.first(first_key), [](auto arg) { return arg.size() <= max_name_bytes; }) &&
+      std::ranges::all_of(args.last(streams), [](auto id) { return id == ">"; });
+  return is_bounded ? streams : not_cheap;
+}
 
 /// A search for the keyword would stop at a group or consumer named `streams`.
 std::vector<key_reference> find_xreadgroup_keys(arg_span args) {
@@ -303,7 +303,7 @@ constexpr command_info command_defs[] = {
      "stream",
      "GROUP group consumer [COUNT count] [BLOCK milliseconds] [NOACK] STREAMS key [key ...] id [id ...]",
      "Delivers new entries to a consumer, or returns those that it has not acknowledged.",
-     blocking_on(stream::type_name), find_xreadgroup_keys},
+     blocking_on(stream::type_name), find_xreadgroup_keys, cheap(elements_of_xreadgroup)},
 };
 
 } // namespace

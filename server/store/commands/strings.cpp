@@ -143,8 +143,10 @@ void mget(command_context& ctx) {
 }
 
 void set_all(command_context& ctx) {
-  for (std::size_t n = 1; n < ctx.size(); n += 2)
+  for (std::size_t n = 1; n < ctx.size(); n += 2) {
+    ctx.meter().poll();
     ctx.db().put_string(ctx[n], ctx[n + 1]);
+  }
 }
 void mset(command_context& ctx) {
   if (ctx.size() % 2 == 0)
@@ -193,7 +195,6 @@ void setrange(command_context& ctx) {
   if (!ctx[3].empty()) {
     const auto begin = static_cast<std::size_t>(offset);
     check_string_size(begin + ctx[3].size());
-    ctx.budget().grow(value->size() + ctx[3].size(), begin + ctx[3].size());
     value.mutate_range(begin, ctx[3].size()).write_at(begin, ctx[3]);
   }
   reply_size(ctx, value->size());
@@ -227,9 +228,17 @@ void incrbyfloat(command_context& ctx) {
     throw command_error::not_a_float();
   if (sum->empty())
     throw command_error{"ERR increment would produce NaN or Infinity"};
-  ctx.budget().grow(ctx[2].size() + value->size(), sum->size()); // 1e4000 is stored with all its digits
   ctx.out.bulk(*sum);
   value.mutate().assign(*sum);
+}
+
+std::size_t elements_of_set(arg_span args) {
+  const auto is_get = [](std::string_view option) { return equals_ignore_case(option, "GET"); };
+  return std::ranges::any_of(args.subspan(3), is_get) ? one_string : 0;
+}
+
+std::size_t elements_of_setrange(arg_span args) {
+  return parse_integer(args[2]).value_or(0) <= max_cheap_offset ? 0 : not_cheap;
 }
 
 /// SET reads the old value only with the GET or IFEQ option.
@@ -246,51 +255,51 @@ using enum key_flag;
 
 constexpr command_info command_defs[] = {
     {"APPEND", 3, append, write | denyoom | fast, key_at(1, RW | insert), "string", "key value",
-     "Appends to a string, creating it if needed."},
+     "Appends to a string, creating it if needed.", cheap()},
     {"DECR", 2, decr, write | denyoom | fast, key_at(1, RW | access | update), "string", "key",
-     "Subtracts one from an integer."},
+     "Subtracts one from an integer.", cheap()},
     {"DECRBY", 3, decrby, write | denyoom | fast, key_at(1, RW | access | update), "string", "key decrement",
-     "Subtracts from an integer."},
+     "Subtracts from an integer.", cheap()},
     {"DELIFEQ", 3, delifeq, write | fast, key_at(1, RM | delete_), "string", "key value",
-     "Deletes a key if it equals the given value."},
-    {"GET", 2, get, readonly | fast, key_at(1, RO | access), "string", "key", "Returns a string."},
+     "Deletes a key if it equals the given value.", cheap()},
+    {"GET", 2, get, readonly | fast, key_at(1, RO | access), "string", "key", "Returns a string.", cheap(one_string)},
     {"GETDEL", 2, getdel, write | fast, key_at(1, RW | access | delete_), "string", "key",
-     "Returns a string and deletes it."},
+     "Returns a string and deletes it.", cheap(one_string)},
     {"GETEX", -2, getex, write | fast | ttl_option, key_at(1, RW | access | update), "string",
      "key [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | PERSIST]",
-     "Returns a string and changes its time to live."},
+     "Returns a string and changes its time to live.", cheap(one_string)},
     {"GETRANGE", 4, getrange, readonly, key_at(1, RO | access), "string", "key start end",
      "Returns a byte range of a string."},
     {"GETSET", 3, getset, write | denyoom | fast, key_at(1, RW | access | update), "string", "key value",
-     "Sets a string and returns the old one."},
+     "Sets a string and returns the old one.", cheap(one_string)},
     {"INCR", 2, incr, write | denyoom | fast, key_at(1, RW | access | update), "string", "key",
-     "Adds one to an integer."},
+     "Adds one to an integer.", cheap()},
     {"INCRBY", 3, incrby, write | denyoom | fast, key_at(1, RW | access | update), "string", "key increment",
-     "Adds to an integer."},
+     "Adds to an integer.", cheap()},
     {"INCRBYFLOAT", 3, incrbyfloat, write | denyoom | fast, key_at(1, RW | access | update), "string",
-     "key increment", "Adds to a floating-point number."},
+     "key increment", "Adds to a floating-point number.", cheap()},
     {"LCS", -3, lcs, readonly, key_range(1, 2, RO | access), "string",
      "key1 key2 [LEN] [IDX] [MINMATCHLEN len] [WITHMATCHLEN]",
      "Returns the longest common subsequence of two strings."},
     {"MGET", -2, mget, readonly | fast, keys_from(1, RO | access), "string", "key [key ...]",
      "Returns several strings."},
     {"MSET", -3, mset, write | denyoom, key_range(1, -1, OW | update, 2), "string",
-     "key value [key value ...]", "Sets several strings."},
+     "key value [key value ...]", "Sets several strings.", cheap()},
     {"MSETNX", -3, msetnx, write | denyoom, key_range(1, -1, OW | insert, 2), "string",
-     "key value [key value ...]", "Sets several strings if none of the keys exists."},
+     "key value [key value ...]", "Sets several strings if none of the keys exists.", cheap()},
     {"PSETEX", 4, psetex, write | denyoom | relative_ttl, key_at(1, OW | update), "string",
-     "key milliseconds value", "Sets a string and its time to live in milliseconds."},
+     "key milliseconds value", "Sets a string and its time to live in milliseconds.", cheap()},
     {"SET", -3, set, write | denyoom | ttl_option, key_at(1, RW | access | update | variable_flags), "string",
      "key value [NX | XX | IFEQ comparison-value] [GET] [EX seconds | PX milliseconds | EXAT "
      "unix-time-seconds | PXAT unix-time-milliseconds | KEEPTTL]",
-     "Sets a key to a string, overwriting a value of any type.", find_set_key},
+     "Sets a key to a string, overwriting a value of any type.", find_set_key, cheap(elements_of_set)},
     {"SETEX", 4, setex, write | denyoom | relative_ttl, key_at(1, OW | update), "string", "key seconds value",
-     "Sets a string and its time to live in seconds."},
+     "Sets a string and its time to live in seconds.", cheap()},
     {"SETNX", 3, setnx, write | denyoom | fast, key_at(1, OW | insert), "string", "key value",
-     "Sets a string if the key doesn't exist."},
+     "Sets a string if the key doesn't exist.", cheap()},
     {"SETRANGE", 4, setrange, write | denyoom, key_at(1, RW | update), "string", "key offset value",
-     "Overwrites bytes at an offset, extending the string if needed."},
-    {"STRLEN", 2, strlen, readonly | fast, key_at(1, RO), "string", "key", "Returns the length of a string."},
+     "Overwrites bytes at an offset, extending the string if needed.", cheap(elements_of_setrange)},
+    {"STRLEN", 2, strlen, readonly | fast, key_at(1, RO), "string", "key", "Returns the length of a string.", cheap()},
     {"SUBSTR", 4, getrange, readonly, key_at(1, RO | access), "string", "key start end",
      "Deprecated alias of GETRANGE."},
 };

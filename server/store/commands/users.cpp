@@ -9,15 +9,7 @@ namespace troupe::store::user_commands {
 
 namespace {
 
-/// Copying the table, and searching it by name.
-std::uint64_t table_steps(const command_context& ctx) { return 8 * ctx.state().users->entries().size(); }
-
 void setuser(command_context& ctx) {
-  auto bytes = max_user_bytes / 8; // for copying and describing the user
-  for (const auto rule : ctx.args_from(3))
-    bytes += rule.size();
-  constexpr std::uint64_t steps_per_byte = 64; // each rule is compared with the earlier ones
-  ctx.budget().charge_steps(table_steps(ctx) + steps_per_byte * std::min(bytes, max_user_bytes));
   set_user(ctx.state(), ctx[2], ctx.args_from(3));
   ctx.out.ok();
 }
@@ -26,11 +18,12 @@ void deluser(command_context& ctx) {
   const auto names = ctx.args_from(2);
   if (std::ranges::count(names, user_table::default_name) > 0)
     throw command_error{"ERR The 'default' user cannot be removed"};
-  ctx.budget().charge_steps(table_steps(ctx) * names.size());
   auto changed = std::make_shared<user_table>(*ctx.state().users);
   std::int64_t deleted = 0;
-  for (const auto name : names)
+  for (const auto name : names) {
+    ctx.meter().poll();
     deleted += changed->erase(name) ? 1 : 0;
+  }
   if (deleted > 0)
     ctx.state().users = std::move(changed);
   ctx.out.integer(deleted);

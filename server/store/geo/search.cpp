@@ -107,18 +107,18 @@ double distance_between(position from, position to) {
 }
 
 std::vector<search_match> find_in_area(const sorted_set& members, const search_area& area,
-                                       std::size_t max_matches, budget& work) {
-  constexpr std::uint64_t steps_per_candidate = 150;
+                                       std::size_t max_matches, meter& usage) {
   constexpr std::size_t bytes_per_match = 96; // includes spare capacity and a buffer for sorting
   std::vector<search_match> matches;
   for (const auto& covering : covering_cells(area)) {
     const auto end = members.count_less(scored_member{covering.end_score(), {}});
     for (auto rank = members.count_less(scored_member{covering.min_score(), {}});
          rank < end && matches.size() < max_matches; ++rank) {
-      work.charge_steps(steps_per_candidate);
+      usage.poll();
       const auto element = members.at(rank);
       if (const auto distance = distance_within(area, from_score(element.score))) {
-        work.require_memory((matches.size() + 1) * bytes_per_match);
+        if (matches.size() == matches.capacity())
+          usage.announce(matches.size() * bytes_per_match);
         matches.push_back({element, *distance});
       }
     }

@@ -2,7 +2,7 @@
 // Distances, and the search for the members of a sorted set in an area. All lengths are in metres, on the
 // sphere that Redis uses. Results are identical on all platforms.
 
-#include "server/store/budget.hpp"
+#include "server/store/meter.hpp"
 #include "server/store/geo/geohash.hpp"
 #include "server/store/types/sorted_set.hpp"
 
@@ -30,6 +30,6 @@ struct search_match {
 /// Returns the first `max_matches` members in the area, in the order of Redis. Visits at most nine score
 /// ranges, and charges `work` for each member in them.
 std::vector<search_match> find_in_area(const sorted_set& members, const search_area& area,
-                                       std::size_t max_matches, budget& work);
+                                       std::size_t max_matches, meter& usage);
 
 } // namespace troupe::store::geo

@@ -11,7 +11,7 @@ namespace troupe::store::rdb {
 
 class file_reader::parser {
  public:
-  explicit parser(source next_bytes) : in(std::move(next_bytes), limits) {}
+  explicit parser(source next_bytes) : in(std::move(next_bytes), unlimited) {}
 
   std::optional<file_record> next() {
     has_key_ = false;
@@ -27,7 +27,7 @@ class file_reader::parser {
     }
   }
 
-  budget limits = budget::unlimited();
+  meter unlimited;
   input in;
   std::map<std::string, std::string> aux_fields;
   std::set<std::string> skipped_modules;

@@ -8,12 +8,13 @@
 
 namespace troupe::store::rdb {
 
-file_writer::file_writer(const keyspace_state& state, dialect target, file_contents contents)
-    : options_{target, state.shared.offset, state.shared.now}, libraries_(state.libraries.all()),
+file_writer::file_writer(const keyspace_state& state, dialect target, file_contents contents, std::unique_ptr<keyspace_view> keys)
+    : options_{target, state.shared.offset, state.shared.now}, keys_(std::move(keys)), libraries_(state.libraries.all()),
       phase_(target == dialect::portable ? phase::check : phase::header) {
-  if (contents == file_contents::all)
-    for (const auto& database : state.databases)
-      tables_.push_back(database.items());
+  if (contents != file_contents::all)
+    keys_ = std::make_unique<keyspace_view>(std::span<const database>());
+  else if (!keys_)
+    keys_ = std::make_unique<keyspace_view>(state.databases);
 }
 
 bool file_writer::write_chunk(std::string& out, std::size_t bytes) {
@@ -41,29 +42,17 @@ void file_writer::write_next(std::string& out) {
     value_.reset();
 }
 
-const item_table::entry* file_writer::next_item() {
-  for (; database_ < tables_.size(); ++database_, position_.reset()) {
-    if (position_)
-      ++*position_;
-    else
-      position_ = tables_[database_].begin();
-    if (*position_ != tables_[database_].end())
-      return &**position_;
-  }
-  return nullptr;
-}
-
 /// Once the transfer has begun, the protocol has no way to report an error.
 void file_writer::check_item() {
-  const auto* const entry = next_item();
+  const auto* const entry = keys_->next(keyspace_view::pass::preliminary);
   if (!entry) {
-    database_ = 0;
+    keys_->rewind();
     phase_ = phase::header;
   } else if (has_field_ttls(entry->value->value, options_.now) && deadline(*entry->value) > options_.now) {
     throw format_error(
         fmt::format("key {} in database {} has TTLs on hash fields, which RDB 10 cannot express; "
                     "use CONFIG SET rdb-dialect redis (7.4 or later) or valkey (9 or later)",
-                    quote_key(entry->key.view()), database_));
+                    quote_key(entry->key.view()), keys_->database_index()));
   }
 }
 
@@ -87,7 +76,7 @@ void file_writer::write_library(std::string& out) {
 }
 
 void file_writer::begin_item(std::string& out) {
-  const auto* const entry = next_item();
+  const auto* const entry = keys_->next();
   if (!entry) {
     phase_ = phase::end;
     return put_code(out, opcode::end);
@@ -95,11 +84,11 @@ void file_writer::begin_item(std::string& out) {
   const item& stored = *entry->value;
   if (deadline(stored) <= options_.now)
     return;
-  if (std::exchange(selected_, database_) != database_) {
+  if (const auto index = keys_->database_index(); std::exchange(selected_, index) != index) {
     put_code(out, opcode::select_db);
-    put_length(out, database_);
+    put_length(out, index);
     put_code(out, opcode::resize_db); // hints: the number of keys, and of those with a TTL
-    put_length(out, tables_[database_].size());
+    put_length(out, keys_->database_size());
     put_length(out, 0);
   }
   if (stored.expires_at != max_wall_time) {

@@ -4,6 +4,7 @@
 #include "server/store/function_libraries.hpp"
 #include "server/store/item_table.hpp"
 #include "server/store/rdb/value_writer.hpp"
+#include "server/store/keyspace_view.hpp"
 
 #include <vector>
 
@@ -18,7 +19,9 @@ enum class file_contents : unsigned char { all, libraries };
 /// Holds a copy-on-write view of the keyspace as of construction, as `snapshot_serializer` does.
 class file_writer {
  public:
-  file_writer(const keyspace_state& state, dialect target, file_contents contents = file_contents::all);
+  /// @param keys  a view of `state`; if it is null, `state` should not change
+  file_writer(const keyspace_state& state, dialect target, file_contents contents = file_contents::all,
+              std::unique_ptr<keyspace_view> keys = nullptr);
   file_writer(const file_writer&) = delete;
   file_writer& operator=(const file_writer&) = delete;
 
@@ -26,27 +29,23 @@ class file_writer {
   /// Returns true when the file is complete. Throws `format_error` if the dialect cannot express a key; this
   /// happens before the first output.
   bool write_chunk(std::string& out, std::size_t bytes);
-  /// Ends the writer's use. The view may hold the last reference to much data, so free it lazily.
-  std::vector<item_table> release() { return std::move(tables_); }
+  /// If so, `write_chunk` must not be called again.
+  bool is_abandoned() const { return keys_->is_dropped(); }
 
  private:
   enum class phase : unsigned char { check, header, libraries, keys, end };
 
   void write_next(std::string& out);
-  /// Moves to the next item, which may have expired. Returns null after the last database.
-  const item_table::entry* next_item();
   void check_item();
   void write_header(std::string& out);
   void write_library(std::string& out);
   void begin_item(std::string& out);
 
   write_options options_;
-  std::vector<item_table> tables_;
+  std::unique_ptr<keyspace_view> keys_;
   function_libraries::library_tree libraries_;
   phase phase_;
   std::size_t next_library_ = 0;
-  std::size_t database_ = 0;
-  std::optional<item_table::iterator> position_; ///< in `database_`; empty before its first item
   std::optional<std::size_t> selected_;          ///< the database of the last key written
   std::unique_ptr<value_writer> value_;          ///< null between keys
   std::uint64_t crc_ = 0;

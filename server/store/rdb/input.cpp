@@ -77,8 +77,7 @@ std::string input::decompress() {
   const auto size = checked_string_size(length());
   const auto compressed = bytes(compressed_size);
   expect(size > 0 && size <= max_ratio * compressed_size, "invalid size of a compressed string");
-  limits_.require_memory(size);
-  limits_.charge_elements(1, size);
+  meter_.announce(size);
   std::string text(size, '\0');
   expect(lzf_decompress(compressed.data(), static_cast<unsigned>(compressed_size), text.data(),
                         static_cast<unsigned>(size)) == size,
@@ -90,7 +89,8 @@ void input::check_value_size(std::uint64_t decoded_bytes) const {
   // The entries of a stream share their field names, so a few bytes can stand for any amount of memory.
   constexpr std::uint64_t free_bytes = 128 << 20;
   constexpr std::uint64_t max_expansion = 4'096;
-  limits_.require_memory(decoded_bytes);
+  meter_.poll();
+  meter_.check_data_growth(decoded_bytes);
   expect(decoded_bytes <= free_bytes + max_expansion * (offset() - value_offset_),
          "the value is more than 4096 times as large as its encoding");
 }

@@ -1,7 +1,7 @@
 #pragma once
 // Reads the primitives of the RDB format from a payload or a file.
 
-#include "server/store/budget.hpp"
+#include "server/store/meter.hpp"
 #include "server/store/rdb/codes.hpp"
 
 #include <functional>
@@ -9,14 +9,14 @@
 
 namespace troupe::store::rdb {
 
-/// Every function throws `format_error` for truncated or invalid input, and `command_error` when the budget
+/// Every function throws `format_error` for truncated or invalid input, and `command_error` when the meter's limit
 /// runs out. No declared length is trusted: memory is allocated as the bytes arrive.
 class input {
  public:
-  input(std::string_view bytes, budget& limits) : limits_(limits), chunk_(bytes) {}
+  input(std::string_view bytes, meter& usage) : meter_(usage), chunk_(bytes) {}
   /// @param next_chunk  see `file_reader::source`
-  input(std::function<std::string_view()> next_chunk, budget& limits)
-      : limits_(limits), next_chunk_(std::move(next_chunk)) {}
+  input(std::function<std::string_view()> next_chunk, meter& usage)
+      : meter_(usage), next_chunk_(std::move(next_chunk)) {}
 
   std::uint8_t byte();
   /// Valid until the next call of any function.
@@ -27,10 +27,10 @@ class input {
   std::int64_t int64();
   std::string string();
 
-  budget& limits() const { return limits_; }
+  void poll() const { meter_.poll(); }
   /// Starts a new value, for `check_value_size`.
   void begin_value() { value_offset_ = offset(); }
-  /// Call as the value grows. Rejects one that exceeds the budget, or is out of proportion to its encoding.
+  /// Call as the value grows. Rejects one that exceeds the meter's limit, or is out of proportion to its encoding.
   void check_value_size(std::uint64_t decoded_bytes) const;
 
   std::uint64_t offset() const { return chunk_offset_ + position_; }
@@ -45,7 +45,7 @@ class input {
   std::uint64_t checked_string_size(std::uint64_t size);
   std::string decompress();
 
-  budget& limits_;
+  meter& meter_;
   std::function<std::string_view()> next_chunk_;
   std::string_view chunk_;
   std::size_t position_ = 0;       ///< in `chunk_`

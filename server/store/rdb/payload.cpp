@@ -65,25 +65,25 @@ bool has_valid_footer(std::string_view payload) {
   return crc64(0, payload.substr(0, covered)) == little_endian(payload.substr(covered));
 }
 
-value decode_payload(std::string_view payload, budget& limits, unix_offset offset) {
-  input in(body_of(payload), limits);
+value decode_payload(std::string_view payload, meter& usage, unix_offset offset) {
+  input in(body_of(payload), usage);
   const type_code type{in.byte()};
   auto result = read_value(in, type, dialect_of(footer_version(payload)), offset);
   if (type == type_code::stream_2 && !in.unread().empty())
     read_active_times(in, *result.as<stream>(), offset);
   expect(in.unread().empty(), "unexpected bytes follow the value");
-  limits.allocate(value_bytes(result));
+  usage.allocate(value_bytes(result));
   return result;
 }
 
-std::vector<std::string> decode_libraries(std::string_view payload, budget& limits) {
+std::vector<std::string> decode_libraries(std::string_view payload, meter& usage) {
   std::vector<std::string> codes;
-  for (input in(body_of(payload), limits); !in.unread().empty();) {
+  for (input in(body_of(payload), usage); !in.unread().empty();) {
     const opcode code{in.byte()};
     expect(code != opcode::library_rc, "Pre-GA function format not supported");
     expect(code == opcode::library, "given type is not a function");
     constexpr std::size_t overhead_bytes = 64;
-    limits.allocate(overhead_bytes + codes.emplace_back(in.string()).size());
+    usage.allocate(overhead_bytes + codes.emplace_back(in.string()).size());
   }
   return codes;
 }

@@ -1,7 +1,7 @@
 #pragma once
 // The payloads of DUMP and FUNCTION DUMP: a value or libraries, the RDB version, and a CRC-64.
 
-#include "server/store/budget.hpp"
+#include "server/store/meter.hpp"
 #include "server/store/item.hpp"
 #include "server/store/rdb/format.hpp"
 #include "server/store/unix_offset.hpp"
@@ -24,9 +24,9 @@ std::string encode_libraries(std::span<const std::string_view> codes);
 /// Whether the payload ends with a known version and the right checksum.
 bool has_valid_footer(std::string_view payload);
 
-/// These validate completely, and throw `format_error`. They charge the budget as they proceed, which throws
+/// These validate completely, and throw `format_error`. They poll the meter as they proceed, which throws
 /// `command_error`. Expired hash fields are kept. Precondition: `has_valid_footer(payload)`.
-value decode_payload(std::string_view payload, budget& limits, unix_offset offset = {});
-std::vector<std::string> decode_libraries(std::string_view payload, budget& limits);
+value decode_payload(std::string_view payload, meter& usage, unix_offset offset = {});
+std::vector<std::string> decode_libraries(std::string_view payload, meter& usage);
 
 } // namespace troupe::store::rdb

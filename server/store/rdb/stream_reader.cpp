@@ -85,7 +85,7 @@ class node_reader {
     for (const auto& element : fields_)
       bytes += views_.emplace_back(element.view()).size();
     expect(bytes <= std::size_t{1} << 30, "a stream entry is larger than 1 GB");
-    charge_insertion(in_, bytes);
+    in_.poll();
     in_.check_value_size(target.bytes() + bytes + views_.size());
     target.add(id, views_);
   }
@@ -105,7 +105,7 @@ class stream_decoder {
   stream read() {
     for (auto nodes = in_.length(); nodes > 0; --nodes) {
       const auto master_id = parse_raw_id(in_.string());
-      const auto bytes = read_packed(in_);
+      const auto bytes = in_.string();
       node_reader(in_, master_id, bytes).append_to(stream_);
     }
     read_metadata();
@@ -153,7 +153,7 @@ class stream_decoder {
 
   void read_group() {
     const auto name = in_.string();
-    charge_insertion(in_, name.size());
+    in_.poll();
     expect(!stream_.find_group(name), "duplicate consumer group");
     consumer_group group;
     group.last_id = read_id();
@@ -176,7 +176,7 @@ class stream_decoder {
   std::vector<pending_entry> read_pending_entries() {
     std::vector<pending_entry> pending;
     for (auto count = in_.length(); count > 0; --count) {
-      charge_insertion(in_, 0);
+      in_.poll();
       const auto id = parse_raw_id(in_.bytes(raw_id_bytes));
       const auto time = read_time();
       const auto deliveries = static_cast<std::int64_t>(in_.length());
@@ -189,12 +189,12 @@ class stream_decoder {
 
   void read_consumer(consumer_group& group, const std::vector<pending_entry>& pending) {
     const auto name = in_.string();
-    charge_insertion(in_, name.size());
+    in_.poll();
     const auto seen_time = read_time();
     expect(group.touch_consumer(name, seen_time), "duplicate consumer");
     group.set_active_time(name, type_ >= type_code::stream_3 ? read_optional_time(in_, offset_) : seen_time);
     for (auto count = in_.length(); count > 0; --count) {
-      charge_insertion(in_, name.size());
+      in_.poll();
       const auto id = parse_raw_id(in_.bytes(raw_id_bytes));
       const auto found = std::ranges::lower_bound(pending, id, {}, &pending_entry::id);
       expect(found != pending.end() && found->id == id, "a consumer's entry is not pending in its group");
@@ -209,7 +209,8 @@ class stream_decoder {
     in_.length(); // duration
     in_.length(); // capacity
     for (auto producers = in_.length(); producers > 0; --producers) {
-      charge_insertion(in_, in_.string().size());
+      in_.poll();
+      in_.string();
       expect(in_.length() == 0, "idempotent producers (XADD IDMP) are not supported");
     }
     in_.length(); // two statistics
@@ -232,7 +233,7 @@ void read_active_times(input& in, stream& target, unix_offset offset) {
   for (const auto groups = target.groups(); const auto& [group_name, group] : groups)
     for (const auto& consumer : group.consumers()) {
       const auto time = read_optional_time(in, offset);
-      charge_insertion(in, group_name.view().size() + consumer.key.view().size());
+      in.poll();
       target.update_group(group_name.view(), [&](consumer_group& changed) {
         changed.set_active_time(consumer.key.view(), time);
       });

@@ -80,7 +80,7 @@ class collection_reader {
   /// Triples of field, value and expiry time.
   hash redis_packed_hash() {
     hash result;
-    const auto bytes = read_packed(in_);
+    const auto bytes = in_.string();
     for (packed_reader elements(packing::listpack, bytes); elements.has_next();) {
       const auto field = elements.next();
       const auto text = elements.next();
@@ -93,7 +93,7 @@ class collection_reader {
  private:
   template <class Collection>
   void add_packed(Collection& target, packing kind) {
-    const auto bytes = read_packed(in_);
+    const auto bytes = in_.string();
     for (packed_reader elements(kind, bytes); elements.has_next();) {
       const auto first = elements.next();
       if constexpr (std::is_same_v<Collection, hash>)
@@ -106,23 +106,23 @@ class collection_reader {
   }
 
   void add(list& target, std::string_view element) {
-    charge_insertion(in_, element.size());
+    in_.poll();
     target.insert(target.size(), element);
     in_.check_value_size(target.bytes());
   }
   void add(set& target, std::string_view member) {
-    charge_insertion(in_, member.size(), target.search_length());
+    in_.poll();
     expect(target.put(member), "duplicate set member");
     in_.check_value_size(target.bytes());
   }
   void add(sorted_set& target, std::string_view member, double score) {
     expect(!std::isnan(score), "a score is not a number");
-    charge_insertion(in_, member.size(), target.search_length());
+    in_.poll();
     expect(target.put(member, score), "duplicate sorted set member");
     in_.check_value_size(target.bytes());
   }
   void add(hash& target, std::string_view field, std::string_view text, wall_time expires_at) {
-    charge_insertion(in_, field.size() + text.size(), target.search_length());
+    in_.poll();
     expect(target.put(field, text, expires_at), "duplicate hash field");
     in_.check_value_size(target.bytes());
   }
@@ -227,18 +227,6 @@ value read_value(input& in, type_code type, dialect origin, unix_offset offset) 
   auto result = read_any_value(in, type, origin, offset);
   expect(!is_empty(result), "the collection is empty");
   return result;
-}
-
-std::string read_packed(input& in) {
-  auto bytes = in.string();
-  in.limits().charge_steps(bytes.size());
-  return bytes;
-}
-
-void charge_insertion(input& in, std::size_t bytes, std::size_t search_length) {
-  constexpr std::uint64_t visits = 3; // to decode it, to find its place, and to move its neighbours
-  in.limits().charge_elements(visits, bytes);
-  in.limits().charge_steps(search_length);
 }
 
 std::string module_name(std::uint64_t id) {

@@ -16,10 +16,6 @@ stream read_stream(input& in, type_code type, unix_offset offset);
 /// Reads what `write_active_times` has written.
 void read_active_times(input& in, stream& target, unix_offset offset);
 
-/// Reads a string that holds a packed sequence, and charges for parsing it.
-std::string read_packed(input& in);
-/// Charges for adding one element to a collection.
-void charge_insertion(input& in, std::size_t bytes, std::size_t search_length = 0);
 /// Decodes the name in a module's 64-bit type id.
 std::string module_name(std::uint64_t id);
 

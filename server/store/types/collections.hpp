@@ -8,7 +8,7 @@
 //
 // Hashes, sets and sorted sets start as a listpack. One that outgrows it converts to trees, and never
 // converts back. `scan_index` returns the hash-ordered tree, or null while the collection is packed.
-// `search_length` is the number of comparisons in a linear lookup, for the budget. See
+// See
 // docs/decisions/0022-compact-encodings.md.
 
 #include "server/store/types/hash.hpp"

@@ -57,8 +57,12 @@ class compact_string {
     return rep_.size != heap_tag ? 0 : allocation_size(sizeof(block) + heap_block()->size);
   }
 
-  friend bool operator==(const compact_string& a, const compact_string& b) { return a.view() == b.view(); }
-  friend auto operator<=>(const compact_string& a, const compact_string& b) { return a.view() <=> b.view(); }
+  friend bool operator==(const compact_string& a, const compact_string& b) {
+    return a.shares_with(b) || a.view() == b.view();
+  }
+  friend std::strong_ordering operator<=>(const compact_string& a, const compact_string& b) {
+    return a.shares_with(b) ? std::strong_ordering::equal : a.view() <=> b.view();
+  }
 
  private:
   struct block {
@@ -67,6 +71,11 @@ class compact_string {
   };
   static constexpr std::size_t max_inline_size = 15;
   static constexpr unsigned char heap_tag = 255;
+
+  /// A consumer's name can have megabytes, and is looked up for each of its pending entries.
+  bool shares_with(const compact_string& other) const {
+    return rep_.size == heap_tag && other.rep_.size == heap_tag && heap_block() == other.heap_block();
+  }
 
   block* heap_block() const {
     block* allocation = nullptr;

@@ -97,7 +97,6 @@ class hash {
     return {stored.key.view(), stored.value.view(),
             has_expiries() ? expiries()->find(stored.key) : max_wall_time};
   }
-  std::size_t search_length() const { return unpacked() ? 0 : size(); }
   std::size_t bytes() const;
   std::size_t free_step();
   std::string_view encoding() const { return unpacked() ? "hashtable" : "listpack"; }

@@ -59,7 +59,6 @@ class set {
 
   const table::member_tree* scan_index() const { return table_ ? &table_->entries() : nullptr; }
   static std::string_view entry_of(const table::member_tree::entry& stored) { return stored.key.view(); }
-  std::size_t search_length() const { return is_intset_ ? 0 : packed_.size(); }
   std::size_t bytes() const { return table_ ? table_.heap_bytes + table_->bytes() : packed_.heap_bytes(); }
   std::size_t free_step();
   std::string_view encoding() const { return table_ ? "hashtable" : is_intset_ ? "intset" : "listpack"; }

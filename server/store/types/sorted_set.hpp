@@ -71,7 +71,6 @@ class sorted_set {
   static scored_member entry_of(const score_map::member_tree::entry& stored) {
     return {stored.value, stored.key.view()};
   }
-  std::size_t search_length() const { return packed_.size(); }
   std::size_t bytes() const;
   std::size_t free_step();
   std::string_view encoding() const { return trees_ ? "skiplist" : "listpack"; }

@@ -56,15 +56,11 @@ void consumer_group::set_active_time(std::string_view name, std::optional<wall_t
 
 void consumer_group::remove_consumer(std::string_view name) {
   const compact_string key(name);
-  for (const auto& entry : consumers_.find(key)->value.pending)
-    pending_.erase(entry.key);
   name_bytes_ -= key.heap_bytes();
   consumers_.erase(key);
 }
 
-void consumer_group::deliver(stream_id id, std::string_view consumer_name, wall_time time,
-                             std::int64_t count) {
-  const auto name = consumers_.find(compact_string(consumer_name))->key; // shares the buffer of a long name
+void consumer_group::deliver(stream_id id, const compact_string& name, wall_time time, std::int64_t count) {
   if (auto* const old = pending_.find_mutable(id)) {
     if (old->value.consumer != name) {
       consumers_.find_mutable(old->value.consumer)->value.pending.erase(id);
@@ -117,7 +113,7 @@ void consumer_group::write(std::size_t index, std::string& out) const {
     const auto& entry = pending_.at(index - 1 - consumers_.size());
     write_kind(out, stream_record_kind::delivery);
     write_id(out, entry.key);
-    write_text(out, entry.value.consumer.view());
+    write_number(out, consumers_.rank(entry.value.consumer));
     write_time(out, entry.value.time);
     write_number(out, static_cast<std::uint64_t>(entry.value.count));
   }
@@ -138,16 +134,16 @@ void consumer_group::read_consumer(snapshot_parser& in) {
 
 void consumer_group::read_delivery(snapshot_parser& in) {
   const auto id = read_id(in);
-  const auto name = in.text();
+  const auto consumer_rank = in.number();
   const auto time = read_time(in);
   const auto count = in.number(INT64_MAX);
   if (in.stopped())
     return;
-  if (!consumers_.find(compact_string(name)) ||
+  if (consumer_rank >= consumers_.size() ||
       (!pending_.empty() && pending_.at(pending_.size() - 1).key >= id))
     in.fail(record_out_of_order);
   else
-    deliver(id, name, time, static_cast<std::int64_t>(count));
+    deliver(id, compact_string(consumers_.at(consumer_rank).key), time, static_cast<std::int64_t>(count));
 }
 
 // ---- stream

@@ -43,10 +43,18 @@ class consumer_group {
   bool touch_consumer(std::string_view name, wall_time now);
   /// Precondition: the consumer exists.
   void set_active_time(std::string_view name, std::optional<wall_time> time);
-  /// Removes a consumer and its pending entries. Precondition: the consumer exists.
+  /// Precondition: the consumer exists, and has no pending entries.
   void remove_consumer(std::string_view name);
   /// Makes an entry pending for a consumer, replacing any previous owner. Precondition: the consumer exists.
-  void deliver(stream_id id, std::string_view consumer_name, wall_time time, std::int64_t count);
+  void deliver(stream_id id, std::string_view consumer_name, wall_time time, std::int64_t count) {
+    deliver(id, name_of(consumer_name), time, count);
+  }
+  /// @param name  from `name_of`; a long name is then neither copied nor compared for each entry
+  void deliver(stream_id id, const compact_string& name, wall_time time, std::int64_t count);
+  /// Precondition: the consumer exists.
+  compact_string name_of(std::string_view consumer_name) const {
+    return consumers_.find(compact_string(consumer_name))->key;
+  }
   /// Returns whether the entry was pending.
   bool acknowledge(stream_id id);
 

@@ -45,7 +45,7 @@ void check_value(value val) {
   val.visit([](const auto& typed) { check_snapshot(typed); });
   for (const auto target : {rdb::dialect::portable, rdb::dialect::redis, rdb::dialect::valkey}) {
     const auto payload = rdb::encode_payload(val, target);
-    auto limits = budget::unlimited();
+    meter limits;
     require(rdb::has_valid_footer(payload), "DUMP writes a valid footer");
     try {
       const auto again = rdb::decode_payload(payload, limits);
@@ -74,7 +74,7 @@ void read_as_payload(std::string payload, rdb::dialect origin) try {
   const bool has_libraries = payload.starts_with(static_cast<char>(rdb::opcode::library));
   rdb::put_little_endian(payload, rdb::version_of(origin), 2);
   rdb::put_little_endian(payload, rdb::crc64(0, payload), rdb::checksum_bytes);
-  budget limits({.memory_bytes = 1 << 20});
+  meter limits({}, {.memory_bytes = 1 << 20});
   if (has_libraries)
     rdb::decode_libraries(payload, limits);
   else

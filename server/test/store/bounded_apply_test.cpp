@@ -23,7 +23,7 @@ struct node {
   /// Returns what a leader would log next.
   cluster::operation evaluate(const cluster::operation& op) {
     const auto speculation = state.make_savepoint();
-    return store::needs_evaluation(op) ? state.evaluate({index + 1, {1}, now}, 0, op) : op;
+    return store::needs_trial(op) ? state.evaluate({index + 1, {1}, now}, 0, op) : op;
   }
 
   store::keyspace state;

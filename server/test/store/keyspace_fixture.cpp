@@ -106,7 +106,7 @@ store::result keyspace_fixture::submit(const cluster::operation& op, cluster::da
     return state.read(database, op, now, options);
   const store::entry_stamp entry{++last_index, {1}, now};
   last_logged = op;
-  if (store::needs_evaluation(op)) {
+  if (store::needs_trial(op)) {
     const auto speculation = state.make_savepoint();
     last_logged = state.evaluate(entry, database, op);
   }

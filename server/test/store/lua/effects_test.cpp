@@ -23,7 +23,7 @@ struct leader_and_follower {
   std::string write(const cluster::operation& op) {
     const auto reply = leader.submit(op).reply;
     const auto logged = cluster::decode_payload(cluster::encode_payload({{}, 0, leader.last_logged})).value();
-    REQUIRE(!store::needs_evaluation(logged.operation));
+    REQUIRE(!store::needs_trial(logged.operation));
     CHECK(follower.submit(logged.operation).reply == reply);
     CHECK(follower.snapshot() == leader.snapshot());
     return format_reply(reply);

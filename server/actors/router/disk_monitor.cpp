@@ -1,0 +1,82 @@
+#include "server/actors/router/disk_monitor.hpp"
+
+#include <algorithm>
+#include <vector>
+
+namespace troupe::actors {
+
+using cluster::disk_level;
+
+bool disk_monitor::on_local_space(const disk_space& space) {
+  const auto level_before = level_of(context_.self());
+  segment_bytes_ = space.segment_bytes;
+  measurements_[context_.self()] = {space.available, applied_bytes_};
+  const auto [low, high] = std::minmax(space.available, published_available_);
+  const bool is_news = level_of(context_.self()) != level_before ||
+                       (low < reserve() + 16 * segment_bytes_ && high - low >= segment_bytes_ / 2);
+  if (is_news)
+    published_available_ = space.available;
+  return is_news;
+}
+
+void disk_monitor::on_peer_space(replica_id peer, std::uint64_t available) {
+  std::erase_if(measurements_, [this](const auto& known) {
+    return known.first != context_.self() && context_.state.cluster().was_removed(known.first);
+  });
+  measurements_[peer] = {available, applied_bytes_};
+}
+
+bool disk_monitor::take_request() {
+  if (local_available() == UINT64_MAX || applied_bytes_ - requested_at_bytes_ <= segment_bytes_ / 4)
+    return false;
+  requested_at_bytes_ = applied_bytes_;
+  return true;
+}
+
+std::uint64_t disk_monitor::local_available() const {
+  const auto found = measurements_.find(context_.self());
+  return found == measurements_.end() ? UINT64_MAX : found->second.available;
+}
+
+disk_level disk_monitor::level_at(std::uint64_t available) const {
+  if (available < segment_bytes_ / 16)
+    return disk_level::exhausted;
+  if (available < segment_bytes_)
+    return disk_level::full;
+  return available < reserve() ? disk_level::low : disk_level::ok;
+}
+
+disk_level disk_monitor::level_of(replica_id node) const {
+  const auto found = measurements_.find(node);
+  return found == measurements_.end() ? disk_level::ok : level_at(found->second.available);
+}
+
+disk_level disk_monitor::majority_level(std::optional<std::uint64_t> unapplied_bytes) const {
+  const auto level_after_writes = [&](const measurement& known) {
+    const auto written = unapplied_bytes ? applied_bytes_ - known.applied_bytes + *unapplied_bytes : 0;
+    return level_at(known.available - std::min(known.available, written));
+  };
+  if (std::ranges::all_of(measurements_,
+                          [&](const auto& known) { return level_after_writes(known.second) == disk_level::ok; }))
+    return disk_level::ok;
+  const auto& voters = context_.state.configuration().voters;
+  std::vector<disk_level> levels;
+  for (const auto& [id, known] : measurements_)
+    if (context_.state.configuration().is_voter(id) && (id == context_.self() || members_.is_reachable(id)))
+      levels.push_back(level_after_writes(known));
+  // Without a majority nothing commits. A voter that has not reported yet may have room.
+  if (levels.size() <= voters.size() / 2)
+    return disk_level::ok;
+  std::ranges::sort(levels);
+  return levels[voters.size() / 2];
+}
+
+replica_id disk_monitor::successor() const {
+  if (level_of(context_.self()) >= disk_level::full)
+    for (const auto id : context_.state.configuration().voters)
+      if (members_.is_reachable(id) && level_of(id) == disk_level::ok)
+        return id;
+  return no_replica;
+}
+
+} // namespace troupe::actors
