@@ -4,12 +4,13 @@ add_compile_options($<$<CONFIG:Release>:-O1> $<$<CONFIG:RelWithDebInfo>:-O0>)
 # A separate target, because spdlog's compile definitions do not match the precompiled header.
 troupe_library(troupe_server_logging
   SOURCES logging.cpp
-  PRIVATE troupe_protocol spdlog::spdlog)
+  PRIVATE troupe_json troupe_protocol spdlog::spdlog)
 
 # A separate target, because a test program crashes with it.
 troupe_library(troupe_crash_report
   SOURCES crash_report.cpp
-  PUBLIC troupe_protocol)
+  PUBLIC troupe_protocol
+  PRIVATE troupe_server_logging)
 
 # A separate target, because a test reads made-up control groups with it.
 troupe_library(troupe_resources

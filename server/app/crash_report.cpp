@@ -1,6 +1,9 @@
 #include "server/app/crash_report.hpp"
 
+#include "server/app/logging.hpp"
+
 #include <fmt/format.h>
+#include <poll.h>
 #include <unistd.h>
 
 #include <array>
@@ -33,6 +36,7 @@ std::array<fatal_signal, 5> fatal_signals{
     {{SIGSEGV, "SIGSEGV"}, {SIGBUS, "SIGBUS"}, {SIGFPE, "SIGFPE"}, {SIGILL, "SIGILL"}, {SIGABRT, "SIGABRT"}}};
 std::new_handler previous_new_handler = nullptr;
 std::string crashed_data_dir;
+constinit std::atomic<int> deadline_status = 0;
 
 /// Formats a line without allocating or locking. Truncates what does not fit.
 class crash_line {
@@ -54,7 +58,12 @@ class crash_line {
   }
   void write() {
     bytes_[size_] = '\n';
+    // Giving up on a full pipe preserves the core dump. The deadline is for a pipe that fills up in between.
+    if (pollfd writable{STDERR_FILENO, POLLOUT, 0}; ::poll(&writable, 1, 1'000) == 0)
+      return;
+    set_exit_deadline(70);
     [[maybe_unused]] const auto ignored = ::write(STDERR_FILENO, bytes_.data(), size_ + 1);
+    ::alarm(0);
   }
 
  private:
@@ -90,6 +99,7 @@ class signal_stack {
 
 /// Passes the signal on to its previous action: the default one, or a sanitizer's handler.
 void on_fatal_signal(int number, siginfo_t* info, void*) {
+  flush_log();
   for (const auto& fatal : fatal_signals)
     if (fatal.number == number) {
       report_crash(fatal.name);
@@ -101,9 +111,11 @@ void on_fatal_signal(int number, siginfo_t* info, void*) {
 }
 
 void on_failed_allocation() {
+  flush_log();
   if (applying_index.load(std::memory_order_relaxed) == 0) {
     if (previous_new_handler == nullptr)
       throw std::bad_alloc();
+    set_exit_deadline(2); // That handler writes a message and exits.
     return previous_new_handler();
   }
   report_crash("out of memory");
@@ -144,6 +156,13 @@ void report_crash(std::string_view cause) {
                 "troupe-server recover {} NEWDIR --before {} --term {}",
                 crashed_data_dir, index, term);
   line.write();
+}
+
+void set_exit_deadline(int status) {
+  deadline_status = status;
+  // The default action would not end the main process of a container.
+  std::signal(SIGALRM, [](int) { ::_exit(deadline_status); });
+  ::alarm(2);
 }
 
 } // namespace troupe::app

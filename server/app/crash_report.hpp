@@ -20,4 +20,8 @@ void set_applying_entry(const raft::entry* entry);
 /// If the calling thread is applying an entry, logs it to standard error, once. Async-signal-safe.
 void report_crash(std::string_view cause);
 
+/// Ends the process with `status` in two seconds. Call it before a last write to standard error, which blocks
+/// forever if that is a full pipe. Async-signal-safe.
+void set_exit_deadline(int status);
+
 } // namespace troupe::app

@@ -4,6 +4,7 @@
 #include "server/app/certificates.hpp"
 #include "server/app/import/import.hpp"
 #include "server/app/init.hpp"
+#include "server/app/logging.hpp"
 #include "server/app/memory_limit.hpp"
 #include "server/app/recover.hpp"
 #include "server/app/serve.hpp"
@@ -41,7 +42,10 @@ void set_service_signals() {
   for (const int number : {SIGHUP, SIGUSR1, SIGUSR2}) // `process_services` handles SIGHUP later
     std::signal(number, SIG_IGN);
   // Until the event loop installs its handler, there are no clients to drain.
-  on_termination([](int) { ::_exit(0); });
+  on_termination([](int) {
+    troupe::app::flush_log();
+    ::_exit(0);
+  });
 }
 
 /// The value that an option has received so far. Also works after a parse error.
@@ -95,5 +99,7 @@ int main(int argc, char** argv) {
   // The kernel does not apply default signal actions to PID 1, the main process of a container.
   if (::getpid() == 1)
     on_termination([](int number) { ::_exit(128 + number); });
-  return troupe::app::run_program("troupe-server", 2, [&] { return run(argc, argv); });
+  const int status = troupe::app::run_program("troupe-server", 2, [&] { return run(argc, argv); });
+  troupe::app::flush_log();
+  return status;
 }

@@ -48,6 +48,7 @@ actors::host make_host(const server_arguments& args) {
   host.log = make_logger(args.log_level, args.log_format, args.clients.name);
   host.fatal = [log = host.log](const std::string& reason) {
     log(log_level::error, "fatal: " + reason);
+    flush_log();
     report_crash("fatal error");
     std::_Exit(70);
   };
@@ -435,8 +436,11 @@ int serve(const server_arguments& args) {
   try {
     run_node(args, host);
   } catch (const std::exception& error) {
-    if (args.log_format == log_format::text)
+    if (args.log_format == log_format::text) {
+      flush_log();
+      set_exit_deadline(2); // The caller prints the error.
       throw;
+    }
     host.log(log_level::error, error.what());
     return 2;
   }

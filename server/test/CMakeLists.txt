@@ -102,6 +102,7 @@ troupe_test(test_server_process IO_BOUND
     app/health_test.cpp
     app/import_test.cpp
     app/loading_test.cpp
+    app/logging_test.cpp
     app/platform_test.cpp
     app/scripts_test.cpp
     app/server_test.cpp
