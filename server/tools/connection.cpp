@@ -24,6 +24,21 @@ std::optional<network::resp_reply> connection::execute(const std::vector<std::st
   }
 }
 
+std::optional<std::vector<network::resp_reply>>
+connection::execute_all(const std::vector<std::vector<std::string>>& commands) {
+  if (!ensure_connected())
+    return std::nullopt;
+  std::optional<std::vector<network::resp_reply>> replies;
+  try {
+    session_->client.call(commands, [&](auto all) { replies = std::move(all); });
+    while (!replies)
+      session_->client.wait();
+  } catch (const std::runtime_error&) {
+    disconnect();
+  }
+  return replies;
+}
+
 std::optional<network::resp_reply> connection::execute_write(const std::vector<std::string>& command) {
   auto reply = execute(command);
   if (target_.wait_replicas == 0 || outcome_of(reply) != live::outcome::ok)
@@ -72,7 +87,12 @@ void connection::connect() {
   if (!connected)
     return back_off();
   const auto role = execute({"ROLE"});
-  if (role && (role->elements.empty() || role->elements[0].text != "master"))
+  if (!role)
+    return;
+  if (role->elements.empty() || role->elements[0].text != "master")
+    return back_off();
+  if (target_.database != 0 &&
+      outcome_of(execute({"SELECT", std::to_string(target_.database)})) != live::outcome::ok)
     back_off();
 }
 
@@ -89,7 +109,10 @@ live::outcome outcome_of(const std::optional<network::resp_reply>& reply) {
   const auto& error = reply->text;
   const bool is_definite_failure = error.starts_with("CLUSTERDOWN") || error.starts_with("READONLY") ||
                                    error.starts_with("MOVED") || error.starts_with("LOADING") ||
-                                   error.starts_with("NOREPLICAS");
+                                   error.starts_with("NOREPLICAS") || error.starts_with("OOM") ||
+                                   error.starts_with("NOSPACE") || error.starts_with("EXECABORT") ||
+                                   error.starts_with("ERR The leader changed twice") ||
+                                   error.find("this command had no effect") != error.npos;
   return is_definite_failure ? live::outcome::failed : live::outcome::unknown;
 }
 

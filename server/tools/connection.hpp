@@ -15,6 +15,7 @@ struct target_cluster {
   std::string sentinel_master;        ///< Sentinel master name; empty if `addresses` are data nodes
   std::string password;
   int wait_replicas = 0; ///< replicas that must confirm each write; 0 sends no WAIT
+  int database = 0;
 };
 
 /// A connection to a node that accepts writes. Moves to the next address after any error.
@@ -28,6 +29,9 @@ class connection {
 
   /// Returns nullopt if the connection failed, in which case the outcome is indeterminate.
   std::optional<network::resp_reply> execute(const std::vector<std::string>& command);
+  /// Pipelines the commands, and returns all their replies, or nullopt if the connection failed.
+  std::optional<std::vector<network::resp_reply>>
+  execute_all(const std::vector<std::vector<std::string>>& commands);
   /// Like execute(), but also returns nullopt if WAIT reports fewer than `wait_replicas` replicas.
   std::optional<network::resp_reply> execute_write(const std::vector<std::string>& command);
   /// Unless already connected, tries one address. Returns false if it is unreachable or not a master.

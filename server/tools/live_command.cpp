@@ -2,6 +2,7 @@
 
 #include "server/tools/live_command.hpp"
 #include "server/store/numbers.hpp"
+#include "server/tools/background_load.hpp"
 #include "server/tools/lists.hpp"
 #include "server/tools/live_transactions.hpp"
 #include "testkit/check/transactions/check.hpp"
@@ -45,6 +46,8 @@ struct live_options {
   double fault_interval_s = 3;
   std::string heal;
   std::string history;
+  bool uses_scripts = false;
+  load_options load;
 };
 
 std::vector<std::string> split(std::string_view text) {
@@ -58,6 +61,14 @@ std::vector<std::string> split_lines(const std::string& text) {
   for (std::string line; std::getline(in, line);)
     lines.push_back(line);
   return lines;
+}
+
+/// Wraps a command whose first argument is its only key in a script.
+std::vector<std::string> as_script(std::vector<std::string> command) {
+  command[0] = fmt::format("return redis.call('{}', KEYS[1], unpack(ARGV))", command[0]);
+  command.insert(command.begin() + 1, "1");
+  command.insert(command.begin(), "EVAL");
+  return command;
 }
 
 /// The clients retry after any error, so a wrong password would look like an outage.
@@ -78,6 +89,9 @@ class live_test {
   }
 
   exit_status run() {
+    if (options_.load.hostile_clients > 0)
+      fmt::print("The hostile clients have seed {}.\n", options_.load.seed);
+    background_load load(options_.servers, options_.load);
     std::vector<std::jthread> clients;
     for (int n = 0; n < options_.clients; ++n)
       clients.emplace_back([this, n] { run_client(n); });
@@ -90,6 +104,7 @@ class live_test {
     stopped_ = true;
     duration_ = now();
     clients.clear();
+    fmt::print("{}", load.stop());
     if (!options_.heal.empty() && std::system(options_.heal.c_str()) != 0)
       throw usage_error("--heal: command failed");
     return check_results();
@@ -119,6 +134,16 @@ class live_test {
     }
   }
 
+  std::optional<network::resp_reply> write(connection& conn, const std::vector<std::string>& command,
+                                           std::mt19937& rng) {
+    if (!options_.uses_scripts || rng() % 2 == 0)
+      return conn.execute_write(command);
+    auto reply = conn.execute_write(as_script(command));
+    if (outcome_of(reply) == outcome::ok)
+      ++scripts_ok_;
+    return reply;
+  }
+
   void run_client(int client_id) {
     std::mt19937 rng(static_cast<unsigned>(client_id));
     connection conn(options_.servers, static_cast<std::size_t>(client_id));
@@ -139,7 +164,7 @@ class live_test {
       switch (rng() % 4) {
       case 0: {
         const auto element = fmt::format("{}.{}", client_id, n);
-        const auto reply = conn.execute_write({"APPEND", key, element + ' '});
+        const auto reply = write(conn, {"APPEND", key, element + ' '}, rng);
         status = outcome_of(reply);
         appends.push_back({key, element, server, call_time, now(), status});
         if (status == outcome::ok && store::parse_integer(reply->text).value_or(0) > max_list_bytes)
@@ -154,7 +179,7 @@ class live_test {
         break;
       }
       case 2:
-        status = outcome_of(conn.execute_write({"INCR", counter_key()}));
+        status = outcome_of(write(conn, {"INCR", counter_key()}, rng));
         increments_ok += status == outcome::ok ? 1 : 0;
         increments_unknown += status == outcome::unknown ? 1 : 0;
         break;
@@ -238,6 +263,8 @@ class live_test {
                options_.clients, std::chrono::duration<double>(duration_).count(),
                app::pluralize(faults_, "fault"), appended, increments_ok_, reads_.size(), transaction_count_,
                unknown + increments_unknown_, std::chrono::duration<double>(max_latency_).count());
+    if (options_.uses_scripts)
+      fmt::print("{} of the acknowledged writes were scripts.\n", scripts_ok_.load());
     if (anomalies.empty())
       fmt::print(
           "No lost writes, duplicate writes or stale reads. Transactions were strictly serializable.\n");
@@ -253,6 +280,7 @@ class live_test {
   std::chrono::steady_clock::time_point start_time_ = std::chrono::steady_clock::now();
   std::atomic<bool> stopped_{false};
   std::array<std::atomic<int>, active_list_count> generations_;
+  std::atomic<std::size_t> scripts_ok_{0};
   std::size_t faults_ = 0;
   timestamp duration_{0};
 
@@ -264,6 +292,22 @@ class live_test {
   std::size_t transaction_count_ = 0;
   timestamp max_latency_{0};
 };
+
+void add_load_options(CLI::App& command, load_options& load) {
+  auto* ballast =
+      command
+          .add_option("--ballast", load.ballast_mb_per_s,
+                      "Also write this many MB a second to database 1, so that snapshots become due")
+          ->check(CLI::Range(0.1, 1'000.0));
+  command
+      .add_option("--hostile-clients", load.hostile_clients,
+                  "Number of extra clients that try to exhaust memory and disk. Fills and FLUSHES database 1 "
+                  "repeatedly")
+      ->check(CLI::Range(1, 100))
+      ->needs(ballast);
+  command.add_option("--seed", load.seed, "Seed of the ballast and the hostile clients")
+      ->capture_default_str();
+}
 
 } // namespace
 
@@ -297,6 +341,9 @@ void set_up_live_command(CLI::App& command, exit_status& status) {
   command.add_option("--heal", options->heal, "Shell command that heals all faults before the final check");
   command.add_option("--history", options->history,
                      "Write the transaction history to this file, for troupe-check history");
+  command.add_flag("--scripts", options->uses_scripts,
+                   "Send half of the appends and increments as Lua scripts");
+  add_load_options(command, options->load);
   command.callback([options, &status] {
     for (const auto& address : options->servers.addresses)
       if (address.find(':') == address.npos)
