@@ -1,9 +1,11 @@
 #!/bin/sh
-# Runs three durable nodes with much data: scripts/bench capacity limit [SECONDS] | keys [COUNT]
+# Runs three durable nodes with much data: scripts/bench capacity limit [SECONDS] | keys [COUNT] | snapshot [COUNT]
 #
 #   limit   nodes with maxmemory 1 GB and `ulimit -d` of 2 GB are filled until -OOM, churned for SECONDS (300), and one
 #           is replaced
 #   keys    COUNT keys (20 million) go through a snapshot, a restart, a leader kill and a node replacement under load
+#   snapshot
+#           one client's median latency with and without a BGSAVE of COUNT keys (4 million), on one node and on three
 #
 # Fails if a node dies, or if the checksums differ at the end. Needs 8 GB of memory and 10 GB of disk.
 # Direct usage: capacity.sh TROUPE_SERVER MODE [ARGUMENT]
@@ -167,12 +169,16 @@ overwrite() {
     awk -F'"' 'NR == 2 { printf "%.0f/s, p50 %.1f, p99 %.1f, max %.0f ms", $4, $10, $14, $16 }'
 }
 
+write_keys() {
+  awk -v n="$keys" 'BEGIN { for (i = 0; i < n; i++) printf "SET key:%012d %016d\r\n", i, rand() * 2e9 }' |
+    redis-cli -p $port --pipe >/dev/null
+}
+
 run_keys() {
   keys=$1
   start_cluster
   began=$(now)
-  awk -v n="$keys" 'BEGIN { for (i = 0; i < n; i++) printf "SET key:%012d %016d\r\n", i, rand() * 2e9 }' |
-    redis-cli -p $port --pipe >/dev/null
+  write_keys
   report_time "writing $keys keys" "$began"
   for n in 0 1 2; do await is_snapshotting $n 0; done
   report "SET with 10 clients" "$(overwrite 0 10 20000)"
@@ -210,8 +216,61 @@ run_keys() {
   compare_checksums
 }
 
+# ---- snapshot
+
+# sample NODE COMMAND...: prints the median latency in ms of a few requests of one client
+sample() {
+  sampled=$1
+  shift
+  redis-benchmark -p $((port + sampled)) -c 1 -n 50 -r "$keys" --csv "$@" 2>/dev/null | awk -F'"' 'NR == 2 { print $10 }'
+}
+median() { sort -n "$1" | awk '{ values[NR] = $1 } END { print values[int((NR + 1) / 2)] }'; }
+
+# compare_latency LABEL NODE COMMAND...: takes turns without and with a snapshot, so that drift affects both alike
+compare_latency() {
+  label=$1 asked=$2
+  shift 2
+  : >"$work_dir/idle"
+  : >"$work_dir/busy"
+  for _ in 1 2 3; do
+    for _ in $(seq 15); do sample "$asked" "$@" >>"$work_dir/idle"; done
+    cli "$asked" bgsave >/dev/null
+    # A sample counts only if the snapshot outlasted it.
+    while latency=$(sample "$asked" "$@") && is_snapshotting "$asked" 1; do echo "$latency" >>"$work_dir/busy"; done
+    await is_snapshotting "$asked" 0
+  done
+  [ -s "$work_dir/busy" ] || { echo "$label: no snapshot lasted long enough to be measured" >&2 && exit 1; }
+  report "$label" "$(echo "$(median "$work_dir/idle") $(median "$work_dir/busy") $(wc -l <"$work_dir/busy")" |
+    awk '{ printf "%.3f ms, %.3f ms during a snapshot: %.1f times (%d samples)", $1, $2, $2 / $1, $3 }')"
+}
+
+# compare_latencies LABEL NODE
+compare_latencies() {
+  compare_latency "$1, SET" "$2" set key:__rand_int__ new:__rand_int__
+  compare_latency "$1, GET" "$2" get key:__rand_int__
+}
+
+run_snapshot() {
+  keys=$1
+  run_node 0 --bootstrap
+  await serves 0
+  write_keys
+  await is_snapshotting 0 0
+  compare_latencies "one node" 0
+  for n in 1 2; do
+    run_node $n --join 127.0.0.1:$port
+    await serves $n
+  done
+  await has_members 0 voter
+  for n in 0 1 2; do await is_snapshotting $n 0; done
+  first=$(leader 0)
+  compare_latencies "three nodes, client and snapshot on the leader" "$first"
+  compare_latencies "three nodes, client and snapshot on a follower" $(((first + 1) % 3))
+}
+
 case ${2:-} in
   limit) run_limit "${3:-300}" ;;
   keys) run_keys "${3:-20000000}" ;;
-  *) echo "usage: scripts/bench capacity limit [SECONDS] | keys [COUNT]" >&2 && exit 2 ;;
+  snapshot) run_snapshot "${3:-4000000}" ;;
+  *) echo "usage: scripts/bench capacity limit [SECONDS] | keys [COUNT] | snapshot [COUNT]" >&2 && exit 2 ;;
 esac
