@@ -2,6 +2,7 @@
 
 #include "app/version.hpp"
 #include "server/resp/node_status.hpp"
+#include "server/app/logging.hpp"
 
 #include <sys/resource.h>
 #include <sys/utsname.h>
@@ -31,6 +32,7 @@ inline redis::node_stats::allocator_stats read_allocator_stats() {
 /// Fills in the version, the operating system, its memory figures and the CPU times.
 inline void read_process_stats(redis::node_stats& stats) {
   stats.version = version;
+  stats.dropped_log_lines = dropped_log_lines();
   std::uint64_t total_pages = 0, resident_pages = 0;
   std::ifstream("/proc/self/statm") >> total_pages >> resident_pages;
   const auto page_bytes = static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));

@@ -5,6 +5,8 @@
 
 #include <fmt/format.h>
 
+#include <filesystem>
+
 namespace troupe::app {
 
 namespace {
@@ -31,6 +33,13 @@ void save_users(const std::string& directory, const store::user_table& users, co
   try {
     disk::posix_file_system files(directory, disk::posix_file_system::access::unlocked);
     disk::write_metadata(files, users_file{users.encode()});
+  } catch (const disk::disk_full& full) {
+    // After a restart, stale users could admit a revoked password. Unknown ones admit nobody until a quorum answers.
+    std::error_code error;
+    std::filesystem::remove(std::filesystem::path(directory) / users_file::type_name, error);
+    if (error)
+      host.fatal(fmt::format("cannot save the users: {}", full.what()));
+    host.log(actors::log_level::warning, fmt::format("cannot save the users: {}", full.what()));
   } catch (const disk::disk_error& error) {
     host.fatal(fmt::format("cannot save the users: {}", error.what()));
   }

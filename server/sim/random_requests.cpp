@@ -221,6 +221,9 @@ server_settings random_settings(random_source& rng) {
   settings.response_window_bytes = one_of<std::size_t>(rng, {500, 64 << 10});
   settings.commit_window_bytes = one_of<std::size_t>(rng, {1'000, 4'000, 64 << 10});
   settings.checksum_interval = one_of(rng, {0s, 1s, 3s});
+  settings.max_request_memory = one_of<std::uint64_t>(rng, {0, 0, 20'000});
+  settings.node_memory = one_of<std::uint64_t>(rng, {0, 600'000'000});
+  settings.min_view_allowance = one_of<std::size_t>(rng, {0, 32 << 20});
   return settings;
 }
 

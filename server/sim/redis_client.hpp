@@ -108,7 +108,7 @@ inline bool is_indeterminate(std::string_view reply) {
 }
 /// Whether the reply says nothing about the data.
 inline bool is_unavailable(std::string_view reply) {
-  return is_indeterminate(reply) || reply.starts_with("-CLUSTERDOWN");
+  return is_indeterminate(reply) || reply.starts_with("-CLUSTERDOWN") || reply.starts_with("-NOSPACE");
 }
 
 } // namespace troupe::testkit

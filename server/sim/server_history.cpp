@@ -54,21 +54,12 @@ bool is_repeatable(const cluster::operation& op) {
   return bytes[0].find("randomkey") == std::string_view::npos;
 }
 
-bool is_abandoned(const cluster::operation& op) {
+/// Whether a node has replaced the write with an error, for a reason that a replay does not have.
+bool is_refused(const cluster::operation& op) {
   const auto* const script = std::get_if<cluster::script_effects>(&op);
-  return script && script->reply == cluster::abandoned_script_error;
-}
-
-/// Adds up the keys one by one, independently of the store's running totals.
-bool exceeds_maxmemory_at(const store::keyspace_state& state, wall_time time) {
-  if (state.limits.maxmemory == 0)
-    return false;
-  auto sum = state.scripts.used_bytes() + state.libraries.used_bytes() + state.users->used_bytes();
-  for (const auto& database : state.databases)
-    for (const auto& [key, item] : database.items())
-      sum += deadline(*item) > std::max(time, state.shared.now) ? database.used_bytes(key.view()) : 0;
-  constexpr std::size_t empty_store_bytes = 64;
-  return std::max(sum, empty_store_bytes) > state.limits.maxmemory;
+  return script && script->effects.empty() &&
+         (script->reply == cluster::abandoned_script_error || script->reply.starts_with("-NOSPACE") ||
+          script->reply.starts_with("-ERR request exceeds max-request-memory"));
 }
 
 /// Whether the operation has a DENYOOM command. Scripts are not in the log.
@@ -114,7 +105,7 @@ class reference_store final : public replay::model {
 
   std::optional<std::string> apply(const raft::entry& entry, bool is_retry) override {
     const auto payload = cluster::decode_payload(entry);
-    if (payload && store_.cluster().is_next_in_session(payload->id) && !is_abandoned(payload->operation))
+    if (payload && store_.cluster().is_next_in_session(payload->id) && !is_refused(payload->operation))
       check_effects(entry, payload->id);
     auto result = apply_and_check_maxmemory(entry, payload);
     for (auto& event : result.events)
@@ -122,7 +113,7 @@ class reference_store final : public replay::model {
         outcome.publications.push_back(
             {entry.index, std::move(published->channel), std::move(published->message)});
     compare_checksums(entry.index);
-    if (result.status != store::blocking_status::done || result.reply.empty() ||
+    if (result.status != store::blocking_status::done || result.reply.empty() || result.reply.starts_with("-NOSPACE") ||
         (payload && as_blocking(payload->operation) && result.reply.starts_with('-')))
       return std::nullopt;
     if (is_retry)
@@ -156,7 +147,7 @@ class reference_store final : public replay::model {
     return std::move(applied.result);
   }
 
-  /// Evaluates a script again, at the position where its effects were committed.
+  /// Tries a write again, at the position where its effects were committed.
   void check_effects(const raft::entry& entry, const cluster::write_id& id) {
     const auto& logged = std::get<client_request>(entry.payload);
     const auto found = scripts_.find(logged.id);
@@ -245,12 +236,13 @@ std::string server_history::on_responses(const std::string& session, const redis
     const auto& bytes = reply->bytes;
     const bool has_given_up = as_blocking(request_of(op).operation) &&
                               (bytes == redis::block_timeout_reply || bytes.starts_with("-UNBLOCKED client"));
-    op.has_no_effect = has_given_up || bytes.starts_with("-CLUSTERDOWN");
+    op.has_no_effect = has_given_up || bytes.starts_with("-CLUSTERDOWN") || bytes.starts_with("-NOSPACE");
     if (op.has_no_effect || bytes.starts_with("-TIMEOUT"))
       continue;
     op.return_time = ++logical_clock_;
     if (!bytes.empty() && !bytes.starts_with("-ERR This command was executed") &&
-        bytes.find("-ERR reply exceeds") == bytes.npos)
+        bytes.find("-ERR reply exceeds") == bytes.npos &&
+        !(store::is_read_only(request_of(op).operation) && bytes.starts_with("-ERR request exceeds")))
       op.reply = bytes; // otherwise a limit of the node has replaced it
   }
   return {};

@@ -4,6 +4,7 @@
 #include "server/disk/bootstrap.hpp"
 #include "server/resp/user_directory.hpp"
 #include "server/sim/resp.hpp"
+#include "server/store/counted_heap.hpp"
 
 #include <fmt/format.h>
 
@@ -95,6 +96,12 @@ actors::server_setup server_process::make_setup(const disk::log_identity& identi
   setup.router.max_client_reply_batch_bytes = settings.max_client_reply_batch_bytes;
   if (settings.max_memory > 0)
     setup.router.initial_settings = {{"maxmemory", std::to_string(settings.max_memory)}};
+  if (settings.max_request_memory > 0)
+    setup.router.initial_settings.push_back({"max-request-memory", std::to_string(settings.max_request_memory)});
+  if (settings.node_memory > 0)
+    setup.router.memory_limit = settings.node_memory + (std::uint64_t{node_.id.value} << 20);
+  setup.router.gauges = {store::counted_heap::bytes};
+  setup.router.min_view_allowance = settings.min_view_allowance;
   setup.router.checksum_interval = settings.checksum_interval;
   setup.cluster_name = machine_.cluster_name;
   setup.router.script_step_time = simulated_step_time;

@@ -19,6 +19,10 @@ struct server_settings {
   bool is_bootstrapped = false;
   std::uint32_t version = store::latest_command_version; ///< the command version that nodes support at first
   std::uint64_t max_memory = 0;                          ///< 0: unlimited
+  std::uint64_t max_request_memory = 0;                  ///< 0: the default
+  /// The memory of the first node; each further one has a megabyte more. 0: unknown, so no limit is derived.
+  std::uint64_t node_memory = 0;
+  std::size_t min_view_allowance = 32 << 20; ///< see server_router_options
   std::size_t snapshot_after_bytes = 4 << 10;
   /// See server_router_options for these three, and commit_queue for the last.
   std::size_t snapshot_chunk_bytes = 128 << 10;

@@ -3,7 +3,7 @@
 # Runs commands against a keyspace, and against a real Redis.
 troupe_library(troupe_test_keyspace
   SOURCES store/keyspace_fixture.cpp store/real_redis.cpp
-  PUBLIC troupe_store doctest::doctest)
+  PUBLIC troupe_store troupe_counted_heap doctest::doctest)
 target_compile_options(troupe_test_keyspace PRIVATE $<IF:$<CONFIG:Release>,-O1,-O0>)
 
 troupe_test(test_cluster UNIT
@@ -20,7 +20,9 @@ troupe_test(test_cluster UNIT
 
 troupe_test(test_store UNIT OPTIMIZE
   SOURCES
-    store/bounded_apply_test.cpp
+    store/heap_oracle_test.cpp
+    store/trial_test.cpp
+    store/view_test.cpp
     store/commands_test.cpp
     store/encodings_test.cpp
     store/events_test.cpp
@@ -70,6 +72,10 @@ troupe_test(test_redis UNIT
     resp/tracking_test.cpp
   LIBRARIES troupe_server_actors troupe_workload troupe_test_keyspace troupe_test_property)
 
+troupe_test(test_resources UNIT
+  SOURCES app/resources_test.cpp
+  LIBRARIES troupe_resources)
+
 troupe_test(test_net UNIT
   SOURCES net/http_server_test.cpp net/frames_test.cpp
   NO_UNITY net/tcp_transport_test.cpp
@@ -81,6 +87,7 @@ troupe_test(test_server_sim PRECOMPILE caf
     sim/acl_test.cpp
     sim/bootstrap_test.cpp
     sim/failover_test.cpp
+    sim/limits_test.cpp
     sim/payload_test.cpp
     sim/peer_clients_test.cpp
     sim/rdb_export_test.cpp

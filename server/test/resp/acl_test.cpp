@@ -152,14 +152,14 @@ TEST_CASE_FIXTURE(acl_fixture, "a transaction is checked when it is queued, and 
   CHECK(send(first, "EXISTS app:n;CONFIG GET timeout") == "0; [\"timeout\" \"0\"]");
 }
 
-TEST_CASE_FIXTURE(acl_fixture, "matching a user's patterns counts against max-request-steps") {
-  const auto increment = "INCR app:" + std::string(1'000, 'a') + ';';
-  change("resetkeys ~*" + std::string(100, 'a') + "b ~app:*");
-  REQUIRE(send(first, "CONFIG SET max-request-steps 30000") == "OK");
-  send(second, "MULTI;" + increment + increment + increment + "PING");
-  const auto reply = send(second, "EXEC");
-  CHECK_MESSAGE(reply.starts_with("[1 ERR request exceeds max-request-steps"), reply);
-  CHECK(replica.run("GET app:" + std::string(1'000, 'a')) == "\"1\"");
+TEST_CASE_FIXTURE(acl_fixture, "the commands of a transaction share one limit on matching patterns") {
+  const auto key = "app:" + std::string(60'000, 'a');
+  change("resetkeys ~*" + std::string(1'000, 'a') + "b ~app:*");
+  send(second, "MULTI");
+  for (int n = 0; n < 2; ++n)
+    REQUIRE(send(second, "INCR " + key) == "QUEUED");
+  CHECK(send(second, "EXEC").starts_with("[1 NOPERM"));
+  CHECK(replica.run("GET " + key) == "\"1\"");
 }
 
 TEST_CASE_FIXTURE(acl_fixture, "scripts run with the permissions of their caller") {

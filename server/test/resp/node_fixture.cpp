@@ -94,7 +94,6 @@ std::string node_fixture::in_flight() const {
 
 void node_fixture::on_requests(redis::request_batch batch) {
   blocked_.set_pause(batch.settings.pause);
-  local.options.max_reply_bytes = batch.settings.max_reply_bytes;
   local.options.wants_modified_keys = batch.settings.wants_modified_keys;
   const overloaded handle{
       [&](cluster::store_request& request) {
@@ -105,6 +104,7 @@ void node_fixture::on_requests(redis::request_batch batch) {
       },
       [&](const redis::status_request& request) { responses_.add_status_ready(request.client); },
       [](const redis::trace_request&) {},
+      [](const redis::snapshot_request&) {},
       [](const redis::export_request&) {},
       [](const redis::continue_export&) {},
       [&](const redis::read_barrier_request& request) {

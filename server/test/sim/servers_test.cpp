@@ -376,12 +376,12 @@ TEST_CASE("limits: the reply limit is local, and request limits are replicated a
   };
   CHECK(execute(node_a, "CONFIG SET max-reply-size 1kb\r\nTROUPE LIMITS max-request-memory 4kb") ==
         "+OK\r\n+OK\r\n");
-  CHECK(execute(node_b, "SETRANGE rejected 5000 x").starts_with("-ERR request exceeds max-request-memory"));
+  CHECK(execute(node_b, "SETRANGE rejected 50000 x").starts_with("-ERR request exceeds max-request-memory"));
   execute(node_b, "SETRANGE k 2000 x");
-  CHECK(execute(node_b, "GET k").starts_with("$2001"));
-  const std::string error = "-ERR reply exceeds max-reply-size (1024 bytes); the command was executed\r\n";
-  CHECK(execute(node_a, "MULTI\r\nGETDEL k\r\nCOMMAND\r\nINCR n\r\nEXEC")
-            .ends_with("*3\r\n" + error + error + ":1\r\n"));
+  const std::string error = "-ERR reply exceeds max-reply-size (1024 bytes)\r\n";
+  CHECK(execute(node_b, "GET k") == error);
+  CHECK(execute(node_a, "MULTI\r\nSTRLEN k\r\nCOMMAND\r\nGET k\r\nEXEC").ends_with("*3\r\n:2001\r\n" + error + error));
+  CHECK(execute(node_c, "GETDEL k").starts_with("$2001"));
   execute(node_b, "TROUPE LIMITS max-request-memory 8kb");
   cluster.crash(node_c);
   cluster.start_all();

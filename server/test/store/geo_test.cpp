@@ -77,11 +77,11 @@ TEST_CASE("GEO: scores and distances have the same bits on every platform") {
   CHECK(digest == 13'607'457'458'981'548'918U);
 }
 
-TEST_CASE("GEO: a search is charged for the members near the area, before it stores anything") {
+TEST_CASE("GEO: a search needs memory only for the members in the area") {
   keyspace_fixture node;
   for (int n = 0; n < 2'000; ++n)
     node.run(fmt::format("GEOADD g {} {} m{}", n % 50, n / 50, n));
-  node.submit(set_limit("max-request-steps", 20'000));
+  node.submit(set_limit("max-request-memory", 20'000));
   CHECK(node.run("GEOSEARCHSTORE near g FROMLONLAT 20 20 BYRADIUS 120 km") == "5");
   CHECK(
       node.run("GEOSEARCHSTORE near g FROMLONLAT 20 20 BYRADIUS 9000 km").starts_with("ERR request exceeds"));

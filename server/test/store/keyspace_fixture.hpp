@@ -2,6 +2,7 @@
 // A test fixture that runs commands against a keyspace and checks the replies.
 
 #include "server/store/keyspace.hpp"
+#include "server/store/counted_heap.hpp"
 
 #include <string>
 #include <string_view>
@@ -28,13 +29,15 @@ inline cluster::change_settings set_limit(std::string name, std::uint64_t value)
 
 class keyspace_fixture {
  public:
+  keyspace_fixture() { state.set_gauges({store::counted_heap::bytes}); }
+
   store::keyspace state;
   wall_time now{1'000'000};
   store::output_options options;
   log_index last_index{0};
   cluster::operation last_logged; ///< the last write, after evaluation
 
-  /// Executes a read, or applies a write as the next log entry. Evaluates scripts first, as a leader does.
+  /// Executes a read, or applies a write as the next log entry. Tries it first if it is not cheap, as a leader does.
   store::result submit(const cluster::operation& op, cluster::database_index database = 0);
   /// Returns the raw reply.
   std::string execute(const std::vector<std::string>& args, cluster::database_index database = 0) {

@@ -217,7 +217,7 @@ TEST_CASE("RDB: a corrupt payload gets an error that names the key, and changes 
   CHECK(keys.run("GET k") == R"("old")");
 }
 
-TEST_CASE("RDB: RESTORE obeys its options, the budget and maxmemory") {
+TEST_CASE("RDB: RESTORE obeys its options, the meter and maxmemory") {
   dump_fixture keys;
   const auto payload = sealed(from_hex("00 0176"));
   CHECK(keys.run_with("RESTORE k 50 % FREQ 255", payload) == "OK");

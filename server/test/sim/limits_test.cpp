@@ -1,0 +1,158 @@
+// The nodes do not run out of memory or disk space together.
+
+#include "server/test/sim/server_fixture.hpp"
+
+#include <doctest/doctest.h>
+#include <fmt/format.h>
+
+namespace troupe::test::cluster_limits {
+
+namespace {
+
+using namespace std::chrono_literals;
+
+struct loaded_cluster : server_fixture {
+  explicit loaded_cluster(const testkit::server_settings& settings = {}) : server_fixture(options_for(settings)) {
+    run_for(3s);
+  }
+
+  static testkit::server_cluster_options options_for(const testkit::server_settings& settings) {
+    testkit::server_cluster_options options{.replicas = 3};
+    options.server = settings;
+    return options;
+  }
+
+  /// The value does not compress much.
+  std::string set(replica_id node, int key) {
+    return call(node, fmt::format("SET key{} {}", key, rng.hex_string(600)));
+  }
+
+  /// Writes new keys until one is refused, and returns the error.
+  std::string fill(replica_id node) {
+    for (int key = 0; key < 1'000; ++key)
+      if (auto reply = set(node, key); reply != "+OK\r\n")
+        return reply;
+    return {};
+  }
+
+  std::string info(replica_id node, const std::string& name) {
+    const auto text = call(node, "INFO");
+    const auto begin = text.find('\n' + name + ':');
+    REQUIRE(begin != text.npos);
+    const auto value = text.substr(begin + name.size() + 2);
+    return value.substr(0, value.find('\r'));
+  }
+
+  log_index snapshot_index(replica_id node) { return state(node).snapshots().last_snapshot().index; }
+
+  random_source rng{1, 0};
+};
+
+} // namespace
+
+TEST_CASE("limits: on small disks, growth is refused, and reads, deletions and restarts work") {
+  loaded_cluster cluster;
+  for (const auto id : cluster.ids())
+    cluster.shrink_disk(id, 12);
+  cluster.run_for(2s);
+  CHECK(cluster.fill(cluster.follower()).starts_with("-NOSPACE"));
+  for (const auto id : cluster.ids())
+    cluster.crash(id);
+  cluster.start_all();
+  cluster.run_for(5s);
+  for (int round = 0; round < 5; ++round) { // a snapshot may have made a little room
+    cluster.fill(node_a);
+    cluster.run_for(2s);
+  }
+  CHECK(cluster.info(node_b, "raft_write_limit_reason").starts_with("a majority is low on disk space"));
+  CHECK(cluster.call(node_b, "STRLEN key1") == ":600\r\n");
+  CHECK(cluster.call(node_c, "DEL key1") == ":1\r\n");
+  CHECK(cluster.call(node_a, "FLUSHALL") == "+OK\r\n");
+  CHECK(cluster.set(node_a, 1) == "+OK\r\n");
+  CHECK(cluster.running_nodes().size() == 3);
+}
+
+TEST_CASE("limits: a burst of writes that outruns the reports cannot fill the disks") {
+  loaded_cluster cluster;
+  for (const auto id : cluster.ids())
+    cluster.shrink_disk(id, 8);
+  cluster.run_for(2s);
+  for (int key = 0; key < 300; ++key)
+    cluster.submit(cluster.ids()[static_cast<std::size_t>(key % 3)],
+                   fmt::format("SET key{} {}", key, cluster.rng.hex_string(2'000)));
+  cluster.run_for(3s);
+  CHECK(cluster.call(node_a, "FLUSHALL") == "+OK\r\n");
+  cluster.run_for(3s);
+  CHECK(cluster.set(node_a, 1) == "+OK\r\n");
+}
+
+TEST_CASE("limits: a leader with a full disk hands over, and catches up once there is room") {
+  loaded_cluster cluster;
+  const auto full = cluster.elect();
+  const auto other = cluster.follower();
+  cluster.shrink_disk(full, 0);
+  cluster.run_for(4s);
+  CHECK(cluster.elect() != full);
+  for (int key = 0; key < 30; ++key)
+    REQUIRE(cluster.set(other, key) == "+OK\r\n");
+  CHECK(cluster.info(other, "raft_write_limit_reason") == "");
+  cluster.grow_disk(full);
+  cluster.run_for(5s);
+  CHECK(cluster.call(full, "DBSIZE") == ":30\r\n");
+}
+
+TEST_CASE("limits: maxmemory follows the smallest node, unless it is set") {
+  loaded_cluster cluster({.node_memory = 600'000'000});
+  CHECK(cluster.info(node_c, "maxmemory") == "200000000");
+  cluster.crash(node_a);
+  cluster.run_for(10s);
+  CHECK(cluster.info(node_c, "maxmemory") == "200000000");
+  CHECK(cluster.call(node_b, "CONFIG GET maxmemory").ends_with("\r\n200000000\r\n"));
+  CHECK(cluster.call(node_b, "CONFIG SET maxmemory 1") == "+OK\r\n");
+  cluster.run_for(3s);
+  CHECK(cluster.set(node_c, 1).starts_with("-OOM"));
+  CHECK(cluster.info(node_c, "raft_write_limit_reason").starts_with("the data exceeds maxmemory"));
+}
+
+TEST_CASE("limits: the nodes take their snapshots in turns") {
+  loaded_cluster cluster({.snapshot_after_bytes = 32 << 10});
+  std::set<log_index> indexes;
+  for (int key = 0; key < 100; ++key) {
+    cluster.set(node_a, key % 10);
+    const auto nodes = cluster.ids();
+    CHECK(std::ranges::count_if(nodes, [&](replica_id id) { return cluster.state(id).is_snapshotting(); }) <= 1);
+  }
+  for (const auto id : cluster.ids())
+    indexes.insert(cluster.snapshot_index(id));
+  CHECK(indexes.size() == 3);
+  CHECK(!indexes.contains(log_index{}));
+}
+
+TEST_CASE("limits: BGSAVE takes a snapshot on its own node, also without new writes") {
+  loaded_cluster cluster;
+  for (int round = 0; round < 2; ++round) {
+    const auto before = cluster.snapshot_index(node_b);
+    CHECK(cluster.call(node_b, "BGSAVE") == "+Background saving started\r\n");
+    CHECK(cluster.info(node_b, "rdb_bgsave_in_progress") == "1");
+    CHECK(cluster.call(node_b, "BGSAVE") == "-ERR Background save already in progress\r\n");
+    cluster.run_for(1s);
+    CHECK(cluster.info(node_b, "rdb_bgsave_in_progress") == "0");
+    CHECK(cluster.snapshot_index(node_b) > before);
+  }
+  CHECK(cluster.snapshot_index(node_a) == log_index{});
+}
+
+TEST_CASE("limits: a snapshot finishes although every write would drop its view") {
+  loaded_cluster cluster({.min_view_allowance = 0, .snapshot_after_bytes = 2'000, .snapshot_chunk_bytes = 200});
+  cluster.call(node_a, "SETRANGE filter 99999 x");
+  std::vector<client_id> clients;
+  for (int bit = 0; bit < 400 && cluster.snapshot_index(node_a) == log_index{}; ++bit) {
+    clients.push_back(cluster.submit(node_a, fmt::format("SETBIT filter {} 1", bit)));
+    cluster.run_for(5ms);
+  }
+  CHECK(cluster.snapshot_index(node_a) != log_index{});
+  for (const auto client : clients)
+    CHECK(cluster.await_reply(client) == ":0\r\n");
+}
+
+} // namespace troupe::test::cluster_limits
