@@ -16,6 +16,8 @@ CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::client_requests)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::commit_credit)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::committed)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::datagram)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::disk_space)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::disk_space_request)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::flush)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::follower_lost_entries)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::install_snapshot)
@@ -31,6 +33,7 @@ CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::read_requests)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::reads_ready)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::reads_rejected)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::reconfigure)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::retry_sync)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::role_changed)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::send_reply)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::set_log_clock)
@@ -56,7 +59,8 @@ using raft_actor = actor_interface<start, raft::received, propose, advance_time,
                                    storage_stats_request, raft::connection_closed, raft::apply_progress>;
 
 /// Persists writes in order and reports when they are durable.
-using log_store_actor = actor_interface<write, sync_done, write_snapshot, snapshot_written>;
+using log_store_actor =
+    actor_interface<write, sync_done, write_snapshot, snapshot_written, disk_space_request, retry_sync>;
 
 /// What the raft actor needs from a network actor, and `Messages`.
 template <class... Messages>
@@ -67,7 +71,7 @@ template <class... Messages>
 using router_interface =
     actor_interface<committed, role_changed, install_snapshot, proposal_outcomes, reads_ready, reads_rejected,
                     lease_expired, leader_contact, backpressure_released, timeouts_extended, storage_stats,
-                    snapshot_written, Messages...>;
+                    snapshot_written, disk_space, Messages...>;
 
 /// The actors of a node as the raft and log store actors see them. Filled in before the first message is
 /// sent.

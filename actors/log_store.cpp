@@ -11,13 +11,15 @@ log_store::behavior_type log_store::make_behavior() {
   return {
       [this](write& request) { on_write(request); },
       [this](const sync_done& completion) {
-        on_sync_done({completion.error, completion.received});
+        on_sync_done({completion.error, completion.received, completion.is_full});
       },
       [this](write_snapshot& request) { stage_snapshot(std::move(request.part)); },
-      [this](snapshot_written& completion) {
-        if (!stop_on_error(completion.error))
-          send(actors_->raft_listener, std::move(completion));
+      [this](snapshot_written& completion) { on_part_written(completion); },
+      [this](const disk_space_request&) {
+        const auto space = storage_->space();
+        send(actors_->raft_listener, disk_space{space.available, space.segment_bytes});
       },
+      [this](const retry_sync&) { attempt_sync(); },
   };
 }
 
@@ -42,11 +44,15 @@ void log_store::on_write(write& request) {
 
 void log_store::begin_sync() {
   syncing_ = applied_;
+  attempt_sync();
+}
+
+void log_store::attempt_sync() {
   sync_started_at_ = now();
   const trace::context cause{trace::current.cause, trace::current.lamport, "disk"};
   const auto result = storage_->sync([self = log_store_actor{this}, cause](const sync_result& outcome) {
     const trace::context_scope trace_scope(cause); // the callback may run on another thread
-    caf::anon_send(self, sync_done{outcome.error, outcome.staged});
+    caf::anon_send(self, sync_done{outcome.error, outcome.staged, outcome.is_full});
   });
   if (result)
     on_sync_done(*result);
@@ -54,14 +60,34 @@ void log_store::begin_sync() {
 
 void log_store::stage_snapshot(raft::snapshot_part part) {
   const trace::context cause{trace::current.cause, trace::current.lamport, "disk"};
-  storage_->stage_snapshot(std::move(part),
-                           [self = log_store_actor{this}, cause](const sync_result& outcome) {
-                             const trace::context_scope trace_scope(cause);
-                             caf::anon_send(self, snapshot_written{outcome.staged, outcome.error});
-                           });
+  storage_->stage_snapshot(
+      std::move(part), [self = log_store_actor{this}, cause](const sync_result& outcome) {
+        const trace::context_scope trace_scope(cause);
+        caf::anon_send(self, snapshot_written{outcome.staged, outcome.error, outcome.is_full});
+      });
 }
 
-/// A storage error is fatal: after a failed sync, the contents of the disk are unknown.
+void log_store::on_part_written(snapshot_written& completion) {
+  const auto index = completion.staged.last_index;
+  const auto error = std::exchange(completion.error, {});
+  if (!completion.is_out_of_space) {
+    if (stop_on_error(error))
+      return;
+    failed_snapshot_.reset();
+  } else if (std::exchange(failed_snapshot_, index) != index) {
+    host_.log(log_level::warning, fmt::format("abandoned the snapshot at index {}: {}", index.value, error));
+  }
+  send(actors_->raft_listener, std::move(completion));
+}
+
+void log_store::wait_for_space(const std::string& error) {
+  if (!std::exchange(is_stalled_, true))
+    host_.log(log_level::warning,
+              "the disk is full, so this node acknowledges no writes until there is room: " + error);
+  send_at(now() + retry_interval, retry_sync{});
+}
+
+/// Any storage error but a lack of space is fatal: after a failed sync, the contents of the disk are unknown.
 bool log_store::stop_on_error(const std::string& error) {
   if (error.empty())
     return false;
@@ -71,8 +97,12 @@ bool log_store::stop_on_error(const std::string& error) {
 }
 
 void log_store::on_sync_done(const sync_result& result) {
+  if (result.is_full)
+    return wait_for_space(result.error);
   if (stop_on_error(result.error))
     return;
+  if (std::exchange(is_stalled_, false))
+    host_.log(log_level::info, "the disk has room again");
   auto stored = *std::exchange(syncing_, std::nullopt);
   stored.sync_time = now() - sync_started_at_;
   stored.received = result.staged;

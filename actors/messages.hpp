@@ -17,8 +17,8 @@
 //                            timeouts_extended, storage_stats
 //   raft         log store   write
 //   log store    raft        write_done
-//   router       log store   write_snapshot
-//   log store    router      snapshot_written
+//   router       log store   write_snapshot, disk_space_request
+//   log store    router      snapshot_written, disk_space
 //
 // clang-format on
 
@@ -212,10 +212,24 @@ struct sync_done {
   static constexpr std::string_view type_name = "sync_done";
   std::string error; ///< empty on success
   raft::staged_snapshot received = {};
+  bool is_full = false; ///< see `sync_result`
   static constexpr auto fields() { return std::tuple{field{"error", &sync_done::error}}; }
 };
 
-/// Stores the next part of a local snapshot. The response is `snapshot_written`.
+/// The log store's timer: try again to write what did not fit on the disk.
+struct retry_sync {
+  static constexpr std::string_view type_name = "retry_sync";
+  static constexpr auto fields() { return std::tuple{}; }
+};
+
+/// The response is `disk_space`. It is sent at once, also while the disk is full.
+struct disk_space_request {
+  static constexpr std::string_view type_name = "disk_space_request";
+  static constexpr auto fields() { return std::tuple{}; }
+};
+
+/// Stores the next part of a local snapshot. The response is `snapshot_written`. An empty part at offset 0
+/// that is not the last one abandons the unfinished snapshot.
 struct write_snapshot {
   static constexpr std::string_view type_name = "write_snapshot";
   raft::snapshot_part part;
@@ -224,12 +238,29 @@ struct write_snapshot {
 
 // ---- to the router
 
-/// One `write_snapshot` is done. The storage sends it to the log store, which forwards it unless it failed.
+/// One `write_snapshot` is done. The storage sends it to the log store, which forwards it unless the error is
+/// fatal.
 struct snapshot_written {
   static constexpr std::string_view type_name = "snapshot_written";
   raft::staged_snapshot staged;
   std::string error = {};
+  /// The snapshot at `staged.last_index` did not fit and was deleted. Its remaining parts get the same
+  /// response.
+  bool is_out_of_space = false;
   static constexpr auto fields() { return std::tuple{field{"error", &snapshot_written::error}}; }
+};
+
+/// The room that is left for the log and its snapshots, in bytes.
+struct disk_space {
+  static constexpr std::string_view type_name = "disk_space";
+  /// The free space, the history, an unpublished local snapshot, compacted segments, and the unused part of
+  /// the current segment. It is 0 while a write waits for space, and UINT64_MAX if there is no limit.
+  std::uint64_t available = 0;
+  std::uint64_t segment_bytes = 0; ///< 0 without a disk
+  static constexpr auto fields() {
+    return std::tuple{field{"available", &disk_space::available},
+                      field{"segment_bytes", &disk_space::segment_bytes}};
+  }
 };
 
 /// A batch of requests from clients in the same process. Datagrams arrive singly, as `client_request`.

@@ -89,6 +89,7 @@ router::behavior_type router::make_behavior() {
         state_.maybe_begin_snapshot();
         write_snapshot_part();
       },
+      [](const disk_space&) {},
       [](const storage_stats&) {},
       [this](flush) { send(actors_->raft, flush{}); },
   };

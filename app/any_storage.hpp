@@ -20,9 +20,9 @@ class any_storage {
     if (data_dir.empty())
       return;
     files_.emplace(data_dir, retention.value_or(disk::retention_options{}));
-    if (retention) // opening the log creates a segment, for which the history may have to make room
-      disk::prune_history(data_dir, *retention, std::filesystem::file_time_type::clock::now());
     log_.emplace(*files_, owner);
+    if (retention) // only now, so that a directory that the log refuses stays untouched
+      disk::prune_history(data_dir, *retention, std::filesystem::file_time_type::clock::now());
     for (const auto& warning : log_->warnings())
       host.log(actors::log_level::warning, warning);
     disk_.emplace(

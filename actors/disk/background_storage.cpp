@@ -12,10 +12,14 @@ template <class Work>
 actors::sync_result catch_io_error(Work&& work) {
   try {
     return {{}, work()};
+  } catch (const disk_full& error) {
+    return {error.what(), {}, true};
   } catch (const std::exception& error) {
     return {error.what()};
   }
 }
+
+bool is_fatal(const actors::sync_result& result) { return !result.error.empty() && !result.is_full; }
 
 } // namespace
 
@@ -38,7 +42,7 @@ std::string background_storage::stop() {
   stager_.join();
   pending_parts_.clear();
   on_done_ = nullptr;
-  return result_ ? result_->error : std::string();
+  return result_ && is_fatal(*result_) ? result_->error : std::string();
 }
 
 std::optional<actors::sync_result> background_storage::sync(sync_callback on_done) {
@@ -47,16 +51,25 @@ std::optional<actors::sync_result> background_storage::sync(sync_callback on_don
     require(!syncing_, "sync() called while a sync is in progress");
     on_done_ = std::move(on_done);
     if (mode_ == sync_mode::caller && !is_worker_busy_) {
-      auto result = catch_io_error([this] { return log_.write_batch(log_.take_batch()); });
+      auto pending = next_batch();
+      auto result = catch_io_error([&] { return log_.write_batch(pending); });
+      if (result.is_full)
+        stalled_batch_ = std::move(pending);
       if (log_.has_compacted_segment())
         work_available_.notify_one();
       return result;
     }
     syncing_ = true;
-    pending_batch_ = log_.take_batch();
+    pending_batch_ = next_batch();
   }
   work_available_.notify_one();
   return std::nullopt;
+}
+
+/// The caller holds the mutex.
+batch background_storage::next_batch() {
+  auto stalled = std::exchange(stalled_batch_, std::nullopt);
+  return stalled ? std::move(*stalled) : log_.take_batch();
 }
 
 void background_storage::deliver_result() {
@@ -75,19 +88,23 @@ void background_storage::run_worker() {
   for (bool ok = true; ok;) {
     work_available_.wait(lock,
                          [this] { return pending_batch_ || stopping_ || log_.has_compacted_segment(); });
-    const auto next_batch = std::exchange(pending_batch_, std::nullopt);
-    if (!next_batch && stopping_) // a batch submitted before stop() is still written
+    auto pending = std::exchange(pending_batch_, std::nullopt);
+    if (!pending && stopping_) // a batch submitted before stop() is still written
       return;
     is_worker_busy_ = true;
     lock.unlock();
     const auto run = [&](bool reports_success, auto&& work) {
       auto result = catch_io_error(work);
-      ok = result.error.empty();
+      ok = !is_fatal(result);
+      if (result.is_full) {
+        const std::lock_guard stalling(mutex_);
+        stalled_batch_ = std::move(pending);
+      }
       if (reports_success || !ok)
         post_result(std::move(result));
     };
-    if (next_batch)
-      run(true, [&] { return log_.write_batch(*next_batch); });
+    if (pending)
+      run(true, [&] { return log_.write_batch(*pending); });
     if (log_.has_compacted_segment()) // even if a batch is waiting: under load, one always is
       run(false, [&] {
         log_.remove_compacted_segment();
@@ -115,8 +132,9 @@ void background_storage::run_stager() {
     const auto next = std::move(pending_parts_.front());
     pending_parts_.pop_front();
     lock.unlock();
-    const auto result = catch_io_error([&] { return log_.stage_snapshot(next.first); });
-    ok = result.error.empty();
+    auto result = catch_io_error([&] { return log_.stage_snapshot(next.first); });
+    result.staged.last_index = next.first.last_index;
+    ok = !is_fatal(result);
     next.second(result);
     lock.lock();
   }

@@ -32,6 +32,7 @@ class background_storage : public actors::storage {
   void apply(raft::storage_write write) override { log_.apply(std::move(write)); }
   std::optional<actors::sync_result> sync(sync_callback on_done) override;
   void stage_snapshot(raft::snapshot_part part, sync_callback on_done) override;
+  actors::storage_space space() override { return {log_.available_bytes(), log_.segment_bytes()}; }
 
   /// Passes the worker's result, if there is one, to the callback of the last sync().
   void deliver_result();
@@ -42,10 +43,11 @@ class background_storage : public actors::storage {
   }
 
   /// Writes the pending batch, abandons any unfinished snapshot and joins the threads. No more callbacks run.
-  /// Returns the undelivered error, or an empty string.
+  /// Returns the undelivered error, or an empty string. A full disk is not an error.
   std::string stop();
 
  private:
+  batch next_batch();
   void run_worker();
   void run_stager();
   void post_result(actors::sync_result result);
@@ -55,6 +57,7 @@ class background_storage : public actors::storage {
   std::mutex mutex_;
   std::condition_variable work_available_, part_available_;
   std::optional<batch> pending_batch_;
+  std::optional<batch> stalled_batch_; ///< did not fit on the disk; the next sync retries it
   std::optional<actors::sync_result> result_;
   bool syncing_ = false;
   sync_callback on_done_; ///< from the last sync(); also receives later errors in removing segments

@@ -9,6 +9,33 @@
 
 namespace troupe::disk {
 
+namespace {
+
+/// Returns false if the disk was too full for the work.
+template <class Work>
+bool try_if_room(Work&& work) {
+  try {
+    work();
+    return true;
+  } catch (const disk_full&) {
+    return false;
+  }
+}
+
+/// Repeats the work for as long as history can give way. The free space alone would not reveal a quota.
+template <class Work>
+auto retry_without_history(file_system& files, std::uint64_t step_bytes, Work&& work) {
+  for (;;)
+    try {
+      return work();
+    } catch (const disk_full&) {
+      if (!files.drop_history(step_bytes))
+        throw;
+    }
+}
+
+} // namespace
+
 // ---- recovery
 
 disk_log::disk_log(file_system& files, const log_identity& identity, log_options options)
@@ -49,21 +76,21 @@ void disk_log::check_initialized(const recovery_result& recovery, bool has_ident
 /// Syncs the recovered tail, which the previous process may have left unsynced, and starts a new segment.
 void disk_log::open(recovery_result recovery) {
   for (const auto& info : recovery.segments)
-    segments_.push_back({info.number, info.last_entry});
+    segments_.push_back({info.number, info.last_entry, info.key, info.file_bytes});
   if (!recovery.segments.empty()) {
     const auto& last = recovery.segments.back();
     const auto name = segment_name(last.number);
     if (recovery.torn_at)
       warnings_.push_back(fmt::format("{}: truncated at byte {}: discarded {} bytes of a torn write",
                                       files_.path_of(name), last.bytes, recovery.torn_bytes));
-    // Zero the tail but keep the length: recovery treats a short last segment as damaged.
-    files_.write(name, last.bytes, std::string(recovery.torn_bytes, '\0'));
+    offset_ = last.bytes;
+    torn_bytes_ = recovery.torn_bytes;
     files_.sync(name);
     // The segment's directory entry may have survived a process crash without being durable.
     files_.sync_directory();
   }
   for (const auto& name : recovery.obsolete_files)
-    files_.remove(name);
+    try_if_room([&] { files_.remove(name); });
   next_batch_.hard_state = stored_hard_state_ = recovery.state.hard_state;
   stored_base_ = recovery.base;
   keep_after_ = recovery.base.index;
@@ -71,12 +98,29 @@ void disk_log::open(recovery_result recovery) {
   next_batch_.commit = stored_commit_ = taken_commit_ = recovery.state.commit;
   terms_ = recovery.state.terms();
   stored_end_ = end();
-  begin_segment(segments_.empty() ? 1 : segments_.back().number + 1);
-  if (!recovery.segments.empty())
-    files_.truncate(segment_name(recovery.segments.back().number), recovery.segments.back().bytes);
+  if (segments_.empty())
+    begin_segment(1, 0);
+  else
+    leave_recovered_segment();
   while (has_compacted_segment())
     remove_compacted_segment();
+  report_log_space();
   recovered_state_ = std::move(recovery.state);
+}
+
+/// On a full disk, the log continues in the recovered segment instead.
+void disk_log::leave_recovered_segment() {
+  const auto number = segments_.back().number;
+  const auto used_bytes = offset_;
+  try {
+    clear_torn_tail();
+    begin_segment(number + 1, 0);
+  } catch (const disk_full& error) {
+    warnings_.push_back(fmt::format("{}; the log continues in {}", error.what(), segment_name(number)));
+    return;
+  }
+  if (try_if_room([&] { files_.truncate(segment_name(number), used_bytes); }))
+    segments_[segments_.size() - 2].file_bytes = used_bytes;
 }
 
 // ---- logical log
@@ -136,9 +180,37 @@ batch disk_log::take_batch() {
 raft::staged_snapshot disk_log::write_batch(const batch& pending) {
   if (failed_)
     throw disk_error("the log is not writable after an earlier error");
-  failed_ = true;                                // cleared on success
-  for (const auto& snapshot : pending.snapshots) // must be durable before its record is
-    publish_snapshot(*snapshot);
+  failed_ = true; // cleared on success, and if the disk is only full
+  is_removal_postponed_ = false;
+  const auto finish_attempt = [this](bool is_stalled) {
+    failed_ = false;
+    report_log_space();
+    const std::lock_guard lock(space_mutex_);
+    space_.is_stalled = is_stalled;
+  };
+  try {
+    retry_without_history(files_, options_.segment_bytes, [&] { resume_batch(pending); });
+  } catch (const disk_full&) {
+    finish_attempt(true);
+    throw;
+  }
+  finish_attempt(false);
+  return std::exchange(progress_, {}).received;
+}
+
+void disk_log::resume_batch(const batch& pending) {
+  if (!progress_.has_stored_records)
+    store_records(pending);
+  progress_.has_stored_records = true;
+  for (auto& next = progress_.received_parts; next < pending.received_parts.size(); ++next)
+    if (auto staged = received_stager_.write(pending.received_parts[next]); staged.data)
+      progress_.received = std::move(staged);
+}
+
+void disk_log::store_records(const batch& pending) {
+  // A snapshot must be durable before its record is.
+  for (auto& next = progress_.published_snapshots; next < pending.snapshots.size(); ++next)
+    publish_snapshot(*pending.snapshots[next]);
   if (!pending.records.empty())
     append(pending);
   segments_.back().last_entry = std::max(segments_.back().last_entry, pending.last_entry);
@@ -150,26 +222,22 @@ raft::staged_snapshot disk_log::write_batch(const batch& pending) {
     remove_snapshot(std::exchange(stored_base_, last_included(*snapshot)));
     keep_after_ = std::min(pending.keep_after, stored_base_.index);
   }
-  raft::staged_snapshot received;
-  for (const auto& part : pending.received_parts)
-    if (auto staged = received_stager_.write(part); staged.data)
-      received = std::move(staged);
-  failed_ = false;
-  return received;
 }
 
+/// If the write runs out of space, the retry puts the same bytes in the same place.
 void disk_log::append(const batch& pending) {
   const auto& records = pending.records;
-  // Roll over instead of growing the file: recover.cpp treats unexpected growth as damage.
-  const auto end = offset_ + batch_record_bytes + records.size();
-  if (end > options_.segment_bytes && offset_ > segment_header_bytes) {
+  clear_torn_tail();
+  // Roll over instead of growing the file: recover.cpp treats growth as damage.
+  const auto batch_bytes = batch_record_bytes + records.size();
+  if (offset_ + batch_bytes + batch_record_bytes > segments_.back().file_bytes) {
     files_.sync(segment_name(segments_.back().number)); // only the last segment may have a torn marker
-    begin_segment(segments_.back().number + 1);
+    begin_segment(segments_.back().number + 1, batch_bytes);
   }
   const auto name = segment_name(segments_.back().number);
   std::string bytes;
-  bytes.reserve(batch_record_bytes + records.size());
-  write_record(batch_record{segments_.back().number, offset_}, bytes);
+  bytes.reserve(batch_bytes);
+  write_record(batch_record{segments_.back().key, offset_}, bytes);
   bytes += records;
   files_.write(name, offset_, bytes);
   files_.sync(name);
@@ -177,6 +245,16 @@ void disk_log::append(const batch& pending) {
   index_->add(segments_.back().number, offset_ + batch_record_bytes, pending.entries);
   offset_ += bytes.size();
   mark_durable();
+}
+
+/// Zeroes the tail but keeps the length: recovery treats a short last segment as damaged.
+void disk_log::clear_torn_tail() {
+  if (torn_bytes_ == 0)
+    return;
+  const auto name = segment_name(segments_.back().number);
+  files_.write(name, offset_, std::string(torn_bytes_, '\0'));
+  files_.sync(name);
+  torn_bytes_ = 0;
 }
 
 void disk_log::mark_clean_shutdown() {
@@ -187,58 +265,155 @@ void disk_log::mark_clean_shutdown() {
 
 void disk_log::publish_snapshot(const raft::snapshot& snapshot) {
   auto staged = std::dynamic_pointer_cast<const snapshot_file>(snapshot.data);
-  if (!staged || !staged->is_staged_in(files_))
-    staged = std::static_pointer_cast<const snapshot_file>(copied_stager_.copy(*snapshot.data));
+  if (!staged || !staged->is_staged_in(files_)) {
+    if (!progress_.copy)
+      progress_.copy = copied_stager_.copy(*snapshot.data);
+    staged = std::static_pointer_cast<const snapshot_file>(progress_.copy);
+  }
   staged->publish(snapshot);
+  progress_.copy = nullptr;
   ++syncs_;
 }
 
+/// If even the removal needs space, the file stays until the next start.
 void disk_log::remove_snapshot(position last) {
   if (last != position{})
-    files_.remove(snapshot_name(last));
+    try_if_room([&] { files_.remove(snapshot_name(last)); });
+}
+
+raft::staged_snapshot disk_log::stage_snapshot(const raft::snapshot_part& part) {
+  if (part.offset == 0)
+    local_failure_.reset();
+  if (local_failure_)
+    throw disk_full(*local_failure_);
+  raft::staged_snapshot staged{part.last_index};
+  try {
+    if (part.offset == 0 && part.data.empty() && !part.is_last)
+      local_stager_.discard();
+    else
+      staged = write_local_part(part);
+  } catch (const disk_full& error) {
+    local_failure_ = error.what();
+    local_stager_.discard();
+    report_local_space(staged);
+    throw;
+  }
+  report_local_space(staged);
+  return staged;
+}
+
+/// A small snapshot may take the last of the space, because publishing it is what frees the log.
+raft::staged_snapshot disk_log::write_local_part(const raft::snapshot_part& part) {
+  const auto segment_bytes = options_.segment_bytes;
+  auto staged = retry_without_history(files_, segment_bytes, [&] { return local_stager_.write(part); });
+  const auto bytes = staged.data ? staged.data->stored_size() : local_stager_.unfinished_bytes();
+  if (bytes > segment_bytes / 4 && files_.make_room(segment_bytes) < segment_bytes)
+    throw disk_full(files_.path_of("") + ": the snapshot would leave no space for the log");
+  return staged;
+}
+
+// ---- space
+
+std::uint64_t disk_log::available_bytes() const {
+  const auto report = [this] {
+    const std::lock_guard lock(space_mutex_);
+    return space_;
+  }();
+  if (report.is_stalled)
+    return 0;
+  const auto free = files_.free_bytes();
+  if (free == unlimited_bytes)
+    return free;
+  const auto unpublished_bytes = report.finished_index > report.base ? report.finished_bytes : 0;
+  return free + files_.history_bytes() + report.log_bytes + report.unfinished_bytes + unpublished_bytes;
+}
+
+void disk_log::report_log_space() {
+  std::uint64_t bytes = segments_.back().file_bytes - offset_;
+  for (std::size_t i = 0; i + 1 < segments_.size() && segments_[i].last_entry <= keep_after_; ++i)
+    bytes += segments_[i].file_bytes;
+  const std::lock_guard lock(space_mutex_);
+  space_.log_bytes = bytes;
+  space_.base = stored_base_.index;
+}
+
+void disk_log::report_local_space(const raft::staged_snapshot& staged) {
+  const std::lock_guard lock(space_mutex_);
+  space_.unfinished_bytes = local_stager_.unfinished_bytes();
+  if (staged.data) {
+    space_.finished_bytes = staged.data->stored_size();
+    space_.finished_index = staged.last_index;
+  }
 }
 
 // ---- segments
 
 void disk_log::write_atomically(const std::string& name, std::string_view bytes, std::size_t reserved_bytes) {
   const auto temporary = name + std::string(temporary_suffix);
-  files_.create(temporary, reserved_bytes);
-  files_.write(temporary, 0, bytes);
-  files_.sync(temporary);
-  files_.rename(temporary, name);
+  try {
+    files_.create(temporary, reserved_bytes);
+    files_.write(temporary, 0, bytes);
+    files_.sync(temporary);
+    files_.rename(temporary, name);
+  } catch (const disk_full&) {
+    if (file_exists(files_, temporary))
+      files_.remove(temporary);
+    throw;
+  }
   files_.sync_directory();
   ++syncs_;
 }
 
-/// The first batch repeats the state that recovery needs once all earlier segments are removed.
-void disk_log::begin_segment(std::uint64_t number) {
-  auto bytes = segment_header(number, self_, options_.segment_bytes);
-  write_record(batch_record{number, bytes.size()}, bytes);
-  write_record(base_record{stored_base_, stored_end_}, bytes);
-  write_record(stored_hard_state_, bytes);
-  write_record(commit_record{stored_commit_}, bytes);
-  write_atomically(segment_name(number), bytes, options_.segment_bytes);
-  offset_ = bytes.size();
+/// Segments shrink as the disk fills, so that the log can use all of it, and a small snapshot still fits.
+std::size_t disk_log::choose_segment_bytes(const std::string& name, std::size_t needed_bytes) {
+  const std::uint64_t usual = options_.segment_bytes;
+  const auto free = files_.make_room(std::max<std::uint64_t>(2 * usual, needed_bytes));
+  // A preallocation that fails would briefly take the space that a snapshot is using.
+  if (free < needed_bytes)
+    throw disk_full(files_.path_of(name) + ": No space left on device");
+  return std::max<std::uint64_t>(needed_bytes, free < 2 * usual ? free / 4 : usual);
+}
+
+/// The first batch repeats the state that recovery needs once all earlier segments are removed. The segment
+/// has room for `batch_bytes` more, and for their marker.
+void disk_log::begin_segment(std::uint64_t number, std::size_t batch_bytes) {
+  const auto name = segment_name(number);
+  const auto key = files_.random_key();
+  std::string first;
+  write_record(batch_record{key, segment_header_bytes}, first);
+  write_record(base_record{stored_base_, stored_end_}, first);
+  write_record(stored_hard_state_, first);
+  write_record(commit_record{stored_commit_}, first);
+  const auto used_bytes = segment_header_bytes + first.size();
+  const auto file_bytes = choose_segment_bytes(name, used_bytes + batch_bytes + batch_record_bytes);
+  write_atomically(name, segment_header(number, self_, file_bytes) + first, file_bytes);
+  offset_ = used_bytes;
+  // The seal only helps to detect the loss of the new segment, and any prefix of it is valid.
   if (!segments_.empty())
-    files_.write(segment_name(segments_.back().number), sealed_marker_offset, sealed_marker);
-  segments_.push_back({number, {}});
+    try_if_room([&] { files_.write(segment_name(number - 1), sealed_marker_offset, sealed_marker); });
+  segments_.push_back({number, {}, key, file_bytes});
 }
 
 /// Writes the next batch's header in advance, without a sync. It proves that the preceding data was durable,
 /// so that damage there is not mistaken for a torn write.
 void disk_log::mark_durable() {
   std::string marker;
-  write_record(batch_record{segments_.back().number, offset_}, marker);
-  files_.write(segment_name(segments_.back().number), offset_, marker);
+  write_record(batch_record{segments_.back().key, offset_}, marker);
+  // On a copy-on-write file system, even preallocated space can run out.
+  if (!try_if_room([&] { files_.write(segment_name(segments_.back().number), offset_, marker); }))
+    torn_bytes_ = marker.size();
 }
 
 /// Removes the oldest and syncs, so that a crash cannot leave a gap.
 void disk_log::remove_compacted_segment() {
   failed_ = true; // cleared on success
   index_->remove(segments_.front().number);
-  files_.remove(segment_name(segments_.front().number));
-  files_.sync_directory();
-  segments_.pop_front();
+  is_removal_postponed_ = !try_if_room([&] { files_.remove(segment_name(segments_.front().number)); });
+  if (!is_removal_postponed_) {
+    files_.sync_directory();
+    segments_.pop_front();
+    report_log_space();
+  }
   failed_ = false;
 }
 

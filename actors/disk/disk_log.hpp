@@ -8,12 +8,13 @@
 
 #include <deque>
 #include <memory>
+#include <mutex>
 
 namespace troupe::disk {
 
 struct log_options {
   /// The size at which the log rolls over to a new segment.
-  std::size_t segment_bytes = std::size_t{16} << 20U;
+  std::size_t segment_bytes = default_segment_bytes;
   /// A snapshot file is synced whenever it has grown by this much.
   std::size_t snapshot_sync_bytes = std::size_t{2} << 20U;
   /// See `recover`.
@@ -39,7 +40,8 @@ struct batch {
 /// `write_batch` and `remove_compacted_segment` do its file I/O, and `stage_snapshot` writes local snapshots.
 class disk_log {
  public:
-  /// Opens or creates the log. Truncates a torn tail and removes obsolete files.
+  /// Opens or creates the log. Truncates a torn tail and removes obsolete files. An existing log
+  /// also opens on a full disk.
   ///
   /// @throws disk_error if the directory belongs to another replica, has another format version, is damaged
   ///   or is not writable
@@ -60,11 +62,13 @@ class disk_log {
   // ---- file I/O
 
   /// The batch is durable on return. The result has data if the batch completes a received snapshot.
-  /// @throws disk_error, after which all further writes fail
+  /// @throws disk_full, after which the next call must pass the same batch; any other disk_error, after which
+  ///   all further writes fail
   raft::staged_snapshot write_batch(const batch& pending);
   /// Segments are removed one at a time, because hundreds at once would delay the next batch.
   bool has_compacted_segment() const {
-    return !failed_ && segments_.size() > 1 && segments_.front().last_entry <= keep_after_;
+    return !failed_ && !is_removal_postponed_ && segments_.size() > 1 &&
+           segments_.front().last_entry <= keep_after_;
   }
   /// Precondition: has_compacted_segment().
   /// @throws disk_error, after which all further writes fail
@@ -76,7 +80,17 @@ class disk_log {
   // ---- local snapshots
 
   /// See `snapshot_stager::write`. A snapshot with the resulting data is published without being copied.
-  raft::staged_snapshot stage_snapshot(const raft::snapshot_part& part) { return local_stager_.write(part); }
+  /// An empty part at offset 0 that is not the last one only deletes the unfinished snapshot.
+  /// @throws disk_full if the snapshot does not fit, or leaves the log no room. It is then deleted, and its
+  ///   remaining parts throw the same error.
+  raft::staged_snapshot stage_snapshot(const raft::snapshot_part& part);
+
+  // ---- space
+
+  /// The free space, plus what the log has reserved or will release by itself. It is 0 while a batch is
+  /// stalled, and `unlimited_bytes` if the file system has no limit. May be called on any thread.
+  std::uint64_t available_bytes() const;
+  std::size_t segment_bytes() const { return options_.segment_bytes; }
 
   /// The number of syncs since the log was opened. Of a snapshot, only the last sync counts.
   std::size_t syncs() const { return syncs_; }
@@ -86,16 +100,24 @@ class disk_log {
   bool verify_identity(const log_identity& identity);
   void check_initialized(const recovery_result& recovery, bool has_identity);
   void open(recovery_result recovery);
+  void leave_recovered_segment();
 
   position end() const { return {terms_.last_index(), terms_.last_term()}; }
   void apply_snapshot(const raft::snapshot_ptr& snapshot);
 
+  void resume_batch(const batch& pending);
+  void store_records(const batch& pending);
   void publish_snapshot(const raft::snapshot& snapshot);
   void append(const batch& pending);
-  void begin_segment(std::uint64_t number);
+  void clear_torn_tail();
+  std::size_t choose_segment_bytes(const std::string& name, std::size_t needed_bytes);
+  void begin_segment(std::uint64_t number, std::size_t batch_bytes);
   void mark_durable();
   void write_atomically(const std::string& name, std::string_view bytes, std::size_t reserved_bytes = 0);
   void remove_snapshot(position last);
+  raft::staged_snapshot write_local_part(const raft::snapshot_part& part);
+  void report_log_space();
+  void report_local_space(const raft::staged_snapshot& staged);
 
   file_system& files_;
   log_options options_;
@@ -112,9 +134,12 @@ class disk_log {
   struct segment {
     std::uint64_t number = 0;
     log_index last_entry;
+    std::uint64_t key = 0; ///< see batch_record
+    std::size_t file_bytes = 0;
   };
   std::deque<segment> segments_; ///< the last one is the active segment
   std::size_t offset_ = 0;       ///< the append offset in the active segment
+  std::size_t torn_bytes_ = 0;   ///< the length of the torn write at `offset_`, if it has yet to be cleared
   raft::hard_state stored_hard_state_;
   position stored_base_; ///< the newest snapshot whose file and log record are both durable
   position stored_end_;
@@ -125,7 +150,31 @@ class disk_log {
   snapshot_stager received_stager_{files_, "received", options_.snapshot_sync_bytes};
   snapshot_stager copied_stager_{files_, "copied", options_.snapshot_sync_bytes};
   bool failed_ = false;
+  bool is_removal_postponed_ = false; ///< until the next batch, because even a removal needed space
   std::size_t syncs_ = 0;
+
+  /// The steps of the current batch that are done, and that a retry skips.
+  struct batch_progress {
+    std::size_t published_snapshots = 0;
+    raft::snapshot_data_ptr copy; ///< of the next snapshot to publish, if that was not staged here
+    bool has_stored_records = false;
+    std::size_t received_parts = 0;
+    raft::staged_snapshot received;
+  };
+  batch_progress progress_;
+  std::optional<std::string> local_failure_; ///< why the current local snapshot was deleted
+
+  /// What the writing threads tell `available_bytes`.
+  struct space_report {
+    bool is_stalled = false;
+    std::uint64_t log_bytes = 0; ///< compacted segments, and the unused part of the active one
+    log_index base;
+    std::uint64_t unfinished_bytes = 0;
+    std::uint64_t finished_bytes = 0; ///< of the newest staged local snapshot
+    log_index finished_index;
+  };
+  mutable std::mutex space_mutex_;
+  space_report space_;
 };
 
 } // namespace troupe::disk

@@ -12,10 +12,19 @@
 
 namespace troupe::disk {
 
-/// An I/O error. `what()` is one line with the path and the cause, such as "No space left on device".
+/// An I/O error. `what()` is one line with the path and the cause, such as "Input/output error".
 struct disk_error : std::runtime_error {
   using std::runtime_error::runtime_error;
 };
+
+/// The volume or the user's quota has no room. A write may have been applied in part, but earlier data is
+/// intact, so the operation can be repeated. A sync never throws this: its failure may have lost data.
+struct disk_full : disk_error {
+  using disk_error::disk_error;
+};
+
+/// The free space of a storage that has no limit.
+inline constexpr std::uint64_t unlimited_bytes = UINT64_MAX;
 
 /// An open file, which stays usable when it is renamed or removed. Reads are thread-safe.
 class file {
@@ -29,7 +38,7 @@ class file {
 };
 
 /// One directory. A crash may lose any subset of the unsynced writes, creations, renames and removals. All
-/// operations throw disk_error, after which the state on disk is unknown.
+/// operations throw disk_error, after which the state on disk is unknown unless it is a disk_full.
 class file_system {
  public:
   virtual ~file_system() = default;
@@ -38,10 +47,12 @@ class file_system {
   virtual std::vector<std::string> list() = 0;
   virtual std::string read(const std::string& name) = 0;
 
-  /// Unlike the other operations, these two may be called on any thread.
+  /// Unlike the other operations, these three may be called on any thread.
   virtual std::unique_ptr<file> open(const std::string& name) = 0;
   /// Creates or replaces an empty file.
   virtual std::unique_ptr<file> open_new(const std::string& name) = 0;
+  /// Deletes a file from `open_new`. Does nothing if it does not exist, or if deleting it needs space.
+  virtual void discard(const std::string& name) = 0;
 
   /// Creates or replaces a file of `reserved_bytes` zeros, preallocated if the file system supports it.
   virtual void create(const std::string& name, std::size_t reserved_bytes) = 0;
@@ -58,6 +69,23 @@ class file_system {
   }
   virtual void remove(const std::string& name) = 0;
   virtual void sync_directory() = 0;
+
+  /// A number that no client can predict.
+  virtual std::uint64_t random_key() = 0;
+
+  // ---- space. These may be called on any thread, and do not throw.
+
+  /// The bytes that this user can still allocate, or `unlimited_bytes` if that is unknown.
+  virtual std::uint64_t free_bytes() = 0;
+  /// The size of the removed files that are retained, and that `drop_history` can delete.
+  virtual std::uint64_t history_bytes() { return 0; }
+  /// Deletes the oldest retained files until they add up to `bytes`. Returns whether it deleted any.
+  virtual bool drop_history(std::uint64_t /*bytes*/) { return false; }
+  /// Drops history until `bytes` are free, if possible. Returns the free bytes.
+  std::uint64_t make_room(std::uint64_t bytes) {
+    const auto free = free_bytes();
+    return free < bytes && drop_history(bytes - free) ? free_bytes() : free;
+  }
 
   /// The file's path, as shown in error messages.
   virtual std::string path_of(const std::string& name) const = 0;

@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -12,6 +13,7 @@
 #include <chrono>
 #include <cstring>
 #include <filesystem>
+#include <random>
 #include <thread>
 
 namespace troupe::disk {
@@ -36,7 +38,19 @@ auto retry_on_eintr(Call call) {
   return result;
 }
 
+bool is_out_of_space(int error) { return error == ENOSPC || error == EDQUOT; }
+
 [[noreturn]] void throw_errno(const std::string& path) {
+  const int error = errno;
+  const auto message = fmt::format("{}: {}", path, std::strerror(error));
+  if (is_out_of_space(error))
+    throw disk_full(message);
+  throw disk_error(message);
+}
+
+/// A failed sync is never a disk_full, and so is never retried: the kernel may have dropped the dirty pages
+/// and would report success.
+[[noreturn]] void throw_sync_error(const std::string& path) {
   throw disk_error(fmt::format("{}: {}", path, std::strerror(errno)));
 }
 
@@ -100,7 +114,7 @@ class posix_file final : public file {
   }
   void sync() override {
     if (::fdatasync(descriptor_) != 0)
-      throw_errno(path_);
+      throw_sync_error(path_);
   }
 
  private:
@@ -222,6 +236,11 @@ std::unique_ptr<file> posix_file_system::open_new(const std::string& name) {
   return std::make_unique<posix_file>(path_of(name), open_file_descriptor(name, O_RDWR | O_CREAT | O_TRUNC));
 }
 
+void posix_file_system::discard(const std::string& name) {
+  if (::unlinkat(directory_descriptor_, name.c_str(), 0) != 0 && errno != ENOENT && !is_out_of_space(errno))
+    throw_io_error(name);
+}
+
 posix_file_system::open_file& posix_file_system::open_to_write(const std::string& name) {
   const auto cached = open_files_.find(name);
   if (cached != open_files_.end())
@@ -277,8 +296,11 @@ void posix_file_system::write(const std::string& name, std::size_t offset, std::
     return;
   target.filled_bytes = std::min(end + fill_bytes, target.reserved_bytes);
   for (auto next = end; next < target.filled_bytes; next += zeros.size())
-    if (!write_all(target.descriptor, next, std::string_view(zeros).substr(0, target.filled_bytes - next)))
+    if (!write_all(target.descriptor, next, std::string_view(zeros).substr(0, target.filled_bytes - next))) {
+      if (is_out_of_space(errno)) // the zeros are only an optimization
+        return;
       throw_io_error(name);
+    }
 }
 
 void posix_file_system::truncate(const std::string& name, std::size_t bytes) {
@@ -288,11 +310,10 @@ void posix_file_system::truncate(const std::string& name, std::size_t bytes) {
   target.reserved_bytes = std::min(target.reserved_bytes, bytes);
 }
 
-/// A failed sync is never retried: the kernel may have dropped the dirty pages and would report success.
 void posix_file_system::sync(const std::string& name) {
   const int descriptor = open_to_write(name).descriptor;
   if (::fdatasync(descriptor) != 0)
-    throw_io_error(name);
+    throw_sync_error(path_of(name));
   // Data synced to an unlinked file is still lost, and an unlinked lock file no longer excludes other
   // processes.
   check_not_unlinked(name, descriptor);
@@ -335,6 +356,19 @@ void posix_file_system::remove(const std::string& name) {
 void posix_file_system::sync_directory() {
   if (::fsync(directory_descriptor_) != 0)
     throw disk_error(fmt::format("{}: {}", directory_, std::strerror(errno)));
+}
+
+std::uint64_t posix_file_system::random_key() {
+  std::random_device device;
+  return std::uniform_int_distribution<std::uint64_t>()(device);
+}
+
+std::uint64_t posix_file_system::free_bytes() {
+  struct statvfs info {};
+  // Some network and FUSE file systems report no size at all.
+  if (::fstatvfs(directory_descriptor_, &info) != 0 || info.f_blocks == 0)
+    return unlimited_bytes;
+  return std::uint64_t{info.f_bavail} * info.f_frsize;
 }
 
 } // namespace troupe::disk

@@ -29,6 +29,7 @@ class posix_file_system : public file_system {
   std::string read(const std::string& name) override;
   std::unique_ptr<file> open(const std::string& name) override;
   std::unique_ptr<file> open_new(const std::string& name) override;
+  void discard(const std::string& name) override;
   void create(const std::string& name, std::size_t reserved_bytes) override;
   void write(const std::string& name, std::size_t offset, std::string_view bytes) override;
   void truncate(const std::string& name, std::size_t bytes) override;
@@ -37,6 +38,8 @@ class posix_file_system : public file_system {
   void move_into(const std::string& subdirectory, const std::string& name) override;
   void remove(const std::string& name) override;
   void sync_directory() override;
+  std::uint64_t random_key() override;
+  std::uint64_t free_bytes() override;
   std::string path_of(const std::string& name) const override { return directory_ + '/' + name; }
 
  protected:

@@ -130,6 +130,12 @@ parsed_header read_header(std::string_view segment, std::uint64_t number, replic
   return result;
 }
 
+std::optional<std::uint64_t> segment_key(std::string_view segment) {
+  const auto first = read_record(segment, segment_header_bytes);
+  const auto* batch = first.record ? std::get_if<batch_record>(&*first.record) : nullptr;
+  return batch ? std::optional(batch->key) : std::nullopt;
+}
+
 std::string segment_name(std::uint64_t number) { return fmt::format("{}{:016x}", segment_prefix, number); }
 
 std::optional<std::uint64_t> segment_number(std::string_view name) {

@@ -15,7 +15,7 @@
 namespace troupe::disk {
 
 /// Incremented whenever an older reader could misinterpret the files.
-inline constexpr std::uint32_t format_version = 10;
+inline constexpr std::uint32_t format_version = 11;
 
 /// CRC32C, as in iSCSI and ext4. Pass the checksum of the preceding bytes as `previous` to extend it.
 std::uint32_t checksum(std::string_view bytes, std::uint32_t previous = 0);
@@ -37,10 +37,11 @@ struct position {
 struct batch_record {
   static constexpr std::string_view type_name = "batch";
   static constexpr std::uint8_t code = 1;
-  std::uint64_t segment = 0; ///< with `offset`, the record's own location: a copy elsewhere is invalid
-  std::uint64_t offset = 0;
+  /// The same random number throughout a segment, so that a client cannot forge this record inside a value.
+  std::uint64_t key = 0;
+  std::uint64_t offset = 0; ///< the record's own location: a copy elsewhere is invalid
   static constexpr auto fields() {
-    return std::tuple{field{"segment", &batch_record::segment}, field{"offset", &batch_record::offset}};
+    return std::tuple{field{"key", &batch_record::key}, field{"offset", &batch_record::offset}};
   }
 };
 struct entry_record {
@@ -103,6 +104,7 @@ parsed_record read_record(std::string_view segment, std::size_t offset);
 
 // ---- segments
 
+inline constexpr std::size_t default_segment_bytes = std::size_t{16} << 20U;
 inline constexpr std::size_t segment_header_bytes = 64;
 /// @param reserved_bytes  the preallocated file size
 std::string segment_header(std::uint64_t number, replica_id owner, std::uint64_t reserved_bytes);
@@ -119,6 +121,8 @@ struct parsed_header {
 };
 /// @param owner  the expected replica; `no_replica` accepts any
 parsed_header read_header(std::string_view segment, std::uint64_t number, replica_id owner);
+/// The key of the segment's first batch record. Returns nothing if that record is damaged.
+std::optional<std::uint64_t> segment_key(std::string_view segment);
 std::string segment_name(std::uint64_t number);
 /// Returns nothing if `name` is not a segment file name.
 std::optional<std::uint64_t> segment_number(std::string_view name);

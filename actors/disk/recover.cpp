@@ -208,7 +208,10 @@ class segment_reader {
     if (is_last && contents.size() < header.reserved_bytes)
       throw_damaged(files_, name, contents.size(),
                     fmt::format("unexpected end of file, expected {} bytes", header.reserved_bytes));
-    segment_info info{.number = number, .bytes = segment_header_bytes};
+    segment_info info{.number = number,
+                      .bytes = segment_header_bytes,
+                      .key = segment_key(contents).value_or(0),
+                      .file_bytes = contents.size()};
     while (info.bytes < contents.size()) {
       const auto found = read_record(contents, info.bytes);
       if (found.record) {
@@ -219,11 +222,9 @@ class segment_reader {
       } else if (found.is_blank) {
         break;
       } else if (is_last && info.records >= initial_record_count &&
-                 !find_batch(contents, number, info.bytes)) {
-        // A segment outgrows its preallocated size only by the trailing marker, or by an oversized batch
-        // right after the initial one. A crash cannot explain any other growth.
-        if (contents.size() > std::max<std::size_t>(header.reserved_bytes, info.bytes + batch_record_bytes) &&
-            info.batches > 2)
+                 !find_batch(contents, info.key, info.bytes)) {
+        // Appends stay inside the preallocated size, so a crash cannot explain a larger file.
+        if (contents.size() > header.reserved_bytes)
           throw_damaged(files_, name, info.bytes,
                         fmt::format("damaged record in a file of {} bytes, expected {} bytes",
                                     contents.size(), header.reserved_bytes));
@@ -241,7 +242,7 @@ class segment_reader {
 
   void count_record(const record& next, std::size_t bytes, segment_info& info, const std::string& name) {
     const auto* batch = std::get_if<batch_record>(&next);
-    if (batch && (batch->segment != info.number || batch->offset != info.bytes))
+    if (batch && (batch->key != info.key || batch->offset != info.bytes))
       throw_damaged(files_, name, info.bytes, "misplaced batch record");
     if (batch) {
       info.last_batch_offset = info.bytes;
@@ -298,13 +299,14 @@ std::string log_damaged::evidence() const {
   return message.substr(0, message.size() - recovery_advice.size());
 }
 
-std::optional<std::size_t> find_batch(std::string_view segment, std::uint64_t number, std::size_t offset) {
+std::optional<std::size_t> find_batch(std::string_view segment, std::optional<std::uint64_t> key,
+                                      std::size_t offset) {
   constexpr char length_prefix[] = {batch_record_bytes - 8, 0, 0, 0};
   const std::string_view length(length_prefix, sizeof length_prefix);
   for (auto pos = segment.find(length, offset); pos != segment.npos; pos = segment.find(length, pos + 1)) {
     const auto found = read_record(segment, pos);
     const auto* header = found.record ? std::get_if<batch_record>(&*found.record) : nullptr;
-    if (header && header->segment == number && header->offset == pos)
+    if (header && (!key || header->key == *key) && header->offset == pos)
       return pos;
   }
   return std::nullopt;
@@ -378,8 +380,10 @@ log_identity read_identity(file_system& files) {
   // Format 1 had no checksum.
   const bool may_be_format_1 = version == 1 && text.find(checksum_label) == text.npos;
   if (magic == "troupe-log" && version != format_version && (checked || may_be_format_1))
-    throw disk_error(fmt::format("{}: the log has format {}; this program reads format {}", path, version,
-                                 format_version));
+    throw disk_error(fmt::format(
+        "{}: the log has format {}; this program reads format {}. To move a server's data, "
+        "export it from the old version with `redis-cli --rdb`, and load it with `troupe-server import`",
+        path, version, format_version));
   log_identity identity;
   const auto id = parse_replica_id(self);
   bool ok = checked && id && replica == "replica" && cluster == "cluster";

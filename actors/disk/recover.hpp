@@ -49,6 +49,8 @@ struct segment_info {
       0; ///< the offset of the last batch record; everything before it was durable
   std::size_t entries = 0;
   log_index last_entry = {}; ///< the highest entry index; 0 if none
+  std::uint64_t key = 0;     ///< see batch_record
+  std::size_t file_bytes = 0;
 };
 
 struct recovery_result {
@@ -80,7 +82,9 @@ recovery_result recover(file_system& files, replica_id self, std::size_t max_cac
 recovery_result recover_existing(file_system& files, replica_id self);
 
 /// The offset of the first intact batch record at or after `offset`. Everything before it was durable.
-std::optional<std::size_t> find_batch(std::string_view segment, std::uint64_t number, std::size_t offset);
+/// @param key  the segment's key; without one, a record that a client has forged matches too
+std::optional<std::size_t> find_batch(std::string_view segment, std::optional<std::uint64_t> key,
+                                      std::size_t offset);
 
 /// Throws log_damaged for a missing file. `detail` explains why it should exist.
 [[noreturn]] void throw_missing(const file_system& files, const std::string& name, std::string_view detail);

@@ -45,6 +45,23 @@ std::uint64_t default_history_bytes(const std::filesystem::path& data_dir) {
   return bytes;
 }
 
+std::uint64_t total_bytes(const std::vector<retained_file>& files) {
+  std::uint64_t bytes = 0;
+  for (const auto& found : files)
+    bytes += found.bytes;
+  return bytes;
+}
+
+/// The next snapshot is assumed to be as large as the newest one.
+std::uint64_t reserve_bytes(const std::filesystem::path& data_dir, const retention_options& options) {
+  constexpr std::uint64_t reserved_segments = 3;
+  std::uint64_t snapshot_bytes = 0;
+  for (const auto& found : list_by_age(data_dir))
+    if (snapshot_position(found.path.filename().string()))
+      snapshot_bytes = found.bytes;
+  return snapshot_bytes + reserved_segments * options.segment_bytes;
+}
+
 } // namespace
 
 /// Nothing is synced: a crash can lose only history, and its reader detects gaps.
@@ -64,18 +81,52 @@ void retaining_file_system::remove(const std::string& name) {
   posix_file_system::remove(name);
 }
 
+/// Lists the directory only if it has changed, which `prune_history` does without telling this object.
+std::uint64_t retaining_file_system::history_bytes() {
+  std::error_code error;
+  const auto modified_at = std::filesystem::last_write_time(path_of(history_name), error);
+  if (!is_enabled_ || error)
+    return 0;
+  const std::lock_guard lock(mutex_);
+  if (measured_ && measured_->modified_at == modified_at)
+    return measured_->bytes;
+  // Timestamps are coarse, so a change right after the previous one may leave the time as it is.
+  constexpr std::chrono::milliseconds resolution{20};
+  const bool is_settled = modified_at + resolution < std::filesystem::file_time_type::clock::now();
+  const auto bytes = total_bytes(list_by_age(path_of(history_name)));
+  measured_ = is_settled ? std::optional(measurement{modified_at, bytes}) : std::nullopt;
+  return bytes;
+}
+
+bool retaining_file_system::drop_history(std::uint64_t bytes) {
+  if (!is_enabled_)
+    return false;
+  bool has_dropped = false;
+  for (const auto& oldest : list_by_age(path_of(history_name))) {
+    if (bytes == 0)
+      break;
+    std::error_code error;
+    std::filesystem::remove(oldest.path, error);
+    if (error)
+      continue;
+    has_dropped = true;
+    bytes -= std::min(bytes, oldest.bytes);
+  }
+  return has_dropped;
+}
+
 bool prune_history(const std::filesystem::path& data_dir, const retention_options& options,
                    std::filesystem::file_time_type now) {
   const auto files = list_by_age(data_dir / history_name);
   if (files.empty())
     return false;
-  std::uint64_t bytes = 0;
-  for (const auto& found : files)
-    bytes += found.bytes;
+  auto bytes = total_bytes(files);
   std::error_code error;
   auto max_bytes = options.max_bytes ? *options.max_bytes : default_history_bytes(data_dir);
-  if (const auto space = std::filesystem::space(data_dir, error); !error)
-    max_bytes = std::min<std::uint64_t>(max_bytes, (bytes + space.available) / 2);
+  if (const auto space = std::filesystem::space(data_dir, error); !error) {
+    const std::uint64_t room = bytes + space.available;
+    max_bytes = std::min({max_bytes, room / 2, room - std::min(room, reserve_bytes(data_dir, options))});
+  }
   bool was_cut_short = false;
   for (const auto& oldest : files) {
     const bool has_expired = options.time.count() == 0 || oldest.modified_at + options.time <= now;

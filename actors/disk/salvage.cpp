@@ -25,7 +25,8 @@ class log_prefix {
     state_.snapshot = std::move(snapshot);
   }
 
-  void add_segment(std::string_view bytes, std::uint64_t number) {
+  void add_segment(std::string_view bytes) {
+    const auto key = segment_key(bytes);
     is_after_gap_ = true; // until the base record shows that nothing is missing
     for (auto offset = segment_header_bytes; offset < bytes.size();) {
       if (const auto found = read_record(bytes, offset); found.record) {
@@ -33,7 +34,7 @@ class log_prefix {
         offset += found.bytes;
       } else {
         is_after_gap_ = true;
-        offset = find_batch(bytes, number, offset).value_or(bytes.size());
+        offset = find_batch(bytes, key, offset).value_or(bytes.size());
       }
     }
   }
@@ -85,8 +86,8 @@ class log_prefix {
 raft::stored_state salvage(file_system& files) {
   log_prefix prefix(newest_intact_snapshot(files));
   for (const auto& name : files.list())
-    if (const auto number = segment_number(name))
-      prefix.add_segment(files.read(name), *number);
+    if (segment_number(name))
+      prefix.add_segment(files.read(name));
   auto state = prefix.finish();
   if (!state.snapshot && state.entries.empty())
     throw disk_error(

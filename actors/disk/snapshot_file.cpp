@@ -119,7 +119,7 @@ void snapshot_file::publish(const raft::snapshot& header) const {
   const auto origin = staged_name_.substr(0, staged_name_.rfind('-'));
   for (const auto& name : staged_in_->list())
     if (name.starts_with(origin) && is_staged_snapshot(name) && name < staged_name_)
-      staged_in_->remove(name);
+      staged_in_->discard(name);
 }
 
 snapshot_stager::snapshot_stager(file_system& files, std::string origin, std::size_t sync_bytes)
@@ -131,8 +131,7 @@ raft::staged_snapshot snapshot_stager::write(const raft::snapshot_part& part) {
     begin_file();
   require(current_ && current_->size_ == part.offset, "snapshot part at byte {} is out of order",
           part.offset);
-  for (std::size_t offset = 0; offset < part.data.size(); offset += max_block_data_bytes)
-    write_block(std::string_view(part.data).substr(offset, max_block_data_bytes));
+  write_blocks(part.data);
   if (part.is_last || current_->end_ - synced_end_ >= sync_bytes_) {
     current_->file_->sync();
     synced_end_ = current_->end_;
@@ -141,6 +140,7 @@ raft::staged_snapshot snapshot_stager::write(const raft::snapshot_part& part) {
     return {part.last_index};
   current_->path_ = files_.path_of(fmt::format("{}{:016x}-*", staged_prefix, part.last_index.value));
   ++finished_files_;
+  finished_.emplace_back(current_->staged_name_, current_);
   compressor_.reset();
   return {part.last_index, std::exchange(current_, nullptr)};
 }
@@ -155,8 +155,27 @@ raft::snapshot_data_ptr snapshot_stager::copy(const raft::snapshot_data& data) {
       return staged.data;
 }
 
+void snapshot_stager::discard() {
+  if (const auto unfinished = std::exchange(current_, nullptr))
+    files_.discard(unfinished->staged_name_);
+  compressor_.reset();
+  discard_unreferenced();
+}
+
+/// A snapshot that was superseded before its publication would otherwise take the room of the next one.
+void snapshot_stager::discard_unreferenced() {
+  for (auto next = finished_.begin(); next != finished_.end();)
+    if (next->second.expired()) {
+      files_.discard(next->first);
+      next = finished_.erase(next);
+    } else {
+      ++next;
+    }
+}
+
 /// Reuses the name of an unfinished file, which replaces it.
 void snapshot_stager::begin_file() {
+  discard_unreferenced();
   current_ = std::make_shared<snapshot_file>();
   current_->staged_in_ = &files_;
   current_->staged_name_ =
@@ -167,6 +186,22 @@ void snapshot_stager::begin_file() {
   current_->file_->write(0, header);
   current_->end_ = header.size();
   synced_end_ = 0;
+}
+
+/// What a failed attempt leaves in the file is overwritten by the next, which produces the same bytes.
+void snapshot_stager::write_blocks(std::string_view data) {
+  const auto blocks = current_->blocks_.size();
+  const auto size = current_->size_;
+  const auto end = current_->end_;
+  try {
+    for (std::size_t offset = 0; offset < data.size(); offset += max_block_data_bytes)
+      write_block(data.substr(offset, max_block_data_bytes));
+  } catch (const disk_full&) {
+    current_->blocks_.resize(blocks);
+    current_->size_ = size;
+    current_->end_ = end;
+    throw;
+  }
 }
 
 void snapshot_stager::write_block(std::string_view data) {

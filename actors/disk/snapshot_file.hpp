@@ -29,6 +29,7 @@ class snapshot_file final : public raft::snapshot_data {
   bool is_staged_in(const file_system& files) const { return staged_in_ == &files; }
   /// Adds the trailer to a staged file, and durably gives it its final name. The log may then refer to it.
   /// Removes older staged files of the same origin, which were never published.
+  /// @throws disk_error; after disk_full, the call can be repeated
   void publish(const raft::snapshot& header) const;
 
  private:
@@ -57,13 +58,19 @@ class snapshot_stager {
   snapshot_stager(file_system& files, std::string origin, std::size_t sync_bytes);
 
   /// After the last part, the result has the data, which is then durable.
-  /// @throws disk_error
+  /// @throws disk_error; after disk_full, the same part can be written again
   raft::staged_snapshot write(const raft::snapshot_part& part);
   /// Stages all of `data`.
   raft::snapshot_data_ptr copy(const raft::snapshot_data& data);
+  /// Deletes the unfinished file, and the finished ones that can no longer be published.
+  void discard();
+  /// The size of the unfinished file.
+  std::uint64_t unfinished_bytes() const { return current_ ? current_->end_ : 0; }
 
  private:
   void begin_file();
+  void discard_unreferenced();
+  void write_blocks(std::string_view data);
   void write_block(std::string_view data);
 
   file_system& files_;
@@ -71,6 +78,8 @@ class snapshot_stager {
   std::size_t sync_bytes_;
   std::unique_ptr<ZSTD_CCtx_s, std::size_t (*)(ZSTD_CCtx_s*)> compressor_;
   std::uint64_t finished_files_ = 0;
+  /// The staged names of finished files, which can be published for as long as their data is referenced.
+  std::vector<std::pair<std::string, std::weak_ptr<snapshot_file>>> finished_;
   std::shared_ptr<snapshot_file> current_;
   std::uint64_t synced_end_ = 0; ///< of `current_`
 };

@@ -3,6 +3,7 @@
 
 #include "protocol/raft/step.hpp"
 
+#include <cstdint>
 #include <functional>
 #include <optional>
 #include <string>
@@ -10,8 +11,16 @@
 namespace troupe::actors {
 
 struct sync_result {
-  std::string error; ///< empty on success; otherwise a one-line message, and the replica must stop
+  std::string
+      error; ///< empty on success; otherwise a one-line message, and the replica must stop unless `is_full`
   raft::staged_snapshot staged = {}; ///< has data if the last part of a snapshot was written
+  bool is_full = false;              ///< the error is a lack of space, and nothing is lost
+};
+
+/// See `disk_space` in actors/messages.hpp.
+struct storage_space {
+  std::uint64_t available = UINT64_MAX;
+  std::uint64_t segment_bytes = 0;
 };
 
 /// The log store's backend, on disk or in memory.
@@ -27,9 +36,13 @@ class storage {
   /// Makes all buffered writes durable. Either completes synchronously and returns the result, or returns
   /// nullopt and calls `on_done` later, on the caller's thread. Only one sync runs at a time; writes buffered
   /// meanwhile wait for the next one. An error in later background work goes to the most recent `on_done`.
+  /// After a result with `is_full`, the next sync retries the same writes, and covers no later ones.
   virtual std::optional<sync_result> sync(sync_callback on_done) = 0;
   /// Writes the next part of a local snapshot, independently of the log. Calls `on_done` once, on any thread.
+  /// A result with `is_full` means that the snapshot was deleted; its remaining parts get the same result.
   virtual void stage_snapshot(raft::snapshot_part part, sync_callback on_done) = 0;
+  /// Does not wait for a sync in progress.
+  virtual storage_space space() { return {}; }
 };
 
 } // namespace troupe::actors

@@ -94,11 +94,12 @@ void add_chaos_options(CLI::App& app, chaos_options& options) {
                  "Length of the fault phase in seconds of virtual time (default: random, 2 to 20, or 2 to 12 "
                  "with --server)")
       ->check(app::seconds_validator(0.001, 86'400.0));
-  app.add_option("--faults", options.faults,
-                 "Inject only these faults: crash, pause, partition, one-way, loss, duplicate, delay, "
-                 "throttle, transfer, slow-disk, "
-                 "membership, with --durable disk-error, and with --server also stall, reconnect, "
-                 "clock-jump, startup-clock, slow-fsync, corruption, rollback, upgrade")
+  app.add_option(
+         "--faults", options.faults,
+         "Inject only these faults: crash, pause, partition, one-way, loss, duplicate, delay, "
+         "throttle, transfer, slow-disk, "
+         "membership, with --durable disk-error and small-disk, and with --server also stall, reconnect, "
+         "clock-jump, startup-clock, slow-fsync, corruption, rollback, upgrade")
       ->delimiter(',');
   app.add_flag("--server", options.server,
                "Run troupe-server nodes and Redis clients instead of course replicas. Implies --durable");
@@ -148,8 +149,10 @@ class chaos_session {
       const auto kind = testkit::chaos::parse_fault_kind(name);
       if (is_server_only(kind) && !options_.server)
         throw usage_error(fmt::format("--faults {} requires --server", name));
-      if (kind == testkit::chaos::fault_kind::disk_error && !options_.durable && !options_.server)
-        throw usage_error("--faults disk-error requires --durable");
+      const bool needs_disk =
+          kind == testkit::chaos::fault_kind::disk_error || kind == testkit::chaos::fault_kind::small_disk;
+      if (needs_disk && !options_.durable && !options_.server)
+        throw usage_error(fmt::format("--faults {} requires --durable", name));
       schedule_options_.faults.insert(kind);
     }
     schedule_options_.target = &target;

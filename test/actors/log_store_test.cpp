@@ -20,16 +20,17 @@ class recording_storage : public storage {
   std::optional<sync_result> sync(sync_callback on_done) override {
     calls.push_back("sync");
     if (!is_async)
-      return sync_result{error};
+      return sync_result{error, {}, is_full};
     pending_callback = std::move(on_done);
     return std::nullopt;
   }
   void stage_snapshot(raft::snapshot_part part, sync_callback on_done) override {
-    on_done({error, stager.write(std::move(part))});
+    on_done({error, stager.write(std::move(part)), is_full});
   }
   raft::memory_stager stager;
   std::vector<std::string> calls;
   std::string error;
+  bool is_full = false;
   bool is_async = false;
   sync_callback pending_callback;
 };
@@ -166,4 +167,43 @@ TEST_CASE("log store: a received snapshot is reported with the sync that complet
   const auto done = env.take_one<write_done>();
   check_write_done(done, 1, 0, 0);
   CHECK(done.received.data == data);
+}
+
+TEST_CASE("log store: a full disk delays acknowledgements until a retry succeeds") {
+  log_store_fixture env;
+  env.disk.error = "No space left on device";
+  env.disk.is_full = true;
+  env.send_write(1, {{}, {}, {}, {no_op(1, 1)}});
+  env.send_write(2, {{}, {}, {}, {no_op(2, 1)}});
+  env.advance(2 * log_store::retry_interval);
+  CHECK(env.disk.calls == std::vector<std::string>{"apply 1", "sync", "apply 2", "sync", "sync"});
+  CHECK(env.take<write_done>().empty());
+  CHECK(env.log_lines.size() == 1);
+  env.tell(env.handles().log_store, disk_space_request{});
+  CHECK(env.take_one<disk_space>().available == UINT64_MAX);
+  env.disk.error.clear();
+  env.disk.is_full = false;
+  env.advance(log_store::retry_interval);
+  const auto done = env.take<write_done>();
+  REQUIRE(done.size() == 2);
+  check_write_done(done[0], 1, 1, 1);
+  check_write_done(done[1], 2, 2, 1);
+  CHECK(env.log_lines.size() == 2);
+  CHECK(env.stop_reasons.empty());
+}
+
+TEST_CASE("log store: a snapshot that does not fit gets one warning, and a response for every part") {
+  log_store_fixture env;
+  env.disk.error = "No space left on device";
+  env.disk.is_full = true;
+  env.tell(env.handles().log_store, write_snapshot{{{7}, 0, "a", false}},
+           write_snapshot{{{7}, 1, "b", false}});
+  const auto responses = env.take<snapshot_written>();
+  CHECK(responses.size() == 2);
+  for (const auto& response : responses) {
+    CHECK(response.is_out_of_space);
+    CHECK(response.staged.last_index == log_index{7});
+  }
+  CHECK(env.log_lines.size() == 1);
+  CHECK(env.stop_reasons.empty());
 }

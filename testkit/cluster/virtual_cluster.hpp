@@ -96,9 +96,14 @@ class virtual_cluster {
   /// Fails the given disk operation (1: the next one); the replica must then stop itself. Unless `durable` is
   /// set, fails the next write.
   void fail_write(replica_id id, std::size_t operations);
+  /// Shrinks the disk to what it holds now plus `free_segments`, unless it is already smaller. Needs
+  /// `durable`.
+  void shrink_disk(replica_id id, std::size_t free_segments);
+  /// Undoes `shrink_disk`.
+  void grow_disk(replica_id id);
   /// Fails all disk reads; the replica must then refuse to start.
   void fail_reads(replica_id id);
-  /// Cancels the pending disk faults injected by the three functions above.
+  /// Cancels the pending disk faults injected by `crash_in_write`, `fail_write` and `fail_reads`.
   void clear_disk_faults(replica_id id);
   /// Corrupts one durable bit in any file. The last batch is excluded, because corruption there looks like a
   /// torn write. If the node then refuses to start, the bit is restored and the start is retried.

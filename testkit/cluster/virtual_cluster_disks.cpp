@@ -87,9 +87,20 @@ void virtual_cluster::crash_in_write(replica_id id, std::size_t operations) {
 void virtual_cluster::fail_write(replica_id id, std::size_t operations) {
   auto& node = find(id);
   if (node.storage.disk)
-    node.storage.disk->fail_at(operations, "No space left on device");
+    node.storage.disk->fail_at(operations, "Input/output error");
   else if (node.process)
     node.storage.fault = node_storage::write_fault::next_fails;
+}
+
+void virtual_cluster::shrink_disk(replica_id id, std::size_t free_segments) {
+  if (auto& disk = find(id).storage.disk)
+    disk->set_capacity(
+        std::min(disk->capacity(), disk->used_bytes() + free_segments * small_segments.segment_bytes));
+}
+
+void virtual_cluster::grow_disk(replica_id id) {
+  if (auto& files = find(id).storage.disk)
+    files->set_capacity(disk::unlimited_bytes);
 }
 
 void virtual_cluster::fail_reads(replica_id id) {

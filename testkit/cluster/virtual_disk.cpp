@@ -103,6 +103,36 @@ bool virtual_disk::begin_operation(const std::string& name) {
   return true;
 }
 
+// ---- space
+
+std::uint64_t virtual_disk::used_bytes() const {
+  std::uint64_t bytes = 0;
+  for (const auto& [name, inode] : entries_)
+    bytes += inode->content.size();
+  return bytes;
+}
+
+std::uint64_t virtual_disk::free_bytes() {
+  if (capacity_ == disk::unlimited_bytes || !entries_.contains("identity") ||
+      entries_.contains("bootstrap") || entries_.contains("rejoin"))
+    return disk::unlimited_bytes;
+  return capacity_ - std::min(capacity_, used_bytes());
+}
+
+std::uint64_t virtual_disk::room_for(const std::string& name) {
+  return name.starts_with("log-") || name.starts_with("snapshot-") ? free_bytes() : disk::unlimited_bytes;
+}
+
+bool virtual_disk::fit(const std::string& name, const file& inode, file_change& change) {
+  const std::uint64_t wanted = change.bytes.size();
+  const auto end = inode.content.size() + std::min(room_for(name), change.offset + wanted);
+  const auto bytes = std::min({wanted, write_budget_, end - std::min<std::uint64_t>(end, change.offset)});
+  if (write_budget_ != disk::unlimited_bytes)
+    write_budget_ -= bytes;
+  change.bytes.resize(bytes);
+  return bytes == wanted;
+}
+
 // ---- file_system interface
 
 virtual_disk::file& virtual_disk::find(const std::string& name) {
@@ -128,8 +158,11 @@ void virtual_disk::change_file(const std::string& name, file& inode, file_change
   }
   if (!begin_operation(name))
     return;
+  const bool fits = fit(name, inode, change);
   apply(change, inode.content);
   inode.unsynced.push_back(std::move(change));
+  if (!fits)
+    throw disk::disk_full(name + ": No space left on device");
 }
 
 void virtual_disk::change_directory(directory_change change) {
@@ -191,10 +224,19 @@ std::unique_ptr<disk::file> virtual_disk::open_new(const std::string& name) {
   return std::make_unique<open_file>(*this, name, std::move(inode));
 }
 
+void virtual_disk::discard(const std::string& name) {
+  if (entries_.contains(name))
+    remove(name);
+}
+
+/// Like fallocate, a preallocation that fails keeps what it has allocated.
 void virtual_disk::create(const std::string& name, std::size_t reserved_bytes) {
+  const auto bytes = std::min<std::uint64_t>(reserved_bytes, room_for(name));
   auto inode = std::make_shared<file>();
-  inode->content = inode->durable = std::string(reserved_bytes, '\0');
+  inode->content = inode->durable = std::string(bytes, '\0');
   change_directory({{name, std::move(inode)}});
+  if (bytes < reserved_bytes && !interrupted_)
+    throw disk::disk_full(name + ": No space left on device");
 }
 
 void virtual_disk::write(const std::string& name, std::size_t offset, std::string_view bytes) {

@@ -21,6 +21,7 @@ class virtual_disk : public disk::file_system {
   std::string read(const std::string& name) override;
   std::unique_ptr<disk::file> open(const std::string& name) override;
   std::unique_ptr<disk::file> open_new(const std::string& name) override;
+  void discard(const std::string& name) override;
   void create(const std::string& name, std::size_t reserved_bytes) override;
   void write(const std::string& name, std::size_t offset, std::string_view bytes) override;
   void truncate(const std::string& name, std::size_t bytes) override;
@@ -28,6 +29,8 @@ class virtual_disk : public disk::file_system {
   void rename(const std::string& from, const std::string& to) override;
   void remove(const std::string& name) override;
   void sync_directory() override;
+  std::uint64_t random_key() override { return rng_.below(UINT64_MAX); }
+  std::uint64_t free_bytes() override;
   std::string path_of(const std::string& name) const override { return name; }
 
   /// An independent disk on which the current contents are durable.
@@ -59,6 +62,16 @@ class virtual_disk : public disk::file_system {
   /// Replaces durable data. Precondition: the range exists.
   void overwrite(const std::string& name, std::size_t offset, std::string_view bytes);
 
+  /// Limits the total size of all files. A write that exceeds it is applied in part and throws disk_full.
+  /// Only the segments and snapshots of an established log are refused, so that founding and rejoining never
+  /// fail.
+  void set_capacity(std::uint64_t bytes) { capacity_ = bytes; }
+  std::uint64_t capacity() const { return capacity_; }
+  std::uint64_t used_bytes() const;
+  /// Simulates a copy-on-write file system, where overwriting needs space too: once this many more bytes have
+  /// been written, writes throw disk_full.
+  void set_write_budget(std::uint64_t bytes) { write_budget_ = bytes; }
+
   /// The number of mutating operations attempted so far.
   std::size_t operations() const { return operations_; }
 
@@ -84,6 +97,10 @@ class virtual_disk : public disk::file_system {
   /// Returns false once the disk is interrupted.
   bool begin_operation(const std::string& name);
   file& find(const std::string& name);
+  /// How many bytes the file may grow by.
+  std::uint64_t room_for(const std::string& name);
+  /// Shortens the write to what fits, and charges the write budget. Returns whether all of it fits.
+  bool fit(const std::string& name, const file& inode, file_change& change);
   void check_readable(const std::string& name);
   void change_file(const std::string& name, file_change change);
   void change_file(const std::string& name, file& inode, file_change change);
@@ -103,6 +120,8 @@ class virtual_disk : public disk::file_system {
   bool reads_fail_ = false;
   bool failed_ = false;
   bool ignores_syncs_ = false;
+  std::uint64_t capacity_ = disk::unlimited_bytes;
+  std::uint64_t write_budget_ = disk::unlimited_bytes;
 };
 
 } // namespace troupe::testkit

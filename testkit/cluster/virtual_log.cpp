@@ -1,5 +1,6 @@
 #include "testkit/cluster/virtual_log.hpp"
 
+#include "actors/log_store.hpp"
 #include "testkit/cluster/checkers/recovery_checker.hpp"
 #include "testkit/cluster/virtual_cluster.hpp"
 
@@ -39,7 +40,9 @@ std::optional<actors::sync_result> virtual_log::sync(sync_callback on_done) {
   if (!node_.is_alive)
     return std::nullopt;
   on_done_ = std::move(on_done);
-  pending_sync next{log_ ? std::optional(log_->take_batch()) : std::nullopt, node_.storage.unsynced.size()};
+  auto next = stalled_ ? *std::exchange(stalled_, std::nullopt)
+                       : pending_sync{log_ ? std::optional(log_->take_batch()) : std::nullopt,
+                                      node_.storage.unsynced.size()};
   if (!syncs_in_background_)
     return write(next);
   pending_ = std::move(next);
@@ -55,12 +58,21 @@ std::optional<actors::sync_result> virtual_log::write(const pending_sync& pendin
   auto& stored = node_.storage;
   if (stored.fault == node_storage::write_fault::next_fails) {
     stored.fault = node_storage::write_fault::has_failed;
-    return actors::sync_result{"No space left on device"};
+    return actors::sync_result{"Input/output error"};
   }
   actors::sync_result result;
   try {
     if (pending.batch)
       result.staged = log_->write_batch(*pending.batch);
+  } catch (const disk::disk_full& error) {
+    if (!node_.is_alive)
+      return std::nullopt;
+    stalled_ = pending;
+    if (!syncs_in_background_) // the log store may be suspended when its retry is due
+      cluster_.schedule_for(node_.id, cluster_.now() + 2 * actors::log_store::retry_interval,
+                            [this] { cluster_.schedule_flush(node_); });
+    schedule_background_work();
+    return actors::sync_result{error.what(), {}, true};
   } catch (const disk::disk_error& error) {
     return actors::sync_result{error.what()};
   }
@@ -109,6 +121,20 @@ void virtual_log::stage_snapshot(raft::snapshot_part part, sync_callback on_done
   schedule_background_work();
 }
 
+actors::sync_result virtual_log::write_part(const raft::snapshot_part& part) {
+  try {
+    return {{}, log_->stage_snapshot(part)};
+  } catch (const disk::disk_full& error) {
+    return {error.what(), {part.last_index}, true};
+  }
+}
+
+actors::storage_space virtual_log::space() {
+  if (!node_.is_alive || !log_)
+    return {};
+  return {log_->available_bytes(), log_->segment_bytes()};
+}
+
 bool virtual_log::has_background_work() const {
   return node_.is_alive && log_ && (!pending_parts_.empty() || log_->has_compacted_segment());
 }
@@ -125,8 +151,8 @@ void virtual_log::do_background_work() {
   is_background_work_scheduled_ = false;
   try {
     for (; !node_.paused && node_.is_alive && !pending_parts_.empty(); pending_parts_.pop_front())
-      if (auto staged = log_->stage_snapshot(pending_parts_.front().first); node_.is_alive)
-        pending_parts_.front().second({{}, std::move(staged)});
+      if (const auto result = write_part(pending_parts_.front().first); node_.is_alive)
+        pending_parts_.front().second(result);
     if (!node_.paused && node_.is_alive && log_->has_compacted_segment())
       log_->remove_compacted_segment();
   } catch (const disk::disk_error& error) {

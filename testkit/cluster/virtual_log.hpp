@@ -26,6 +26,7 @@ class virtual_log final : public actors::storage {
   void apply(raft::storage_write write) override;
   std::optional<actors::sync_result> sync(sync_callback on_done) override;
   void stage_snapshot(raft::snapshot_part part, sync_callback on_done) override;
+  actors::storage_space space() override;
 
   /// Completes the background sync, if one is in progress.
   void finish_sync();
@@ -41,6 +42,7 @@ class virtual_log final : public actors::storage {
   };
 
   std::optional<actors::sync_result> write(const pending_sync& pending);
+  actors::sync_result write_part(const raft::snapshot_part& part);
   void schedule_background_work();
   void do_background_work();
   bool has_background_work() const;
@@ -52,6 +54,7 @@ class virtual_log final : public actors::storage {
   std::optional<disk::disk_log> log_;
   sync_callback on_done_; ///< from the latest sync
   std::optional<pending_sync> pending_;
+  std::optional<pending_sync> stalled_; ///< did not fit on the disk; the next sync retries it
   std::uint64_t sync_count_ = 0;
   raft::memory_stager stager_; ///< used without a disk
   std::deque<std::pair<raft::snapshot_part, sync_callback>> pending_parts_;

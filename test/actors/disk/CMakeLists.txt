@@ -10,6 +10,7 @@ troupe_test(test_disk UNIT
   SOURCES
     disk_log_test.cpp
     evicted_entries_test.cpp
+    full_disk_test.cpp
     history_test.cpp
     posix_file_system_test.cpp
     record_test.cpp

@@ -125,4 +125,25 @@ TEST_CASE_FIXTURE(history_fixture, "history: files are deleted when they expire,
   CHECK(read() == "[8]1");
 }
 
+TEST_CASE_FIXTURE(history_fixture, "history: counts as space, and gives way oldest first") {
+  for (std::uint64_t last = 3; last <= 9; last += 3) {
+    append(last - 2, last, 1, last);
+    snapshot(last - 1, 1);
+  }
+  std::uint64_t bytes = 0;
+  for (const auto& file : std::filesystem::directory_iterator(retained("")))
+    bytes += file.file_size();
+  CHECK(files->history_bytes() == bytes);
+  const auto oldest = retained(disk::segment_name(1));
+  std::filesystem::last_write_time(oldest, std::filesystem::last_write_time(oldest) - 1min);
+  bytes -= std::filesystem::file_size(oldest);
+  CHECK(files->drop_history(1));
+  CHECK_FALSE(std::filesystem::exists(oldest));
+  CHECK(files->history_bytes() == bytes);
+  // No volume has room for three such segments.
+  CHECK(prune({.time = 1h, .segment_bytes = std::uint64_t{1} << 60U}));
+  CHECK(files->history_bytes() == 0);
+  CHECK_FALSE(files->drop_history(1));
+}
+
 } // namespace troupe::test::histories

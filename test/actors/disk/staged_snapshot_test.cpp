@@ -93,8 +93,8 @@ TEST_CASE("staged snapshot: an I/O error at any operation is reported and loses 
     for (std::size_t operation = 1; operation <= 25; ++operation) {
       INFO("received ", origin == snapshot_origin::received, ", operation ", operation);
       staging_fixture env(operation);
-      env.disk.fail_at(operation, "No space left on device");
-      CHECK_THROWS_WITH_AS(env.replace_snapshot(origin), doctest::Contains(": No space left on device"),
+      env.disk.fail_at(operation, "Input/output error");
+      CHECK_THROWS_WITH_AS(env.replace_snapshot(origin), doctest::Contains(": Input/output error"),
                            disk::disk_error);
       env.check_after_power_loss();
     }

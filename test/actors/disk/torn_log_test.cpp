@@ -86,7 +86,7 @@ TEST_CASE("after a disk error the log rejects writes and keeps all synced ones")
     {
       disk::disk_log log(env.disk, test_identity, small_segments);
       env.check_recovered(log.take_recovered_state());
-      env.disk.fail_at(1 + env.rng.below(20), "No space left on device");
+      env.disk.fail_at(1 + env.rng.below(20), "Input/output error");
       auto applied = env.durable;
       bool failed = false;
       while (!failed) {
@@ -100,7 +100,7 @@ TEST_CASE("after a disk error the log rejects writes and keeps all synced ones")
           env.unsynced.clear();
           env.remove_some_segments(log);
         } catch (const disk::disk_error& error) {
-          CHECK(std::string(error.what()).ends_with(": No space left on device"));
+          CHECK(std::string(error.what()).ends_with(": Input/output error"));
           failed = true;
         }
       }

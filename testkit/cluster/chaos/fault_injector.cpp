@@ -67,6 +67,9 @@ void fault_injector::begin_fault(const fault& spec, const std::vector<replica_id
   if (spec.kind == fault_kind::disk_error)
     for (auto id : targets)
       cluster_.fail_write(id, spec.steps);
+  if (spec.kind == fault_kind::small_disk)
+    for (auto id : targets)
+      cluster_.shrink_disk(id, spec.free_segments);
   if (spec.kind == fault_kind::startup_clock) {
     for (auto id : cluster_.ids())
       cluster_.crash(id);
@@ -167,13 +170,18 @@ void fault_injector::apply_active_faults() {
 void fault_injector::configure_nodes() {
   std::map<replica_id, duration> latencies;
   std::map<replica_id, std::chrono::milliseconds> skews;
+  std::set<replica_id> small_disks;
   for (const auto& [spec, targets] : active_)
     for (auto id : spec->kind == fault_kind::slow_fsync ? cluster_.ids() : targets) {
       if (spec->kind == fault_kind::slow_disk || spec->kind == fault_kind::slow_fsync)
         latencies[id] = std::max(latencies[id], spec->latency);
+      if (spec->kind == fault_kind::small_disk)
+        small_disks.insert(id);
       skews[id] += spec->skew;
     }
   for (auto id : cluster_.ids()) {
+    if (!small_disks.contains(id))
+      cluster_.grow_disk(id);
     cluster_.set_clock_skew(id, skews[id]);
     cluster_.set_storage_latency(id, std::max(latencies[id], schedule_.setup.storage_latency));
   }

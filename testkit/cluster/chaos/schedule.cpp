@@ -18,6 +18,7 @@ constexpr std::uint64_t request_rng_stream = 203;
 constexpr std::uint64_t clock_rng_stream = 204;
 constexpr std::uint64_t snapshot_rng_stream = 205;
 constexpr std::uint64_t membership_rng_stream = 206;
+constexpr std::uint64_t space_rng_stream = 207;
 
 // ---- faults
 
@@ -116,6 +117,18 @@ fault random_fault(random_source& rng, fault_kind kind, const schedule& plan) {
     spec.steps = uniform(rng, std::uint64_t{1}, std::uint64_t{30});
     spec.bit = rng.below(UINT64_MAX);
     break;
+  case fault_kind::small_disk:
+    spec.targets = random_subset(rng, replicas, 1);
+    if (rng.bernoulli(0.5)) { // all nodes store the same data, so their disks tend to fill together
+      spec.targets.clear();
+      for (std::size_t i = 0; i < replicas; ++i)
+        spec.targets.push_back({static_cast<std::uint16_t>(i)});
+      spec.targets_leader = false;
+    }
+    spec.free_segments = rng.below(1 + one_of<std::uint64_t>(rng, {0, 2, 16}));
+    if (rng.bernoulli(0.3)) // long enough for the free space to be used up
+      spec.length = uniform(rng, spec.length, plan.fault_phase - spec.at);
+    break;
   case fault_kind::membership:
     spec.length = duration(0);
     spec.targets = random_subset(rng, replicas, rng.bernoulli(0.1) ? 2 : 1);
@@ -174,13 +187,16 @@ std::vector<fault> random_faults(random_source& rng, random_source& membership_r
   std::vector<fault> all;
   for (std::size_t i = 0; i < fault_kind_count; ++i)
     if (const auto kind = static_cast<fault_kind>(i);
-        kind != fault_kind::membership && (kind != fault_kind::disk_error || plan.setup.durable) &&
+        kind != fault_kind::membership && kind != fault_kind::small_disk &&
+        (kind != fault_kind::disk_error || plan.setup.durable) &&
         (plan.target->is_server() || !is_server_only(kind)))
       add_faults_of_kind(rng, kind, plan, options, all);
   if (auto spec = random_persistent_fault(rng, plan);
       spec && (options.faults.empty() || options.faults.contains(spec->kind)))
     all.push_back(std::move(*spec));
   add_faults_of_kind(membership_rng, fault_kind::membership, plan, options, all);
+  if (random_source space_rng(plan.seed, space_rng_stream); plan.setup.durable)
+    add_faults_of_kind(space_rng, fault_kind::small_disk, plan, options, all);
   std::stable_sort(all.begin(), all.end(), [](const fault& a, const fault& b) { return a.at < b.at; });
   for (std::size_t i = 0; i < all.size(); ++i)
     all[i].number = i;

@@ -25,6 +25,7 @@ enum class fault_kind {
   transfer,   ///< leadership transfer
   slow_disk,  ///< high storage latency
   disk_error, ///< write error, read error or flipped bit; durable runs only
+  small_disk, ///< little or no free space; durable runs only
   membership, ///< membership change
   // Servers only:
   stall,         ///< one thread of a node does not run
@@ -36,7 +37,7 @@ enum class fault_kind {
   rollback,      ///< a follower restarts from an older copy of its directory
   upgrade,       ///< a node restarts with the latest command version
 };
-inline constexpr std::size_t fault_kind_count = 20;
+inline constexpr std::size_t fault_kind_count = 21;
 constexpr bool is_server_only(fault_kind kind) { return kind > fault_kind::membership; }
 
 /// Returns the name used by `--faults`: the enumerator with hyphens, such as `one-way`.
@@ -66,9 +67,10 @@ struct fault {
   bool inbound = false;                    ///< one_way: drop messages to the targets instead of from them
   link_scope scope = link_scope::replicas; ///< for loss, duplicate, delay and throttle
   double probability = 0;                  ///< for loss, duplicate and delay
-  duration latency{0};         ///< for delay, slow_disk and slow_fsync; for startup_clock, the downtime
-  std::uint64_t bandwidth = 0; ///< for throttle, in bytes per second
-  std::uint64_t bit = 0;       ///< for disk_error and corruption: selects the damage
+  duration latency{0};           ///< for delay, slow_disk and slow_fsync; for startup_clock, the downtime
+  std::uint64_t bandwidth = 0;   ///< for throttle, in bytes per second
+  std::uint64_t bit = 0;         ///< for disk_error and corruption: selects the damage
+  std::size_t free_segments = 0; ///< for small_disk: the space that is left
   /// For membership: the targets' new role. A server that is to be a learner loses its disk and joins again;
   /// one without a role is removed and replaced.
   member_role role = member_role::voter;

@@ -15,9 +15,9 @@ namespace troupe::testkit::chaos {
 namespace {
 
 constexpr std::array<std::string_view, fault_kind_count> kind_names{
-    "crash",      "pause",         "partition",  "one-way",    "loss",       "duplicate", "delay",
-    "throttle",   "transfer",      "slow-disk",  "disk-error", "membership", "stall",     "reconnect",
-    "clock-jump", "startup-clock", "slow-fsync", "corruption", "rollback",   "upgrade"};
+    "crash",     "pause",      "partition",     "one-way",    "loss",       "duplicate",  "delay",
+    "throttle",  "transfer",   "slow-disk",     "disk-error", "small-disk", "membership", "stall",
+    "reconnect", "clock-jump", "startup-clock", "slow-fsync", "corruption", "rollback",   "upgrade"};
 
 std::string join_ids(const std::vector<replica_id>& ids) {
   std::string text;
@@ -140,6 +140,8 @@ std::string describe(const fault& spec) {
     return fmt::format("{}: set storage latency of {} to {:.6f} s", text, targets, in_seconds(spec.latency));
   case fault_kind::disk_error:
     return fmt::format("{}: disk of {} fails at operation {}", text, targets, spec.steps);
+  case fault_kind::small_disk:
+    return fmt::format("{}: leave {} segments free on the disk of {}", text, spec.free_segments, targets);
   case fault_kind::transfer:
     return fmt::format("{}: transfer leadership to {}", text, targets);
   case fault_kind::membership:
