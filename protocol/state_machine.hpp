@@ -21,8 +21,8 @@ class snapshot_writer {
   /// Appends about `bytes` bytes. Returns true when the snapshot is complete, and is then not called again.
   virtual bool write_chunk(std::string& out, std::size_t bytes) = 0;
 
-  /// Whether the state has given up the view, because it kept too much memory alive. If so, `write_chunk` must
-  /// not be called again.
+  /// Whether the state has given up the view, because it kept too much memory alive. If so, `write_chunk`
+  /// must not be called again.
   virtual bool is_abandoned() const { return false; }
 };
 

@@ -26,7 +26,8 @@ void replicated_state::record_applied(const raft::entry& entry, std::size_t allo
     hashing_->due_offset += due_bytes;
 }
 
-void replicated_state::set_last_snapshot(log_index index, const raft::snapshot_data& data, std::uint64_t later_bytes) {
+void replicated_state::set_last_snapshot(log_index index, const raft::snapshot_data& data,
+                                         std::uint64_t later_bytes) {
   last_snapshot_ = {index, data.stored_size(), later_bytes};
   retry_after_bytes_ = 0;
   abandoned_in_a_row_ = 0;
@@ -136,7 +137,8 @@ std::optional<write_snapshot> replicated_state::write_step(std::size_t bytes) {
       (!options_.needs_data && !pending.hasher) ||
       pending.writer->write_chunk(pending.part, std::min(bytes, options_.snapshot_chunk_bytes - size_before));
   pending.offset += pending.part.size() - size_before;
-  if (!is_last && bytes < options_.snapshot_chunk_bytes && pending.part.size() < options_.snapshot_chunk_bytes)
+  if (!is_last && bytes < options_.snapshot_chunk_bytes &&
+      pending.part.size() < options_.snapshot_chunk_bytes)
     return std::nullopt;
   raft::snapshot_part part{pending.result.last_index, pending.offset - pending.part.size(),
                            std::exchange(pending.part, {}), is_last};
@@ -179,7 +181,8 @@ void replicated_state::begin_hashing() {
 
 void replicated_state::hash_part(std::size_t max_bytes) {
   std::string part;
-  const bool is_last = hashing_->writer->write_chunk(part, std::min(max_bytes, options_.snapshot_chunk_bytes));
+  const bool is_last =
+      hashing_->writer->write_chunk(part, std::min(max_bytes, options_.snapshot_chunk_bytes));
   hashing_->hasher.add_chunk(part);
   hashing_->offset += part.size();
   if (!is_last)

@@ -63,9 +63,9 @@ class replicated_state {
 
   // ---- taking. The caller sends each part to the log store, and passes the responses to `on_part_written`.
 
-  /// The entries since the last snapshot, as a multiple of those that make the next one due: they must exceed its
-  /// stored size, and half of its uncompressed size. The first rule bounds the disk writes, the second the CPU
-  /// time. 0 while snapshots are disabled, or postponed because one has run out of space.
+  /// The entries since the last snapshot, as a multiple of those that make the next one due: they must exceed
+  /// its stored size, and half of its uncompressed size. The first rule bounds the disk writes, the second
+  /// the CPU time. 0 while snapshots are disabled, or postponed because one has run out of space.
   double snapshot_backlog() const;
 
   /// Starts a snapshot if one is due.
@@ -82,8 +82,8 @@ class replicated_state {
   };
   const snapshot_summary& last_snapshot() const { return last_snapshot_; }
 
-  /// Gives up the snapshot and the checksum whose views the state has dropped. Call after changing the state, and
-  /// before writing parts. Returns the message that deletes the unfinished file, if there is one.
+  /// Gives up the snapshot and the checksum whose views the state has dropped. Call after changing the state,
+  /// and before writing parts. Returns the message that deletes the unfinished file, if there is one.
   std::optional<write_snapshot> abandon_dropped_views();
 
   /// Starts a snapshot that also computes the state checksum. Aborts any snapshot in progress.
@@ -96,8 +96,8 @@ class replicated_state {
   /// Whether the next part should precede further entries. Every value that is overwritten during a snapshot
   /// exists twice, so the snapshot must outrun the writes.
   bool is_part_overdue() const { return can_write_part() && pending_->offset < pending_->due_offset; }
-  /// Whether further entries must wait, because the log store does not keep up with the overdue parts, or because
-  /// the previous snapshots were abandoned. One that no write interrupts always finishes.
+  /// Whether further entries must wait, because the log store does not keep up with the overdue parts, or
+  /// because the previous snapshots were abandoned. One that no write interrupts always finishes.
   bool is_far_behind() const {
     constexpr std::uint64_t max_overdue_parts = 256;
     constexpr unsigned max_abandoned = 2;

@@ -65,7 +65,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of its disk left, and exits when it is full."
+          summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of its disk left, and stops storing writes when it is full."
       - alert: TroupeMemoryAlmostFull
         expr: max by (namespace, job) (troupe_data_memory_bytes / (troupe_data_memory_limit_bytes > 0)) > 0.9
         for: 5m

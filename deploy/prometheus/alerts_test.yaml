@@ -124,7 +124,7 @@ tests:
         eval_time: 16m
         exp_alerts:
           - exp_labels: {job: troupe, instance: a, severity: critical}
-            exp_annotations: {summary: "a has 10% of its disk left, and exits when it is full."}
+            exp_annotations: {summary: "a has 10% of its disk left, and stops storing writes when it is full."}
   - name: maxmemory 0 is no limit
     interval: 1m
     input_series:

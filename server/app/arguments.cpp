@@ -4,7 +4,6 @@
 #include "server/app/addresses.hpp"
 #include "server/app/bootstrap.hpp"
 #include "server/app/certificates.hpp"
-#include "server/app/memory_limit.hpp"
 #include "server/app/parameter_options.hpp"
 #include "server/app/redis_conf.hpp"
 #include "server/app/resources.hpp"
@@ -186,8 +185,7 @@ std::string read_password(const std::string& path) {
 std::optional<server_arguments> parse_server_arguments(CLI::App& app, int argc, char** argv) {
   server_arguments args;
   args.clients.name = host_name();
-  if (const auto limit = process_data_limit())
-    args.clients.max_client_memory = std::min(args.clients.max_client_memory, *limit / 4);
+  args.clients.max_client_memory = default_client_memory(process_memory_limit());
   args.bind = {"127.0.0.1", "::1"};
   std::string level = "info";
   std::string format = "text";
@@ -244,7 +242,6 @@ std::optional<server_arguments> parse_server_arguments(CLI::App& app, int argc, 
       ->envname("TROUPE_CHECKSUM_INTERVAL")
       ->type_name("SECONDS")
       ->capture_default_str();
-  args.clients.max_client_memory = default_client_memory(process_memory_limit());
   const parameter_options parameters(app);
   reject_redis_conf(app, argc > 1 ? argv[1] : "");
   // CLI11 reads the environment only after the configuration file.

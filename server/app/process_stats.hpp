@@ -1,8 +1,8 @@
 #pragma once
 
 #include "app/version.hpp"
-#include "server/resp/node_status.hpp"
 #include "server/app/logging.hpp"
+#include "server/resp/node_status.hpp"
 
 #include <sys/resource.h>
 #include <sys/utsname.h>

@@ -15,7 +15,7 @@ namespace troupe::app {
 namespace {
 
 constexpr std::size_t max_trace_bytes = 64 << 20;
-/// Records are about three times larger as JSON, and a full disk would stop the server.
+/// Records are about three times larger as JSON, and a full disk would stop the log.
 constexpr std::uintmax_t min_free_bytes = 4 * max_trace_bytes;
 /// Longer requests are clamped.
 constexpr duration max_trace_duration = std::chrono::minutes(1);

@@ -67,8 +67,8 @@ std::optional<std::uint64_t> cgroup_memory_limit(const std::filesystem::path& ro
 }
 
 std::uint64_t process_memory_limit() {
-  const auto host_bytes =
-      static_cast<std::uint64_t>(::sysconf(_SC_PHYS_PAGES)) * static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
+  const auto host_bytes = static_cast<std::uint64_t>(::sysconf(_SC_PHYS_PAGES)) *
+                          static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
   const auto limit =
       std::min(cgroup_memory_limit().value_or(UINT64_MAX), process_data_limit().value_or(UINT64_MAX));
   constexpr std::uint64_t no_limit = std::uint64_t{1} << 62; // version 1 reports a number close to 2^63

@@ -34,7 +34,8 @@ void save_users(const std::string& directory, const store::user_table& users, co
     disk::posix_file_system files(directory, disk::posix_file_system::access::unlocked);
     disk::write_metadata(files, users_file{users.encode()});
   } catch (const disk::disk_full& full) {
-    // After a restart, stale users could admit a revoked password. Unknown ones admit nobody until a quorum answers.
+    // After a restart, stale users could admit a revoked password. Unknown ones admit nobody until a quorum
+    // answers.
     std::error_code error;
     std::filesystem::remove(std::filesystem::path(directory) / users_file::type_name, error);
     if (error)

@@ -16,6 +16,7 @@
 #include "server/app/process_stats.hpp"
 #include "server/app/recording.hpp"
 #include "server/app/rejoin.hpp"
+#include "server/app/resources.hpp"
 #include "server/app/saved_users.hpp"
 #include "server/app/script_stall_guard.hpp"
 #include "server/app/shutdown_latch.hpp"
@@ -24,7 +25,6 @@
 #include "server/peer/tcp_transport.hpp"
 #include "server/resp/limits.hpp"
 #include "server/resp/server_state.hpp"
-#include "server/app/resources.hpp"
 
 #include <boost/asio/post.hpp>
 #include <boost/asio/signal_set.hpp>

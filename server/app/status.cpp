@@ -59,7 +59,8 @@ member_status parse_member(std::string_view line) {
   return {std::string(line.substr(0, name_end)),
           fields["address"],
           fields["role"],
-          fields["state"], fields["disk"],
+          fields["state"],
+          fields["disk"],
           fields["checksum"],
           store::parse_integer(fields["lag"])};
 }

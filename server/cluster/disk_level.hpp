@@ -26,7 +26,8 @@ constexpr std::string_view no_space_error(disk_level level) {
     return "NOSPACE The cluster is low on disk space, so the data cannot grow; this command had no effect";
   if (level == disk_level::full)
     return "NOSPACE The cluster's disks are full, so only deletions are accepted; this command had no effect";
-  return "NOSPACE The cluster's disks are full, so only FLUSHDB and FLUSHALL are accepted; this command had no "
+  return "NOSPACE The cluster's disks are full, so only FLUSHDB and FLUSHALL are accepted; this command had "
+         "no "
          "effect";
 }
 

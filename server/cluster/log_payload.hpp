@@ -11,9 +11,9 @@
 #include "protocol/fields.hpp"
 #include "protocol/types.hpp"
 #include "server/cluster/blocking_phase.hpp"
+#include "server/cluster/disk_level.hpp"
 #include "server/cluster/script_effects.hpp"
 #include "server/cluster/setting.hpp"
-#include "server/cluster/disk_level.hpp"
 
 namespace troupe::raft {
 struct entry;
@@ -266,9 +266,9 @@ struct log_payload {
   bool needs_trial = false;
   disk_level tolerated = disk_level::exhausted;
   static constexpr auto fields() {
-    return std::tuple{field{"id", &log_payload::id},
-                      field{"needs_trial", &log_payload::needs_trial}, field{"tolerated", &log_payload::tolerated},
-                      field{"database", &log_payload::database}, field{"operation", &log_payload::operation}};
+    return std::tuple{field{"id", &log_payload::id}, field{"needs_trial", &log_payload::needs_trial},
+                      field{"tolerated", &log_payload::tolerated}, field{"database", &log_payload::database},
+                      field{"operation", &log_payload::operation}};
   }
 };
 
@@ -279,8 +279,8 @@ struct payload_header {
   bool needs_trial = false;
   disk_level tolerated = disk_level::exhausted;
   static constexpr auto fields() {
-    return std::tuple{field{"id", &payload_header::id},
-                      field{"needs_trial", &payload_header::needs_trial}, field{"tolerated", &payload_header::tolerated}};
+    return std::tuple{field{"id", &payload_header::id}, field{"needs_trial", &payload_header::needs_trial},
+                      field{"tolerated", &payload_header::tolerated}};
   }
 };
 

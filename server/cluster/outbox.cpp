@@ -6,10 +6,7 @@ namespace troupe::cluster {
 
 void outbox::add(store_request request, instant now, write_class kind) {
   const auto bytes = size_of(request.operation);
-  waiting_.push_back({.request = std::move(request),
-                      .bytes = bytes,
-                      .arrived_at = now,
-                      .kind = kind});
+  waiting_.push_back({.request = std::move(request), .bytes = bytes, .arrived_at = now, .kind = kind});
   last_by_client_.insert_or_assign(waiting_.back().request.key.client, std::prev(waiting_.end()));
 }
 
@@ -30,7 +27,8 @@ std::vector<client_request> outbox::next_batch(const window& limits) {
         encode_payload({{session_, next.sequence},
                         request.database,
                         std::exchange(request.operation, {}),
-                        next.kind.needs_trial, next.kind.tolerated})};
+                        next.kind.needs_trial,
+                        next.kind.tolerated})};
     in_flight_bytes_ += next.bytes;
     batch.push_back(next.proposal);
     in_flight_.splice(in_flight_.end(), waiting_, waiting_.begin());

@@ -46,9 +46,9 @@ class outbox {
   std::vector<client_request> in_flight() const;
 
   /// Call when the leader that has all forwarded writes is gone. Its trial of a write might have crashed it.
-  /// Such a write that has outlived two leaders, or whose client has timed out, is therefore replaced with an error under
-  /// the same sequence number. Whichever commits first decides the reply. Returns the number of writes
-  /// replaced.
+  /// Such a write that has outlived two leaders, or whose client has timed out, is therefore replaced with an
+  /// error under the same sequence number. Whichever commits first decides the reply. Returns the number of
+  /// writes replaced.
   std::size_t on_leader_lost();
 
   bool is_empty() const { return in_flight_.empty() && waiting_.empty(); }

@@ -111,8 +111,9 @@ struct report_truncated {
 using script_effect = std::variant<replay_command, cache_script, register_library, access_denied,
                                    reported_command, report_truncated>;
 
-/// The outcome of a command that the leader has run in Lua, or the error of a write that it has refused. Valid only at the log position and with the
-/// timestamp for which it was evaluated, unless it has no effects.
+/// The outcome of a command that the leader has run in Lua, or the error of a write that it has refused.
+/// Valid only at the log position and with the timestamp for which it was evaluated, unless it has no
+/// effects.
 struct script_effects {
   static constexpr std::string_view type_name = "script_effects";
   static constexpr std::uint8_t code = 6;

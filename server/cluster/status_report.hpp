@@ -29,9 +29,9 @@ struct status_report {
   duration latency_p50{0};
   duration latency_p99{0};
 
-  log_index stored = {};                         ///< last durable index
-  bool is_loading = false;                       ///< its clients get -LOADING
-  std::string client_host = {};                  ///< advertised; empty: the host of its peer address
+  log_index stored = {};        ///< last durable index
+  bool is_loading = false;      ///< its clients get -LOADING
+  std::string client_host = {}; ///< advertised; empty: the host of its peer address
   bool is_snapshotting = false;
   std::uint64_t memory_limit = 0;                ///< the bytes that its process may use; 0: unknown
   std::uint64_t disk_available = UINT64_MAX;     ///< bytes; see `actors::disk_space`. The default: no limit
@@ -50,7 +50,10 @@ struct status_report {
                       field{"stored", &status_report::stored},
                       field{"is_loading", &status_report::is_loading},
                       field{"client_host", &status_report::client_host},
-                      field{"is_snapshotting", &status_report::is_snapshotting}, field{"memory_limit", &status_report::memory_limit}, field{"disk_available", &status_report::disk_available}, field{"topology", &status_report::topology}};
+                      field{"is_snapshotting", &status_report::is_snapshotting},
+                      field{"memory_limit", &status_report::memory_limit},
+                      field{"disk_available", &status_report::disk_available},
+                      field{"topology", &status_report::topology}};
   }
 };
 

@@ -77,8 +77,10 @@ void add_process(metrics_writer& out, server_state& server, const node_stats& st
   out.gauge("data_memory_bytes", "Memory used by the dataset.")(stats.used_memory);
   out.gauge("data_memory_limit_bytes", "The maxmemory setting; 0 means unlimited.")(stats.maxmemory);
   if (stats.disk_available != UINT64_MAX) {
-    out.gauge("disk_available_bytes", "Free disk space, including what this node can delete.")(stats.disk_available);
-    out.gauge("disk_reserve_bytes", "With less disk space available, this node is low on space.")(stats.disk_reserve);
+    out.gauge("log_space_available_bytes",
+              "Free disk space, plus what this node can delete.")(stats.disk_available);
+    out.gauge("log_space_reserve_bytes",
+              "With less space available, this node is low on space.")(stats.disk_reserve);
   }
   const auto keys = out.gauge("keys", "Number of keys per database.");
   for (std::size_t n = 0; n < stats.keyspace.size(); ++n)

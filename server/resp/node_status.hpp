@@ -3,9 +3,9 @@
 
 #include "protocol/histogram.hpp"
 #include "protocol/state_checksum.hpp"
+#include "server/cluster/disk_level.hpp"
 #include "server/cluster/status_report.hpp"
 #include "server/resp/topology.hpp"
-#include "server/cluster/disk_level.hpp"
 
 #include <array>
 #include <cstdint>
@@ -97,7 +97,7 @@ struct cluster_status {
   std::vector<node_endpoint> endpoints{};
   redis::topology topology = topology::standalone;
   cluster::disk_level disk = cluster::disk_level::ok; ///< of a majority, which decides what is refused
-  bool is_out_of_memory = false; ///< the data exceeds `maxmemory`
+  bool is_out_of_memory = false;                      ///< the data exceeds `maxmemory`
   bool has_caught_up = false; ///< this node has applied all entries that were committed before it started
   bool is_forming = false;    ///< this node refuses writes until the nodes in `--initial-cluster` have joined
 };

@@ -106,8 +106,9 @@ struct snapshot_request {
 };
 
 /// A `store_request` blocks if its operation is a `run_command` in the phase `first_attempt`.
-using request = std::variant<cluster::store_request, status_request, read_barrier_request, trace_request,
-                             unblock_request, cancel_request, kill_request, export_request, continue_export, snapshot_request>;
+using request =
+    std::variant<cluster::store_request, status_request, read_barrier_request, trace_request, unblock_request,
+                 cancel_request, kill_request, export_request, continue_export, snapshot_request>;
 
 /// The commands that CLIENT PAUSE holds back.
 enum class pause_mode : std::uint8_t { none, writes, all };

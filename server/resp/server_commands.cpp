@@ -152,7 +152,8 @@ void bgsave(local_context& ctx) {
   if (node.get_stats().is_snapshotting && !is_scheduled)
     return ctx.reply.error("ERR Background save already in progress");
   node.submit(snapshot_request{});
-  ctx.reply.simple(node.get_stats().is_snapshotting ? "Background saving scheduled" : "Background saving started");
+  ctx.reply.simple(node.get_stats().is_snapshotting ? "Background saving scheduled"
+                                                    : "Background saving started");
 }
 
 void bgrewriteaof(local_context& ctx) { ctx.reply.simple("Background append only file rewriting started"); }
@@ -205,7 +206,8 @@ using store::no_keys;
 constexpr store::command_info table[] = {
     {"BGREWRITEAOF", 1, bgrewriteaof, admin | noscript | no_async_loading, no_keys, "server", "",
      "No-op: the log is compacted automatically."},
-    {"BGSAVE", -1, bgsave, admin | noscript | no_async_loading | barrier | needs_status, no_keys, "server", "[SCHEDULE]", "Starts a snapshot on this node, which compacts its log."},
+    {"BGSAVE", -1, bgsave, admin | noscript | no_async_loading | barrier | needs_status, no_keys, "server",
+     "[SCHEDULE]", "Starts a snapshot on this node, which compacts its log."},
     {"INFO", -1, info, loading | stale | barrier | needs_status, no_keys, "server", "[section [section ...]]",
      "Returns server information and statistics.", acl::dangerous},
     {"LASTSAVE", 1, lastsave, loading | stale | fast, no_keys, "server", "",

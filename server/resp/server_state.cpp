@@ -20,9 +20,7 @@ server_state::server_state(redis::settings config, std::span<const store::comman
   backend_.users().set_node_password(settings_.password);
 }
 
-router_settings server_state::router_settings() const {
-  return {pause_,  tracking_.is_active()};
-}
+router_settings server_state::router_settings() const { return {pause_, tracking_.is_active()}; }
 
 void server_state::update_time(monotonic_micros now) {
   now_ = std::max(now_, now);

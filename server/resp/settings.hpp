@@ -39,7 +39,7 @@ struct settings {
   /// The limit for the buffers of all clients, in bytes. Above it the largest client is evicted. 0 means
   /// unlimited.
   std::uint64_t max_client_memory = std::uint64_t{1} << 30;
-  std::uint64_t idle_timeout_s = 0;                            ///< 0 disables the timeout
+  std::uint64_t idle_timeout_s = 0;        ///< 0 disables the timeout
   std::int64_t slow_command_us = 10'000;   ///< the SLOWLOG threshold; negative disables it
   std::uint64_t busy_threshold_ms = 5'000; ///< how long a script runs before other commands get BUSY
   std::uint64_t slow_log_length = 128;

@@ -62,6 +62,18 @@ bool is_refused(const cluster::operation& op) {
           script->reply.starts_with("-ERR request exceeds max-request-memory"));
 }
 
+/// Adds up the keys one by one, independently of the store's running totals.
+bool exceeds_maxmemory_at(const store::keyspace_state& state, wall_time time) {
+  if (state.limits.maxmemory == 0)
+    return false;
+  auto sum = state.scripts.used_bytes() + state.libraries.used_bytes() + state.users->used_bytes();
+  for (const auto& database : state.databases)
+    for (const auto& [key, item] : database.items())
+      sum += deadline(*item) > std::max(time, state.shared.now) ? database.used_bytes(key.view()) : 0;
+  constexpr std::size_t empty_store_bytes = 64;
+  return std::max(sum, empty_store_bytes) > state.limits.maxmemory;
+}
+
 /// Whether the operation has a DENYOOM command. Scripts are not in the log.
 bool needs_memory(const store::keyspace_state& state, const cluster::operation& op) {
   const auto is_denyoom = [&](const auto& holder) {
@@ -82,8 +94,7 @@ class reference_store final : public replay::model {
       : store_(initial_members), checksums_(checksums) {
     store_.set_script_host(script_host_);
     for (const auto& request : requests)
-      if (store::needs_trial(request_of(request).operation) &&
-          is_repeatable(request_of(request).operation))
+      if (store::needs_trial(request_of(request).operation) && is_repeatable(request_of(request).operation))
         scripts_.emplace(request.id, &request);
   }
 
@@ -113,7 +124,8 @@ class reference_store final : public replay::model {
         outcome.publications.push_back(
             {entry.index, std::move(published->channel), std::move(published->message)});
     compare_checksums(entry.index);
-    if (result.status != store::blocking_status::done || result.reply.empty() || result.reply.starts_with("-NOSPACE") ||
+    if (result.status != store::blocking_status::done || result.reply.empty() ||
+        result.reply.starts_with("-NOSPACE") ||
         (payload && as_blocking(payload->operation) && result.reply.starts_with('-')))
       return std::nullopt;
     if (is_retry)

@@ -97,7 +97,8 @@ actors::server_setup server_process::make_setup(const disk::log_identity& identi
   if (settings.max_memory > 0)
     setup.router.initial_settings = {{"maxmemory", std::to_string(settings.max_memory)}};
   if (settings.max_request_memory > 0)
-    setup.router.initial_settings.push_back({"max-request-memory", std::to_string(settings.max_request_memory)});
+    setup.router.initial_settings.push_back(
+        {"max-request-memory", std::to_string(settings.max_request_memory)});
   if (settings.node_memory > 0)
     setup.router.memory_limit = settings.node_memory + (std::uint64_t{node_.id.value} << 20);
   setup.router.gauges = {store::counted_heap::bytes};

@@ -2,11 +2,11 @@
 // The interface between the command dispatcher and the command handlers.
 
 #include "server/store/ascii.hpp"
-#include "server/store/meter.hpp"
 #include "server/store/command_error.hpp"
 #include "server/store/command_info.hpp"
 #include "server/store/database.hpp"
 #include "server/store/glob.hpp"
+#include "server/store/meter.hpp"
 #include "server/store/reply.hpp"
 
 #include <array>
@@ -106,7 +106,8 @@ class command_context {
 template <class T>
 class write_guard {
  public:
-  write_guard(database& db, meter& usage, std::string_view key, const T* found) : db_(db), meter_(usage), key_(key), value_(found) {}
+  write_guard(database& db, meter& usage, std::string_view key, const T* found)
+      : db_(db), meter_(usage), key_(key), value_(found) {}
   write_guard(const write_guard&) = delete;
   write_guard& operator=(const write_guard&) = delete;
   ~write_guard() {

@@ -5,8 +5,8 @@
 
 namespace troupe::store {
 
-/// The dispatcher turns it into an error reply. A handler throws it before it modifies anything, unless a limit
-/// is exceeded: then the trial reverts the whole request.
+/// The dispatcher turns it into an error reply. A handler throws it before it modifies anything, unless a
+/// limit is exceeded: then the trial reverts the whole request.
 struct command_error {
   std::string message; ///< starts with an error code, such as ERR
   bool is_over_limit = false;

@@ -33,16 +33,16 @@ struct blocking_on {
   std::string_view type;
 };
 
-/// How many stored elements the commands of a cheap request may return or copy. A string can be much longer than
-/// an element, and counts as several.
+/// How many stored elements the commands of a cheap request may return or copy. A string can be much longer
+/// than an element, and counts as several.
 inline constexpr std::size_t max_stored_elements = 8;
 inline constexpr std::size_t one_element = 1;
 inline constexpr std::size_t one_string = 4;
 inline constexpr std::size_t not_cheap = max_stored_elements + 1;
 
 /// Row option: the command's memory and work are bounded by its arguments and this many stored elements. Such
-/// a write enters the log without a trial, so nothing limits it. The heap oracle checks the claim. A read with
-/// this option can be part of a cheap transaction.
+/// a write enters the log without a trial, so nothing limits it. The heap oracle checks the claim. A read
+/// with this option can be part of a cheap transaction.
 struct cheap {
   /// Gets arguments of the right number, which may be invalid. May return `not_cheap`.
   using element_counter = std::size_t (*)(arg_span);

@@ -35,7 +35,8 @@ namespace counted_heap = troupe::store::counted_heap;
 
 // NOLINTBEGIN: the sanitizers define these names, but GCC has no header for them.
 extern "C" std::size_t __sanitizer_get_allocated_size(const volatile void* block);
-extern "C" int __sanitizer_install_malloc_and_free_hooks(void (*on_allocation)(const volatile void*, std::size_t),
+extern "C" int __sanitizer_install_malloc_and_free_hooks(void (*on_allocation)(const volatile void*,
+                                                                               std::size_t),
                                                          void (*on_release)(const volatile void*));
 // NOLINTEND
 

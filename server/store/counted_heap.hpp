@@ -1,7 +1,7 @@
 #pragma once
 
-// Counts each thread's heap by hooks, for programs that do not use jemalloc: tests, fuzzers, the simulator and
-// sanitizer builds. Linking the library `troupe_counted_heap` installs the hooks.
+// Counts each thread's heap by hooks, for programs that do not use jemalloc: tests, fuzzers, the simulator
+// and sanitizer builds. Linking the library `troupe_counted_heap` installs the hooks.
 
 #include <cstdint>
 

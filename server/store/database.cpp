@@ -146,7 +146,9 @@ void database::move(std::string_view key, database& target, std::string_view tar
 
 void database::clear() {
   if (shared_->undo.is_active() && !items_.empty())
-    shared_->undo.add(undo_log::flushed_database{index_, boxed<undo_log::flushed_database::contents>({items_, expires_, hash_expires_, expiring_, bytes_})});
+    shared_->undo.add(undo_log::flushed_database{
+        index_,
+        boxed<undo_log::flushed_database::contents>({items_, expires_, hash_expires_, expiring_, bytes_})});
   drop_contents();
   shared_->events.all_keys_changed();
 }

@@ -3,10 +3,10 @@
 
 #include "server/store/event_collector.hpp"
 #include "server/store/lazy_free.hpp"
+#include "server/store/meter.hpp"
 #include "server/store/undo_log.hpp"
 #include "server/store/unix_offset.hpp"
 #include "server/store/watch_table.hpp"
-#include "server/store/meter.hpp"
 
 #include <cstdint>
 #include <string_view>
@@ -88,8 +88,8 @@ class database {
 
   /// Returns the item for modification. The caller must then call `end_write`. Precondition: the key exists.
   item& begin_write(std::string_view key);
-  /// Call before modifying a string that may be long. Drops the views that cannot afford a copy of it, and returns
-  /// the size of the copy that is still needed, or 0. Precondition: the key holds a string.
+  /// Call before modifying a string that may be long. Drops the views that cannot afford a copy of it, and
+  /// returns the size of the copy that is still needed, or 0. Precondition: the key holds a string.
   std::size_t prepare_string_write(std::string_view key);
 
   /// Like `begin_write` for a string, but the caller must call `prepare_patch` before each change.

@@ -11,7 +11,7 @@ namespace troupe::store {
 /// Copying is O(1). The first write after a copy duplicates the bucket array, and each write copies a path in
 /// its bucket; see tree.hpp. A table can be freed incrementally.
 class item_table {
-  public:
+ public:
   using bucket = tree<hashed_key, shared_item>;
   using entry = bucket::entry;
   static constexpr std::size_t entry_bytes = bucket::entry_bytes;

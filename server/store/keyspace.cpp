@@ -1,10 +1,10 @@
 #include "server/store/keyspace.hpp"
 
+#include "protocol/overloaded.hpp"
 #include "server/store/oom.hpp"
 #include "server/store/operations.hpp"
 #include "server/store/snapshot_loader.hpp"
 #include "server/store/snapshot_serializer.hpp"
-#include "protocol/overloaded.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -52,8 +52,8 @@ std::size_t heap_bytes(const result& outcome) {
   return sum;
 }
 
-/// Measures the memory that views and savepoints keep alive: the growth of the heap that the growth of the data
-/// does not explain. It charges that to every view, because it cannot tell which one needs it.
+/// Measures the memory that views and savepoints keep alive: the growth of the heap that the growth of the
+/// data does not explain. It charges that to every view, because it cannot tell which one needs it.
 class retention_gauge {
  public:
   explicit retention_gauge(keyspace_state& state)
@@ -74,7 +74,8 @@ class retention_gauge {
 
  private:
   std::int64_t unexplained_bytes() const {
-    const auto data_bytes = allocated_bytes(state_) + state_.scripts.used_bytes() + state_.libraries.used_bytes();
+    const auto data_bytes =
+        allocated_bytes(state_) + state_.scripts.used_bytes() + state_.libraries.used_bytes();
     return state_.shared.gauges.heap_bytes() - static_cast<std::int64_t>(data_bytes);
   }
 

@@ -4,9 +4,9 @@
 #include "protocol/state_machine.hpp"
 #include "server/cluster/log_payload.hpp"
 #include "server/store/keyspace_state.hpp"
+#include "server/store/keyspace_view.hpp"
 #include "server/store/result.hpp"
 #include "server/store/savepoint.hpp"
-#include "server/store/keyspace_view.hpp"
 #include "server/store/write_class.hpp"
 
 #include <algorithm>
@@ -36,8 +36,8 @@ class keyspace final : public snapshottable {
                const output_options& options);
   /// Tries a write for which `needs_trial` holds, and returns the operation to log in its place; see
   /// `evaluate_operation`. The caller must revert the changes with a savepoint.
-  cluster::operation evaluate(const entry_stamp& entry, cluster::database_index database, cluster::operation op,
-                              cluster::disk_level disk = cluster::disk_level::ok);
+  cluster::operation evaluate(const entry_stamp& entry, cluster::database_index database,
+                              cluster::operation op, cluster::disk_level disk = cluster::disk_level::ok);
 
   /// By default, the keyspace sees no heap, and counts polls instead of reading a clock.
   void set_gauges(const resource_gauges& gauges) { state_.shared.gauges = gauges; }

@@ -5,11 +5,11 @@
 #include "protocol/random_source.hpp"
 #include "server/cluster/blocking_phase.hpp"
 #include "server/store/acl/user_table.hpp"
-#include "server/store/meter.hpp"
 #include "server/store/command_info.hpp"
 #include "server/store/database.hpp"
 #include "server/store/function_libraries.hpp"
 #include "server/store/lua/engine.hpp"
+#include "server/store/meter.hpp"
 #include "server/store/replicated_settings.hpp"
 #include "server/store/script_cache.hpp"
 #include "server/store/script_host.hpp"
@@ -31,9 +31,9 @@ struct blocking_state {
 /// State shared by the commands of one request.
 struct request_context {
   std::uint64_t acl_steps_left = max_acl_steps; ///< for matching the caller's patterns
-  std::optional<random_source> rng; ///< created on first use
-  bool is_script = false;           ///< the commands come from redis.call
-  user_ptr restricted_user;         ///< null if the commands need no permission check
+  std::optional<random_source> rng;             ///< created on first use
+  bool is_script = false;                       ///< the commands come from redis.call
+  user_ptr restricted_user;                     ///< null if the commands need no permission check
 
   void reset() {
     acl_steps_left = max_acl_steps;
@@ -78,7 +78,7 @@ struct keyspace_state {
   std::uint64_t rng_stream = 0;
   request_context replicated; ///< for commands that every node executes
   request_context local;      ///< for reads, which only the client's node executes, even in a transaction
-  store::meter meter; ///< runs in reads and trials, but not for the writes of an entry
+  store::meter meter;         ///< runs in reads and trials, but not for the writes of an entry
   blocking_state blocking;
   std::vector<cluster::access_denied> denials; ///< of the current operation
   bool is_out_of_memory = false; ///< `exceeds_maxmemory` when the current write began; see oom.hpp

@@ -10,13 +10,14 @@
 namespace troupe::store {
 
 /// A copy-on-write view of all databases, which is read once, in order. Whatever is overwritten or deleted
-/// meanwhile stays in memory until the reader has passed it. If that exceeds the view's allowance, the keyspace
-/// drops the view: background work is optional, and running out of memory is not.
+/// meanwhile stays in memory until the reader has passed it. If that exceeds the view's allowance, the
+/// keyspace drops the view: background work is optional, and running out of memory is not.
 ///
 /// Reference counts are not atomic, so only the keyspace's thread may use a view.
 class keyspace_view {
  public:
-  /// @param owner  the context of these databases, which must outlive the view. If it is null, the view is never
+  /// @param owner  the context of these databases, which must outlive the view. If it is null, the view is
+  /// never
   ///   dropped, so the databases should not change.
   explicit keyspace_view(std::span<const database> databases, db_context* owner = nullptr);
   ~keyspace_view();
@@ -28,8 +29,8 @@ class keyspace_view {
     last         ///< releases the keys that it has passed
   };
 
-  /// Returns the next item, which may have expired, or null at the end. It is valid until the next call, or until
-  /// the view is dropped. Precondition: !is_dropped().
+  /// Returns the next item, which may have expired, or null at the end. It is valid until the next call, or
+  /// until the view is dropped. Precondition: !is_dropped().
   const item_table::entry* next(pass kind = pass::last);
   void rewind() { position_ = {}; }
 
@@ -41,8 +42,8 @@ class keyspace_view {
 
   /// Records memory that is no longer part of the data but has not been freed; a negative amount has been.
   void add_retained(std::int64_t bytes);
-  /// Drops the view if it exceeds its allowance, or would after a copy of `bytes`. In the second case, the data is
-  /// unshared on return.
+  /// Drops the view if it exceeds its allowance, or would after a copy of `bytes`. In the second case, the
+  /// data is unshared on return.
   void make_room(std::size_t bytes);
 
  private:

@@ -37,7 +37,8 @@ class lazy_free_queue {
   /// The number of values and tables that are not completely freed.
   std::size_t size() const { return values_.size() + tables_.size(); }
   bool empty() const {
-    return values_.empty() && tables_.empty() && buckets_.empty() && expire_indexes_.empty() && expiring_sums_.empty();
+    return values_.empty() && tables_.empty() && buckets_.empty() && expire_indexes_.empty() &&
+           expiring_sums_.empty();
   }
 
  private:

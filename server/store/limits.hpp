@@ -23,8 +23,8 @@ struct apply_limits {
 };
 
 /// The defaults for nodes that may each use `node_bytes` of memory. They follow the sizing rule of
-/// docs/operating.md, and have positive floors. They are part of the log's semantics, so changing them requires
-/// a new command version.
+/// docs/operating.md, and have positive floors. They are part of the log's semantics, so changing them
+/// requires a new command version.
 apply_limits default_limits_for(std::uint64_t node_bytes);
 
 /// A limit, its name in CONFIG and TROUPE LIMITS, and its range.
@@ -44,8 +44,9 @@ inline constexpr named_limit script_memory_limit{"max-script-memory", &apply_lim
 inline constexpr named_limit script_effects_limit{"max-script-effects", &apply_limits::script_effect_bytes,
                                                   1'024, apply_limits{}.script_effect_bytes};
 inline constexpr named_limit maxmemory_limit{"maxmemory", &apply_limits::maxmemory, 0, INT64_MAX};
-inline constexpr named_limit named_limits[] = {memory_limit, time_limit, reply_limit, script_time_limit,
-                                               script_memory_limit, script_effects_limit, maxmemory_limit};
+inline constexpr named_limit named_limits[] = {memory_limit,      time_limit,          reply_limit,
+                                               script_time_limit, script_memory_limit, script_effects_limit,
+                                               maxmemory_limit};
 
 /// The error message for a request that exceeds this limit.
 std::string limit_error(const apply_limits& limits, const named_limit& limit);

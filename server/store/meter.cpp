@@ -30,7 +30,8 @@ void meter::announce(std::uint64_t bytes) {
     return;
   if (exceeded_ != nullptr)
     exceed(*exceeded_);
-  const auto used = static_cast<std::uint64_t>(std::max<std::int64_t>(gauges_.heap_bytes() - heap_origin_, 0));
+  const auto used =
+      static_cast<std::uint64_t>(std::max<std::int64_t>(gauges_.heap_bytes() - heap_origin_, 0));
   if (used > max_bytes_ || bytes > max_bytes_ - used)
     exceed(memory_limit);
 }

@@ -21,9 +21,9 @@ struct resource_gauges {
   static constexpr std::chrono::nanoseconds poll_time{100};
 };
 
-/// Stops a read, or the trial of a write, at `max-request-memory` and `max-request-time-ms`. The functions that
-/// check a limit throw `command_error`, and keep throwing afterwards. A write may call them only while its data
-/// structures are consistent; its trial then reverts it.
+/// Stops a read, or the trial of a write, at `max-request-memory` and `max-request-time-ms`. The functions
+/// that check a limit throw `command_error`, and keep throwing afterwards. A write may call them only while
+/// its data structures are consistent; its trial then reverts it.
 class meter {
  public:
   /// A meter that does not run, and accepts everything.

@@ -30,7 +30,7 @@ oom_policy script_oom_policy(const keyspace_state& state, arg_span args);
 /// The policy of a function. `allow` if it is unknown.
 oom_policy function_oom_policy(const keyspace_state& state, std::string_view function_name);
 
-/// Whether the command may not start, because `state.is_out_of_memory`. One with the flag `may_grow` is denied only
-/// above the hard limit.
+/// Whether the command may not start, because `state.is_out_of_memory`. One with the flag `may_grow` is
+/// denied only above the hard limit.
 bool is_denied_for_memory(const keyspace_state& state, arg_span args);
 } // namespace troupe::store

@@ -162,7 +162,7 @@ cluster::operation evaluate_transaction(keyspace_state& state, cluster::run_tran
 }
 
 cluster::script_effects evaluate_script(keyspace_state& state, cluster::database_index database,
-                                    const cluster::run_command& op) {
+                                        const cluster::run_command& op) {
   const auto args = op.command.args();
   if (auto denied = deny_script(state, op.caller, args, cluster::denial_context::toplevel))
     return std::move(*denied);
@@ -325,8 +325,9 @@ void try_write(keyspace_state& state, cluster::database_index database, cluster:
     auto script = evaluate_script(state, database, *single);
     append_script_reply(script, out);
     op = std::move(script);
-  } else if (transaction && std::ranges::any_of(transaction->commands,
-                                                [](const auto& queued) { return runs_lua(queued.command); })) {
+  } else if (transaction && std::ranges::any_of(transaction->commands, [](const auto& queued) {
+               return runs_lua(queued.command);
+             })) {
     auto settings = changed_settings(state, transaction->settings);
     op = evaluate_transaction(state, std::move(*transaction), out);
     if (const auto* const evaluated = std::get_if<cluster::run_transaction>(&op); // it was not aborted
@@ -364,7 +365,8 @@ cluster::operation evaluate_operation(keyspace_state& state, cluster::database_i
   const auto request_bytes = cluster::size_of(op);
   const auto key_bytes_before = key_bytes(state);
   savepoint before(state);
-  state.meter = meter(state.shared.gauges, limits, limits.maxmemory - std::min(limits.maxmemory, bytes_before));
+  state.meter =
+      meter(state.shared.gauges, limits, limits.maxmemory - std::min(limits.maxmemory, bytes_before));
   reply out;
   out.set_limit(limits.reply_bytes);
   try {

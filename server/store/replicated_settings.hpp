@@ -15,7 +15,8 @@ namespace troupe::store {
 inline constexpr std::string_view keyspace_events_setting = "notify-keyspace-events";
 /// Changes the user `default` instead of being kept. The value is a password hash, or empty for `nopass`.
 inline constexpr std::string_view default_password_setting = "requirepass";
-/// The memory of the smallest node, in bytes. The leader sets it, and the limits that are not set follow from it.
+/// The memory of the smallest node, in bytes. The leader sets it, and the limits that are not set follow from
+/// it.
 inline constexpr std::string_view node_memory_setting = "node-memory";
 
 /// The event classes in Redis's order. `A` is an alias for the first ten.

@@ -69,7 +69,8 @@ applied_entry replicated_store::apply(const raft::entry& entry,
           .is_checksum_requested = admin->is_checksum_requested};
 }
 
-client_request replicated_store::speculation::execute(const entry_stamp& entry, client_request write, cluster::disk_level disk) {
+client_request replicated_store::speculation::execute(const entry_stamp& entry, client_request write,
+                                                      cluster::disk_level disk) {
   auto payload = cluster::decode_payload(write.command);
   if (!payload || !payload->needs_trial) {
     const raft::entry logged{entry.term, entry.index, write, entry.time};
@@ -80,7 +81,8 @@ client_request replicated_store::speculation::execute(const entry_stamp& entry, 
   if (store_.cluster_.accept(payload->id)) {
     const auto heap_bytes = store_.keyspace_.state().shared.gauges.heap_bytes;
     const auto before = heap_bytes();
-    payload->operation = store_.keyspace_.evaluate(entry, payload->database, std::move(payload->operation), disk);
+    payload->operation =
+        store_.keyspace_.evaluate(entry, payload->database, std::move(payload->operation), disk);
     heap_growth_ += static_cast<std::size_t>(std::max<std::int64_t>(heap_bytes() - before, 0));
   } else {
     store_.keyspace_.advance_time(entry.time); // a skipped entry reclaims hash fields too

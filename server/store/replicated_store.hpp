@@ -65,7 +65,7 @@ class replicated_store final : public snapshottable {
   /// See `keyspace::discard_keys` and `keyspace::free_step`.
   void discard_keys() { keyspace_.discard_keys(); }
   bool free_step() { return keyspace_.free_step(); }
-  
+
   /// See `keyspace::open_view`.
   std::unique_ptr<keyspace_view> open_view() { return keyspace_.open_view(); }
   /// Like `troupe::checksum`, for callers with read-only access.

@@ -85,7 +85,7 @@ cluster::script_effects script_request::evaluate(std::size_t database, arg_span 
   }
   bytes_left_ = bytes_before;
   return exceeded == exceeded_limit::request ? cluster::script_effects{{}, out.take()}
-                                            : script_error(limit_error(state_.limits, script_effects_limit));
+                                             : script_error(limit_error(state_.limits, script_effects_limit));
 }
 
 exceeded_limit script_request::execute_write(std::size_t database, arg_span args, reply& out) {

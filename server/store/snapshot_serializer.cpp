@@ -44,7 +44,7 @@ snapshot_serializer::snapshot_serializer(const keyspace_state& state, std::uniqu
       keys_(keys ? std::move(keys) : std::make_unique<keyspace_view>(state.databases)),
       scripts_(state.scripts.all()), libraries_(state.libraries.all()),
       markers_(state.shared.watches.markers()), settings_(state.settings) {
-  for (const auto& database : state.databases) 
+  for (const auto& database : state.databases)
     touched_versions_.push_back(database.touched_version());
 }
 

@@ -5,11 +5,11 @@
 #include "server/store/lazy_free.hpp"
 #include "server/store/types/boxed.hpp"
 
+#include <deque>
 #include <optional>
 #include <unordered_set>
 #include <variant>
 #include <vector>
-#include <deque>
 
 namespace troupe::store {
 
@@ -50,8 +50,7 @@ class undo_log {
     std::size_t database;
     std::size_t other;
   };
-  using record =
-      std::variant<replaced_item, patched_string, flushed_database, swapped_databases>;
+  using record = std::variant<replaced_item, patched_string, flushed_database, swapped_databases>;
 
   /// Whether a savepoint exists.
   bool is_active() const { return base_version_.has_value(); }

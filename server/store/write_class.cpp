@@ -19,7 +19,7 @@ disk_level tolerated_level(const command_info& info) {
     return disk_level::exhausted;
   const auto deletes = [](const key_spec& spec) { return intersects(spec.flags, key_flag::delete_); };
   return !info.has(command_flag::may_grow) && std::ranges::any_of(info.keys, deletes) ? disk_level::full
-                                                                                     : disk_level::low;
+                                                                                      : disk_level::low;
 }
 
 /// Adds up the commands of a request.

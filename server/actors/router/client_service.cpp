@@ -26,7 +26,8 @@ std::string_view no_effect_error(const router_context& context) {
 
 } // namespace
 
-client_service::client_service(router_context& context, timekeeper& time, const disk_monitor& disk) : context_(context), time_(time), disk_(disk), responses_(context.setup.options),
+client_service::client_service(router_context& context, timekeeper& time, const disk_monitor& disk)
+    : context_(context), time_(time), disk_(disk), responses_(context.setup.options),
       blocked_(context.state.keyspace(), responses_), writes_(context),
       reads_(cluster::initial_request_id(context.setup.session)) {}
 
@@ -43,11 +44,8 @@ void client_service::configure(const redis::router_settings& settings) {
 }
 
 store::output_options client_service::output_options(bool needs_reply) const {
-  return {needs_reply,
-          !blocked_.is_empty(),
-          replicated_settings()->notifications(),
-          settings_.wants_modified_keys,
-          settings_.pause != redis::pause_mode::none};
+  return {needs_reply, !blocked_.is_empty(), replicated_settings()->notifications(),
+          settings_.wants_modified_keys, settings_.pause != redis::pause_mode::none};
 }
 
 void client_service::submit(cluster::store_request request, instant now) {
@@ -88,7 +86,8 @@ bool client_service::advance() {
   return !attempts.empty();
 }
 
-void client_service::complete(const cluster::store_request& request, store::result result, response_builder::reply_kind kind) {
+void client_service::complete(const cluster::store_request& request, store::result result,
+                              response_builder::reply_kind kind) {
   if (request.needs_status)
     responses_.request_status();
   if (blocked_.contains(request.key))

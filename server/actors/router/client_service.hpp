@@ -3,10 +3,10 @@
 
 #include "server/actors/router/blocked_requests.hpp"
 #include "server/actors/router/data_exports.hpp"
+#include "server/actors/router/disk_monitor.hpp"
 #include "server/actors/router/timekeeper.hpp"
 #include "server/actors/router/write_forwarder.hpp"
 #include "server/cluster/read_queue.hpp"
-#include "server/actors/router/disk_monitor.hpp"
 
 namespace troupe::actors {
 
@@ -68,7 +68,8 @@ class client_service {
   store::output_options output_options(bool needs_reply) const;
 
   void publish_users();
-  void complete(const cluster::store_request& request, store::result result, response_builder::reply_kind kind = response_builder::reply_kind::read);
+  void complete(const cluster::store_request& request, store::result result,
+                response_builder::reply_kind kind = response_builder::reply_kind::read);
   void fail(cluster::outbox::write pending, bool may_take_effect);
 
   router_context& context_;

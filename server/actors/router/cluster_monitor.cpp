@@ -229,8 +229,8 @@ bool cluster_monitor::is_peer_snapshotting() const {
   });
 }
 
-/// An absent member keeps its last report. If this node has none, the member may be the smallest, so the setting
-/// can only fall.
+/// An absent member keeps its last report. If this node has none, the member may be the smallest, so the
+/// setting can only fall.
 std::optional<std::uint64_t> cluster_monitor::node_memory_update() const {
   const auto current = context_.state.keyspace().state().settings->node_memory();
   auto smallest = UINT64_MAX;

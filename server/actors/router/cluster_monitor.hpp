@@ -38,7 +38,9 @@ class cluster_monitor {
   bool is_peer_snapshotting() const;
   void on_leader_changed();
   /// Returns whether this is a change.
-  bool set_snapshotting(bool is_active) { return std::exchange(local_report_.is_snapshotting, is_active) != is_active; }
+  bool set_snapshotting(bool is_active) {
+    return std::exchange(local_report_.is_snapshotting, is_active) != is_active;
+  }
   void set_disk_available(std::uint64_t bytes) { local_report_.disk_available = bytes; }
 
   /// The memory of the smallest member, if the cluster's `node-memory` should change to it.

@@ -16,8 +16,9 @@ class rdb_reply final : public snapshot_writer {
  public:
   rdb_reply(router_context& context, const redis::export_request& request)
       : file_(context.state.keyspace().state(), request.dialect,
-                                     request.is_functions_only ? store::rdb::file_contents::libraries
-                                                               : store::rdb::file_contents::all, context.state.open_view()) {
+              request.is_functions_only ? store::rdb::file_contents::libraries
+                                        : store::rdb::file_contents::all,
+              context.state.open_view()) {
     // The size is not known in advance, so the file ends with a mark. The mark is chosen when the view is
     // taken, so a client cannot put it into a value to truncate the file.
     constexpr std::size_t mark_bytes = 40;
@@ -124,7 +125,9 @@ void data_exports::step() {
 void data_exports::write_chunk(transfer& current) {
   constexpr std::size_t chunk_bytes = 128 << 10;
   if (current.reply->is_abandoned())
-    return abort(current, "too much of the data has changed meanwhile, and its old version no longer fits into memory");
+    return abort(
+        current,
+        "too much of the data has changed meanwhile, and its old version no longer fits into memory");
   const auto key = current.request.key;
   std::string bytes;
   bool is_last = false;

@@ -56,8 +56,9 @@ disk_level disk_monitor::majority_level(std::optional<std::uint64_t> unapplied_b
     const auto written = unapplied_bytes ? applied_bytes_ - known.applied_bytes + *unapplied_bytes : 0;
     return level_at(known.available - std::min(known.available, written));
   };
-  if (std::ranges::all_of(measurements_,
-                          [&](const auto& known) { return level_after_writes(known.second) == disk_level::ok; }))
+  if (std::ranges::all_of(measurements_, [&](const auto& known) {
+        return level_after_writes(known.second) == disk_level::ok;
+      }))
     return disk_level::ok;
   const auto& voters = context_.state.configuration().voters;
   std::vector<disk_level> levels;

@@ -22,7 +22,8 @@ class disk_monitor {
   /// All nodes hold the same data, so this node's estimate serves for all. A FLUSHALL then counts at once.
   void set_next_snapshot_bytes(std::uint64_t bytes) { next_snapshot_bytes_ = bytes; }
 
-  /// Returns true if the caller must send a `disk_space_request`, because much has been written since the last.
+  /// Returns true if the caller must send a `disk_space_request`, because much has been written since the
+  /// last.
   bool take_request();
 
   /// 0 until the log store has reported a disk.
@@ -34,8 +35,8 @@ class disk_monitor {
   cluster::disk_level level_of(replica_id node) const;
   /// The best level that a majority of the voters has. Unreachable voters cannot be part of that majority.
   cluster::disk_level cluster_level() const { return majority_level(std::nullopt); }
-  /// For the leader: that level after the entries since each report, and `unapplied_bytes` more. Reports alone are
-  /// too slow, because clients can write a segment in a few milliseconds.
+  /// For the leader: that level after the entries since each report, and `unapplied_bytes` more. Reports
+  /// alone are too slow, because clients can write a segment in a few milliseconds.
   cluster::disk_level projected_level(std::uint64_t unapplied_bytes) const {
     return majority_level(unapplied_bytes);
   }
@@ -57,7 +58,7 @@ class disk_monitor {
   std::map<replica_id, measurement> measurements_;
   std::uint64_t segment_bytes_ = 0;
   std::uint64_t next_snapshot_bytes_ = 0;
-  std::uint64_t applied_bytes_ = 0;   ///< since this node started
+  std::uint64_t applied_bytes_ = 0; ///< since this node started
   std::uint64_t requested_at_bytes_ = 0;
   std::uint64_t published_available_ = UINT64_MAX;
 };

@@ -75,8 +75,8 @@ void leader_service::on_message(replica_id from, cluster::forward_request messag
   }
 }
 
-/// The write has a sequence number, so its error takes its place in the log. Most writes are refused before they
-/// get one, by their own node.
+/// The write has a sequence number, so its error takes its place in the log. Most writes are refused before
+/// they get one, by their own node.
 void leader_service::refuse_without_space(cluster::payload_header& header, client_request& write) const {
   const auto level = disk_.projected_level(unapplied_bytes_ + write.command.total_bytes());
   if (level <= header.tolerated)
@@ -125,7 +125,8 @@ void leader_service::evaluate_batch() {
     context_.busy_time = busy_before + (context_.now() - started_at);
     bytes += evaluated.command.total_bytes();
     propose(std::move(next.origin), std::move(evaluated));
-  } while (waiting_trials_ > 0 && bytes + speculation.heap_growth() < max_batch_bytes && !context_.must_yield());
+  } while (waiting_trials_ > 0 && bytes + speculation.heap_growth() < max_batch_bytes &&
+           !context_.must_yield());
   while (!waiting_.empty() && !waiting_.front().needs_trial) { // no trial of this batch depends on them
     auto next = take_waiting();
     propose(std::move(next.origin), std::move(next.request));

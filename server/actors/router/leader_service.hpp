@@ -1,10 +1,11 @@
 #pragma once
 // The leader's side of forwarding: proposes the writes of all nodes, and answers their ReadIndex requests.
-// Scripts and expensive writes are tried here first: see docs/decisions/0021-script-effects.md and 0036-trials.md.
+// Scripts and expensive writes are tried here first: see docs/decisions/0021-script-effects.md and
+// 0036-trials.md.
 
+#include "server/actors/router/disk_monitor.hpp"
 #include "server/actors/router/timekeeper.hpp"
 #include "server/cluster/admission_filter.hpp"
-#include "server/actors/router/disk_monitor.hpp"
 
 #include <deque>
 #include <map>
@@ -13,7 +14,8 @@ namespace troupe::actors {
 
 class leader_service {
  public:
-  leader_service(router_context& context, timekeeper& time, const disk_monitor& disk) : context_(context), time_(time), disk_(disk) {}
+  leader_service(router_context& context, timekeeper& time, const disk_monitor& disk)
+      : context_(context), time_(time), disk_(disk) {}
 
   /// Whether this node leads, has applied all earlier terms, and knows the time.
   bool is_ready() const { return is_ready_; }
@@ -72,7 +74,7 @@ class leader_service {
   std::vector<std::pair<replica_id, cluster::forward_request>> deferred_; ///< received before it was ready
   std::deque<waiting_write> waiting_; ///< begins with a trial, or is empty
   std::size_t waiting_trials_ = 0;
-  std::size_t unapplied_bytes_ = 0; ///< of the writes that are waiting or proposed
+  std::size_t unapplied_bytes_ = 0;                ///< of the writes that are waiting or proposed
   log_index log_end_;                              ///< the highest index that Raft has reported in this term
   std::deque<pending_proposal> pending_proposals_; ///< awaiting an outcome from Raft
   std::map<replica_id, std::uint64_t> rejected_rounds_; ///< the last one of each node

@@ -86,7 +86,7 @@ struct router_context {
   raft::soft_state soft_state;
   bool is_restored = setup.options.is_restored; ///< until the cluster has a second voter
   duration timeout_extension{0};
-  instant last_busy_at;    ///< when a slow script last delayed the requests, here or on the leader
+  instant last_busy_at;  ///< when a slow script last delayed the requests, here or on the leader
   duration busy_time{0}; ///< spent in scripts and trials since the last tick
   router_output output;
 };

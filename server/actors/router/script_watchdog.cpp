@@ -19,7 +19,9 @@ void script_watchdog::begin_request() {
   current_ = {.started_at = now, .next_yield_at = now + script_yield_interval};
 }
 
-void script_watchdog::set_in_lua(bool is_in_lua) { context_.setup.script->set_heartbeat(is_in_lua ? ++heartbeats_ : 0); }
+void script_watchdog::set_in_lua(bool is_in_lua) {
+  context_.setup.script->set_heartbeat(is_in_lua ? ++heartbeats_ : 0);
+}
 
 void script_watchdog::end_request() {
   context_.busy_time += context_.now() - current_.started_at;

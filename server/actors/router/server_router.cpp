@@ -117,7 +117,11 @@ duration server_router::max_pause() const {
 
 void server_router::update_node_memory() {
   if (const auto bytes = leader_.is_ready() ? monitor_.node_memory_update() : std::nullopt)
-    clients_.submit({{}, 0, cluster::change_settings{{{std::string(store::node_memory_setting), std::to_string(*bytes)}}}}, now());
+    clients_.submit(
+        {{},
+         0,
+         cluster::change_settings{{{std::string(store::node_memory_setting), std::to_string(*bytes)}}}},
+        now());
 }
 
 void server_router::report_progress() {
@@ -249,8 +253,9 @@ void server_router::on_peer_message(replica_id from, cluster::message& message) 
       [&](cluster::forward_request& request) { leader_.on_message(from, std::move(request)); },
       [&](const cluster::forward_rejected& rejection) { clients_.writes().on_rejected(rejection.round); },
       [&](const cluster::read_index_request& request) {
- has_had_requests_ = true;
- leader_.on_message(from, request); },
+        has_had_requests_ = true;
+        leader_.on_message(from, request);
+      },
       [&](const cluster::read_index_response& response) {
         time_.observe(response.log_time, now());
         clients_.on_read_index(response);
@@ -455,8 +460,8 @@ void server_router::on_message(snapshot_tick) {
     background_step();
 }
 
-/// While requests arrive, each step is followed by a longer rest, so that most of them never wait for one. Writes
-/// still force the parts that are overdue.
+/// While requests arrive, each step is followed by a longer rest, so that most of them never wait for one.
+/// Writes still force the parts that are overdue.
 void server_router::background_step() {
   constexpr int rest_per_work = 3;
   auto& snapshots = context_.state.snapshots();
@@ -490,9 +495,10 @@ void server_router::on_message(const disk_space& space) {
     report_to_peers();
   const auto level = disk_.level_of(context_.self());
   if (level != before && level != cluster::disk_level::ok)
-    host_.log(log_level::warning,
-              fmt::format("disk space is {}: {} bytes are available, and the next snapshot and the log need {}",
-                          to_string(level), space.available, disk_.reserve()));
+    host_.log(
+        log_level::warning,
+        fmt::format("disk space is {}: {} bytes are available, and the next snapshot and the log need {}",
+                    to_string(level), space.available, disk_.reserve()));
 }
 
 void server_router::update_snapshots() {

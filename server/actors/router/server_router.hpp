@@ -8,9 +8,9 @@
 #include "server/actors/router/leader_service.hpp"
 #include "server/actors/router/loading_monitor.hpp"
 #include "server/actors/router/script_watchdog.hpp"
+#include "server/actors/router/snapshot_scheduler.hpp"
 #include "server/actors/router/trace_coordinator.hpp"
 #include "server/actors/server_interfaces.hpp"
-#include "server/actors/router/snapshot_scheduler.hpp"
 
 #include <deque>
 #include <set>
@@ -117,7 +117,7 @@ class server_router : public actor_base<server_router_actor, server_handles> {
   std::chrono::microseconds reported_unix_origin_{0}; ///< known to the client network actor
   bool reported_out_of_memory_ = false;               ///< the same
   bool are_settings_settled_ = false;                 ///< see `init_settings`
-  duration reported_max_pause_{0};               ///< known to the raft actor
+  duration reported_max_pause_{0};                    ///< known to the raft actor
   published_revisions published_;
   std::set<replica_id> rejoining_; ///< nodes whose request has been logged
   std::optional<pending_stop> stop_;

@@ -62,10 +62,13 @@ std::uint64_t snapshot_scheduler::estimate_size(std::uint64_t used_bytes) const 
 bool snapshot_scheduler::would_free_space() const {
   const auto used_bytes = context_.state.keyspace().used_bytes();
   constexpr duration retry_interval = std::chrono::seconds(10);
-  const auto has_shrunk_since = [&](const attempt& earlier) { return used_bytes < earlier.used_bytes / 4 * 3; };
+  const auto has_shrunk_since = [&](const attempt& earlier) {
+    return used_bytes < earlier.used_bytes / 4 * 3;
+  };
   if (failed_)
     return has_shrunk_since(*failed_) || context_.now() >= failed_->time + retry_interval ||
-           disk_.local_available() - std::min(disk_.local_available(), failed_->available) > disk_.segment_bytes();
+           disk_.local_available() - std::min(disk_.local_available(), failed_->available) >
+               disk_.segment_bytes();
   const auto& stored = context_.state.snapshots().last_snapshot();
   // If the last snapshot has kept part of the log, another one frees that.
   return stored.later_bytes >= disk_.segment_bytes() / 2 || has_shrunk_since(last_) ||
@@ -82,7 +85,8 @@ bool snapshot_scheduler::has_turn() {
     return false;
   }
   const auto& members = context_.state.cluster().members();
-  const auto rank = std::ranges::count_if(members, [this](const auto& node) { return node.id < context_.self(); });
+  const auto rank =
+      std::ranges::count_if(members, [this](const auto& node) { return node.id < context_.self(); });
   if (!due_since_)
     due_since_ = context_.now();
   return backlog >= max_backlog || context_.now() >= *due_since_ + max_wait ||

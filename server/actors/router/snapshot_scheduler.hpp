@@ -18,7 +18,9 @@ class snapshot_scheduler {
   bool is_in_progress() const { return is_requested_ || context_.state.is_snapshotting(); }
 
   /// Tells the disk monitor the size of the next snapshot. Call after applying entries.
-  void update_estimate() { disk_.set_next_snapshot_bytes(estimate_size(context_.state.keyspace().used_bytes())); }
+  void update_estimate() {
+    disk_.set_next_snapshot_bytes(estimate_size(context_.state.keyspace().used_bytes()));
+  }
 
   /// Begins a snapshot if one is due. Returns true if the caller must write
   /// an entry first, because Raft cannot compact the log twice at one index.

@@ -13,7 +13,8 @@ void authenticate(keyspace_state& state, cluster::caller caller) {
   state.local.restricted_user = state.replicated.restricted_user = user->is_unrestricted() ? nullptr : user;
 }
 
-void authorize(keyspace_state& state, arg_span args, cluster::denial_context context, std::uint64_t& steps_left) {
+void authorize(keyspace_state& state, arg_span args, cluster::denial_context context,
+               std::uint64_t& steps_left) {
   const auto& user = state.replicated.restricted_user;
   const auto* const info = user ? find_command(args) : nullptr;
   if (!info || info->version > state.version || !validate_command(info, args).empty())

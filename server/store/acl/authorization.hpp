@@ -11,7 +11,8 @@ void authenticate(keyspace_state& state, cluster::caller caller);
 
 /// Records the denial for ACL LOG, and throws NOPERM, unless the caller may run the command. A malformed
 /// command passes, because `execute` rejects it. `steps_left` bounds matching the user's patterns.
-void authorize(keyspace_state& state, arg_span args, cluster::denial_context context, std::uint64_t& steps_left);
+void authorize(keyspace_state& state, arg_span args, cluster::denial_context context,
+               std::uint64_t& steps_left);
 
 /// For the CONFIG SETs of a transaction. Their node checks them against the same users, and replies.
 bool may_change_settings(const keyspace_state& state, cluster::user_id user);

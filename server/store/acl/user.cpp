@@ -156,7 +156,8 @@ bool can_read_any_key(const acl_user& user, const command_info& info, std::span<
 }
 
 bool can_access_channel(const acl_user& user, std::string_view channel, bool is_pattern) {
-  permissions::pattern_matcher matcher(nullptr);
+  auto steps_left = max_acl_steps;
+  permissions::pattern_matcher matcher(steps_left);
   return std::ranges::any_of(user.selectors, [&](const acl_selector& selector) {
     return permissions::allows_channel(selector, channel, is_pattern, matcher);
   });

@@ -285,8 +285,9 @@ void bitfield(command_context& ctx) {
     const auto old = operation.type.read(*value, operation.offset);
     const auto updated = operation.kind == 'G' ? old : operation.result(old);
     if (operation.kind != 'G' && updated)
-      operation.type.write(value.mutate_range(operation.offset / 8, (operation.offset % 8 + operation.type.width + 7) / 8), operation.offset,
-                           *updated);
+      operation.type.write(
+          value.mutate_range(operation.offset / 8, (operation.offset % 8 + operation.type.width + 7) / 8),
+          operation.offset, *updated);
     if (updated)
       ctx.out.integer(operation.kind == 'S' ? old : *updated);
     else

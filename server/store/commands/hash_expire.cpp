@@ -259,7 +259,8 @@ constexpr command_info command_defs[] = {
      "key FIELDS numfields field [field ...]", "Returns the expiry of fields as a Unix time in seconds.",
      since(3)},
     {"HGETDEL", -5, hgetdel, write | fast, key_at(1, RW | access | delete_), "hash",
-     "key FIELDS numfields field [field ...]", "Returns the values of fields and deletes them.", since(3), cheap(elements_of_field_list)},
+     "key FIELDS numfields field [field ...]", "Returns the values of fields and deletes them.", since(3),
+     cheap(elements_of_field_list)},
     {"HGETEX", -5, hgetex, write | may_grow | fast | ttl_option, key_at(1, RW | access | update), "hash",
      "key [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | PERSIST] "
      "FIELDS numfields field [field ...]",

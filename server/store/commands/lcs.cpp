@@ -44,8 +44,7 @@ struct lcs_match {
 /// The dynamic programming table: the LCS length for each pair of prefixes.
 class lcs_table {
  public:
-  lcs_table(std::string_view left, std::string_view right, meter& usage)
-      : width_(right.size() + 1) {
+  lcs_table(std::string_view left, std::string_view right, meter& usage) : width_(right.size() + 1) {
     const auto cells = (left.size() + 1) * width_;
     if (cells > max_string_bytes / sizeof(std::uint32_t))
       throw command_error{"ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len"};

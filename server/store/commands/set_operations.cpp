@@ -73,8 +73,7 @@ struct arguments {
   };
 
   /// @param first  the position of `numkeys`
-  arguments(const command_context& ctx, std::size_t first, allowed_options allowed)
-      : usage(ctx.meter()) {
+  arguments(const command_context& ctx, std::size_t first, allowed_options allowed) : usage(ctx.meter()) {
     const auto count = ctx.integer_arg(first);
     if (count < 1)
       throw command_error{fmt::format("ERR at least 1 input key is needed for '{}' command", ctx.name())};

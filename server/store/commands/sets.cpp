@@ -133,9 +133,8 @@ void intersect(meter& usage, std::vector<const set*> sets, F callback) {
   std::stable_sort(sets.begin(), sets.end(), [](auto* a, auto* b) { return a->size() < b->size(); });
   sets[0]->for_each_while([&](std::string_view member) {
     usage.poll();
-    const bool is_in_all = std::all_of(sets.begin() + 1, sets.end(), [&](auto* set_value) {
-      return has_member(usage, set_value, member);
-    });
+    const bool is_in_all = std::all_of(sets.begin() + 1, sets.end(),
+                                       [&](auto* set_value) { return has_member(usage, set_value, member); });
     return !is_in_all || callback(member);
   });
 }
@@ -164,9 +163,8 @@ set difference(meter& usage, const std::vector<const set*>& sets) {
   if (!sets[0])
     return result;
   sets[0]->for_each([&](std::string_view member) {
-    const bool is_excluded = std::any_of(sets.begin() + 1, sets.end(), [&](auto* set_value) {
-      return has_member(usage, set_value, member);
-    });
+    const bool is_excluded = std::any_of(
+        sets.begin() + 1, sets.end(), [&](auto* set_value) { return has_member(usage, set_value, member); });
     if (!is_excluded)
       add_member(usage, result, member);
   });
@@ -214,7 +212,8 @@ using enum key_flag;
 constexpr command_info command_defs[] = {
     {"SADD", -3, sadd, write | denyoom | fast, key_at(1, RW | insert), "set", "key member [member ...]",
      "Adds members to a set.", cheap()},
-    {"SCARD", 2, scard, readonly | fast, key_at(1, RO), "set", "key", "Returns the number of members.", cheap()},
+    {"SCARD", 2, scard, readonly | fast, key_at(1, RO), "set", "key", "Returns the number of members.",
+     cheap()},
     {"SDIFF", -2, sdiff, readonly, keys_from(1, RO | access), "set", "key [key ...]",
      "Subtracts the other sets from the first."},
     {"SDIFFSTORE", -3, sdiffstore, write | denyoom, key_at(1, OW | update) + keys_from(2, RO | access), "set",

@@ -1,11 +1,11 @@
 // Sorted set commands. Union, intersection and difference are in set_operations.cpp.
 
 #include "server/store/commands.hpp"
+#include "server/store/commands/arguments.hpp"
 #include "server/store/commands/blocking.hpp"
 #include "server/store/commands/sampling.hpp"
 #include "server/store/commands/scan.hpp"
 #include "server/store/commands/zset_range.hpp"
-#include "server/store/commands/arguments.hpp"
 
 #include <cmath>
 #include <deque>
@@ -381,8 +381,8 @@ constexpr command_info command_defs[] = {
     {"ZADD", -4, zadd, write | denyoom | fast, key_at(1, RW | update), "sorted-set",
      "key [NX | XX] [GT | LT] [CH] [INCR] score member [score member ...]",
      "Adds members or updates their scores.", cheap()},
-    {"ZCARD", 2, zcard, readonly | fast, key_at(1, RO), "sorted-set", "key",
-     "Returns the number of members.", cheap()},
+    {"ZCARD", 2, zcard, readonly | fast, key_at(1, RO), "sorted-set", "key", "Returns the number of members.",
+     cheap()},
     {"ZCOUNT", 4, zcount, readonly | fast, key_at(1, RO | access), "sorted-set", "key min max",
      "Counts the members in a score range.", cheap()},
     {"ZINCRBY", 4, zincrby, write | denyoom | fast, key_at(1, RW | access | update), "sorted-set",
@@ -390,7 +390,8 @@ constexpr command_info command_defs[] = {
     {"ZLEXCOUNT", 4, zlexcount, readonly | fast, key_at(1, RO | access), "sorted-set", "key min max",
      "Counts the members in a lexicographic range."},
     {"ZMPOP", -4, zmpop, write, numkeys_at(1, RW | access | delete_), "sorted-set",
-     "numkeys key [key ...] <MIN | MAX> [COUNT count]", "Pops members from the first non-empty sorted set.", cheap(elements_of_multi_pop)},
+     "numkeys key [key ...] <MIN | MAX> [COUNT count]", "Pops members from the first non-empty sorted set.",
+     cheap(elements_of_multi_pop)},
     {"ZMSCORE", -3, zmscore, readonly | fast, key_at(1, RO | access), "sorted-set", "key member [member ...]",
      "Returns the scores of members."},
     {"ZPOPMAX", -2, zpopmax, write | fast, key_at(1, RW | access | delete_), "sorted-set", "key [count]",

@@ -104,7 +104,8 @@ void delete_consumer(command_context& ctx) {
   ctx.out.integer(consumer ? static_cast<std::int64_t>(consumer->value.pending.size()) : 0);
   if (!consumer)
     return;
-  const auto pending = consumer->value.pending; // iterate over a copy, because acknowledging modifies the tree
+  const auto pending =
+      consumer->value.pending; // iterate over a copy, because acknowledging modifies the tree
   stream_value.mutate().update_group(ctx[3], [&](consumer_group& group) {
     for (const auto& entry : pending) {
       ctx.meter().poll();
@@ -437,7 +438,8 @@ constexpr command_info command_defs[] = {
      "key group consumer", "Adds a consumer to a group.", cheap()},
     {"XGROUP DELCONSUMER", 5, delete_consumer, write, key_at(2, RW | delete_), "stream", "key group consumer",
      "Removes a consumer and its pending entries."},
-    {"XGROUP DESTROY", 4, destroy, write, key_at(2, RW | delete_), "stream", "key group", "Removes a group.", cheap()},
+    {"XGROUP DESTROY", 4, destroy, write, key_at(2, RW | delete_), "stream", "key group", "Removes a group.",
+     cheap()},
     {"XGROUP SETID", -5, set_id, write, key_at(2, RW | update), "stream",
      "key group <id | $> [ENTRIESREAD entries-read]", "Moves a group's read position to an ID.", cheap()},
     {"XPENDING", -3, xpending, readonly, key_at(1, RO | access), "stream",

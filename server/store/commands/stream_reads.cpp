@@ -145,7 +145,8 @@ bool read_stream(const command_context& ctx, std::string_view key, stream_id aft
 }
 
 /// Redelivers the consumer's pending entries. Deleted entries have null in place of their fields.
-void read_pending(const stream& stream_value, consumer_group& group, stream_id after, const read_options& options, const command_context& ctx) {
+void read_pending(const stream& stream_value, consumer_group& group, stream_id after,
+                  const read_options& options, const command_context& ctx) {
   auto& out = ctx.out;
   const auto name = group.name_of(options.consumer);
   const auto& pending = group.consumers().find(name)->value.pending;
@@ -165,8 +166,8 @@ void read_pending(const stream& stream_value, consumer_group& group, stream_id a
   }
 }
 
-/// COUNT is only an upper bound, so a read may stop early. That makes it cheap, whatever the entries' size. The
-/// quota is part of the log's semantics.
+/// COUNT is only an upper bound, so a read may stop early. That makes it cheap, whatever the entries' size.
+/// The quota is part of the log's semantics.
 range within_quota(const stream_entries& entries, range found) {
   constexpr std::size_t quota_bytes = 1 << 20;
   std::size_t bytes = 0;
@@ -266,7 +267,8 @@ void xread_generic(command_context& ctx, const read_options& options) {
 void xread(command_context& ctx) { xread_generic(ctx, read_options(ctx, false)); }
 void xreadgroup(command_context& ctx) { xread_generic(ctx, read_options(ctx, true)); }
 
-/// A read of a limited number of new entries returns `within_quota` of each stream, and so at most one large entry.
+/// A read of a limited number of new entries returns `within_quota` of each stream, and so at most one large
+/// entry.
 std::size_t elements_of_xreadgroup(arg_span args) {
   constexpr std::int64_t max_count = 1'000;
   constexpr std::size_t max_name_bytes = 1'024;

@@ -266,9 +266,10 @@ constexpr command_info command_defs[] = {
      "key [NOMKSTREAM] [MAXLEN [= | ~] threshold [LIMIT count] | MINID [= | ~] min-id [LIMIT count]] <* | "
      "id> field value [field value ...]",
      "Adds an entry at the end of a stream.", cheap()},
-    {"XDEL", -3, xdel, write | fast, key_at(1, RW | delete_), "stream", "key id [id ...]",
-     "Deletes entries.", cheap()},
-    {"XLEN", 2, xlen, readonly | fast, key_at(1, RO), "stream", "key", "Returns the number of entries.", cheap()},
+    {"XDEL", -3, xdel, write | fast, key_at(1, RW | delete_), "stream", "key id [id ...]", "Deletes entries.",
+     cheap()},
+    {"XLEN", 2, xlen, readonly | fast, key_at(1, RO), "stream", "key", "Returns the number of entries.",
+     cheap()},
     {"XRANGE", -4, xrange, readonly, key_at(1, RO | access), "stream", "key start end [COUNT count]",
      "Returns the entries in an ID range."},
     {"XREVRANGE", -4, xrevrange, readonly, key_at(1, RO | access), "stream", "key end start [COUNT count]",

@@ -2,8 +2,8 @@
 // Distances, and the search for the members of a sorted set in an area. All lengths are in metres, on the
 // sphere that Redis uses. Results are identical on all platforms.
 
-#include "server/store/meter.hpp"
 #include "server/store/geo/geohash.hpp"
+#include "server/store/meter.hpp"
 #include "server/store/types/sorted_set.hpp"
 
 #include <vector>

@@ -3,8 +3,8 @@
 
 #include "server/store/function_libraries.hpp"
 #include "server/store/item_table.hpp"
-#include "server/store/rdb/value_writer.hpp"
 #include "server/store/keyspace_view.hpp"
+#include "server/store/rdb/value_writer.hpp"
 
 #include <vector>
 
@@ -46,8 +46,8 @@ class file_writer {
   function_libraries::library_tree libraries_;
   phase phase_;
   std::size_t next_library_ = 0;
-  std::optional<std::size_t> selected_;          ///< the database of the last key written
-  std::unique_ptr<value_writer> value_;          ///< null between keys
+  std::optional<std::size_t> selected_; ///< the database of the last key written
+  std::unique_ptr<value_writer> value_; ///< null between keys
   std::uint64_t crc_ = 0;
 };
 

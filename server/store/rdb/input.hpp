@@ -9,8 +9,8 @@
 
 namespace troupe::store::rdb {
 
-/// Every function throws `format_error` for truncated or invalid input, and `command_error` when the meter's limit
-/// runs out. No declared length is trusted: memory is allocated as the bytes arrive.
+/// Every function throws `format_error` for truncated or invalid input, and `command_error` when the meter's
+/// limit runs out. No declared length is trusted: memory is allocated as the bytes arrive.
 class input {
  public:
   input(std::string_view bytes, meter& usage) : meter_(usage), chunk_(bytes) {}
@@ -30,7 +30,8 @@ class input {
   void poll() const { meter_.poll(); }
   /// Starts a new value, for `check_value_size`.
   void begin_value() { value_offset_ = offset(); }
-  /// Call as the value grows. Rejects one that exceeds the meter's limit, or is out of proportion to its encoding.
+  /// Call as the value grows. Rejects one that exceeds the meter's limit, or is out of proportion to its
+  /// encoding.
   void check_value_size(std::uint64_t decoded_bytes) const;
 
   std::uint64_t offset() const { return chunk_offset_ + position_; }

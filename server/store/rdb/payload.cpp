@@ -72,7 +72,6 @@ value decode_payload(std::string_view payload, meter& usage, unix_offset offset)
   if (type == type_code::stream_2 && !in.unread().empty())
     read_active_times(in, *result.as<stream>(), offset);
   expect(in.unread().empty(), "unexpected bytes follow the value");
-  usage.allocate(value_bytes(result));
   return result;
 }
 
@@ -82,8 +81,8 @@ std::vector<std::string> decode_libraries(std::string_view payload, meter& usage
     const opcode code{in.byte()};
     expect(code != opcode::library_rc, "Pre-GA function format not supported");
     expect(code == opcode::library, "given type is not a function");
-    constexpr std::size_t overhead_bytes = 64;
-    usage.allocate(overhead_bytes + codes.emplace_back(in.string()).size());
+    in.poll();
+    codes.push_back(in.string());
   }
   return codes;
 }

@@ -3,11 +3,11 @@
 
 #include "server/store/types/allocation.hpp"
 
+#include <cstddef>
 #include <cstdint>
 #include <cstring>
 #include <string_view>
 #include <utility>
-#include <cstddef>
 
 namespace troupe::store {
 

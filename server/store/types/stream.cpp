@@ -139,8 +139,7 @@ void consumer_group::read_delivery(snapshot_parser& in) {
   const auto count = in.number(INT64_MAX);
   if (in.stopped())
     return;
-  if (consumer_rank >= consumers_.size() ||
-      (!pending_.empty() && pending_.at(pending_.size() - 1).key >= id))
+  if (consumer_rank >= consumers_.size() || (!pending_.empty() && pending_.at(pending_.size() - 1).key >= id))
     in.fail(record_out_of_order);
   else
     deliver(id, compact_string(consumers_.at(consumer_rank).key), time, static_cast<std::int64_t>(count));

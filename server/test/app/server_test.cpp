@@ -122,9 +122,9 @@ TEST_CASE("server: a blocked client that disconnects pops no element") {
   CHECK(client.call("LLEN jobs") == ":1");
 }
 
-TEST_CASE("server: a full disk is fatal but loses no acknowledged writes") {
+TEST_CASE("server: a write error is fatal but loses no acknowledged writes") {
   server_process server;
-  // Simulate a full disk: files are limited to 20 MB, which a snapshot exceeds.
+  // Files are limited to 20 MB, which a snapshot exceeds.
   server.start({}, {"/bin/sh", "-c", "trap '' XFSZ; ulimit -f 40000; exec \"$0\" \"$@\""});
   REQUIRE(server.port() != 0);
   redis_client client(server.port());

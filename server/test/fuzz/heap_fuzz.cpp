@@ -1,5 +1,6 @@
-// Searches for the requests that make the heap grow the most. The input makes the choices of the heap oracle's
-// generator. Each further hundredth of a bound that an input reaches counts as new coverage, so libFuzzer keeps it.
+// Searches for the requests that make the heap grow the most. The input makes the choices of the heap
+// oracle's generator. Each further hundredth of a bound that an input reaches counts as new coverage, so
+// libFuzzer keeps it.
 
 #include "server/test/store/heap_oracle.hpp"
 #include "test/fuzz/fuzz.hpp"

@@ -12,7 +12,8 @@ namespace {
 using namespace std::chrono_literals;
 
 struct loaded_cluster : server_fixture {
-  explicit loaded_cluster(const testkit::server_settings& settings = {}) : server_fixture(options_for(settings)) {
+  explicit loaded_cluster(const testkit::server_settings& settings = {})
+      : server_fixture(options_for(settings)) {
     run_for(3s);
   }
 
@@ -120,7 +121,8 @@ TEST_CASE("limits: the nodes take their snapshots in turns") {
   for (int key = 0; key < 100; ++key) {
     cluster.set(node_a, key % 10);
     const auto nodes = cluster.ids();
-    CHECK(std::ranges::count_if(nodes, [&](replica_id id) { return cluster.state(id).is_snapshotting(); }) <= 1);
+    CHECK(std::ranges::count_if(nodes, [&](replica_id id) { return cluster.state(id).is_snapshotting(); }) <=
+          1);
   }
   for (const auto id : cluster.ids())
     indexes.insert(cluster.snapshot_index(id));
@@ -143,7 +145,8 @@ TEST_CASE("limits: BGSAVE takes a snapshot on its own node, also without new wri
 }
 
 TEST_CASE("limits: a snapshot finishes although every write would drop its view") {
-  loaded_cluster cluster({.min_view_allowance = 0, .snapshot_after_bytes = 2'000, .snapshot_chunk_bytes = 200});
+  loaded_cluster cluster(
+      {.min_view_allowance = 0, .snapshot_after_bytes = 2'000, .snapshot_chunk_bytes = 200});
   cluster.call(node_a, "SETRANGE filter 99999 x");
   std::vector<client_id> clients;
   for (int bit = 0; bit < 400 && cluster.snapshot_index(node_a) == log_index{}; ++bit) {

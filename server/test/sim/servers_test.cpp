@@ -380,7 +380,8 @@ TEST_CASE("limits: the reply limit is local, and request limits are replicated a
   execute(node_b, "SETRANGE k 2000 x");
   const std::string error = "-ERR reply exceeds max-reply-size (1024 bytes)\r\n";
   CHECK(execute(node_b, "GET k") == error);
-  CHECK(execute(node_a, "MULTI\r\nSTRLEN k\r\nCOMMAND\r\nGET k\r\nEXEC").ends_with("*3\r\n:2001\r\n" + error + error));
+  CHECK(execute(node_a, "MULTI\r\nSTRLEN k\r\nCOMMAND\r\nGET k\r\nEXEC")
+            .ends_with("*3\r\n:2001\r\n" + error + error));
   CHECK(execute(node_c, "GETDEL k").starts_with("$2001"));
   execute(node_b, "TROUPE LIMITS max-request-memory 8kb");
   cluster.crash(node_c);

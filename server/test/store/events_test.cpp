@@ -106,12 +106,12 @@ TEST_CASE_FIXTURE(event_fixture, "a publication locates its count in the reply, 
   run("SET k " + std::string(2'000, 'v'));
   const auto transaction = multi(
       {"SET a 1", "PUBLISH c x", "GET k", "SPUBLISH d y", "EVAL \"return redis.call('publish','e','z')\" 0"});
-    const auto outcome = submit(transaction);
-    const auto second = outcome.reply.size() - 8;
-    CHECK(outcome.reply.substr(9, 4) == ":0\r\n");
-    CHECK(outcome.reply.substr(second) == ":0\r\n:0\r\n");
-    CHECK(format_events(outcome.events) ==
-          fmt::format("publish c x @9, spublish d y @{}, publish e z", second));
+  const auto outcome = submit(transaction);
+  const auto second = outcome.reply.size() - 8;
+  CHECK(outcome.reply.substr(9, 4) == ":0\r\n");
+  CHECK(outcome.reply.substr(second) == ":0\r\n:0\r\n");
+  CHECK(format_events(outcome.events) ==
+        fmt::format("publish c x @9, spublish d y @{}, publish e z", second));
   options.needs_reply = false;
   CHECK(events_of(transaction) == "publish c x, spublish d y, publish e z");
 }

@@ -1,7 +1,7 @@
 #pragma once
 
-// Runs requests as a node does, and compares the peak of the real heap with what the store promises. The peak comes
-// from the allocator's hooks, so it does not depend on the meter or on where the handlers poll it.
+// Runs requests as a node does, and compares the peak of the real heap with what the store promises. The peak
+// comes from the allocator's hooks, so it does not depend on the meter or on where the handlers poll it.
 
 #include "server/sim/amplifying_requests.hpp"
 #include "server/store/commands.hpp"
@@ -43,9 +43,10 @@ class heap_oracle {
     const auto limit = [](const char* name, std::size_t value) {
       return cluster::setting{name, std::to_string(value)};
     };
-    run(cluster::change_settings{{limit("max-request-memory", request_limit), limit("max-reply-size", reply_limit),
-                                  limit("max-script-memory", request_limit), limit("max-script-effects", mebibyte),
-                                  limit("max-request-time-ms", 10), limit("max-script-time-ms", 20)}});
+    run(cluster::change_settings{
+        {limit("max-request-memory", request_limit), limit("max-reply-size", reply_limit),
+         limit("max-script-memory", request_limit), limit("max-script-effects", mebibyte),
+         limit("max-request-time-ms", 10), limit("max-script-time-ms", 20)}});
   }
 
   /// Begins a snapshot that makes no progress, which is the worst case for memory.
@@ -56,14 +57,16 @@ class heap_oracle {
     const auto by_arguments = argument_bound(commands);
     const auto by_values = value_bound(commands);
     const auto usage = run(op);
-    // A limit is noticed at the next poll. A reply's buffer doubles, and the old one is still there meanwhile.
+    // A limit is noticed at the next poll. A reply's buffer doubles, and the old one is still there
+    // meanwhile.
     const auto by_limits = request_limit + 3 * reply_limit + (runs_lua(commands) ? 2 * request_limit : 0);
     const bool is_cheap = !usage.is_tried && !store::is_read_only(op) && has_write(commands);
     const auto bound = by_arguments + by_values + (is_cheap ? 3 * usage.reply_bytes : by_limits);
     verdict result{{}, static_cast<double>(usage.peak) / static_cast<double>(bound), usage.is_refused};
     if (usage.peak > bound)
       result.violation = fmt::format("the heap grew by {} bytes, but its bound is {}", usage.peak, bound);
-    else if (is_cheap && usage.reply_bytes > by_arguments + by_values + store::max_stored_elements * 2 * mebibyte)
+    else if (is_cheap &&
+             usage.reply_bytes > by_arguments + by_values + store::max_stored_elements * 2 * mebibyte)
       result.violation = fmt::format("a cheap reply has {} bytes", usage.reply_bytes);
     else if (!is_cheap && usage.data_growth > request_limit)
       result.violation = fmt::format("the data grew by {} bytes", usage.data_growth);
@@ -77,14 +80,15 @@ class heap_oracle {
     return result;
   }
 
-  /// Returns a violation if a snapshot is out of proportion to `used_memory`, or a view keeps that much alive.
+  /// Returns a violation if a snapshot is out of proportion to `used_memory`, or a view keeps that much
+  /// alive.
   std::string check_snapshot() {
     const auto bound = 2 * state.used_bytes() + 2 * mebibyte;
+    free_deleted_data();
     const auto heap_before = store::counted_heap::bytes();
     const bool had_snapshot = snapshot_ != nullptr;
     snapshot_.reset();
-    while (state.free_step()) {
-    }
+    free_deleted_data();
     if (const auto kept = heap_before - store::counted_heap::bytes(); std::cmp_greater(kept, bound))
       return fmt::format("{} bytes were kept alive for {} bytes of data", kept, state.used_bytes());
     std::size_t size = 0;
@@ -96,7 +100,9 @@ class heap_oracle {
     }
     if (had_snapshot)
       begin_snapshot();
-    return size > bound ? fmt::format("a snapshot has {} bytes for {} bytes of data", size, state.used_bytes()) : "";
+    return size > bound
+               ? fmt::format("a snapshot has {} bytes for {} bytes of data", size, state.used_bytes())
+               : "";
   }
 
  private:
@@ -149,8 +155,8 @@ class heap_oracle {
         bytes += arg.size();
     }
     const auto copied_paths = snapshot_ ? std::min<std::size_t>(count, 64) * 16 * kibibyte : 0;
-    return 160 * kibibyte + 4 * bytes + 256 * count + std::min<std::size_t>(commands.size(), 16) * 32 * kibibyte +
-           copied_paths;
+    return 160 * kibibyte + 4 * bytes + 256 * count +
+           std::min<std::size_t>(commands.size(), 16) * 32 * kibibyte + copied_paths;
   }
 
   /// A command that changes a string in place may have to reallocate it.
@@ -161,6 +167,12 @@ class heap_oracle {
           stored && stored->value.as<store::byte_string>())
         largest = std::max(largest, store::value_bytes(stored->value));
     return 2 * largest;
+  }
+
+  /// A node does this between requests.
+  void free_deleted_data() {
+    while (state.free_step()) {
+    }
   }
 
   measurement run(const cluster::operation& op) {
@@ -184,7 +196,8 @@ class heap_oracle {
     }
     usage.peak = static_cast<std::size_t>(store::counted_heap::take_peak() - heap_before);
     usage.data_growth = std::max(state.used_bytes(), data_before) - data_before;
-    usage.has_changed_keys = state.used_bytes() != data_before || state.state().shared.last_version != version_before;
+    usage.has_changed_keys =
+        state.used_bytes() != data_before || state.state().shared.last_version != version_before;
     return usage;
   }
 

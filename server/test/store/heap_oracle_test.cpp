@@ -16,9 +16,12 @@ struct outcome {
 };
 
 /// Stops at the first violation.
-outcome play(std::uint64_t seed, bool has_snapshot, const std::function<void(heap_oracle&)>& sabotage = nullptr) {
+outcome play(std::uint64_t seed, bool has_snapshot,
+             const std::function<void(heap_oracle&)>& sabotage = nullptr) {
   constexpr int requests = 60;
   testkit::amplifying_requests generator(seed);
+  if (seed % 3 != 0) // after a flush, the rest of the run shows little
+    generator.stay_in_database();
   heap_oracle oracle(generator.population());
   if (sabotage)
     sabotage(oracle);
@@ -70,7 +73,8 @@ TEST_CASE("the oracle notices an amplifying command that is declared cheap") {
       return store::needs_trial(op) && !(single && single->command[0] == "ZUNIONSTORE");
     };
   });
-  CHECK_MESSAGE(violation.find("(cheap, 1 commands, beginning with ZUNIONSTORE") != std::string::npos, violation);
+  CHECK_MESSAGE(violation.find("(cheap, 1 commands, beginning with ZUNIONSTORE") != std::string::npos,
+                violation);
 }
 
 TEST_CASE("the oracle notices a meter that ignores the undo log") {

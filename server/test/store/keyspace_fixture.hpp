@@ -1,8 +1,8 @@
 #pragma once
 // A test fixture that runs commands against a keyspace and checks the replies.
 
-#include "server/store/keyspace.hpp"
 #include "server/store/counted_heap.hpp"
+#include "server/store/keyspace.hpp"
 
 #include <string>
 #include <string_view>
@@ -37,7 +37,8 @@ class keyspace_fixture {
   log_index last_index{0};
   cluster::operation last_logged; ///< the last write, after evaluation
 
-  /// Executes a read, or applies a write as the next log entry. Tries it first if it is not cheap, as a leader does.
+  /// Executes a read, or applies a write as the next log entry. Tries it first if it is not cheap, as a
+  /// leader does.
   store::result submit(const cluster::operation& op, cluster::database_index database = 0);
   /// Returns the raw reply.
   std::string execute(const std::vector<std::string>& args, cluster::database_index database = 0) {

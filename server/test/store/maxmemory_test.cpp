@@ -141,35 +141,39 @@ TEST_CASE_FIXTURE(limited_store, "scripts follow the rules of Redis above maxmem
 
 TEST_CASE_FIXTURE(limited_store, "a request that grows beyond the hard limit is rolled back whole") {
   run("SET k v");
-  set_maxmemory(500);
+  run(set_limit("max-request-memory", 100'000));
+  const std::string half(60'000, 'v');
+  set_maxmemory(1'000);
+  const auto grow = [&](const std::string& script) {
+    return format_reply(execute({"EVAL", "#!lua flags=allow-oom\n" + script, "0"}));
+  };
+  REQUIRE(grow("redis.call('setrange', 'first', 60000, 1)") == "nil");
   options.notifications = store::all_event_classes;
   const auto before = snapshot();
-  const auto result = submit(multi({"DEL k", "PUBLISH c m", "SET l " + large}));
+  const auto result = submit(cluster::run_command{
+      to_command(std::vector<std::string>{"EVAL", "redis.call('del', 'k') redis.call('publish', 'c', 'm') redis.call('setrange', 'l', 60000, 1)", "0"})});
   CHECK(format_reply(result.reply) == rolled_back);
   CHECK(result.events.empty());
-  CHECK(run(multi({"DEL k", "EVAL \"return 1\" 0", "SET l " + large})) == rolled_back);
-  CHECK(eval("redis.call('del', 'k') redis.call('set', 'l', ARGV[1])") == rolled_back);
-  CHECK(eval("#!lua flags=allow-oom\nredis.call('set', 'l', ARGV[1])") == rolled_back);
-  CHECK(run("SCRIPT LOAD --" + large) == rolled_back);
+  CHECK(run(multi({"DEL k", "SCRIPT LOAD --" + half})) == rolled_back);
+  CHECK(grow("redis.call('setrange', 'l', 60000, 1)") == rolled_back);
+  CHECK(run("SCRIPT LOAD --" + half) == rolled_back);
   CHECK(snapshot() == before);
 }
 
-TEST_CASE_FIXTURE(limited_store, "above the hard limit, only requests that do not grow the data succeed") {
+TEST_CASE_FIXTURE(limited_store, "above the hard limit, only commands that cannot grow the data succeed") {
   for (const auto& line : {"SET l " + large, std::string("MSET a 1 b 1"), std::string("XADD x 1 f v"),
                            std::string("XGROUP CREATE x g 0")})
     run(line);
   set_maxmemory(1);
-  CHECK(run("RENAME a " + large) == rolled_back);
-  CHECK(run("XREADGROUP GROUP g c STREAMS x >") == rolled_back);
-  CHECK(run("RENAME a c") == "OK");
-  CHECK(run("EXPIRE c 10") == "1");
+  CHECK(run("RENAME a " + large) == oom);
+  CHECK(run("XREADGROUP GROUP g c STREAMS x >") == oom);
+  CHECK(run("EXPIRE a 10") == "1");
   CHECK(eval("return redis.call('del', 'b')") == "1"); // frees less than caching it would take
 }
 
 TEST_CASE_FIXTURE(limited_store, "a rollback returns the memory of a string that has grown") {
   run("SETRANGE k 999 v");
-  set_maxmemory(1'200);
-  CHECK(run(multi({"APPEND k " + large})) == rolled_back);
+  CHECK(run(multi({"APPEND k " + large, "COPY k l"})).starts_with("ERR request exceeds max-request-memory"));
   CHECK(state.state().databases[0].find("k")->value.as<store::byte_string>()->capacity() == 1'024);
 }
 

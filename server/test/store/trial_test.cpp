@@ -110,13 +110,13 @@ TEST_CASE("random writes depend neither on events nor on skipped reads") {
 
 TEST_CASE("a write is cheap only if its arguments bound its cost") {
   for (const auto* const line :
-       {"SET k v NX PX 30000", "INCR k", "HSET h f v", "LPUSH l v", "BLMOVE a b LEFT RIGHT 0", "LPOP l 8", "DEL a b",
-        "FLUSHALL", "XADD x MAXLEN ~ 9 * f v", "XREADGROUP GROUP g c COUNT 100 BLOCK 0 STREAMS x >", "XACK x g 1",
-        "SETBIT k 7 1", "NOSUCHCOMMAND"})
+       {"SET k v NX PX 30000", "INCR k", "HSET h f v", "LPUSH l v", "BLMOVE a b LEFT RIGHT 0", "LPOP l 8",
+        "DEL a b", "FLUSHALL", "XADD x MAXLEN ~ 9 * f v",
+        "XREADGROUP GROUP g c COUNT 100 BLOCK 0 STREAMS x >", "XACK x g 1", "SETBIT k 7 1", "NOSUCHCOMMAND"})
     CHECK_MESSAGE(!is_tried(line), line);
   for (const auto* const line :
-       {"LPOP l 9", "LMPOP 1 l LEFT COUNT 9", "LREM l 0 v", "ZREMRANGEBYSCORE z 0 1", "COPY a b", "SUNIONSTORE a b",
-        "SETBIT k 9999999 1", "SETRANGE k 9999999 v", "XREADGROUP GROUP g c STREAMS x >",
+       {"LPOP l 9", "LMPOP 1 l LEFT COUNT 9", "LREM l 0 v", "ZREMRANGEBYSCORE z 0 1", "COPY a b",
+        "SUNIONSTORE a b", "SETBIT k 9999999 1", "SETRANGE k 9999999 v", "XREADGROUP GROUP g c STREAMS x >",
         "XREADGROUP GROUP g c COUNT 1 COUNT 0 STREAMS x >", "XREADGROUP GROUP g c COUNT 1 STREAMS x 0"})
     CHECK_MESSAGE(is_tried(line), line);
   CHECK(!is_tried(multi({"INCR n", "EXPIRE n 9", "GET k", "LPUSH l v", "SADD s v"})));
@@ -127,8 +127,9 @@ TEST_CASE("a write is cheap only if its arguments bound its cost") {
 }
 
 TEST_CASE("a write whose reply would be too large has no effect") {
-  check_rejected("max-reply-size", {"SPOP s 9", "LPOP l 9", "ZPOPMIN z 9", "XREADGROUP GROUP g c NOACK STREAMS x >",
-                                    "XCLAIM x g c 0 1 1 FORCE", eval_command("return {redis.call('getdel','k')}")});
+  check_rejected("max-reply-size",
+                 {"SPOP s 9", "LPOP l 9", "ZPOPMIN z 9", "XREADGROUP GROUP g c NOACK STREAMS x >",
+                  "XCLAIM x g c 0 1 1 FORCE", eval_command("return {redis.call('getdel','k')}")});
   replicas nodes;
   nodes.apply(set_limit("max-reply-size", 1'024));
   CHECK(nodes.apply(multi({"LRANGE l 0 -1", "DEL l"})).starts_with("ERR request exceeds max-reply-size"));
@@ -163,12 +164,13 @@ TEST_CASE("XREADGROUP with COUNT stops at a megabyte, and leaves the rest unread
 }
 
 TEST_CASE("commands that amplify memory are rejected without effect") {
-  check_rejected("max-request-memory",
-                 {"SETRANGE d 20000 x", "SETBIT d 160000 1", "BITFIELD d SET u8 160000 1", "BITOP NOT d k", "COPY s d",
-                  "LCS k k", "SORT l ALPHA STORE d", "SUNIONSTORE d s", "SINTER s s", "ZUNION 1 z", "ZINTERSTORE d 1 z",
-                  "ZRANGESTORE d z 0 -1", "XREADGROUP GROUP g c STREAMS x >",
-                  eval_command("redis.call('del','s') redis.pcall('copy','k','d') redis.pcall('setrange','e',20000,1)")},
-                 1'024, {"SADD s " + repeat("w", 2'000)});
+  check_rejected(
+      "max-request-memory",
+      {"SETRANGE d 20000 x", "SETBIT d 160000 1", "BITFIELD d SET u8 160000 1", "BITOP NOT d k", "COPY s d",
+       "LCS k k", "SORT l ALPHA STORE d", "SUNIONSTORE d s", "SINTER s s", "ZUNION 1 z", "ZINTERSTORE d 1 z",
+       "ZRANGESTORE d z 0 -1", "XREADGROUP GROUP g c STREAMS x >",
+       eval_command("redis.call('del','s') redis.pcall('copy','k','d') redis.pcall('setrange','e',20000,1)")},
+      1'024, {"SADD s " + repeat("w", 2'000)});
 }
 
 TEST_CASE("the undo log counts, although the data does not grow") {
@@ -207,11 +209,12 @@ TEST_CASE("commands that amplify work are rejected without effect") {
   for (int n = 0; n < 200; ++n)
     members += fmt::format(" m{}", n);
   const auto sets = repeat(" s", 100);
-  check_rejected("max-request-time-ms",
-                 {"SUNIONSTORE d" + sets, "SINTERCARD 100" + sets, "ZUNIONSTORE d 100" + sets, "ZINTERCARD 100" + sets,
-                  "SORT s ALPHA" + repeat(" GET *", 100),
-                  eval_command("redis.call('del','l') for i=1,100 do redis.pcall('sunionstore','d','s') end")},
-                 1, {"SADD s" + members});
+  check_rejected(
+      "max-request-time-ms",
+      {"SUNIONSTORE d" + sets, "SINTERCARD 100" + sets, "ZUNIONSTORE d 100" + sets, "ZINTERCARD 100" + sets,
+       "SORT s ALPHA" + repeat(" GET *", 100),
+       eval_command("redis.call('del','l') for i=1,100 do redis.pcall('sunionstore','d','s') end")},
+      1, {"SADD s" + members});
 }
 
 TEST_CASE("the plain commands beside a script are metered, and are no stall of the interpreter") {

@@ -79,7 +79,8 @@ TEST_CASE_FIXTURE(packed_hashes, "messages and short-lived keys do not count aga
   CHECK(!writer->is_abandoned());
 }
 
-TEST_CASE_FIXTURE(keyspace_fixture, "a new TTL or name does not copy a string, and a view keeps its old value") {
+TEST_CASE_FIXTURE(keyspace_fixture,
+                  "a new TTL or name does not copy a string, and a view keeps its old value") {
   run("SETRANGE k 999999 x");
   const auto expected = snapshot();
   const auto writer = state.take_snapshot();
@@ -93,7 +94,8 @@ TEST_CASE_FIXTURE(keyspace_fixture, "a new TTL or name does not copy a string, a
   CHECK(bytes == expected);
 }
 
-TEST_CASE_FIXTURE(keyspace_fixture, "a view is dropped before a write would copy a string beyond its allowance") {
+TEST_CASE_FIXTURE(keyspace_fixture,
+                  "a view is dropped before a write would copy a string beyond its allowance") {
   state.set_min_view_allowance(0);
   run("SETRANGE k 999999 x");
   const auto writer = state.take_snapshot();
