@@ -172,6 +172,19 @@ cluster::script_effects evaluate_script(keyspace_state& state, cluster::database
   return script_request(state, op.report).evaluate(database, args);
 }
 
+/// Whether the command would return a stored string that is longer than `max-reply-size`. A cheap write has
+/// no trial to find that out. The limit is replicated, so every node refuses it alike.
+bool returns_long_string(const keyspace_state& state, std::size_t database, arg_span args) {
+  const auto* const info = find_command(args);
+  if (!info || info->group != "string" || info->version > state.version ||
+      !validate_command(info, args).empty() ||
+      (info->cost.counter ? info->cost.counter(args) : info->cost.elements) != one_string)
+    return false;
+  const auto* const stored = state.databases[database].find(args[1]);
+  const auto* const text = stored ? stored->value.as<byte_string>() : nullptr;
+  return text && text->size() > state.limits.reply_bytes;
+}
+
 enum class execution : unsigned char {
   read,  ///< on one node, under the limits
   trial, ///< on the leader, under the limits and a savepoint
@@ -204,6 +217,8 @@ struct operation_executor {
       read_only_script.emplace(state, op.report);
     if (is_write && is_denied_for_memory(state, args))
       throw command_error{std::string(oom_error)};
+    if (is_write && returns_long_string(state, db_index, args))
+      throw_limit_error(state.limits, reply_limit);
     execute(state, db_index, args, is_write, is_write ? state.replicated : state.local, out);
     if (read_only_script)
       read_only_script->emit_reports();
@@ -213,22 +228,32 @@ struct operation_executor {
     require_write();
     authenticate(state, op.caller);
     // The leader has checked a transaction that it has evaluated.
-    const bool is_limited =
-        state.limits.maxmemory > 0 &&
-        std::ranges::none_of(op.commands, [](const auto& queued) { return queued.evaluated.has_value(); });
-    if (is_limited && is_transaction_denied(state, op))
+    const bool is_evaluated =
+        std::ranges::any_of(op.commands, [](const auto& queued) { return queued.evaluated.has_value(); });
+    if (!is_evaluated && state.is_out_of_memory && is_transaction_denied(state, op))
       throw command_error{transaction_oom_error()};
     if (!are_watched_keys_unchanged(state, op))
       return out.null_array();
     auto settings = changed_settings(state, op.settings);
-    // Such a transaction has had no trial, but nothing is lost if one of its reads fails.
-    if (!out.is_discarded() && std::ranges::all_of(op.commands, [](const auto& queued) {
-          return !queued.evaluated && is_read_command(queued.command);
-        }))
+    const bool has_writes =
+        is_evaluated || !std::ranges::all_of(op.commands, is_read_command,
+                                             &cluster::run_transaction::queued_command::command);
+    const auto is_too_long = [&](const auto& queued) {
+      return has_writes && !is_evaluated &&
+             returns_long_string(state, queued.database, queued.command.args());
+    };
+    if (std::ranges::any_of(op.commands, is_too_long))
+      throw_limit_error(state.limits, reply_limit);
+    if (!has_writes && !out.is_discarded()) // it has had no trial, but nothing is lost if a read fails
       start_read_limits(state, out);
     out.array(op.commands.size());
     for (std::size_t position = 0; position < op.commands.size(); ++position) {
-      execute_queued(state, op, position, out);
+      if (!is_too_long(op.commands[position]))
+        execute_queued(state, op, position, out);
+      else if (mode == execution::trial)
+        throw_limit_error(state.limits, reply_limit);
+      else // an earlier command has renamed or extended the string
+        out.error(limit_error(state.limits, reply_limit));
       if (mode == execution::trial)
         check_trial(state, out);
     }

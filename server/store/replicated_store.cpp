@@ -72,7 +72,9 @@ applied_entry replicated_store::apply(const raft::entry& entry,
 client_request replicated_store::speculation::execute(const entry_stamp& entry, client_request write,
                                                       cluster::disk_level disk) {
   auto payload = cluster::decode_payload(write.command);
-  if (!payload || !payload->needs_trial) {
+  const bool has_commands = payload && (std::holds_alternative<cluster::run_command>(payload->operation) ||
+                                        std::holds_alternative<cluster::run_transaction>(payload->operation));
+  if (!has_commands) {
     const raft::entry logged{entry.term, entry.index, write, entry.time};
     heap_growth_ += store_.apply(logged, payload, {.needs_reply = false}).result.allocated_bytes;
     return write;
@@ -84,11 +86,16 @@ client_request replicated_store::speculation::execute(const entry_stamp& entry, 
     payload->operation =
         store_.keyspace_.evaluate(entry, payload->database, std::move(payload->operation), disk);
     heap_growth_ += static_cast<std::size_t>(std::max<std::int64_t>(heap_bytes() - before, 0));
+    // Under a savepoint, even a cheap write can copy much. It is then reverted but still logged, so no
+    // further write may be tried on this state.
+    if (!payload->needs_trial && std::holds_alternative<cluster::script_effects>(payload->operation))
+      heap_growth_ = SIZE_MAX / 2;
   } else {
     store_.keyspace_.advance_time(entry.time); // a skipped entry reclaims hash fields too
     payload->operation = script_error("ERR This entry is out of order in its session, and is skipped");
   }
-  payload->needs_trial = false;
+  if (!std::exchange(payload->needs_trial, false))
+    return write;
   payload->tolerated = cluster::disk_level::exhausted;
   return {std::move(write.id), cluster::encode_payload(*payload)};
 }

@@ -42,7 +42,7 @@ class write_classifier {
   cluster::write_class result() const {
     const bool is_cheap = commands_ <= max_cheap_commands && arguments_ <= max_cheap_arguments &&
                           stored_elements_ <= max_stored_elements;
-    return {runs_lua_ || (tolerated_ && !is_cheap), tolerated_.value_or(disk_level::low)};
+    return {runs_lua_ || (tolerated_ && !is_cheap), tolerated_.value_or(disk_level::full)};
   }
 
  private:

@@ -474,7 +474,7 @@ void server_router::background_step() {
   } else {
     context_.state.free_step();
   }
-  if (const auto finished_at = now(); std::exchange(has_had_requests_, false))
+  if (const auto finished_at = now(); std::exchange(has_had_requests_, false) && !snapshots.is_far_behind())
     rest_until_ = finished_at + rest_per_work * (finished_at - started_at);
 }
 
@@ -505,6 +505,7 @@ void server_router::update_snapshots() {
   if (auto discard = context_.state.snapshots().abandon_dropped_views()) {
     host_.log(log_level::info, "restarting the snapshot, because too much of its data has changed");
     send(actors_->log_store, std::move(*discard));
+    snapshots_.request();
   }
   if (snapshots_.advance())
     clients_.submit({{}, 0, cluster::change_settings{}}, now());

@@ -56,9 +56,9 @@ TEST_CASE("sessions: a forwarded write keeps its sequence number after a timeout
 
 TEST_CASE("sessions: a script is not sent to another leader after its client has timed out") {
   cluster::outbox outbox("s");
-  outbox.add(request(1, {"EVAL", "early", "0"}), {1s}, true);
+  outbox.add(request(1, {"EVAL", "early", "0"}), {1s}, {.needs_trial = true});
   outbox.add(request(2, {"INCR", "n"}), {1s});
-  outbox.add(request(3, {"EVAL", "late", "0"}), {3s}, true);
+  outbox.add(request(3, {"EVAL", "late", "0"}), {3s}, {.needs_trial = true});
   outbox.next_batch(large_window);
   outbox.take_timed_out({2s});
   const auto is_replaced = [&](std::size_t position) {

@@ -382,7 +382,8 @@ TEST_CASE("limits: the reply limit is local, and request limits are replicated a
   CHECK(execute(node_b, "GET k") == error);
   CHECK(execute(node_a, "MULTI\r\nSTRLEN k\r\nCOMMAND\r\nGET k\r\nEXEC")
             .ends_with("*3\r\n:2001\r\n" + error + error));
-  CHECK(execute(node_c, "GETDEL k").starts_with("$2001"));
+  CHECK(execute(node_c, "GETDEL k").starts_with("-ERR request exceeds max-reply-size"));
+  CHECK(execute(node_c, "DEL k") == ":1\r\n");
   execute(node_b, "TROUPE LIMITS max-request-memory 8kb");
   cluster.crash(node_c);
   cluster.start_all();

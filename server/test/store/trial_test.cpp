@@ -5,6 +5,8 @@
 #include "server/store/glob.hpp"
 #include "server/store/operations.hpp"
 #include "server/test/store/keyspace_fixture.hpp"
+#include "server/store/replicated_store.hpp"
+#include "protocol/raft/entry.hpp"
 
 #include <doctest/doctest.h>
 #include <fmt/format.h>
@@ -128,16 +130,45 @@ TEST_CASE("a write is cheap only if its arguments bound its cost") {
 
 TEST_CASE("a write whose reply would be too large has no effect") {
   check_rejected("max-reply-size",
-                 {"SPOP s 9", "LPOP l 9", "ZPOPMIN z 9", "XREADGROUP GROUP g c NOACK STREAMS x >",
+                 {"GETDEL k", "SET k w GET", "SPOP s 9", "LPOP l 9", "ZPOPMIN z 9", "XREADGROUP GROUP g c NOACK STREAMS x >",
                   "XCLAIM x g c 0 1 1 FORCE", eval_command("return {redis.call('getdel','k')}")});
   replicas nodes;
   nodes.apply(set_limit("max-reply-size", 1'024));
   CHECK(nodes.apply(multi({"LRANGE l 0 -1", "DEL l"})).starts_with("ERR request exceeds max-reply-size"));
-  CHECK(nodes.run("LLEN l") == "1");
+  CHECK(nodes.apply(multi({"GET k", "DEL k l"})).starts_with("ERR request exceeds max-reply-size"));
+  CHECK(nodes.apply(multi({"RENAME k m", "GETDEL m"})).starts_with("[OK ERR request exceeds max-reply-size"));
+  CHECK(nodes.run("EXISTS l m") == "2");
 }
 
-TEST_CASE("the reply to a cheap write is delivered, whatever its size") {
-  for (const auto* const line : {"LPOP l", "SPOP s", "ZPOPMIN z", "GETDEL k", "SET k w GET",
+TEST_CASE("a cheap write between two trials is metered too, and ends their batch instead of failing") {
+  store::replicated_store leader({replica_id{0}});
+  leader.set_gauges({store::counted_heap::bytes});
+  const auto request = [](cluster::operation op) {
+    return client_request{{}, cluster::encode_payload({{}, 0, std::move(op)})};
+  };
+  log_index index{0};
+  arguments lines;
+  const auto apply = [&](cluster::operation op) {
+    const raft::entry logged{{1}, ++index, request(std::move(op)), {}};
+    leader.apply(logged, cluster::decode_payload(logged), {});
+  };
+  for (int n = 0; n < 20; ++n) {
+    apply(cluster::run_command{to_command(fmt::format("SETRANGE a{} 99999 x", n))});
+    lines.insert(lines.end(), {fmt::format("RENAME a{0} b{0}", n), fmt::format("APPEND b{} x", n)});
+  }
+  apply(set_limit("max-request-memory", 300'000));
+  const auto write = request(multi(lines));
+  store::replicated_store::speculation batch(leader);
+  store::counted_heap::take_peak();
+  const auto before = store::counted_heap::bytes();
+  const bool is_unchanged = batch.execute({++index, {1}, {}}, write) == write;
+  CHECK(is_unchanged);
+  CHECK(store::counted_heap::take_peak() - before < 500'000);
+  CHECK(batch.heap_growth() > 1 << 30);
+}
+
+TEST_CASE("a cheap write delivers the element that it removes, whatever its size") {
+  for (const auto* const line : {"LPOP l", "SPOP s", "ZPOPMIN z",
                                  "XREADGROUP GROUP g c COUNT 1 NOACK STREAMS x >"}) {
     replicas nodes;
     nodes.apply(set_limit("max-reply-size", 1'024));
