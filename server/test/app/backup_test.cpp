@@ -204,11 +204,15 @@ TEST_CASE("recover: a FLUSHALL can be undone after compaction, by index and by t
 
 TEST_CASE("golden: a directory in an older format is refused untouched, and the way over is named") {
   const temp_directory home;
-  require_success(run_shell_command(fmt::format("tar xzf {}/format-10.tar.gz -C {}", TROUPE_GOLDEN, home.path())));
-  const auto digest = [&] { return run_shell_command(fmt::format("cd {} && sha256sum alpha/* backup/*", home.path())).output; };
+  require_success(
+      run_shell_command(fmt::format("tar xzf {}/format-10.tar.gz -C {}", TROUPE_GOLDEN, home.path())));
+  const auto digest = [&] {
+    return run_shell_command(fmt::format("cd {} && sha256sum alpha/* backup/*", home.path())).output;
+  };
   const auto before = digest();
   for (const auto* const name : {"alpha", "backup"})
-    check_failure(run_server_command(fmt::format("--port 0 --name alpha --data {}", home / name)), 2, "troupe-server import");
+    check_failure(run_server_command(fmt::format("--port 0 --name alpha --data {}", home / name)), 2,
+                  "troupe-server import");
   CHECK(digest() == before);
 }
 

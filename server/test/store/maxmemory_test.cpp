@@ -150,8 +150,9 @@ TEST_CASE_FIXTURE(limited_store, "a request that grows beyond the hard limit is 
   REQUIRE(grow("redis.call('setrange', 'first', 60000, 1)") == "nil");
   options.notifications = store::all_event_classes;
   const auto before = snapshot();
-  const auto result = submit(cluster::run_command{
-      to_command(std::vector<std::string>{"EVAL", "redis.call('del', 'k') redis.call('publish', 'c', 'm') redis.call('setrange', 'l', 60000, 1)", "0"})});
+  const auto result = submit(cluster::run_command{to_command(std::vector<std::string>{
+      "EVAL", "redis.call('del', 'k') redis.call('publish', 'c', 'm') redis.call('setrange', 'l', 60000, 1)",
+      "0"})});
   CHECK(format_reply(result.reply) == rolled_back);
   CHECK(result.events.empty());
   CHECK(run(multi({"DEL k", "SCRIPT LOAD --" + half})) == rolled_back);

@@ -1,12 +1,12 @@
 // The leader tries expensive writes, and what it logs has the same effect on every node.
 
+#include "protocol/raft/entry.hpp"
 #include "server/sim/command_generator.hpp"
 #include "server/store/commands.hpp"
 #include "server/store/glob.hpp"
 #include "server/store/operations.hpp"
-#include "server/test/store/keyspace_fixture.hpp"
 #include "server/store/replicated_store.hpp"
-#include "protocol/raft/entry.hpp"
+#include "server/test/store/keyspace_fixture.hpp"
 
 #include <doctest/doctest.h>
 #include <fmt/format.h>
@@ -129,9 +129,9 @@ TEST_CASE("a write is cheap only if its arguments bound its cost") {
 }
 
 TEST_CASE("a write whose reply would be too large has no effect") {
-  check_rejected("max-reply-size",
-                 {"GETDEL k", "SET k w GET", "SPOP s 9", "LPOP l 9", "ZPOPMIN z 9", "XREADGROUP GROUP g c NOACK STREAMS x >",
-                  "XCLAIM x g c 0 1 1 FORCE", eval_command("return {redis.call('getdel','k')}")});
+  check_rejected("max-reply-size", {"GETDEL k", "SET k w GET", "SPOP s 9", "LPOP l 9", "ZPOPMIN z 9",
+                                    "XREADGROUP GROUP g c NOACK STREAMS x >", "XCLAIM x g c 0 1 1 FORCE",
+                                    eval_command("return {redis.call('getdel','k')}")});
   replicas nodes;
   nodes.apply(set_limit("max-reply-size", 1'024));
   CHECK(nodes.apply(multi({"LRANGE l 0 -1", "DEL l"})).starts_with("ERR request exceeds max-reply-size"));
@@ -168,8 +168,8 @@ TEST_CASE("a cheap write between two trials is metered too, and ends their batch
 }
 
 TEST_CASE("a cheap write delivers the element that it removes, whatever its size") {
-  for (const auto* const line : {"LPOP l", "SPOP s", "ZPOPMIN z",
-                                 "XREADGROUP GROUP g c COUNT 1 NOACK STREAMS x >"}) {
+  for (const auto* const line :
+       {"LPOP l", "SPOP s", "ZPOPMIN z", "XREADGROUP GROUP g c COUNT 1 NOACK STREAMS x >"}) {
     replicas nodes;
     nodes.apply(set_limit("max-reply-size", 1'024));
     CHECK_MESSAGE(nodes.run(line).find(repeat("v", 2'000)) != std::string::npos, line);
