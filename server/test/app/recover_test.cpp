@@ -99,16 +99,30 @@ TEST_CASE("recover: a server that crashes between entries blames none") {
   CHECK(node.lines.back().find("applying") == std::string::npos);
 }
 
+TEST_CASE("recover: a write that crashes its trial never enters the log" * doctest::skip(is_sanitized)) {
+  const std::vector<std::string> wrapper{"/bin/sh", "-c", "ulimit -d 400000; exec \"$0\" \"$@\""};
+  server_process node;
+  node.start({}, wrapper);
+  redis_client client(node.port());
+  REQUIRE(client.call("TROUPE LIMITS max-request-memory 2gb") == "+OK");
+  CHECK(client.call("SETRANGE big 500000000 x").empty());
+  CHECK(node.wait() == "exited with status 2");
+  node.start({}, wrapper);
+  CHECK(redis_client(node.port()).call("EXISTS big") == ":0");
+}
+
 TEST_CASE("recover: the logged command rescues a server that an entry crashes at every start" *
           doctest::skip(is_sanitized)) {
   const std::string limit_memory = "ulimit -d 400000;";
   const std::vector<std::string> wrapper{"/bin/sh", "-c", limit_memory + "exec \"$0\" \"$@\""};
   server_process node, recovered;
-  node.start({}, wrapper);
+  node.start(); // the entry must pass its trial, so the node loses its memory only afterwards
   redis_client client(node.port());
   REQUIRE(client.call("TROUPE LIMITS max-request-memory 2gb") == "+OK");
   REQUIRE(client.call("SET kept yes") == "+OK");
-  CHECK(client.call("SETRANGE big 500000000 x").empty());
+  REQUIRE(client.call("SETRANGE big 500000000 x") == ":500000001");
+  stop(node);
+  node.start({}, wrapper);
   CHECK(node.wait() == "exited with status 2");
   const auto at = node.lines.back().find("crashed while applying");
   REQUIRE_MESSAGE(at != std::string::npos, node.lines.back());

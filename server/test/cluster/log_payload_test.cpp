@@ -55,6 +55,7 @@ TEST_CASE("payload: the encoding is stable") {
                         "\2\0\0\0\0\0\0\0"
                         "\0"
                         "\3"
+                        "\3"
                         "\1"
                         "\2\0\0\0\3\0\0\0DEL\1\0\0\0k"
                         "\0"
@@ -78,7 +79,7 @@ TEST_CASE("payload: every operation survives a round trip") {
     CHECK(encode_payload(*decoded) == bytes);
     CHECK(decode_header(bytes)->id.session == "session");
     CHECK(decode_header(bytes)->id.sequence == 9);
-    CHECK(bytes.total_bytes() - size_of(op) == 22); // marker, header and database
+    CHECK(bytes.total_bytes() - size_of(op) == 23); // marker, header and database
   }
 }
 

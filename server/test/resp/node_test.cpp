@@ -233,7 +233,7 @@ TEST_CASE_FIXTURE(node_fixture, "PUBLISH replies with this node's receivers, als
 }
 
 TEST_CASE_FIXTURE(node_fixture, "dropped messages disconnect only the subscribers that miss them") {
-  send(first, "SUBSCRIBE quiet");
+  send(first, "CONFIG SET max-request-memory 1gb;SUBSCRIBE quiet");
   send(second, "PSUBSCRIBE la?e");
   send(third, R"(EVAL "for i = 1, 700000 do redis.call('publish', 'loud', 'x') end )"
               R"(redis.call('publish', 'late', 'x') " 0)");
@@ -242,7 +242,7 @@ TEST_CASE_FIXTURE(node_fixture, "dropped messages disconnect only the subscriber
 }
 
 TEST_CASE_FIXTURE(node_fixture, "notifications of a disabled class do not count towards the limit") {
-  send(first, "CONFIG SET notify-keyspace-events Ex;SUBSCRIBE quiet");
+  send(first, "CONFIG SET notify-keyspace-events Ex max-request-memory 1gb;SUBSCRIBE quiet");
   CHECK(send(second, R"(EVAL "for i = 1, 700000 do redis.call('incr', 'k') end" 0)") == "nil");
   CHECK_FALSE(is_closed(first));
 }

@@ -30,8 +30,8 @@ struct loaded_cluster : server_fixture {
 
   /// Writes new keys until one is refused, and returns the error.
   std::string fill(replica_id node) {
-    for (int key = 0; key < 1'000; ++key)
-      if (auto reply = set(node, key); reply != "+OK\r\n")
+    for (; next_key < 1'000; ++next_key)
+      if (auto reply = set(node, next_key); reply != "+OK\r\n")
         return reply;
     return {};
   }
@@ -47,6 +47,7 @@ struct loaded_cluster : server_fixture {
   log_index snapshot_index(replica_id node) { return state(node).snapshots().last_snapshot().index; }
 
   random_source rng{1, 0};
+  int next_key = 0;
 };
 
 } // namespace
@@ -61,7 +62,8 @@ TEST_CASE("limits: on small disks, growth is refused, and reads, deletions and r
     cluster.crash(id);
   cluster.start_all();
   cluster.run_for(5s);
-  for (int round = 0; round < 5; ++round) { // a snapshot may have made a little room
+  for (int round = 0; round < 50 && cluster.info(node_b, "raft_write_limit_reason").empty();
+       ++round) { // a snapshot may have made a little room
     cluster.fill(node_a);
     cluster.run_for(2s);
   }
@@ -78,7 +80,7 @@ TEST_CASE("limits: a burst of writes that outruns the reports cannot fill the di
   for (const auto id : cluster.ids())
     cluster.shrink_disk(id, 8);
   cluster.run_for(2s);
-  for (int key = 0; key < 300; ++key)
+  for (int key = 0; key < 24; ++key) // one and a half times the space
     cluster.submit(cluster.ids()[static_cast<std::size_t>(key % 3)],
                    fmt::format("SET key{} {}", key, cluster.rng.hex_string(2'000)));
   cluster.run_for(3s);

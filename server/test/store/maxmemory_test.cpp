@@ -142,7 +142,7 @@ TEST_CASE_FIXTURE(limited_store, "scripts follow the rules of Redis above maxmem
 TEST_CASE_FIXTURE(limited_store, "a request that grows beyond the hard limit is rolled back whole") {
   run("SET k v");
   run(set_limit("max-request-memory", 100'000));
-  const std::string half(60'000, 'v');
+  const std::string comment(40'000, 'v');
   set_maxmemory(1'000);
   const auto grow = [&](const std::string& script) {
     return format_reply(execute({"EVAL", "#!lua flags=allow-oom\n" + script, "0"}));
@@ -155,9 +155,9 @@ TEST_CASE_FIXTURE(limited_store, "a request that grows beyond the hard limit is 
       "0"})});
   CHECK(format_reply(result.reply) == rolled_back);
   CHECK(result.events.empty());
-  CHECK(run(multi({"DEL k", "SCRIPT LOAD --" + half})) == rolled_back);
+  CHECK(run(multi({"DEL k", "SCRIPT LOAD --" + comment})) == rolled_back);
   CHECK(grow("redis.call('setrange', 'l', 60000, 1)") == rolled_back);
-  CHECK(run("SCRIPT LOAD --" + half) == rolled_back);
+  CHECK(run("SCRIPT LOAD --" + comment) == rolled_back);
   CHECK(snapshot() == before);
 }
 

@@ -124,9 +124,9 @@ TEST_CASE_FIXTURE(pacing_fixture, "replicated state: a slow disk limits the part
 
 TEST_CASE_FIXTURE(pacing_fixture, "replicated state: entries that allocate much wait for the snapshot") {
   entries_until_snapshot();
-  progress.record_applied({{1}, progress.applied() + 1, raft::no_op{}}, 10'000);
+  progress.record_applied({{1}, progress.applied() + 1, raft::no_op{}}, 5'000);
   CHECK_FALSE(progress.is_far_behind());
-  progress.record_applied({{1}, progress.applied() + 1, raft::no_op{}}, 10'000);
+  progress.record_applied({{1}, progress.applied() + 1, raft::no_op{}}, 5'000);
   CHECK(progress.is_far_behind());
   finish_snapshot();
   CHECK_FALSE(progress.is_far_behind());
@@ -135,17 +135,20 @@ TEST_CASE_FIXTURE(pacing_fixture, "replicated state: entries that allocate much 
 TEST_CASE_FIXTURE(pacing_fixture, "replicated state: a snapshot advances four times as fast as the log") {
   entries_until_snapshot();
   CHECK_FALSE(progress.is_part_overdue());
-  SUBCASE("from its start") {}
-  SUBCASE("even if it got ahead while the log was idle") {
-    for (int n = 0; n < 10; ++n)
-      write_part();
-  }
   const auto before = in_flight.size();
   apply();
   apply();
   while (progress.is_part_overdue())
     write_part();
   CHECK(in_flight.size() == before + 8);
+}
+
+TEST_CASE_FIXTURE(pacing_fixture, "replicated state: entries do not wait for a snapshot that is ahead") {
+  entries_until_snapshot();
+  for (int n = 0; n < 10; ++n)
+    write_part();
+  apply();
+  CHECK_FALSE(progress.is_part_overdue());
 }
 
 TEST_CASE_FIXTURE(pacing_fixture, "replicated state: a stored snapshot that a load has aborted is ignored") {
