@@ -93,8 +93,10 @@ class reference_store final : public replay::model {
                   const std::vector<replay::observation>& requests)
       : store_(initial_members), checksums_(checksums) {
     store_.set_script_host(script_host_);
+    // A blocking command is logged in the phase of its last attempt, which its request does not show.
     for (const auto& request : requests)
-      if (store::needs_trial(request_of(request).operation) && is_repeatable(request_of(request).operation))
+      if (store::needs_trial(request_of(request).operation) && !as_blocking(request_of(request).operation) &&
+          is_repeatable(request_of(request).operation))
         scripts_.emplace(request.id, &request);
   }
 
