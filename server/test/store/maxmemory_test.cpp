@@ -17,7 +17,10 @@ const std::string large(3'000, 'v');
 
 struct limited_store : keyspace_fixture {
   /// The hard limit is 2,000 bytes above `maxmemory`.
-  limited_store() { run(set_limit("max-request-memory", 2'000)); }
+  limited_store() {
+    state.set_gauges({}); // only the data counts, because any script needs more heap than that
+    run(set_limit("max-request-memory", 2'000));
+  }
 
   void set_maxmemory(std::uint64_t bytes) { REQUIRE(run(set_limit("maxmemory", bytes)) == "OK"); }
   std::uint64_t maxmemory() const { return state.state().limits.maxmemory; }
