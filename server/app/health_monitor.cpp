@@ -1,6 +1,6 @@
 #include "server/app/health_monitor.hpp"
 
-#include "server/resp/readiness.hpp"
+#include "server/resp/monitoring/readiness.hpp"
 #include "server/resp/server_state.hpp"
 
 #include <fmt/format.h>

@@ -3,7 +3,7 @@
 
 #include "server/app/credentials.hpp"
 #include "server/net/http_server.hpp"
-#include "server/resp/metrics.hpp"
+#include "server/resp/monitoring/metrics.hpp"
 #include "server/resp/node_status.hpp"
 
 #include <chrono>

@@ -3,7 +3,7 @@
 #include "actors/json/writer.hpp"
 #include "server/app/logging.hpp"
 #include "server/app/login_options.hpp"
-#include "server/resp/readiness.hpp"
+#include "server/resp/monitoring/readiness.hpp"
 #include "server/store/ascii.hpp"
 #include "server/store/numbers.hpp"
 

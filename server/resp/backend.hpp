@@ -2,10 +2,10 @@
 // The Redis protocol layer's side of its exchange with the router and the sockets.
 
 #include "server/cluster/client_messages.hpp"
+#include "server/resp/access/user_directory.hpp"
 #include "server/resp/client_sockets.hpp"
 #include "server/resp/requests.hpp"
 #include "server/resp/running_script.hpp"
-#include "server/resp/user_directory.hpp"
 
 #include <chrono>
 #include <utility>

@@ -1,7 +1,7 @@
 #pragma once
 // All client connections of a node: the state of the client network actor, without CAF.
 
-#include "server/resp/connection.hpp"
+#include "server/resp/connection/connection.hpp"
 
 #include <functional>
 #include <memory>

@@ -5,7 +5,7 @@
 #include "protocol/state_checksum.hpp"
 #include "server/cluster/disk_level.hpp"
 #include "server/cluster/status_report.hpp"
-#include "server/resp/topology.hpp"
+#include "server/resp/topology/topology.hpp"
 
 #include <array>
 #include <cstdint>

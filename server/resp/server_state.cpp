@@ -1,9 +1,9 @@
 #include "server/resp/server_state.hpp"
 
 #include "protocol/quote.hpp"
-#include "server/resp/connection.hpp"
+#include "server/resp/access/redaction.hpp"
+#include "server/resp/connection/connection.hpp"
 #include "server/resp/limits.hpp"
-#include "server/resp/redaction.hpp"
 #include "server/resp/text.hpp"
 
 #include <fmt/format.h>

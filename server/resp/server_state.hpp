@@ -1,15 +1,15 @@
 #pragma once
 // The state shared by all client connections (compare `struct redisServer` in Redis).
 
-#include "server/resp/acl_log.hpp"
+#include "server/resp/access/acl_log.hpp"
 #include "server/resp/backend.hpp"
-#include "server/resp/dispatch_table.hpp"
-#include "server/resp/peer_clients.hpp"
-#include "server/resp/pubsub.hpp"
-#include "server/resp/reply_queue.hpp"
+#include "server/resp/clients/peer_clients.hpp"
+#include "server/resp/connection/dispatch_table.hpp"
+#include "server/resp/connection/reply_queue.hpp"
+#include "server/resp/monitoring/slow_log.hpp"
+#include "server/resp/pubsub/pubsub.hpp"
 #include "server/resp/settings.hpp"
-#include "server/resp/slow_log.hpp"
-#include "server/resp/tracking.hpp"
+#include "server/resp/tracking/tracking.hpp"
 
 #include <array>
 #include <cstdint>

@@ -4,8 +4,8 @@
 
 #include "protocol/host_port.hpp"
 #include "server/cluster/setting.hpp"
-#include "server/resp/parser.hpp"
-#include "server/resp/topology.hpp"
+#include "server/resp/topology/topology.hpp"
+#include "server/resp/wire/parser.hpp"
 #include "server/store/meter.hpp"
 #include "server/store/rdb/format.hpp"
 #include "server/store/reply.hpp"

@@ -1,7 +1,7 @@
 // The random setup and requests of a server chaos run.
 
 #include "server/actors/server.hpp"
-#include "server/resp/dispatch_table.hpp"
+#include "server/resp/connection/dispatch_table.hpp"
 #include "server/sim/command_generator.hpp"
 #include "server/sim/server_chaos.hpp"
 #include "server/store/commands.hpp"

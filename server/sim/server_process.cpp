@@ -2,7 +2,7 @@
 
 #include "server/actors/router/server_state_machine.hpp"
 #include "server/disk/bootstrap.hpp"
-#include "server/resp/user_directory.hpp"
+#include "server/resp/access/user_directory.hpp"
 #include "server/sim/resp.hpp"
 #include "server/store/counted_heap.hpp"
 

@@ -135,7 +135,7 @@ add_dependencies(test_server_tools troupe-server-tools)
 
 add_subdirectory(fuzz)
 
-troupe_test_layer(troupe_store server/resp/parser.hpp)
+troupe_test_layer(troupe_store server/resp/wire/parser.hpp)
 troupe_test_layer(troupe_redis actors/runtime/caf.hpp)
 troupe_test_layer(troupe_server_actors server/net/stream.hpp)
 troupe_test_layer(troupe-server server/sim/settings.hpp)

@@ -5,7 +5,7 @@
 #include "server/actors/router/response_builder.hpp"
 #include "server/actors/router/router_context.hpp"
 #include "server/cluster/session.hpp"
-#include "server/resp/script_commands.hpp"
+#include "server/resp/commands/script_commands.hpp"
 
 #include <map>
 

@@ -1,6 +1,6 @@
 #include "server/actors/router/script_watchdog.hpp"
 
-#include "server/resp/info.hpp"
+#include "server/resp/monitoring/info.hpp"
 
 #include <fmt/format.h>
 

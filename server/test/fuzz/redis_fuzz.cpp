@@ -2,7 +2,7 @@
 // not depend on the chunking, and must be valid RESP even if the backend's replies are not.
 
 #include "protocol/overloaded.hpp"
-#include "server/resp/connection.hpp"
+#include "server/resp/connection/connection.hpp"
 #include "server/store/ascii.hpp"
 #include "server/store/commands.hpp"
 #include "test/fuzz/fuzz.hpp"

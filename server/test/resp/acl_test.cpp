@@ -1,6 +1,6 @@
 // ACL on one node: the rule language, enforcement, and the users in snapshots.
 
-#include "server/resp/redaction.hpp"
+#include "server/resp/access/redaction.hpp"
 #include "server/sim/command_generator.hpp"
 #include "server/store/acl/password.hpp"
 #include "server/store/acl/rules.hpp"

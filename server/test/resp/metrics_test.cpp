@@ -1,5 +1,5 @@
-#include "server/resp/metrics.hpp"
-#include "server/resp/readiness.hpp"
+#include "server/resp/monitoring/metrics.hpp"
+#include "server/resp/monitoring/readiness.hpp"
 #include "server/test/resp/redis_fixture.hpp"
 
 #include <doctest/doctest.h>

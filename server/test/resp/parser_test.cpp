@@ -1,5 +1,5 @@
 #include "server/resp/limits.hpp"
-#include "server/resp/parser.hpp"
+#include "server/resp/wire/parser.hpp"
 
 #include <doctest/doctest.h>
 

@@ -1,7 +1,7 @@
 #pragma once
 // The Redis protocol layer, with the test acting as sockets, router and clock.
 
-#include "server/resp/connection.hpp"
+#include "server/resp/connection/connection.hpp"
 
 #include <string>
 #include <string_view>

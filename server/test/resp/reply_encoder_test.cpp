@@ -1,5 +1,5 @@
 #include "server/resp/limits.hpp"
-#include "server/resp/reply_encoder.hpp"
+#include "server/resp/wire/reply_encoder.hpp"
 
 #include <doctest/doctest.h>
 

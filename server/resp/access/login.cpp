@@ -1,0 +1,53 @@
+#include "server/resp/access/login.hpp"
+
+#include "server/resp/server_state.hpp"
+#include "server/store/acl/password.hpp"
+
+namespace troupe::redis {
+
+login::login(const user_directory& users, const socket_opened& socket)
+    : users_(users), is_local_(is_loopback(socket.address)), has_certificate_(socket.has_certificate) {
+  reset();
+}
+
+bool login::accepts(const store::user_ptr& candidate, std::string_view password_hash) const {
+  if (!candidate || !candidate->is_enabled)
+    return false;
+  if (candidate->has_nopass)
+    return candidate->id != cluster::default_user_id || is_trusted();
+  return password_hash.empty() ? has_certificate_ : has_password(*candidate, password_hash);
+}
+
+void login::reset() {
+  user_ = users_.table()->default_user();
+  password_hash_.clear();
+  is_authenticated_ = accepts(user_, password_hash_);
+  confirmed_by_ = is_authenticated_ ? users_.next_barrier() : 0;
+}
+
+bool login::authenticate(std::string_view name, std::string_view password,
+                         user_directory::barrier_id barrier) {
+  auto hash = store::hash_password(password); // also for an unknown user, which the time must not reveal
+  const auto& candidate = users_.table()->find(name);
+  if (!accepts(candidate, hash))
+    return false;
+  user_ = candidate;
+  password_hash_ = std::move(hash);
+  is_authenticated_ = true;
+  confirmed_by_ = barrier;
+  return true;
+}
+
+bool login::refresh() {
+  if (!is_authenticated_) {
+    reset();
+    return true;
+  }
+  const auto& table = *users_.table();
+  const auto& current = is_confirmed() ? table.find(user_->id) : table.find(user_->name);
+  is_authenticated_ = is_confirmed() ? current != nullptr : accepts(current, password_hash_);
+  user_ = is_authenticated_ ? current : table.default_user();
+  return is_authenticated_;
+}
+
+} // namespace troupe::redis

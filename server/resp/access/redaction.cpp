@@ -1,0 +1,98 @@
+#include "server/resp/access/redaction.hpp"
+
+#include "server/resp/server_state.hpp"
+#include "server/resp/text.hpp"
+#include "server/store/acl/password.hpp"
+#include "server/store/acl/rules.hpp"
+#include "server/store/ascii.hpp"
+#include "server/store/commands.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace troupe::redis {
+
+namespace {
+
+bool is_secret_argument(arg_span args, std::size_t position) {
+  const auto follows = [&](std::size_t distance, std::string_view word) {
+    return position > distance && equals_ignore_case(args[position - distance], word);
+  };
+  if (equals_ignore_case(args[0], "AUTH"))
+    return position >= 1;
+  if (equals_ignore_case(args[0], "HELLO"))
+    return follows(1, "AUTH") || follows(2, "AUTH");
+  if (equals_ignore_case(args[0], "CONFIG"))
+    return follows(1, "requirepass") || follows(1, "masterauth") || follows(1, "primaryauth");
+  return equals_ignore_case(args[0], "ACL") && position >= 2;
+}
+
+std::string_view validate_command_rule(const store::command_rule& rule, dispatch_table& commands) {
+  const auto* const command = commands.find(rule.command);
+  if (command == nullptr)
+    return store::unknown_command_rule;
+  std::string_view rest = rule.first_argument;
+  const auto first = store::take_until(rest, '|');
+  if (command->subcommands.empty()) // a first argument can only be allowed
+    return first.empty() == rule.first_argument.empty() && rest.empty() && (rule.allows || first.empty())
+               ? ""
+               : store::unknown_command_rule;
+  if (!rule.first_argument.empty() && first != "help" &&
+      commands.find(fmt::format("{}|{}", rule.command, first)) == nullptr)
+    return store::unknown_command_rule;
+  if (!rest.empty())
+    return rule.allows ? "Allowing first-arg of a subcommand is not supported" : store::unknown_command_rule;
+  return {};
+}
+
+/// Only the store knows whether a password to remove exists, so the check adds it instead.
+std::string validate_rules(server_state& server, std::vector<std::string> rules) {
+  for (auto& rule : rules)
+    if (rule.starts_with('!') && store::is_password_hash(rule.substr(1)))
+      rule[0] = '#';
+  store::acl_user scratch;
+  return apply_rules(
+      scratch, std::vector<std::string_view>(rules.begin(), rules.end()),
+      [&](const store::command_rule& rule) { return validate_command_rule(rule, server.commands()); });
+}
+
+} // namespace
+
+troupe::command redact(arg_span args) {
+  std::vector<std::string_view> shown(args.begin(), args.end());
+  for (std::size_t n = 1; n < args.size(); ++n)
+    if (is_secret_argument(args, n))
+      shown[n] = "(redacted)";
+  return troupe::command(shown);
+}
+
+hashed_setuser hash_passwords(server_state& server, arg_span args) {
+  const auto name = args[2];
+  if (auto error = store::validate_user_name(name); !error.empty())
+    return {.error = std::move(error)};
+  if (name.starts_with('>'))
+    return {.error = "ERR The username is missing: it must precede the rules"};
+  if (args.size() > store::max_user_bytes / 2) // bounds the hashing
+    return {.error = fmt::format("ERR The rules of a user exceed {} bytes", store::max_user_bytes)};
+  std::vector<std::string> rules;
+  for (const auto rule : args.subspan(3))
+    rules.push_back(rule.starts_with('>')   ? '#' + store::hash_password(rule.substr(1))
+                    : rule.starts_with('<') ? '!' + store::hash_password(rule.substr(1))
+                                            : std::string(rule));
+  // The node's password ends with `nopass`. To keep `>new` from revoking it, the user gets it first.
+  const auto node_password = server.node().users().node_password_in_effect();
+  const auto is_password = [](const std::string& rule) {
+    return rule.starts_with('#') || rule.starts_with('!');
+  };
+  if (name == store::user_table::default_name && !node_password.empty() &&
+      std::ranges::any_of(rules, is_password))
+    rules.insert(rules.begin(), fmt::format("#{}", node_password));
+  if (auto error = validate_rules(server, rules); !error.empty())
+    return {.error = std::move(error)};
+  std::vector<std::string_view> hashed(args.begin(), args.begin() + 3);
+  hashed.insert(hashed.end(), rules.begin(), rules.end());
+  return {.command = troupe::command(hashed)};
+}
+
+} // namespace troupe::redis

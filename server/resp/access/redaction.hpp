@@ -1,0 +1,22 @@
+#pragma once
+// Keeps passwords from leaving the connection that sent them.
+
+#include "protocol/command.hpp"
+#include "server/resp/connection/dispatch_table.hpp"
+
+namespace troupe::redis {
+
+/// The arguments for MONITOR and SLOWLOG, with `(redacted)` in place of user names and passwords. Needed for
+/// the commands with the flag `sensitive`.
+troupe::command redact(arg_span args);
+
+struct hashed_setuser {
+  troupe::command command{};
+  std::string error{}; ///< for the client; empty on success
+};
+
+/// Turns ACL SETUSER into the form for the log, in which `>password` is `#hash` and `<password` is `!hash`.
+/// Rejects invalid rules, which might be mistyped passwords, and commands that this node does not know.
+hashed_setuser hash_passwords(server_state& server, arg_span args);
+
+} // namespace troupe::redis

@@ -1,0 +1,175 @@
+// The CLIENT subcommands that concern the clients of all nodes.
+
+#include "server/resp/clients/client_operations.hpp"
+#include "server/resp/connection/connection.hpp"
+#include "server/resp/text.hpp"
+#include "server/store/numbers.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace troupe::redis {
+
+namespace client_admin_handlers {
+namespace {
+
+// ---- filters
+
+std::optional<cluster::client_type> parse_type(std::string_view name) {
+  if (equals_ignore_case(name, "normal"))
+    return cluster::client_type::normal;
+  if (equals_ignore_case(name, "pubsub"))
+    return cluster::client_type::pubsub;
+  for (const auto* known : {"master", "primary", "replica", "slave"})
+    if (equals_ignore_case(name, known))
+      return cluster::client_type::replication;
+  return std::nullopt;
+}
+
+/// Adds `option value` to the filter. Returns an error, or an empty string.
+std::string parse_condition(local_context& ctx, std::string_view option, std::string_view value,
+                            cluster::client_filter& filter) {
+  const auto number = store::parse_integer(value);
+  if (equals_ignore_case(option, "ID")) {
+    if (!number || *number < 1)
+      return "ERR client-id should be greater than 0";
+    filter.ids = {static_cast<client_id>(*number)};
+  } else if (equals_ignore_case(option, "MAXAGE")) {
+    if (!number || *number < 1)
+      return number ? "ERR maxage should be greater than 0" : "ERR maxage is not an integer or out of range";
+    filter.min_age_s = *number;
+  } else if (equals_ignore_case(option, "ADDR")) {
+    filter.address = value;
+  } else if (equals_ignore_case(option, "LADDR")) {
+    filter.local_address = value;
+  } else if (equals_ignore_case(option, "TYPE")) {
+    if (filter.type = parse_type(value); !filter.type)
+      return fmt::format("ERR Unknown client type '{}'", value);
+  } else if (equals_ignore_case(option, "USER")) {
+    if (!ctx.server.node().users().table()->find(value))
+      return fmt::format("ERR No such user '{}'", value);
+    filter.user = value;
+  } else if (equals_ignore_case(option, "SKIPME") &&
+             (equals_ignore_case(value, "yes") || equals_ignore_case(value, "no"))) {
+    filter.skipped_id = equals_ignore_case(value, "yes") ? ctx.client.id() : 0;
+  } else {
+    return "ERR syntax error";
+  }
+  return {};
+}
+
+std::string parse_conditions(local_context& ctx, arg_span args, cluster::client_filter& filter) {
+  for (; args.size() >= 2; args = args.subspan(2))
+    if (auto error = parse_condition(ctx, args[0], args[1], filter); !error.empty())
+      return error;
+  return args.empty() ? "" : "ERR syntax error";
+}
+
+std::string parse_ids(arg_span args, cluster::client_filter& filter) {
+  for (const auto arg : args) {
+    const auto id = store::parse_integer(arg);
+    if (!id)
+      return "ERR Invalid client ID";
+    filter.ids.push_back(static_cast<client_id>(*id));
+  }
+  return {};
+}
+
+// ---- replies
+
+void reply_ok(store::reply& out, const cluster::client_result&) { out.ok(); }
+
+void reply_count(store::reply& out, const cluster::client_result& result) {
+  out.integer(static_cast<std::int64_t>(result.count));
+}
+
+void reply_ok_if_found(store::reply& out, const cluster::client_result& result) {
+  return result.count > 0 ? out.ok() : out.error("ERR No such client");
+}
+
+/// Sorted by id, so that all nodes give the same list, in about the order of connection.
+void reply_lines(store::reply& out, const cluster::client_result& result) {
+  if (result.lines.size() < result.count)
+    return out.error("ERR The client list of one node exceeds 32 MB: use a filter");
+  std::vector<std::pair<client_id, std::string_view>> sorted;
+  for (const auto& line : result.lines)
+    sorted.emplace_back(line.id, line.text);
+  std::ranges::sort(sorted);
+  std::string text;
+  for (const auto& [id, line] : sorted)
+    text += line;
+  out.verbatim(text);
+}
+
+// ---- commands
+
+void list(local_context& ctx) {
+  const auto args = ctx.args.subspan(2);
+  cluster::list_clients request;
+  const auto error = args.size() > 1 && equals_ignore_case(args[0], "ID")
+                         ? parse_ids(args.subspan(1), request.filter)
+                         : parse_conditions(ctx, args, request.filter);
+  if (!error.empty())
+    return ctx.reply.error(error);
+  run_on_all_nodes(ctx, std::move(request), reply_lines);
+}
+
+void kill(local_context& ctx) {
+  const auto args = ctx.args.subspan(2);
+  if (args.size() == 1) // the syntax before Redis 2.8
+    return run_on_all_nodes(ctx, cluster::kill_clients{{.address = std::string(args[0])}}, reply_ok_if_found);
+  cluster::kill_clients request{{.skipped_id = ctx.client.id()}};
+  if (const auto error = parse_conditions(ctx, args, request.filter); !error.empty())
+    return ctx.reply.error(error);
+  run_on_all_nodes(ctx, std::move(request), reply_count);
+}
+
+void unblock(local_context& ctx) {
+  const bool is_error = ctx.args.size() == 4 && equals_ignore_case(ctx.args[3], "ERROR");
+  if (ctx.args.size() > 4 ||
+      (ctx.args.size() == 4 && !is_error && !equals_ignore_case(ctx.args[3], "TIMEOUT")))
+    return ctx.reply.error("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR");
+  const auto id = store::parse_integer(ctx.args[2]);
+  if (!id)
+    return ctx.reply.error("ERR value is not an integer or out of range");
+  run_on_all_nodes(ctx, cluster::unblock_client{static_cast<client_id>(*id), is_error}, reply_count);
+}
+
+void pause(local_context& ctx) {
+  const bool writes_only = ctx.args.size() == 4 && equals_ignore_case(ctx.args[3], "WRITE");
+  if (ctx.args.size() > 4 ||
+      (ctx.args.size() == 4 && !writes_only && !equals_ignore_case(ctx.args[3], "ALL")))
+    return ctx.reply.error("ERR CLIENT PAUSE mode must be WRITE or ALL");
+  const auto ms = store::parse_integer(ctx.args[2]);
+  if (!ms || *ms > max_pause_ms)
+    return ctx.reply.error("ERR timeout is not an integer or out of range");
+  if (*ms < 0)
+    return ctx.reply.error("ERR timeout is negative");
+  run_on_all_nodes(ctx, cluster::pause_clients{*ms, writes_only}, reply_ok);
+}
+
+void unpause(local_context& ctx) { run_on_all_nodes(ctx, cluster::unpause_clients{}, reply_ok); }
+
+using enum store::command_flag;
+using store::no_keys;
+
+constexpr store::command_info table[] = {
+    {"CLIENT KILL", -3, kill, admin | noscript | loading | stale, no_keys, "connection",
+     "ip:port | option value [option value ...]", "Closes connections."},
+    {"CLIENT LIST", -2, list, admin | noscript | loading | stale, no_keys, "connection",
+     "[TYPE type | ID client-id [client-id ...]]", "Lists open connections."},
+    {"CLIENT PAUSE", -3, pause, admin | noscript | loading | stale, no_keys, "connection",
+     "timeout [WRITE | ALL]", "Suspends all data commands, or only writes, for the given milliseconds."},
+    {"CLIENT UNBLOCK", -3, unblock, admin | noscript | loading | stale, no_keys, "connection",
+     "client-id [TIMEOUT | ERROR]", "Unblocks a client that is in a blocking command."},
+    {"CLIENT UNPAUSE", 2, unpause, admin | noscript | loading | stale, no_keys, "connection", "",
+     "Resumes paused clients."},
+};
+
+} // namespace
+} // namespace client_admin_handlers
+
+std::span<const store::command_info> client_admin_commands() { return client_admin_handlers::table; }
+
+} // namespace troupe::redis

@@ -1,0 +1,24 @@
+#pragma once
+// What CLIENT LIST, KILL, UNBLOCK, PAUSE and UNPAUSE do on each node.
+
+#include "server/resp/connection/dispatch_table.hpp"
+#include "server/resp/connection/partial_reply.hpp"
+
+namespace troupe::redis {
+
+/// The longest CLIENT PAUSE, which keeps its deadline from overflowing.
+inline constexpr std::int64_t max_pause_ms = std::int64_t{1} << 50;
+
+/// Runs the operation on this node's clients.
+/// @param caller  null if it is a client of another node
+cluster::client_result run_client_operation(server_state& server, const cluster::client_operation& operation,
+                                            connection* caller);
+
+/// Runs the operation here and on all responsive peers. The client's next command waits for the reply.
+/// @param format  may be called later, while the client still exists
+void run_on_all_nodes(local_context& ctx, cluster::client_operation operation, result_formatter format);
+
+/// The line of CLIENT LIST and CLIENT INFO.
+std::string describe_client(const server_state& server, const connection& client);
+
+} // namespace troupe::redis

@@ -1,0 +1,178 @@
+// Connection commands: PING, AUTH, HELLO, SELECT and others.
+
+#include "server/resp/connection/connection.hpp"
+#include "server/resp/text.hpp"
+#include "server/resp/version.hpp"
+#include "server/store/numbers.hpp"
+
+#include <fmt/format.h>
+
+namespace troupe::redis {
+
+namespace connection_handlers {
+namespace {
+
+void ping(local_context& ctx) {
+  if (ctx.args.size() > 2)
+    return ctx.reply.error("ERR wrong number of arguments for 'ping' command");
+  if (ctx.client.is_subscriber_mode()) { // subscribers expect the format of a message
+    ctx.reply.array(2);
+    ctx.reply.bulk("pong");
+    return ctx.reply.bulk(ctx.args.size() == 2 ? ctx.args[1] : "");
+  }
+  if (ctx.args.size() == 2)
+    return ctx.reply.bulk(ctx.args[1]);
+  ctx.reply.simple("PONG");
+}
+
+void echo(local_context& ctx) { ctx.reply.bulk(ctx.args[1]); }
+
+void quit(local_context& ctx) {
+  ctx.reply.ok();
+  ctx.client.close_after_reply();
+}
+
+void select(local_context& ctx) {
+  const auto index = store::parse_integer(ctx.args[1]);
+  if (!index)
+    return ctx.reply.error("ERR value is not an integer or out of range");
+  if (*index < INT32_MIN || *index > INT32_MAX)
+    return ctx.reply.error("ERR value is out of range, value must between -2147483648 and 2147483647");
+  const auto database = parse_database(ctx.args[1]);
+  if (!database)
+    return ctx.reply.error("ERR DB index is out of range");
+  ctx.client.session().database = *database;
+  ctx.reply.ok();
+}
+
+// ---- authentication
+
+/// Replies with an error if it returns false.
+bool authenticate(local_context& ctx, std::string_view user, std::string_view password) {
+  const auto error = ctx.client.authenticate(user, password);
+  if (!error.empty())
+    ctx.reply.error(error);
+  return error.empty();
+}
+
+void auth(local_context& ctx) {
+  if (ctx.args.size() > 3)
+    return ctx.reply.error("ERR syntax error");
+  if (ctx.args.size() == 2 && ctx.server.node().users().table()->default_user()->has_nopass)
+    return ctx.reply.error("ERR AUTH <password> called without any password configured for the default user. "
+                           "Are you sure your configuration is correct?");
+  if (authenticate(ctx, ctx.args.size() == 3 ? ctx.args[1] : "default", ctx.args.back()))
+    ctx.reply.ok();
+}
+
+void add_hello_reply(local_context& ctx) {
+  const auto& config = ctx.server.settings();
+  const bool has_role = config.service == service::data;
+  ctx.reply.map(has_role ? 7 : 6);
+  ctx.reply.bulk("server");
+  ctx.reply.bulk("redis");
+  ctx.reply.bulk("version");
+  ctx.reply.bulk(redis_version);
+  ctx.reply.bulk("proto");
+  ctx.reply.integer(static_cast<int>(ctx.client.session().protocol));
+  ctx.reply.bulk("id");
+  ctx.reply.integer(static_cast<std::int64_t>(ctx.client.id()));
+  ctx.reply.bulk("mode");
+  ctx.reply.bulk(server_mode(config.service, config.topology));
+  if (has_role) {
+    ctx.reply.bulk("role");
+    ctx.reply.bulk(view_topology(ctx).is_primary() ? "master" : "replica");
+  }
+  ctx.reply.bulk("modules");
+  ctx.reply.array(0);
+}
+
+/// `HELLO [2 | 3 [AUTH user password] [SETNAME name]]`. The name and protocol change only on success.
+void hello(local_context& ctx) {
+  const auto args = ctx.args;
+  auto& session = ctx.client.session();
+  auto protocol = session.protocol;
+  if (args.size() > 1) {
+    const auto version = store::parse_integer(args[1]);
+    if (!version)
+      return ctx.reply.error("ERR Protocol version is not an integer or out of range");
+    if (*version != 2 && *version != 3)
+      return ctx.reply.error("NOPROTO unsupported protocol version");
+    protocol = static_cast<redis::protocol>(*version);
+  }
+  std::optional<std::string_view> name;
+  arg_span credentials;
+  for (std::size_t n = 2; n < args.size();) {
+    const auto left = args.size() - n - 1;
+    if (equals_ignore_case(args[n], "AUTH") && left >= 2) {
+      credentials = args.subspan(n + 1, 2);
+      n += 3;
+    } else if (equals_ignore_case(args[n], "SETNAME") && left >= 1) {
+      name = args[n + 1];
+      if (!is_valid_name(*name))
+        return ctx.reply.error(invalid_name_error);
+      n += 2;
+    } else {
+      return ctx.reply.error(fmt::format("ERR Syntax error in HELLO option '{}'", args[n]));
+    }
+  }
+  if (!credentials.empty() && !authenticate(ctx, credentials[0], credentials[1]))
+    return;
+  if (!ctx.client.login().is_authenticated())
+    return ctx.reply.error("NOAUTH HELLO must be called with the client already authenticated, otherwise the "
+                           "HELLO AUTH <user> <pass> option can be used to authenticate the client and "
+                           "select the RESP protocol version at the same time");
+  if (name)
+    session.name = *name;
+  session.protocol = protocol;
+  add_hello_reply(ctx);
+}
+
+void reset(local_context& ctx) {
+  ctx.client.transaction().close();
+  ctx.server.remove_monitor(ctx.client);
+  ctx.server.tracking().disable(ctx.client);
+  ctx.server.channels().unsubscribe(ctx.client);
+  session fresh;
+  fresh.library = std::move(ctx.client.session().library); // the library has not changed
+  fresh.library_version = std::move(ctx.client.session().library_version);
+  ctx.client.session() = std::move(fresh);
+  ctx.client.reset_login();
+  ctx.reply.simple("RESET");
+}
+
+using enum store::command_flag;
+using store::no_keys;
+
+constexpr store::command_info table[] = {
+    {"AUTH", -2, auth, noscript | loading | stale | fast | no_auth | allow_busy | sensitive, no_keys,
+     "connection", "[username] password", "Authenticates the connection."},
+    {"ECHO", 2, echo, loading | stale | fast, no_keys, "connection", "message", "Returns the given string."},
+    {"HELLO", -1, hello, noscript | loading | stale | fast | no_auth | allow_busy | sensitive, no_keys,
+     "connection", "[protover [AUTH username password] [SETNAME clientname]]",
+     "Selects the protocol version and returns server information."},
+    {"PING", -1, ping, fast | allow_subscriber, no_keys, "connection", "[message]",
+     "Returns PONG, or the message."},
+    {"QUIT", -1, quit,
+     noscript | loading | stale | fast | no_auth | allow_busy | not_queued | allow_subscriber, no_keys,
+     "connection", "", "Closes the connection."},
+    {"RESET", 1, reset,
+     noscript | loading | stale | fast | no_auth | allow_busy | not_queued | allow_subscriber, no_keys,
+     "connection", "", "Resets the connection."},
+    {"SELECT", 2, select, loading | stale | fast | selects_database, no_keys, "connection", "index",
+     "Changes the selected database."},
+};
+
+} // namespace
+} // namespace connection_handlers
+
+std::optional<int> parse_database(std::string_view index) {
+  const auto parsed = store::parse_integer(index);
+  if (!parsed || *parsed < 0 || *parsed >= static_cast<std::int64_t>(database_count))
+    return std::nullopt;
+  return static_cast<int>(*parsed);
+}
+
+std::span<const store::command_info> connection_commands() { return connection_handlers::table; }
+
+} // namespace troupe::redis

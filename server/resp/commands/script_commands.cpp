@@ -1,0 +1,89 @@
+// The scripting commands that must work while the router runs a script. The others are in the store.
+
+#include "server/resp/commands/script_commands.hpp"
+
+#include "server/resp/connection/connection.hpp"
+
+#include <fmt/format.h>
+
+namespace troupe::redis {
+
+using cluster::kill_result;
+using cluster::script_kind;
+
+std::string busy_error(script_kind running) {
+  return fmt::format("BUSY Redis is busy running a script. You can only call {} KILL.",
+                     running == script_kind::function ? "FUNCTION" : "SCRIPT");
+}
+
+std::string kill_reply(script_kind requested, kill_result result) {
+  if (result == kill_result::killed)
+    return "+OK\r\n";
+  if (result == kill_result::not_busy)
+    return "-NOTBUSY No scripts in execution right now.\r\n";
+  const auto running = requested == script_kind::function ? script_kind::script : script_kind::function;
+  return fmt::format("-{}\r\n", busy_error(running));
+}
+
+namespace script_handlers {
+namespace {
+
+/// Tries this node first, which runs its clients' read-only scripts, and then the leader.
+template <script_kind kind>
+void kill(local_context& ctx) {
+  const auto result = ctx.server.node().script().kill(kind);
+  if (result != kill_result::not_busy || ctx.is_in_transaction)
+    return ctx.reply.append_raw(kill_reply(kind, result));
+  ctx.server.node().submit(kill_request{ctx.client.defer_reply(), kind});
+}
+
+void reply_running_function(local_context& ctx, const actors::running_script::description& function) {
+  const auto elapsed = ctx.server.now() - function.started_at.since_start;
+  ctx.reply.map(3);
+  ctx.reply.bulk("name");
+  ctx.reply.bulk(function.command[1]);
+  ctx.reply.bulk("command");
+  ctx.reply.array(function.command.size());
+  for (const auto arg : function.command.args())
+    ctx.reply.bulk(arg);
+  ctx.reply.bulk("duration_ms");
+  ctx.reply.integer(elapsed / std::chrono::milliseconds(1));
+}
+
+void function_stats(local_context& ctx) {
+  if (ctx.server.busy_script() == script_kind::script)
+    return ctx.reply.error(busy_error(script_kind::script));
+  const auto running = ctx.server.node().script().get();
+  ctx.reply.map(2);
+  ctx.reply.bulk("running_script");
+  running && running->kind == script_kind::function ? reply_running_function(ctx, *running)
+                                                    : ctx.reply.null();
+  ctx.reply.bulk("engines");
+  ctx.reply.map(1);
+  ctx.reply.bulk("LUA");
+  ctx.reply.map(2);
+  ctx.reply.bulk("libraries_count");
+  ctx.reply.integer(static_cast<std::int64_t>(ctx.server.node().get_stats().libraries));
+  ctx.reply.bulk("functions_count");
+  ctx.reply.integer(static_cast<std::int64_t>(ctx.server.node().get_stats().functions));
+}
+
+using enum store::command_flag;
+using store::no_keys;
+
+constexpr store::command_info table[] = {
+    {"FUNCTION KILL", 2, kill<script_kind::function>, noscript | allow_busy, no_keys, "scripting", "",
+     "Aborts the running function, and reverts its writes."},
+    {"FUNCTION STATS", 2, function_stats, noscript | allow_busy | barrier | needs_status, no_keys,
+     "scripting", "",
+     "Describes the function that this node is running, and counts libraries and functions."},
+    {"SCRIPT KILL", 2, kill<script_kind::script>, noscript | allow_busy, no_keys, "scripting", "",
+     "Aborts the running script, and reverts its writes."},
+};
+
+} // namespace
+} // namespace script_handlers
+
+std::span<const store::command_info> script_commands() { return script_handlers::table; }
+
+} // namespace troupe::redis

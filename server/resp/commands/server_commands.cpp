@@ -1,0 +1,252 @@
+// Server management commands: INFO, SLOWLOG, MEMORY and others.
+
+#include "server/resp/connection/connection.hpp"
+#include "server/resp/monitoring/info.hpp"
+#include "server/resp/text.hpp"
+#include "server/store/commands.hpp"
+#include "server/store/numbers.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace troupe::redis {
+
+namespace server_handlers {
+namespace {
+
+std::int64_t seconds(unix_micros timestamp) {
+  return std::chrono::duration_cast<std::chrono::seconds>(timestamp).count();
+}
+
+void info(local_context& ctx) { ctx.reply.verbatim(format_info(ctx.server, ctx.args.subspan(1))); }
+
+void time(local_context& ctx) {
+  const auto now = ctx.server.unix_time();
+  ctx.reply.array(2);
+  ctx.reply.bulk(std::to_string(seconds(now)));
+  ctx.reply.bulk(std::to_string((now - std::chrono::seconds(seconds(now))).count()));
+}
+
+// ---- SLOWLOG, LATENCY and MONITOR
+
+void slowlog_get(local_context& ctx) {
+  constexpr std::int64_t default_count = 10;
+  const auto count = ctx.args.size() > 2 ? store::parse_integer(ctx.args[2]) : default_count;
+  if (!count || *count < -1)
+    return ctx.reply.error("ERR count should be greater than or equal to -1");
+  const auto& entries = ctx.server.slow_log().entries;
+  const auto size =
+      *count == -1 ? entries.size() : std::min(entries.size(), static_cast<std::size_t>(*count));
+  ctx.reply.array(size);
+  for (std::size_t n = 0; n < size; ++n) {
+    const auto& entry = entries[n];
+    constexpr std::size_t fields = 6;
+    ctx.reply.array(fields);
+    ctx.reply.integer(static_cast<std::int64_t>(entry.id));
+    ctx.reply.integer(seconds(entry.timestamp));
+    ctx.reply.integer(entry.latency.count());
+    ctx.reply.array(entry.args.size());
+    for (const auto& arg : entry.args)
+      ctx.reply.bulk(arg);
+    ctx.reply.bulk(entry.client_address);
+    ctx.reply.bulk(entry.client_name);
+  }
+}
+
+void slowlog_len(local_context& ctx) {
+  ctx.reply.integer(static_cast<std::int64_t>(ctx.server.slow_log().entries.size()));
+}
+
+void slowlog_reset(local_context& ctx) {
+  ctx.server.slow_log().entries.clear();
+  ctx.reply.ok();
+}
+
+/// The calls of a command, and the cumulative count of those below each power of two, in microseconds.
+void add_latency_histogram(store::reply& reply, const histogram& latency) {
+  std::vector<std::pair<unsigned, std::uint64_t>> buckets;
+  for (unsigned exponent = 0; exponent <= histogram::max_exponent; ++exponent)
+    if (const auto count = latency.count_below(exponent);
+        count > (buckets.empty() ? 0 : buckets.back().second))
+      buckets.emplace_back(exponent, count);
+  reply.map(2);
+  reply.bulk("calls");
+  reply.integer(static_cast<std::int64_t>(latency.count()));
+  reply.bulk("histogram_usec");
+  reply.map(buckets.size());
+  for (const auto& [exponent, count] : buckets) {
+    reply.integer(std::int64_t{1} << exponent);
+    reply.integer(static_cast<std::int64_t>(count));
+  }
+}
+
+void latency_histogram(local_context& ctx) {
+  const auto names = ctx.args.subspan(2);
+  auto commands = ctx.server.commands().all();
+  std::erase_if(commands, [&](const registered_command* command) {
+    const auto name = store::display_name(command->info());
+    const auto is_match = [&](std::string_view requested) { // a container stands for its subcommands
+      return equals_ignore_case(requested, name) ||
+             equals_ignore_case(requested, name.substr(0, name.find('|')));
+    };
+    return command->statistics.latency.count() == 0 ||
+           (!names.empty() && std::ranges::none_of(names, is_match));
+  });
+  ctx.reply.map(commands.size());
+  for (const auto* const command : commands) {
+    ctx.reply.bulk(store::display_name(command->info()));
+    add_latency_histogram(ctx.reply, command->statistics.latency);
+  }
+}
+
+void monitor(local_context& ctx) {
+  ctx.server.add_monitor(ctx.client);
+  ctx.reply.ok();
+}
+
+// ---- MEMORY (the store implements MEMORY USAGE)
+
+void memory_stats(local_context& ctx) {
+  const auto stats = ctx.server.node().get_stats();
+  std::uint64_t keys = 0;
+  for (const auto& database : stats.keyspace)
+    keys += database.keys;
+  const std::pair<std::string_view, std::uint64_t> fields[] = {
+      {"peak.allocated", stats.peak_memory},
+      {"total.allocated", stats.used_memory},
+      {"keys.count", keys},
+      {"keys.bytes-per-key", stats.used_memory / std::max<std::uint64_t>(keys, 1)},
+      {"allocator.resident", stats.resident_memory},
+  };
+  ctx.reply.map(std::size(fields));
+  for (const auto& [name, value] : fields) {
+    ctx.reply.bulk(name);
+    ctx.reply.integer(static_cast<std::int64_t>(value));
+  }
+}
+
+void memory_doctor(local_context& ctx) {
+  const auto used = ctx.server.node().get_stats().used_memory;
+  const auto limit = ctx.server.node().get_stats().maxmemory;
+  constexpr std::uint64_t headroom_divisor = 10;
+  ctx.reply.verbatim(limit > 0 && used > limit - limit / headroom_divisor
+                         ? "More than 90% of maxmemory is in use. Writes are rejected above the limit."
+                         : "No memory problems detected.");
+}
+
+// ---- commands that tools send, but that have no work to do here; the table gives each one's reason
+
+void ok(local_context& ctx) { ctx.reply.ok(); }
+void empty_array(local_context& ctx) { ctx.reply.array(0); }
+void zero(local_context& ctx) { ctx.reply.integer(0); }
+
+/// Returns the current time, because every write is logged before it is acknowledged.
+void lastsave(local_context& ctx) { ctx.reply.integer(seconds(ctx.server.unix_time())); }
+
+void bgsave(local_context& ctx) {
+  const bool is_scheduled = ctx.args.size() == 2 && equals_ignore_case(ctx.args[1], "SCHEDULE");
+  if (ctx.args.size() > 1 && !is_scheduled)
+    return ctx.reply.error("ERR syntax error");
+  auto& node = ctx.server.node();
+  if (node.get_stats().is_snapshotting && !is_scheduled)
+    return ctx.reply.error("ERR Background save already in progress");
+  node.submit(snapshot_request{});
+  ctx.reply.simple(node.get_stats().is_snapshotting ? "Background saving scheduled"
+                                                    : "Background saving started");
+}
+
+void bgrewriteaof(local_context& ctx) { ctx.reply.simple("Background append only file rewriting started"); }
+
+// ---- WAIT and WAITAOF
+
+/// Checks the last argument of WAIT or WAITAOF. If it is invalid, replies with an error and returns false.
+bool check_wait_timeout(local_context& ctx) {
+  const auto timeout = store::parse_integer(ctx.args.back());
+  if (!timeout || *timeout < 0)
+    ctx.reply.error(timeout ? "ERR timeout is negative" : "ERR timeout is not an integer or out of range");
+  return timeout && *timeout >= 0;
+}
+
+/// A quorum stored each write before it was acknowledged. One of its voters counts as the primary.
+std::int64_t acknowledging_replicas(local_context& ctx) {
+  const auto& members = ctx.server.node().get_cluster_status().members;
+  return std::ranges::count_if(members, [](const auto& member) { return member.role == "voter"; }) / 2;
+}
+
+void wait(local_context& ctx) {
+  if (!store::parse_integer(ctx.args[1]))
+    return ctx.reply.error("ERR value is not an integer or out of range");
+  if (check_wait_timeout(ctx))
+    ctx.reply.integer(acknowledging_replicas(ctx));
+}
+
+void waitaof(local_context& ctx) {
+  const auto local = store::parse_integer(ctx.args[1]);
+  if (!local)
+    return ctx.reply.error("ERR value is not an integer or out of range");
+  if (*local != 0 && *local != 1)
+    return ctx.reply.error("ERR value is out of range, value must between 0 and 1");
+  if (store::parse_integer(ctx.args[2]).value_or(-1) < 0)
+    return ctx.reply.error("ERR value is out of range, must be positive");
+  if (!check_wait_timeout(ctx))
+    return;
+  const bool is_durable = ctx.server.settings().is_durable;
+  if (*local == 1 && !is_durable)
+    return ctx.reply.error("ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled.");
+  ctx.reply.array(2);
+  ctx.reply.integer(is_durable);
+  ctx.reply.integer(is_durable ? acknowledging_replicas(ctx) : 0);
+}
+
+using enum store::command_flag;
+using store::acl;
+using store::no_keys;
+
+constexpr store::command_info table[] = {
+    {"BGREWRITEAOF", 1, bgrewriteaof, admin | noscript | no_async_loading, no_keys, "server", "",
+     "No-op: the log is compacted automatically."},
+    {"BGSAVE", -1, bgsave, admin | noscript | no_async_loading | barrier | needs_status, no_keys, "server",
+     "[SCHEDULE]", "Starts a snapshot on this node, which compacts its log."},
+    {"INFO", -1, info, loading | stale | barrier | needs_status, no_keys, "server", "[section [section ...]]",
+     "Returns server information and statistics.", acl::dangerous},
+    {"LASTSAVE", 1, lastsave, loading | stale | fast, no_keys, "server", "",
+     "Returns the current time: writes are persisted before the reply.", acl::admin | acl::dangerous},
+    {"LATENCY HISTOGRAM", -2, latency_histogram, admin | noscript | loading | stale, no_keys, "server",
+     "[command [command ...]]", "Returns the latency distribution of commands on this node."},
+    {"LATENCY HISTORY", 3, empty_array, admin | noscript | loading | stale, no_keys, "server", "event",
+     "Always empty: see SLOWLOG."},
+    {"LATENCY LATEST", 2, empty_array, admin | noscript | loading | stale, no_keys, "server", "",
+     "Always empty: see SLOWLOG."},
+    {"LATENCY RESET", -2, zero, admin | noscript | loading | stale, no_keys, "server", "[event [event ...]]",
+     "No-op: see SLOWLOG."},
+    {"MEMORY DOCTOR", 2, memory_doctor, needs_status, no_keys, "server", "",
+     "Reports whether memory use is close to maxmemory."},
+    {"MEMORY PURGE", 2, ok, no_flags, no_keys, "server", "", "No-op: memory is released automatically."},
+    {"MEMORY STATS", 2, memory_stats, needs_status, no_keys, "server", "", "Returns memory usage details."},
+    {"MODULE LIST", 2, empty_array, admin | noscript, no_keys, "server", "",
+     "Always empty: modules are not supported."},
+    {"MONITOR", 1, monitor, admin | noscript | loading | stale | no_multi, no_keys, "server", "",
+     "Streams all commands that this node receives."},
+    {"SAVE", 1, ok, admin | noscript | no_async_loading | no_multi, no_keys, "server", "",
+     "No-op: writes are persisted before the reply."},
+    {"SLOWLOG GET", -2, slowlog_get, admin | loading | stale, no_keys, "server", "[count]",
+     "Returns the slow log entries."},
+    {"SLOWLOG LEN", 2, slowlog_len, admin | loading | stale, no_keys, "server", "",
+     "Returns the number of slow log entries."},
+    {"SLOWLOG RESET", 2, slowlog_reset, admin | loading | stale, no_keys, "server", "",
+     "Clears the slow log."},
+    {"TIME", 1, time, loading | stale | fast, no_keys, "server", "",
+     "Returns the Unix time in seconds and microseconds."},
+    {"WAIT", 3, wait, blocking | barrier, no_keys, "server", "numreplicas timeout",
+     "Returns the minimum number of peers that store all earlier writes.", acl::connection},
+    {"WAITAOF", 4, waitaof, blocking | barrier, no_keys, "server", "numlocal numreplicas timeout",
+     "Returns the minimum number of nodes that have synced all earlier writes.", acl::connection},
+};
+
+} // namespace
+} // namespace server_handlers
+
+std::span<const store::command_info> server_commands() { return server_handlers::table; }
+
+} // namespace troupe::redis

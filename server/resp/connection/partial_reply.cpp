@@ -1,0 +1,59 @@
+#include "server/resp/connection/partial_reply.hpp"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+namespace troupe::redis {
+
+namespace {
+
+constexpr std::string_view gap_placeholder = "_\r\n";
+
+} // namespace
+
+void add_result(cluster::client_result& sum, cluster::client_result result) {
+  sum.count += result.count;
+  std::ranges::move(result.lines, std::back_inserter(sum.lines));
+  std::ranges::move(result.acl_log, std::back_inserter(sum.acl_log));
+}
+
+void partial_reply::add_gap(store::reply& out, cluster::client_result local, result_formatter format) {
+  bytes_ += sizeof(gap);
+  for (const auto& line : local.lines)
+    bytes_ += line.text.size();
+  for (const auto& entry : local.acl_log)
+    bytes_ += sizeof entry + entry.client_info.size() + entry.denial.object.size();
+  gaps_.push_back({out.bytes().size(), std::move(local), std::move(format)});
+  out.append_raw(gap_placeholder);
+}
+
+void partial_reply::set_reply(std::string reply) {
+  bytes_ += reply.size();
+  incomplete_ = std::move(reply);
+}
+
+void partial_reply::fill(cluster::client_result remote, std::size_t max_bytes) {
+  auto next = std::move(gaps_[filled_++]);
+  // The reply size limit may have replaced the placeholder with an error.
+  if (next.offset < copied_ || next.offset > incomplete_.size() ||
+      !std::string_view(incomplete_).substr(next.offset).starts_with(gap_placeholder))
+    return;
+  complete_.append(incomplete_, copied_, next.offset - copied_);
+  copied_ = next.offset + gap_placeholder.size();
+  add_result(next.local, std::move(remote));
+  store::reply out;
+  out.set_limit(max_bytes - std::min(max_bytes, complete_.size()));
+  out.begin_command();
+  next.format(out, next.local);
+  out.end_command(0);
+  complete_ += out.bytes();
+  bytes_ += out.bytes().size();
+}
+
+std::string partial_reply::take() {
+  auto done = std::exchange(*this, {});
+  return std::move(done.complete_.append(done.incomplete_, done.copied_));
+}
+
+} // namespace troupe::redis

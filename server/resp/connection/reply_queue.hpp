@@ -1,0 +1,89 @@
+#pragma once
+// Puts the replies of one connection in command order, although the store completes requests in any order.
+
+#include "server/resp/backend.hpp"
+#include "server/resp/limits.hpp"
+#include "server/resp/wire/reply_encoder.hpp"
+
+#include <functional>
+#include <string>
+#include <vector>
+
+namespace troupe::redis {
+
+struct registered_command;
+
+/// Post-processes the store's reply before it is sent.
+using reply_hook = std::function<void(std::string& reply)>;
+
+/// A command whose reply is not in the output buffer yet.
+struct pending_reply {
+  std::string reply;
+  reply_hook hook;
+  registered_command* command = nullptr;        ///< null: excluded from the statistics
+  std::vector<registered_command*> transaction; ///< for EXEC: the queued commands
+  monotonic_micros started_at{0};
+  std::size_t request_bytes = 0;
+  troupe::command args;    ///< set if `command` is
+  std::string followed_by; ///< encoded push messages that must not overtake this reply
+  redis::protocol protocol = protocol::resp2;
+  bool is_ready = false;
+  bool is_suppressed = false; ///< by CLIENT REPLY
+  bool tracks_reads = false;  ///< for CLIENT TRACKING
+  bool is_monitored = false;  ///< MONITOR has shown the command
+};
+
+/// Each command gets the next ticket, starting at 1.
+class reply_queue {
+ public:
+  std::size_t size() const { return slots_.size() - head_; }
+  bool is_empty() const { return size() == 0; }
+  /// The ticket of the latest command.
+  std::uint64_t last_ticket() const { return first_ticket_ + size() - 1; }
+  /// Whether the connection must stop reading commands, to bound its pending requests and their replies.
+  bool is_full() const {
+    return size() >= max_pending_commands || size() * estimated_reply_bytes_ >= max_estimated_reply_bytes ||
+           request_bytes_ >= max_pending_bytes;
+  }
+  /// The size of the commands in the queue.
+  std::size_t request_bytes() const { return request_bytes_; }
+  /// The size of the replies and push messages that wait for an earlier one.
+  std::size_t ready_bytes() const { return ready_bytes_; }
+
+  /// The reference is valid until the next `push` or `pop_ready`.
+  pending_reply& push(std::size_t request_size);
+  /// Returns null unless the ticket awaits its reply.
+  pending_reply* find(std::uint64_t ticket);
+  void complete(pending_reply& pending, std::string reply);
+  /// Makes an encoded message follow the reply with this ticket. Returns false if that has left the queue.
+  bool append_after(std::uint64_t ticket, std::string_view message);
+  /// Records the size of a reply from the store, for `is_full`.
+  void observe_reply_size(std::size_t bytes);
+  /// Removes the leading replies that are ready, and passes each to `consume`.
+  template <class Consume>
+  void pop_ready(Consume consume) {
+    for (; !is_empty() && slots_[head_].is_ready; ++head_, ++first_ticket_) {
+      auto& pending = slots_[head_];
+      ready_bytes_ -= pending.reply.size() + pending.followed_by.size();
+      request_bytes_ -= pending.request_bytes;
+      consume(pending);
+      std::string().swap(pending.reply);
+      if (!pending.followed_by.empty())
+        std::string().swap(pending.followed_by);
+      pending.args = {};
+    }
+    compact();
+  }
+
+ private:
+  void compact();
+
+  std::vector<pending_reply> slots_; ///< a queue that starts at `head_`
+  std::size_t head_ = 0;
+  std::uint64_t first_ticket_ = 1;
+  std::size_t request_bytes_ = 0;
+  std::size_t ready_bytes_ = 0;
+  std::size_t estimated_reply_bytes_ = initial_reply_estimate; ///< a decaying maximum of recent reply sizes
+};
+
+} // namespace troupe::redis

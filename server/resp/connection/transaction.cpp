@@ -1,0 +1,76 @@
+#include "server/resp/connection/transaction.hpp"
+
+#include "server/resp/limits.hpp"
+
+#include <algorithm>
+#include <cstdint>
+
+namespace troupe::redis {
+
+namespace {
+
+/// An upper bound on the encoding overhead per command or watched key in the log entry.
+constexpr std::size_t overhead_bytes = 24;
+
+std::size_t encoded_size(arg_span args) {
+  auto sum = overhead_bytes;
+  for (const auto arg : args)
+    sum += arg.size() + sizeof(std::uint32_t);
+  return sum;
+}
+
+} // namespace
+
+bool transaction::add(registered_command& command, arg_span args) {
+  const auto added = encoded_size(args);
+  if (bytes() + added > max_command_bytes) {
+    flag_dirty();
+    return false;
+  }
+  bytes_ += added;
+  local_command_count_ += is_local(command.info()) ? 1 : 0;
+  commands_.push_back({&command, troupe::command(args)});
+  return true;
+}
+
+void transaction::watch(int database, std::string_view key, std::uint64_t version) {
+  if (watched_.try_emplace({database, std::string(key)}, version).second)
+    watched_bytes_ += key.size() + overhead_bytes;
+}
+
+void transaction::unwatch() {
+  watched_.clear();
+  watched_bytes_ = 0;
+}
+
+bool transaction::can_watch(arg_span keys) const {
+  return bytes() + encoded_size(keys) + keys.size() * overhead_bytes <= max_command_bytes;
+}
+
+bool transaction::needs_status() const {
+  return std::any_of(commands_.begin(), commands_.end(), [](const auto& queued) {
+    return queued.command->info().has(store::command_flag::needs_status);
+  });
+}
+
+bool transaction::contains(std::string_view name) const {
+  return std::ranges::any_of(commands_,
+                             [&](const auto& queued) { return queued.command->info().name == name; });
+}
+
+cluster::run_transaction transaction::make_operation(int database) const {
+  cluster::run_transaction operation;
+  for (const auto& [key, version] : watched_)
+    operation.watched.push_back({static_cast<cluster::database_index>(key.first), key.second, version});
+  for (const auto& queued : commands_) {
+    // Local commands run afterwards, but SELECT must already affect the store commands that follow it.
+    if (queued.command->info().has(store::command_flag::selects_database))
+      database = parse_database(queued.args[1]).value_or(database);
+    if (is_local(queued.command->info()))
+      continue;
+    operation.commands.push_back({static_cast<cluster::database_index>(database), queued.args});
+  }
+  return operation;
+}
+
+} // namespace troupe::redis

@@ -1,0 +1,64 @@
+#pragma once
+// A client's MULTI state: the queued commands and the watched keys.
+
+#include "server/cluster/log_payload.hpp"
+#include "server/resp/connection/dispatch_table.hpp"
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+namespace troupe::redis {
+
+class transaction {
+ public:
+  struct queued_command {
+    registered_command* command;
+    troupe::command args;
+  };
+
+  bool is_open() const { return is_open_; }
+  void open() { is_open_ = true; }
+  /// Discards the queued commands and the watched keys.
+  void close() { *this = {}; }
+  /// Makes EXEC fail because a command could not be queued (CLIENT_DIRTY_EXEC in Redis).
+  void flag_dirty() { is_dirty_ = is_open_; }
+  bool is_dirty() const { return is_dirty_; }
+
+  /// Queues a command. If that would exceed the size limit, flags the transaction as dirty and returns false.
+  bool add(registered_command& command, arg_span args);
+  const std::vector<queued_command>& commands() const { return commands_; }
+  std::size_t bytes() const { return bytes_ + watched_bytes_; }
+
+  /// Whether these keys fit within the size limit.
+  bool can_watch(arg_span keys) const;
+  /// If a key is watched twice, the first version is kept, since the key may have changed in between.
+  void watch(int database, std::string_view key, std::uint64_t version);
+  void unwatch();
+  std::size_t watched_count() const { return watched_.size(); }
+
+  /// Whether there are store commands or watched keys.
+  bool needs_store() const { return !watched_.empty() || local_command_count_ < commands_.size(); }
+  /// Whether any queued command reads the node's status.
+  bool needs_status() const;
+  /// Whether the command with this name is queued.
+  bool contains(std::string_view name) const;
+  bool is_store_only() const { return local_command_count_ == 0; }
+  /// Builds the operation from the watched keys and the store commands.
+  /// @param database  the database selected at MULTI
+  cluster::run_transaction make_operation(int database) const;
+
+ private:
+  bool is_open_ = false;
+  bool is_dirty_ = false;
+  std::size_t bytes_ = 0; ///< of the queued commands
+  std::vector<queued_command> commands_;
+  std::size_t local_command_count_ = 0;
+  std::map<std::pair<int, std::string>, std::uint64_t> watched_; ///< (database, key) to version
+  std::size_t watched_bytes_ = 0;
+};
+
+} // namespace troupe::redis

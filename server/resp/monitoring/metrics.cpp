@@ -1,0 +1,210 @@
+#include "server/resp/monitoring/metrics.hpp"
+
+#include "server/resp/connection/connection.hpp"
+#include "server/resp/monitoring/readiness.hpp"
+#include "server/store/commands.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <iterator>
+#include <string_view>
+
+namespace troupe::redis {
+
+namespace {
+
+/// Writes one metric family: the HELP and TYPE lines, then a sample per call.
+class metric {
+ public:
+  metric(std::string& out, std::string_view type, std::string_view name, std::string_view help)
+      : out_(out), name_(name) {
+    fmt::format_to(std::back_inserter(out_), "# HELP troupe_{0} {1}\n# TYPE troupe_{0} {2}\n", name, help,
+                   type);
+  }
+
+  template <class Value>
+  const metric& operator()(const Value& value) const {
+    fmt::format_to(std::back_inserter(out_), "troupe_{} {}\n", name_, value);
+    return *this;
+  }
+  template <class Value>
+  const metric& operator()(std::string_view label, std::string_view label_value, const Value& value) const {
+    fmt::format_to(std::back_inserter(out_), "troupe_{}{{{}=\"{}\"}} {}\n", name_, label,
+                   escaped(label_value), value);
+    return *this;
+  }
+  void operator()(const histogram& samples) const {
+    constexpr unsigned min_exponent = 4; // 16 us
+    for (auto exponent = min_exponent; exponent < histogram::max_exponent; ++exponent)
+      fmt::format_to(std::back_inserter(out_), "troupe_{}_bucket{{le=\"{}\"}} {}\n", name_,
+                     in_seconds(std::chrono::microseconds(std::int64_t{1} << exponent)),
+                     samples.count_below(exponent));
+    fmt::format_to(std::back_inserter(out_),
+                   "troupe_{0}_bucket{{le=\"+Inf\"}} {1}\ntroupe_{0}_sum {2}\ntroupe_{0}_count {1}\n", name_,
+                   samples.count(), in_seconds(samples.sum()));
+  }
+
+ private:
+  static std::string escaped(std::string_view text) {
+    std::string out;
+    for (const char c : text) {
+      if (c == '"' || c == '\\')
+        out += '\\';
+      out += c;
+    }
+    return out;
+  }
+
+  std::string& out_;
+  std::string_view name_;
+};
+
+class metrics_writer {
+ public:
+  metric counter(std::string_view name, std::string_view help) { return {text, "counter", name, help}; }
+  metric gauge(std::string_view name, std::string_view help) { return {text, "gauge", name, help}; }
+  metric latency(std::string_view name, std::string_view help) { return {text, "histogram", name, help}; }
+  std::string text;
+};
+
+void add_process(metrics_writer& out, server_state& server, const node_stats& stats) {
+  out.gauge("start_time_seconds",
+            "Start time of the process since the Unix epoch.")(in_seconds(server.started()));
+  out.counter("cpu_seconds_total",
+              "Total user and system CPU time.")(stats.cpu_seconds_system + stats.cpu_seconds_user);
+  out.gauge("resident_memory_bytes", "Resident memory size.")(stats.resident_memory);
+  out.gauge("data_memory_bytes", "Memory used by the dataset.")(stats.used_memory);
+  out.gauge("data_memory_limit_bytes", "The maxmemory setting; 0 means unlimited.")(stats.maxmemory);
+  if (stats.disk_available != UINT64_MAX) {
+    out.gauge("log_space_available_bytes",
+              "Free disk space, plus what this node can delete.")(stats.disk_available);
+    out.gauge("log_space_reserve_bytes",
+              "With less space available, this node is low on space.")(stats.disk_reserve);
+  }
+  const auto keys = out.gauge("keys", "Number of keys per database.");
+  for (std::size_t n = 0; n < stats.keyspace.size(); ++n)
+    if (n == 0 || stats.keyspace[n].keys > 0)
+      keys("db", std::to_string(n), stats.keyspace[n].keys);
+}
+
+void add_clients(metrics_writer& out, server_state& server) {
+  const auto& counters = server.statistics();
+  out.gauge("connected_clients", "Number of client connections.")(server.connections().size());
+  out.gauge("client_memory_bytes", "Memory used by client input and output buffers.")(server.client_memory());
+  out.counter("connections_total", "Total client connections received.")(counters.connections);
+  out.counter("rejected_connections_total",
+              "Total client connections rejected.")(counters.rejected_connections);
+  out.counter("received_bytes_total", "Total bytes received from clients.")(counters.input_bytes);
+  out.counter("sent_bytes_total", "Total bytes sent to clients.")(counters.output_bytes);
+  out.latency("request_duration_seconds", "Command latency, from arrival to reply.")(server.latency());
+}
+
+void add_commands(metrics_writer& out, server_state& server) {
+  const auto add = [&](const metric& family, auto&& value_of) {
+    for (const auto* command : server.commands().all())
+      if (command->statistics.calls + command->statistics.rejected > 0)
+        family("command", store::display_name(command->info()), value_of(command->statistics));
+  };
+  add(out.counter("commands_total", "Total commands processed."),
+      [](const auto& counters) { return counters.calls; });
+  add(out.counter("command_seconds_total", "Total command latency, from arrival to reply."),
+      [](const auto& counters) { return in_seconds(counters.time); });
+  add(out.counter("failed_commands_total", "Total commands that failed or were rejected."),
+      [](const auto& counters) { return counters.failed + counters.rejected; });
+}
+
+void add_cluster(metrics_writer& out, const cluster_status& status) {
+  const auto per_node = [&](const metric& family, auto&& value_of) {
+    for (const auto& member : status.members)
+      family("node", member.name, value_of(member));
+  };
+  out.gauge("term", "The current Raft term.")(status.term);
+  out.gauge("applied_index", "Index of the last log entry applied on this node.")(status.applied_index);
+  out.gauge("checksum_index", "Log index of this node's last checksum.")(status.checksum_index);
+  out.gauge("has_leader", "Whether this node knows a leader.")(
+      std::ranges::count(status.members, true, &cluster_status::member::is_leader));
+  per_node(out.gauge("is_leader", "Whether the node is the leader."),
+           [](const auto& member) { return member.is_leader ? 1 : 0; });
+  per_node(out.gauge("is_voter", "Whether the node is a voter."),
+           [](const auto& member) { return member.role == "voter" ? 1 : 0; });
+  per_node(out.gauge("peer_up", "Whether the node is reachable from this node."),
+           [](const auto& member) { return member.is_reachable ? 1 : 0; });
+  per_node(out.gauge("is_stalled", "Whether the node is reachable, but lags and makes no progress."),
+           [](const auto& member) { return member.is_stalled ? 1 : 0; });
+  per_node(out.gauge("checksum_mismatch", "Whether the node's last checksum differed from this node's."),
+           [](const auto& member) { return member.checksum_matches.value_or(true) ? 0 : 1; });
+  per_node(out.gauge("lag_entries",
+                     "Estimated number of applied entries by which the node trails the most advanced node."),
+           [](const auto& member) { return member.lag; });
+}
+
+void add_peers(metrics_writer& out, const cluster_status& status) {
+  const auto per_node = [&](const metric& family, auto&& value_of) {
+    for (const auto& member : status.members)
+      if (member.id != status.id)
+        family("node", member.name, value_of(member.traffic));
+  };
+  per_node(out.counter("peer_sent_messages_total", "Total messages sent to the peer."),
+           [](const auto& traffic) { return traffic.sent_messages; });
+  per_node(out.counter("peer_sent_bytes_total", "Total bytes sent to the peer."),
+           [](const auto& traffic) { return traffic.sent_bytes; });
+  per_node(out.counter("peer_dropped_messages_total",
+                       "Total messages dropped because the peer was disconnected or its queue was full."),
+           [](const auto& traffic) { return traffic.dropped_messages; });
+  per_node(out.counter("peer_received_messages_total", "Total messages received from the peer."),
+           [](const auto& traffic) { return traffic.received_messages; });
+  per_node(out.counter("peer_received_bytes_total", "Total bytes received from the peer."),
+           [](const auto& traffic) { return traffic.received_bytes; });
+  const auto round_trip =
+      out.gauge("peer_round_trip_seconds", "Latest round-trip time to the peer, including queueing.");
+  for (const auto& member : status.members)
+    if (member.traffic.round_trip > duration(0))
+      round_trip("node", member.name, in_seconds(member.traffic.round_trip));
+}
+
+void add_log(metrics_writer& out, const cluster_status& status) {
+  out.latency("write_duration_seconds",
+              "Write latency, from arrival until applied on this node.")(status.write_latency);
+  out.latency("apply_duration_seconds", "Time to apply a batch of committed entries.")(status.apply_latency);
+  out.latency("log_sync_duration_seconds",
+              "Time to sync a batch of log entries to disk.")(status.sync_latency);
+  out.counter("slow_log_syncs_total", "Total log syncs that took more than a second.")(slow_syncs(status));
+}
+
+} // namespace
+
+std::string metrics(server_state& server) {
+  const auto status = server.node().get_cluster_status();
+  metrics_writer writer;
+  add_process(writer, server, server.node().get_stats());
+  add_clients(writer, server);
+  add_commands(writer, server);
+  add_cluster(writer, status);
+  add_peers(writer, status);
+  add_log(writer, status);
+  return std::move(writer.text);
+}
+
+std::string metrics(const health_metrics& health) {
+  metrics_writer out;
+  out.gauge("ready", "Whether /readyz succeeds.")(health.is_ready ? 1 : 0);
+  out.gauge("clock_skew_seconds", "This node's clock minus cluster time.")(health.clock_skew_seconds);
+  out.gauge("credentials_reload_successful",
+            "Whether the certificate and password files on disk are in use.")(
+      health.is_reload_successful ? 1 : 0);
+  if (health.disk) {
+    out.gauge("disk_available_bytes",
+              "Free space on the data directory's file system.")(health.disk->available_bytes);
+    out.gauge("disk_total_bytes", "Size of the data directory's file system.")(health.disk->total_bytes);
+  }
+  if (!health.certificate_expiry.empty()) {
+    const auto expiry = out.gauge("certificate_expiry_timestamp_seconds",
+                                  "When the first certificate of the file expires, since the Unix epoch.");
+    for (const auto& [role, seconds] : health.certificate_expiry)
+      expiry("certificate", role, seconds);
+  }
+  return std::move(out.text);
+}
+
+} // namespace troupe::redis

@@ -1,0 +1,56 @@
+#include "server/resp/monitoring/readiness.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace troupe::redis {
+
+namespace {
+
+/// Whether the leader will promote this learner, by the rule of `raft::next_membership_change`.
+bool is_promotion_due(const cluster_status& status) {
+  const auto voters =
+      std::ranges::count_if(status.members, [](const auto& node) { return node.role == "voter"; });
+  return voters % 2 == 0 || std::ranges::any_of(status.members, [&](const auto& node) {
+           return node.id != status.id && node.role == "learner" && node.is_reachable && !node.is_stalled &&
+                  !node.last_report.is_loading && node.lag <= max_healthy_lag;
+         });
+}
+
+} // namespace
+
+std::string unready_reason(const cluster_status& status, bool is_loading) {
+  const auto& members = status.members;
+  const auto self = std::ranges::find(members, status.id, &cluster_status::member::id);
+  const auto leader = std::ranges::find(members, true, &cluster_status::member::is_leader);
+  if (is_loading)
+    return "the node is loading its data";
+  if (self == members.end() || self->role == "joining")
+    return "the node is not a member of a cluster";
+  // A voter forgets a silent leader by itself. The reports stop also while the leader runs a script.
+  if (leader == members.end() || (self->role != "voter" && !leader->is_reachable))
+    return "the node has no contact with a leader";
+  if (!status.has_caught_up)
+    return "the node has not caught up since its start";
+  if (status.is_forming)
+    return "the node refuses writes until the nodes in --initial-cluster have joined";
+  if (self->is_stalled)
+    return "the node is stalled: it lags and makes no progress";
+  if (self->lag > max_healthy_lag)
+    return fmt::format("the node lags by {} entries", self->lag);
+  // A rolling restart must not stop the next voter before this node can stand in for it.
+  if (self->role == "learner" && is_promotion_due(status))
+    return "the node is about to become a voter";
+  return {};
+}
+
+std::string write_limit_reason(const cluster_status& status) {
+  if (status.disk >= cluster::disk_level::full)
+    return "the disks of a majority are full: only deletions are accepted";
+  if (status.disk == cluster::disk_level::low)
+    return "a majority is low on disk space: writes that add data are refused";
+  return status.is_out_of_memory ? "the data exceeds maxmemory: writes that add data are refused" : "";
+}
+
+} // namespace troupe::redis

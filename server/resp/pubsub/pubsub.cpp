@@ -1,0 +1,221 @@
+#include "server/resp/pubsub/pubsub.hpp"
+
+#include "server/resp/connection/connection.hpp"
+#include "server/store/glob.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <initializer_list>
+#include <iterator>
+
+namespace troupe::redis {
+
+namespace {
+
+constexpr subscription_kind all_subscription_kinds[] = {
+    subscription_kind::channel, subscription_kind::pattern, subscription_kind::shard_channel};
+
+/// A message that is encoded lazily, once per protocol version.
+class push_message {
+ public:
+  explicit push_message(std::initializer_list<std::string_view> parts) : parts_(parts) {}
+
+  const std::string& encoded(protocol version) {
+    auto& text = encodings_[version == protocol::resp2 ? 0 : 1];
+    if (text.empty()) {
+      text = push_header(version, parts_.size());
+      for (const auto part : parts_)
+        append_bulk(text, part);
+    }
+    return text;
+  }
+
+ private:
+  std::vector<std::string_view> parts_;
+  std::array<std::string, 2> encodings_;
+};
+
+/// Bounds the work of matching one channel against many patterns. Each pattern has a share of the steps to
+/// itself, so that slow patterns cannot starve the others, and all draw on a common reserve.
+class channel_matcher {
+ public:
+  channel_matcher(std::string_view channel, std::size_t pattern_count)
+      : channel_(channel), share_(min_share + initial_reserve / std::max<std::size_t>(pattern_count, 1)) {}
+
+  /// Returns nullopt if the pattern takes too long.
+  std::optional<bool> matches(std::string_view pattern) {
+    auto steps_left = share_ + reserve_;
+    const auto result = store::glob_match(pattern, channel_, steps_left);
+    reserve_ = std::min(reserve_, steps_left);
+    return result;
+  }
+
+ private:
+  static constexpr std::uint64_t min_share = 256;
+  static constexpr std::uint64_t initial_reserve = 50'000'000;
+
+  std::string_view channel_;
+  std::uint64_t share_;
+  std::uint64_t reserve_ = initial_reserve;
+};
+
+void disconnect_all(const std::map<std::uint64_t, connection*>& clients) {
+  for (const auto& [id, client] : clients)
+    if (!client->is_closed())
+      client->close();
+}
+
+} // namespace
+
+std::string push_header(protocol version, std::size_t parts) {
+  return fmt::format("{}{}\r\n", version == protocol::resp2 ? '*' : '>', parts);
+}
+
+void append_bulk(std::string& out, std::string_view text) {
+  fmt::format_to(std::back_inserter(out), "${}\r\n", text.size());
+  (out += text) += "\r\n";
+}
+
+// ---- subscriptions
+
+std::size_t subscriptions::count(subscription_kind kind) const {
+  return kind == subscription_kind::shard_channel
+             ? of(kind).size()
+             : of(subscription_kind::channel).size() + of(subscription_kind::pattern).size();
+}
+
+namespace {
+
+/// The estimated memory use of one subscription, including its container nodes.
+std::size_t subscription_bytes(std::string_view name) {
+  constexpr std::size_t overhead = 250;
+  return name.size() + overhead;
+}
+
+} // namespace
+
+bool subscriptions::receives(subscription_kind kind, std::string_view channel) const {
+  channel_matcher matcher(channel, of(subscription_kind::pattern).size());
+  const auto matches = [&](const std::string& pattern) { return matcher.matches(pattern).value_or(true); };
+  return of(kind).contains(channel) ||
+         (kind == subscription_kind::channel && std::ranges::any_of(of(subscription_kind::pattern), matches));
+}
+
+bool subscriptions::add(subscription_kind kind, std::string_view name) {
+  const bool is_new = names_[static_cast<std::size_t>(kind)].emplace(name).second;
+  bytes_ += is_new ? subscription_bytes(name) : 0;
+  return is_new;
+}
+
+bool subscriptions::remove(subscription_kind kind, std::string_view name) {
+  auto& subscribed = names_[static_cast<std::size_t>(kind)];
+  const auto found = subscribed.find(name);
+  if (found == subscribed.end())
+    return false;
+  bytes_ -= subscription_bytes(name);
+  subscribed.erase(found);
+  return true;
+}
+
+// ---- pubsub
+
+std::size_t pubsub::clients::size() const {
+  auto sum = local.size();
+  for (const auto& [peer, count] : remote)
+    sum += count;
+  return sum;
+}
+
+void pubsub::clients::remove_remote(replica_id peer) {
+  std::erase_if(remote, [peer](const auto& entry) { return entry.first == peer; });
+}
+
+std::size_t pubsub::publish(subscription_kind kind, std::string_view channel, std::string_view message) {
+  std::size_t count = 0;
+  const auto deliver = [&](const clients& subscribers, push_message push) {
+    for (const auto& [id, client] : subscribers.local)
+      client->push_after_executed(push.encoded(client->session().protocol));
+    count += subscribers.size();
+  };
+  const bool is_shard = kind == subscription_kind::shard_channel;
+  if (const auto found = of(kind).find(channel); found != of(kind).end())
+    deliver(found->second, push_message{is_shard ? "smessage" : "message", channel, message});
+  if (is_shard)
+    return count;
+  channel_matcher matcher(channel, name_count(subscription_kind::pattern));
+  for (const auto& [pattern, subscribers] : of(subscription_kind::pattern)) {
+    const auto is_match = matcher.matches(pattern);
+    if (!is_match.has_value()) // a subscriber must not miss messages unknowingly
+      disconnect_all(subscribers.local);
+    else if (*is_match)
+      deliver(subscribers, push_message{"pmessage", pattern, channel, message});
+  }
+  return count;
+}
+
+void pubsub::subscribe(connection& client, subscription_kind kind, std::string_view name) {
+  if (!client.subscriptions().add(kind, name))
+    return;
+  auto& local = of(kind)[std::string(name)].local;
+  local.emplace(client.id(), &client);
+  peers_.on_subscription_changed(client, kind, name, local.size());
+}
+
+void pubsub::unsubscribe(connection& client, subscription_kind kind, std::string_view name) {
+  const auto found = of(kind).find(name);
+  if (!client.subscriptions().remove(kind, name))
+    return;
+  found->second.local.erase(client.id());
+  peers_.on_subscription_changed(client, kind, found->first, found->second.local.size());
+  if (found->second.size() == 0)
+    of(kind).erase(found);
+}
+
+void pubsub::unsubscribe(connection& client) {
+  for (const auto kind : all_subscription_kinds)
+    while (!client.subscriptions().of(kind).empty())
+      unsubscribe(client, kind, std::string(*client.subscriptions().of(kind).begin()));
+}
+
+std::vector<cluster::subscriber_count> pubsub::local_counts() const {
+  std::vector<cluster::subscriber_count> counts;
+  for (const auto kind : all_subscription_kinds)
+    for (const auto& [name, subscribers] : of(kind))
+      if (!subscribers.local.empty())
+        counts.push_back({kind, name, static_cast<std::uint32_t>(subscribers.local.size())});
+  return counts;
+}
+
+void pubsub::set_remote_count(replica_id peer, cluster::subscriber_count count) {
+  if (count.kind > subscription_kind::shard_channel) // the decoder does not check enumerations
+    return;
+  const auto entry = of(count.kind).try_emplace(std::move(count.name)).first;
+  entry->second.remove_remote(peer);
+  if (count.count > 0)
+    entry->second.remote.emplace_back(peer, count.count);
+  if (entry->second.size() == 0)
+    of(count.kind).erase(entry);
+}
+
+void pubsub::remove_remote_counts(replica_id peer) {
+  for (auto& by_name : subscribers_)
+    for (auto entry = by_name.begin(); entry != by_name.end();) {
+      entry->second.remove_remote(peer);
+      entry = entry->second.size() == 0 ? by_name.erase(entry) : std::next(entry);
+    }
+}
+
+std::size_t pubsub::subscriber_count(subscription_kind kind, std::string_view name) const {
+  const auto found = of(kind).find(name);
+  return found == of(kind).end() ? 0 : found->second.size();
+}
+
+std::vector<std::string_view> pubsub::names(subscription_kind kind) const {
+  std::vector<std::string_view> result;
+  for (const auto& channel : of(kind))
+    result.emplace_back(channel.first);
+  return result;
+}
+
+} // namespace troupe::redis

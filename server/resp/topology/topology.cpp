@@ -1,0 +1,51 @@
+#include "server/resp/topology/topology.hpp"
+
+#include "protocol/host_port.hpp"
+#include "server/resp/node_status.hpp"
+
+#include <fmt/format.h>
+
+namespace troupe::redis {
+
+topology_view::topology_view(topology shape, const cluster_status& status, std::string_view local_address)
+    : topology_(shape), cluster_name_(status.name), nodes_(status.endpoints) {
+  if (nodes_.empty()) // the router has not started
+    nodes_.push_back({.id = status.id});
+  if (auto& host = nodes_.front().host; !self().is_advertised && !local_address.empty())
+    host = host_part(local_address);
+  else if (host.empty())
+    host = "127.0.0.1";
+  if (shape == topology::standalone || self().is_leader)
+    primary_ = 0;
+  for (std::size_t n = 1; n < nodes_.size() && !primary_; ++n)
+    if (nodes_[n].was_leader)
+      primary_ = n;
+}
+
+bool topology_view::is_primary_up() const {
+  const auto* const node = primary();
+  return node &&
+         (topology_ == topology::standalone ? node->serves_clients() : node->is_leader && node->is_online);
+}
+
+std::vector<const node_endpoint*> topology_view::replicas() const {
+  std::vector<const node_endpoint*> found;
+  for (const auto& node : nodes_)
+    if (topology_ != topology::standalone && &node != primary() && node.serves_clients())
+      found.push_back(&node);
+  return found;
+}
+
+std::vector<const node_endpoint*> topology_view::other_sentinels() const {
+  std::vector<const node_endpoint*> found;
+  for (const auto& node : nodes_)
+    if (&node != &self() && node.is_online && node.sentinel_port != 0)
+      found.push_back(&node);
+  return found;
+}
+
+std::string topology_view::padded_id(std::string_view suffix) const {
+  return fmt::format("{:0<24}{:0>16}", cluster_name_, suffix.empty() ? "ffffffffffffffff" : suffix);
+}
+
+} // namespace troupe::redis

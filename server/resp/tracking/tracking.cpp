@@ -1,0 +1,258 @@
+#include "server/resp/tracking/tracking.hpp"
+
+#include "server/resp/connection/connection.hpp"
+#include "server/store/commands.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace troupe::redis {
+
+namespace {
+
+/// A RESP2 client can receive invalidations only as Pub/Sub messages for another client.
+void push_invalidation(connection& receiver, arg_span keys, bool is_redirected) {
+  const auto version = receiver.session().protocol;
+  std::string message;
+  if (version == protocol::resp3) {
+    message = push_header(version, 2);
+    append_bulk(message, "invalidate");
+  } else if (is_redirected && receiver.is_subscriber_mode()) {
+    message = push_header(version, 3);
+    append_bulk(message, "message");
+    append_bulk(message, "__redis__:invalidate");
+  } else {
+    return;
+  }
+  if (keys.empty())
+    message += version == protocol::resp3 ? "_\r\n" : "$-1\r\n";
+  else
+    message += fmt::format("*{}\r\n", keys.size());
+  for (const auto key : keys)
+    append_bulk(message, key);
+  receiver.push_after_executed(message);
+}
+
+/// Returns null unless the client is connected to this node, and can still receive messages.
+connection* find_target(const server_state& server, client_id id) {
+  auto* const target = server.find_connection(id);
+  return target != nullptr && !target->is_finished() ? target : nullptr;
+}
+
+} // namespace
+
+std::size_t client_tracking::prefix_count() const {
+  std::set<std::string_view> prefixes;
+  for (const auto& [id, client] : broadcast_clients_)
+    for (const auto& prefix : client->session().tracking.prefixes.all())
+      prefixes.insert(prefix);
+  return prefixes.size();
+}
+
+void client_tracking::enable(connection& client, tracking_options options) {
+  if (!is_active()) {
+    current_as_of_ = server_.now();
+    next_barrier_at_ = server_.now() + barrier_interval;
+  }
+  clients_.emplace(client.id(), &client);
+  if (options.mode == tracking_mode::broadcast)
+    broadcast_clients_.emplace(client.id(), &client);
+  client.session().tracking = std::move(options);
+}
+
+void client_tracking::disable(connection& client) {
+  if (clients_.erase(client.id()) == 0)
+    return;
+  broadcast_clients_.erase(client.id());
+  client.session().tracking = {};
+  if (clients_.size() == broadcast_clients_.size())
+    table_ = {};
+}
+
+void client_tracking::remove(connection& client) {
+  disable(client);
+  for (auto& [node, sender] : sources_)
+    sender.targets.erase(client.id());
+}
+
+// ---- reads and writes
+
+void client_tracking::remember_reads(const connection& reader, arg_span args) {
+  const auto* const info = store::find_command(args);
+  if (!reader.session().tracking.is_on() || info == nullptr || !info->has(store::command_flag::readonly) ||
+      info->has(store::command_flag::calls_script) || !store::validate_command(info, args).empty())
+    return;
+  for (const auto position : store::key_positions(*info, args))
+    table_.add(args[position], reader.id(), [this](client_id id) { return !clients_.contains(id); });
+}
+
+void client_tracking::on_activity(const std::vector<store::event>& events, connection* origin,
+                                  bool tracks_reads) {
+  for (const auto& event : events)
+    if (const auto* const modified = std::get_if<store::key_modified>(&event))
+      invalidate_readers(modified->key, modified->is_expiry ? nullptr : origin);
+    else if (const auto* const executed = std::get_if<store::command_executed>(&event);
+             executed && tracks_reads)
+      remember_reads(*origin, executed->command.args());
+    else if (std::holds_alternative<store::commands_omitted>(event) && tracks_reads)
+      invalidate_all(*origin);
+    else if (std::holds_alternative<store::all_keys_modified>(event))
+      return invalidate_everything();
+  for (const auto& [id, client] : broadcast_clients_)
+    broadcast(*client, events, origin);
+}
+
+void client_tracking::invalidate_readers(std::string_view key, const connection* writer) {
+  for (const auto id : table_.take(key)) {
+    const auto found = clients_.find(id);
+    if (found == clients_.end())
+      continue;
+    const auto& options = found->second->session().tracking;
+    if (options.mode != tracking_mode::broadcast && !(options.no_loop && found->second == writer))
+      invalidate(*found->second, {&key, 1});
+  }
+}
+
+/// Sends one message for each prefix, as Redis does.
+void client_tracking::broadcast(connection& client, const std::vector<store::event>& events,
+                                const connection* origin) {
+  const auto& options = client.session().tracking;
+  const bool skips_writes = options.no_loop && &client == origin;
+  std::map<std::string_view, std::set<std::string_view>> keys_by_prefix;
+  for (const auto& event : events)
+    if (const auto* const modified = std::get_if<store::key_modified>(&event);
+        modified && (modified->is_expiry || !skips_writes))
+      if (const auto* const prefix = options.prefixes.match(modified->key))
+        keys_by_prefix[*prefix].insert(modified->key);
+  for (const auto& [prefix, keys] : keys_by_prefix)
+    invalidate(client, std::vector(keys.begin(), keys.end()));
+}
+
+void client_tracking::invalidate_everything() {
+  table_ = {};
+  for (const auto& [id, client] : clients_)
+    invalidate_all(*client);
+}
+
+// ---- delivery
+
+void client_tracking::invalidate(connection& client, arg_span keys) {
+  const auto& options = client.session().tracking;
+  if (!options.is_on())
+    return;
+  if (options.redirect == 0)
+    push_invalidation(client, keys, false);
+  else if (options.redirect_node)
+    redirects_.add(*options.redirect_node, options.redirect, keys);
+  else if (auto* const target = find_target(server_, options.redirect))
+    push_invalidation(*target, keys, true);
+  else
+    break_redirect(client);
+}
+
+void client_tracking::break_redirect(connection& client) {
+  auto& session = client.session();
+  session.tracking.is_redirect_broken = true;
+  if (session.protocol == protocol::resp2)
+    return;
+  auto message = push_header(session.protocol, 2);
+  append_bulk(message, "tracking-redir-broken");
+  client.push_after_executed(message + fmt::format(":{}\r\n", session.tracking.redirect));
+}
+
+void client_tracking::on_message(replica_id from, const cluster::redirected_invalidation& message) {
+  auto* const target = find_target(server_, message.target);
+  server_.node().send_to_peer(from, cluster::invalidation_ack{message.id, message.target, target != nullptr});
+  if (target == nullptr)
+    return;
+  sources_[from].targets.insert(message.target);
+  if (message.is_for_all_keys || !message.keys.empty())
+    push_invalidation(*target, std::vector<std::string_view>(message.keys.begin(), message.keys.end()), true);
+}
+
+void client_tracking::on_message(const cluster::invalidation_ack& ack) {
+  redirects_.on_ack(ack);
+  if (ack.is_delivered)
+    return;
+  for (const auto& [id, client] : clients_)
+    if (auto& options = client->session().tracking; options.redirect == ack.target && options.redirect_node) {
+      options.redirect_node.reset(); // like a local target that has gone
+      break_redirect(*client);
+    }
+}
+
+/// The target may still be connected, and then cannot notice the loss. Closing is the only way to tell a
+/// RESP2 client.
+void client_tracking::on_redirect_timeout(client_id target) {
+  for (const auto& [id, client] : clients_) {
+    if (client->session().tracking.redirect != target)
+      continue;
+    if (client->session().protocol == protocol::resp2)
+      client->close();
+    else
+      break_redirect(*client);
+  }
+}
+
+// ---- time and limits
+
+/// A barrier's ticket is the time at which it was sent.
+void client_tracking::on_barrier_reply(const store_reply& reply) {
+  if (!reply.bytes.starts_with('-'))
+    current_as_of_ = std::max(current_as_of_, monotonic_micros(reply.key.ticket));
+}
+
+void client_tracking::advance() {
+  if (is_active()) {
+    evict_keys();
+    check_staleness();
+  }
+  if (!sources_.empty() && server_.now() >= next_source_check_at_)
+    check_sources();
+  for (const auto target : redirects_.advance(server_.node(), server_.now()))
+    on_redirect_timeout(target);
+}
+
+void client_tracking::check_staleness() {
+  const auto now = server_.now();
+  // Repeated while the node is cut off, because a BCAST client may read through other nodes.
+  if (now >= current_as_of_ + max_staleness) {
+    current_as_of_ = now;
+    invalidate_everything();
+  }
+  if (now >= next_barrier_at_) {
+    next_barrier_at_ = now + barrier_interval;
+    const cluster::request_key key{barrier_client, static_cast<std::uint64_t>(now.count())};
+    server_.node().submit(cluster::store_request{key, 0, cluster::read_barrier{}});
+  }
+}
+
+/// A client usually watches only the connection that receives the invalidations. With Redis, that connection
+/// fails together with the tracking ones, so it must do so here too.
+void client_tracking::check_sources() {
+  constexpr int max_missed_checks = 4;
+  next_source_check_at_ = server_.now() + peer_clients::tick_interval;
+  for (auto& [node, sender] : sources_) {
+    sender.missed_checks = server_.peers().is_responsive(node) ? 0 : sender.missed_checks + 1;
+    if (sender.missed_checks == max_missed_checks)
+      for (const auto id : std::exchange(sender.targets, {}))
+        server_.find_connection(id)->close();
+  }
+  std::erase_if(sources_, [](const auto& entry) { return entry.second.targets.empty(); });
+}
+
+monotonic_micros client_tracking::next_deadline() const {
+  const auto for_redirects = std::min(redirects_.next_deadline(),
+                                      sources_.empty() ? monotonic_micros::max() : next_source_check_at_);
+  return is_active() ? std::min({for_redirects, next_barrier_at_, current_as_of_ + max_staleness})
+                     : for_redirects;
+}
+
+void client_tracking::evict_keys() {
+  const auto max_keys = server_.settings().max_tracked_keys;
+  while ((max_keys > 0 && table_.key_count() > max_keys) || table_.bytes() > max_tracking_table_bytes)
+    invalidate_readers(table_.next_victim(), nullptr);
+}
+
+} // namespace troupe::redis

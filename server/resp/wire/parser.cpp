@@ -1,0 +1,249 @@
+#include "server/resp/wire/parser.hpp"
+
+#include "server/resp/limits.hpp"
+#include "server/store/numbers.hpp"
+
+#include <algorithm>
+#include <cstring>
+
+namespace troupe::redis {
+
+namespace {
+
+bool is_space(char c) { return c == ' ' || (c >= '\t' && c <= '\r') || c == '\0'; }
+
+int hex_digit(char c) {
+  if (c >= '0' && c <= '9')
+    return c - '0';
+  const auto lower = static_cast<char>(c | 0x20);
+  return lower >= 'a' && lower <= 'f' ? lower - 'a' + 10 : -1;
+}
+
+/// The character that an escape such as `\n` stands for.
+char unescape(char c) {
+  switch (c) {
+  case 'n':
+    return '\n';
+  case 'r':
+    return '\r';
+  case 't':
+    return '\t';
+  case 'b':
+    return '\b';
+  case 'a':
+    return '\a';
+  default:
+    return c;
+  }
+}
+
+/// Appends the unescaped contents of a quoted string, and returns the rest of the input. Returns nullopt if
+/// the closing quote is missing or is followed by a non-space character.
+std::optional<std::string_view> unquote(std::string_view text, std::string& out) {
+  const char quote = text.front();
+  text.remove_prefix(1);
+  while (!text.empty() && text.front() != quote) {
+    std::size_t length = 1;
+    if (quote == '"' && text.size() >= 4 && text.starts_with("\\x") && hex_digit(text[2]) >= 0 &&
+        hex_digit(text[3]) >= 0) {
+      out += static_cast<char>(hex_digit(text[2]) * 16 + hex_digit(text[3]));
+      length = 4;
+    } else if (quote == '"' && text.size() >= 2 && text.front() == '\\') {
+      out += unescape(text[1]);
+      length = 2;
+    } else if (text.starts_with("\\'")) {
+      out += '\'';
+      length = 2;
+    } else {
+      out += text.front();
+    }
+    text.remove_prefix(length);
+  }
+  if (text.empty())
+    return std::nullopt;
+  text.remove_prefix(1);
+  if (!text.empty() && !is_space(text.front()))
+    return std::nullopt;
+  return text;
+}
+
+} // namespace
+
+void parser::feed(std::string_view bytes) {
+  if (buffer_.empty()) {
+    input_ = bytes;
+    return;
+  }
+  const auto* before = buffer_.data();
+  buffer_ += bytes;
+  // NOLINTNEXTLINE(clang-analyzer-cplusplus.InnerPointer): the old pointer is never dereferenced
+  rebase_args(before, buffer_.data());
+  input_ = buffer_;
+}
+
+std::optional<arg_span> parser::next(bool is_authenticated) {
+  if (!error_.empty())
+    return std::nullopt;
+  if (missing_args_ == 0 && !begin_command(is_authenticated))
+    return std::nullopt;
+  if (missing_args_ > 0 && !read_args(is_authenticated))
+    return std::nullopt;
+  return args_;
+}
+
+void parser::put_back() { offset_ = searched_ = begin_; }
+
+/// Reads either a multibulk header or a complete inline command.
+bool parser::begin_command(bool is_authenticated) {
+  args_.clear();
+  command_bytes_ = 0;
+  while (args_.empty() && missing_args_ == 0) {
+    begin_ = offset_;
+    if (offset_ == input_.size())
+      return false;
+    if (!(input_[offset_] == '*' ? read_multibulk_header(is_authenticated) : read_inline()))
+      return false;
+  }
+  return true;
+}
+
+/// Reads the argument count, such as `*3`. Empty commands are skipped.
+bool parser::read_multibulk_header(bool is_authenticated) {
+  const auto header = read_line('\r', "too big mbulk count string");
+  if (!header)
+    return false;
+  const auto count = store::parse_integer(header->text.substr(1));
+  if (!count || *count > static_cast<std::int64_t>(max_args))
+    return fail("invalid multibulk length");
+  if (!is_authenticated && *count > static_cast<std::int64_t>(max_unauthenticated_args))
+    return fail("unauthenticated multibulk length");
+  offset_ = header->next;
+  missing_args_ = static_cast<std::size_t>(std::max<std::int64_t>(*count, 0));
+  return true;
+}
+
+bool parser::read_args(bool is_authenticated) {
+  while (missing_args_ > 0) {
+    if (!bulk_length_) {
+      const auto header = read_line('\r', "too big bulk count string");
+      if (!header)
+        return false;
+      if (header->text.empty() || header->text.front() != '$')
+        return fail(std::string("expected '$', got '") + input_[offset_] + "'");
+      const auto length = store::parse_integer(header->text.substr(1));
+      if (!length || *length < 0 || *length > static_cast<std::int64_t>(max_command_bytes - command_bytes_))
+        return fail("invalid bulk length");
+      if (!is_authenticated && *length > static_cast<std::int64_t>(max_unauthenticated_arg_bytes))
+        return fail("unauthenticated bulk length");
+      offset_ = header->next;
+      bulk_length_ = static_cast<std::size_t>(*length);
+    }
+    constexpr std::size_t line_end = 2; // CRLF, which Redis does not verify either
+    if (input_.size() - offset_ < *bulk_length_ + line_end)
+      return false;
+    args_.push_back(input_.substr(offset_, *bulk_length_));
+    offset_ += *bulk_length_ + line_end;
+    command_bytes_ += *bulk_length_;
+    bulk_length_.reset();
+    --missing_args_;
+  }
+  return true;
+}
+
+bool parser::read_inline() {
+  const auto found = read_line('\n', "too big inline request");
+  if (!found)
+    return false;
+  offset_ = found->next;
+  return split(found->text) || fail("unbalanced quotes in request");
+}
+
+/// Splits an inline command such as `SET "my key" 'it\'s'` (sdssplitargs in Redis).
+bool parser::split(std::string_view text) {
+  unquoted_.clear();
+  unquoted_.reserve(text.size()); // `args_` points into it, so it must not reallocate
+  while (true) {
+    while (!text.empty() && is_space(text.front()))
+      text.remove_prefix(1);
+    if (text.empty())
+      return true;
+    const auto begin = unquoted_.size();
+    while (!text.empty() && !is_space(text.front())) {
+      if (text.front() == '"' || text.front() == '\'') {
+        const auto rest = unquote(text, unquoted_);
+        if (!rest)
+          return false;
+        text = *rest;
+        break;
+      }
+      unquoted_ += text.front();
+      text.remove_prefix(1);
+    }
+    args_.push_back(std::string_view(unquoted_).substr(begin));
+  }
+}
+
+/// Returns the line at the current position without its terminator; nullopt if it is incomplete.
+/// @param terminator  '\n', or '\r' for CRLF
+std::optional<parser::line> parser::read_line(char terminator, const char* too_long_error) {
+  const auto from = std::max(searched_, offset_);
+  const auto* found =
+      static_cast<const char*>(std::memchr(input_.data() + from, terminator, input_.size() - from));
+  if (found == nullptr) {
+    searched_ = input_.size();
+    if (input_.size() - offset_ > max_line_bytes)
+      fail(too_long_error);
+    return std::nullopt;
+  }
+  const auto length = static_cast<std::size_t>(found - input_.data()) - offset_;
+  const auto next = offset_ + length + (terminator == '\r' ? 2 : 1);
+  if (next > input_.size())
+    return std::nullopt;
+  return line{input_.substr(offset_, length), next};
+}
+
+bool parser::fail(std::string text) {
+  error_ = std::move(text);
+  return false;
+}
+
+void parser::buffer_remaining() {
+  buffer_from(start());
+  if (missing_args_ > 0)
+    return;
+  if (buffer_.empty() && buffer_.capacity() > retained_buffer_bytes)
+    std::string().swap(buffer_);
+  if (args_.capacity() * sizeof(std::string_view) > retained_buffer_bytes)
+    std::vector<std::string_view>().swap(args_);
+  if (unquoted_.capacity() > retained_buffer_bytes)
+    std::string().swap(unquoted_);
+  if (buffer_.empty())
+    input_ = buffer_;
+}
+
+void parser::buffer_from(std::size_t from) {
+  if (input_.data() != buffer_.data()) {
+    buffer_.assign(input_.substr(from));
+    rebase_args(input_.data() + from, buffer_.data());
+  } else if (from == buffer_.size()) {
+    buffer_.clear();
+  } else if (from > buffer_.size() / 2) { // compacting after every command would be quadratic
+    buffer_.erase(0, from);
+    rebase_args(buffer_.data() + from, buffer_.data());
+  } else {
+    return;
+  }
+  begin_ -= std::min(from, begin_);
+  offset_ -= from;
+  searched_ -= std::min(from, searched_);
+  input_ = buffer_;
+}
+
+void parser::rebase_args(const char* from, const char* to) {
+  if (from == to || missing_args_ == 0)
+    return;
+  for (auto& arg : args_)
+    arg = {to + (arg.data() - from), arg.size()};
+}
+
+} // namespace troupe::redis
