@@ -27,8 +27,7 @@ constexpr std::string_view no_space_error(disk_level level) {
   if (level == disk_level::full)
     return "NOSPACE The cluster's disks are full, so only deletions are accepted; this command had no effect";
   return "NOSPACE The cluster's disks are full, so only FLUSHDB and FLUSHALL are accepted; this command had "
-         "no "
-         "effect";
+         "no effect";
 }
 
 /// What decides how a write reaches the log.

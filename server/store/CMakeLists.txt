@@ -57,6 +57,7 @@ troupe_library(troupe_store INSTALL
     commands/lcs.cpp
     numbers.cpp
     oom.cpp
+    precondition.cpp
     operations.cpp
     commands/pubsub.cpp
     replicated_settings.cpp

@@ -80,6 +80,7 @@ void container_command(command_context& ctx) {
 
 exceeded_limit execute(keyspace_state& state, std::size_t db_index, arg_span args, bool may_write,
                        request_context& request, reply& out) {
+  expects(db_index < state.databases.size());
   const auto* info = find_command(args);
   if (info && info->version > state.version)
     info = nullptr;

@@ -118,14 +118,14 @@ bool database::erase(std::string_view key) {
 
 void database::remove(const hashed_key_view& key) {
   if (shared_->undo.is_active())
-    save_for_undo(*items_.find(key));
+    save_for_undo(existing(items_.find(key)));
   shared_->lazy_free.add(extract(key));
 }
 
 shared_item database::extract(const hashed_key_view& key) {
-  auto* const slot = items_.find_mutable(key);
-  untrack(slot->key, *slot->value);
-  auto extracted = std::move(slot->value);
+  auto& slot = existing(items_.find_mutable(key));
+  untrack(slot.key, *slot.value);
+  auto extracted = std::move(slot.value);
   items_.erase(key);
   return extracted;
 }
@@ -137,7 +137,7 @@ void database::insert(hashed_key key, shared_item stored) {
 
 void database::move(std::string_view key, database& target, std::string_view target_key) {
   const hashed_key_view view(key);
-  save_for_undo(*items_.find(view));
+  save_for_undo(existing(items_.find(view)));
   auto source = extract(view);
   notify(key, key_change::moved);
   auto& data = source.mutate();
@@ -181,8 +181,8 @@ void database::set_expire(std::string_view key, wall_time expires_at) {
 /// A collection needs nothing like this, because a write copies only the nodes that it changes.
 std::size_t database::prepare_string_write(std::string_view key) {
   const auto is_shared = [&] {
-    const auto& stored = items_.find_mutable(hashed_key_view(key))->value;
-    return stored.is_shared() || stored->value.as<byte_string>()->is_shared();
+    const auto& stored = existing(items_.find_mutable(hashed_key_view(key))).value;
+    return stored.is_shared() || existing(stored->value.as<byte_string>()).is_shared();
   };
   if (!is_shared())
     return 0;
@@ -193,14 +193,14 @@ std::size_t database::prepare_string_write(std::string_view key) {
 }
 
 item& database::begin_write(std::string_view key) {
-  auto& slot = *items_.find_mutable(hashed_key_view(key));
+  auto& slot = existing(items_.find_mutable(hashed_key_view(key)));
   save_for_undo(slot);
   untrack(slot.key, *slot.value);
   return slot.value.mutate();
 }
 
 item& database::begin_patch(std::string_view key) {
-  auto& slot = *items_.find_mutable(hashed_key_view(key));
+  auto& slot = existing(items_.find_mutable(hashed_key_view(key)));
   // An item that is shared has to be replaced anyway.
   if (slot.value.is_shared() || !shared_->undo.protects_in_place(*slot.value))
     save_for_undo(slot);
@@ -285,7 +285,7 @@ void database::untrack(const hashed_key& key, const item& data) {
   const auto time = deadline(data);
   if (time == max_wall_time)
     return;
-  if (expiring_.find(time)->value > cost)
+  if (existing(expiring_.find(time)).value > cost)
     expiring_.update(time, [cost](std::size_t& sum) { sum -= cost; });
   else
     expiring_.erase(time);
@@ -349,8 +349,8 @@ std::size_t database::used_bytes() const {
 }
 
 std::size_t database::used_bytes(std::string_view key) const {
-  const auto* const found = items_.find(hashed_key_view(key));
-  return memory_cost(found->key, *found->value);
+  const auto& found = existing(items_.find(hashed_key_view(key)));
+  return memory_cost(found.key, *found.value);
 }
 
 void database::append(hashed_key key, item data) { insert(std::move(key), shared_item(std::move(data))); }
@@ -383,7 +383,7 @@ void database::undo(undo_log::patched_string& change) {
   auto& data = stored.mutate();
   data.expires_at = change.expires_at;
   data.version = change.version;
-  auto& bytes = *data.value.as<byte_string>();
+  auto& bytes = existing(data.value.as<byte_string>());
   bytes.resize(change.size);
   if (!change.bytes.empty()) // reverting a TTL must not copy a shared string
     bytes.write_at(change.offset, change.bytes);

@@ -23,13 +23,18 @@ struct keyspace_counters {
   std::uint64_t expired_fields = 0; ///< of hashes; also those that a command expires at once
 };
 
-/// State shared by all databases of a keyspace.
-struct db_context {
-  wall_time now{0};                          ///< timestamp of the last applied entry
-  std::uint64_t last_version = 0;            ///< the most recently assigned item version
-  wall_time earliest_expiry = max_wall_time; ///< lower bound: no key expires earlier
+/// The replicated state that the databases of a keyspace share. Copying is O(1), and a savepoint reverts all
+/// of it.
+struct db_metadata {
+  wall_time now{0};               ///< timestamp of the last applied entry
+  std::uint64_t last_version = 0; ///< the most recently assigned item version
   watch_table watches;
   unix_offset offset;
+};
+
+/// Adds what this node keeps for itself. No reply to a write may depend on that.
+struct db_context : db_metadata {
+  wall_time earliest_expiry = max_wall_time; ///< lower bound: no key expires earlier
   lazy_free_queue lazy_free;
   event_collector events;
   std::span<const std::string_view> current_args; ///< arguments of the running command, for notifications

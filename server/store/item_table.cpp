@@ -26,12 +26,14 @@ void item_table::split() {
 }
 
 void item_table::erase(const hashed_key_view& key) {
+  expects(!empty());
   buckets_.mutate(bucket_of(key.hash)).erase(key);
   if (--size_ == 0)
     *this = {};
 }
 
 item_table::iterator item_table::iterator_at(std::size_t rank) const {
+  expects(rank < size());
   std::size_t index = 0;
   for (; rank >= buckets_[index].size(); ++index)
     rank -= buckets_[index].size();

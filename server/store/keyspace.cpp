@@ -26,7 +26,7 @@ constexpr std::size_t added_bytes_per_free = 16;
 constexpr std::size_t fields_per_entry = 1000;
 constexpr std::size_t added_bytes_per_field = 64;
 
-std::size_t allocated_bytes(const keyspace_state& state) {
+std::size_t allocated_bytes(const keyspace_data& state) {
   std::size_t sum = 0;
   for (const auto& database : state.databases)
     sum += database.allocated_bytes();
@@ -204,6 +204,7 @@ std::unique_ptr<raft::snapshot_reader> keyspace::make_snapshot_reader() const {
 }
 
 void keyspace::load_snapshot(raft::snapshot_reader& reader) {
+  expects(!state_.shared.undo.is_active());
   auto& loaded = static_cast<snapshot_loader&>(reader).result();
   state_.shared.now = loaded.shared.now;
   state_.shared.last_version = loaded.shared.last_version;

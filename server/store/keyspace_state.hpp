@@ -43,32 +43,39 @@ struct request_context {
 
 class script_request;
 
-/// The state that commands operate on: databases, scripts, function libraries and settings.
-struct keyspace_state {
-  static constexpr std::size_t db_count = 16;
-
-  keyspace_state() {
-    for (std::size_t n = 0; n < db_count; ++n)
-      databases.emplace_back(shared, n);
-  }
-  keyspace_state(const keyspace_state&) = delete;
-  keyspace_state& operator=(const keyspace_state&) = delete;
-
+/// The replicated state outside the databases. Copying is O(1), and a savepoint reverts all of it.
+struct keyspace_metadata {
   void use_settings(settings_ptr changed) {
     settings = std::move(changed);
     limits = settings->limits();
   }
 
-  db_context shared;
-  std::vector<database> databases;
   std::uint32_t version = latest_command_version; ///< the active command set version
   script_cache scripts;
   function_libraries libraries;
   user_table_ptr users = user_table::initial();
   settings_ptr settings = std::make_shared<replicated_settings>();
   apply_limits limits; ///< a copy of those in `settings`
+};
 
-  // The remaining members are not replicated.
+/// The state that all nodes agree on, and that a snapshot holds.
+struct keyspace_data : keyspace_metadata {
+  static constexpr std::size_t db_count = 16;
+
+  keyspace_data() {
+    for (std::size_t n = 0; n < db_count; ++n)
+      databases.emplace_back(shared, n);
+  }
+  keyspace_data(const keyspace_data&) = delete;
+  keyspace_data& operator=(const keyspace_data&) = delete;
+
+  db_context shared;
+  std::vector<database> databases;
+};
+
+/// What this node needs to execute a request. It is not replicated, and carries nothing from one entry to the
+/// next that may affect a write.
+struct execution_state {
   lua::engine engine;
   step_counting_host default_host;
   script_host* host = &default_host;
@@ -83,5 +90,8 @@ struct keyspace_state {
   std::vector<cluster::access_denied> denials; ///< of the current operation
   bool is_out_of_memory = false; ///< `exceeds_maxmemory` when the current write began; see oom.hpp
 };
+
+/// What commands operate on. Code that executes none takes only the `keyspace_data`.
+struct keyspace_state : keyspace_data, execution_state {};
 
 } // namespace troupe::store

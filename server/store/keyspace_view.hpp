@@ -16,9 +16,8 @@ namespace troupe::store {
 /// Reference counts are not atomic, so only the keyspace's thread may use a view.
 class keyspace_view {
  public:
-  /// @param owner  the context of these databases, which must outlive the view. If it is null, the view is
-  /// never
-  ///   dropped, so the databases should not change.
+  /// @param owner  the context of these databases, which must outlive the view. If it is null, the view
+  ///   is never dropped, so the databases should not change.
   explicit keyspace_view(std::span<const database> databases, db_context* owner = nullptr);
   ~keyspace_view();
   keyspace_view(const keyspace_view&) = delete;

@@ -8,12 +8,10 @@
 
 namespace troupe::store {
 
-savepoint::savepoint(keyspace_state& state)
+savepoint::savepoint(keyspace_data& state)
     : state_(state), first_record_(state.shared.undo.records_.size()),
       enclosing_version_(std::exchange(state.shared.undo.base_version_, state.shared.last_version)),
-      now_(state.shared.now), offset_(state.shared.offset), last_version_(state.shared.last_version),
-      command_version_(state.version), settings_(state.settings), watches_(state.shared.watches),
-      scripts_(state.scripts), libraries_(state.libraries), users_(state.users) {
+      db_metadata_(state.shared), keyspace_metadata_(state) {
   std::ranges::transform(state.databases, touched_versions_.begin(), &database::touched_version);
 }
 
@@ -37,15 +35,8 @@ void savepoint::roll_back() {
     std::visit(revert, records.back());
   for (std::size_t n = 0; n < databases.size(); ++n)
     databases[n].restore_touched_version(touched_versions_[n]);
-  state_.shared.now = now_;
-  state_.shared.offset = offset_;
-  state_.shared.last_version = last_version_;
-  state_.shared.watches = std::move(watches_);
-  state_.version = command_version_;
-  state_.use_settings(std::move(settings_));
-  state_.scripts = std::move(scripts_);
-  state_.libraries = std::move(libraries_);
-  state_.users = std::move(users_);
+  static_cast<db_metadata&>(state_.shared) = std::move(db_metadata_);
+  static_cast<keyspace_metadata&>(state_) = std::move(keyspace_metadata_);
 }
 
 /// Drops the old items that the enclosing savepoint does not need. Otherwise each script of a long

@@ -9,7 +9,7 @@ namespace troupe::store {
 /// loaded while one exists.
 class savepoint {
  public:
-  explicit savepoint(keyspace_state& state);
+  explicit savepoint(keyspace_data& state);
   ~savepoint();
   savepoint(const savepoint&) = delete;
   savepoint& operator=(const savepoint&) = delete;
@@ -21,22 +21,14 @@ class savepoint {
   void roll_back();
   void merge_into_enclosing();
 
-  keyspace_state& state_;
+  keyspace_data& state_;
   bool is_released_ = false;
   std::size_t first_record_;
   std::optional<std::uint64_t> enclosing_version_;
 
-  // The state outside the databases. Each member is copied in O(1).
-  wall_time now_;
-  unix_offset offset_;
-  std::uint64_t last_version_;
-  std::uint32_t command_version_;
-  settings_ptr settings_;
-  watch_table watches_;
-  script_cache scripts_;
-  function_libraries libraries_;
-  user_table_ptr users_;
-  std::array<std::uint64_t, keyspace_state::db_count> touched_versions_{};
+  db_metadata db_metadata_;
+  keyspace_metadata keyspace_metadata_;
+  std::array<std::uint64_t, keyspace_data::db_count> touched_versions_{};
 };
 
 } // namespace troupe::store

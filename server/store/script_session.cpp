@@ -115,7 +115,7 @@ void check_arity(int arity, arg_span args) {
 } // namespace
 
 script_session::script_session(const command_context& ctx, script_permissions permissions)
-    : state_(ctx.state()), request_(*state_.running_request), command_(ctx.args_from(0)),
+    : state_(ctx.state()), request_(existing(state_.running_request)), command_(ctx.args_from(0)),
       database_(ctx.db_index()), may_write_(permissions.may_write),
       denies_growth_(state_.is_out_of_memory && permissions.on_oom != oom_policy::allow) {
   request_.context().restricted_user = state_.replicated.restricted_user;

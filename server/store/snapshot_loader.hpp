@@ -18,7 +18,7 @@ class snapshot_loader final : public raft::snapshot_reader {
   std::optional<std::string> read(std::string_view chunk, bool is_last) override;
   wall_time time() const override { return state_.shared.now; }
   /// Precondition: the whole snapshot was read without error.
-  keyspace_state& result() { return state_; }
+  keyspace_data& result() { return state_; }
 
  private:
   void read_header();
@@ -35,7 +35,7 @@ class snapshot_loader final : public raft::snapshot_reader {
   void finish_item();
 
   mode mode_;
-  keyspace_state state_;
+  keyspace_data state_;
   snapshot_parser in_;
   bool has_header_ = false;
   bool has_end_ = false;

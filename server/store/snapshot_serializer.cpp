@@ -39,7 +39,7 @@ void write_library(std::string& out, std::string_view name, const function_libra
 
 } // namespace
 
-snapshot_serializer::snapshot_serializer(const keyspace_state& state, std::unique_ptr<keyspace_view> keys)
+snapshot_serializer::snapshot_serializer(const keyspace_data& state, std::unique_ptr<keyspace_view> keys)
     : now_(state.shared.now), last_version_(state.shared.last_version), users_(state.users),
       keys_(keys ? std::move(keys) : std::make_unique<keyspace_view>(state.databases)),
       scripts_(state.scripts.all()), libraries_(state.libraries.all()),

@@ -11,7 +11,7 @@ namespace troupe::store {
 class snapshot_serializer final : public snapshot_writer {
  public:
   /// @param keys  a view of `state`; if it is null, `state` should not change
-  explicit snapshot_serializer(const keyspace_state& state, std::unique_ptr<keyspace_view> keys = nullptr);
+  explicit snapshot_serializer(const keyspace_data& state, std::unique_ptr<keyspace_view> keys = nullptr);
   snapshot_serializer(const snapshot_serializer&) = delete;
   snapshot_serializer& operator=(const snapshot_serializer&) = delete;
 

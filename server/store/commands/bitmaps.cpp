@@ -18,6 +18,7 @@ bool get_bit(std::string_view bytes, std::size_t index) {
 
 /// Precondition: the string is long enough.
 void set_bit(byte_string& bytes, std::size_t index, bool bit) {
+  expects(index / 8 < bytes.size());
   const auto mask = static_cast<unsigned char>(0x80 >> index % 8);
   const auto old = static_cast<unsigned char>(bytes[index / 8]);
   bytes[index / 8] = static_cast<char>(bit ? old | mask : old & ~mask);

@@ -25,6 +25,7 @@ void push(list& elements, side list_end, std::string_view element) {
 
 /// Precondition: the list is not empty.
 std::string pop(list& elements, side list_end) {
+  expects(!elements.empty());
   const auto position = list_end == side::left ? 0 : elements.size() - 1;
   std::string element(elements.at(position));
   elements.erase(position);

@@ -28,6 +28,7 @@ inline std::size_t resolve_count(std::size_t size, std::int64_t count) {
 /// Precondition: size > 0.
 template <class F>
 void sample_ranks(command_context& ctx, std::size_t size, std::int64_t count, F callback) {
+  expects(size > 0);
   const auto sample_size = resolve_count(size, count);
   constexpr std::size_t min_element_bytes = 6;
   if (!ctx.out.expect(std::min(sample_size, SIZE_MAX / min_element_bytes) * min_element_bytes))

@@ -8,7 +8,7 @@
 
 namespace troupe::store::rdb {
 
-file_writer::file_writer(const keyspace_state& state, dialect target, file_contents contents,
+file_writer::file_writer(const keyspace_data& state, dialect target, file_contents contents,
                          std::unique_ptr<keyspace_view> keys)
     : options_{target, state.shared.offset, state.shared.now}, keys_(std::move(keys)),
       libraries_(state.libraries.all()), phase_(target == dialect::portable ? phase::check : phase::header) {

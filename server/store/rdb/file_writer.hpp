@@ -9,7 +9,7 @@
 #include <vector>
 
 namespace troupe::store {
-struct keyspace_state;
+struct keyspace_data;
 }
 
 namespace troupe::store::rdb {
@@ -20,7 +20,7 @@ enum class file_contents : unsigned char { all, libraries };
 class file_writer {
  public:
   /// @param keys  a view of `state`; if it is null, `state` should not change
-  file_writer(const keyspace_state& state, dialect target, file_contents contents = file_contents::all,
+  file_writer(const keyspace_data& state, dialect target, file_contents contents = file_contents::all,
               std::unique_ptr<keyspace_view> keys = nullptr);
   file_writer(const file_writer&) = delete;
   file_writer& operator=(const file_writer&) = delete;

@@ -1,5 +1,7 @@
 #include "server/store/types/byte_string.hpp"
 
+#include "server/store/precondition.hpp"
+
 namespace troupe::store {
 
 byte_string::byte_string(const byte_string& other) {
@@ -26,6 +28,7 @@ void byte_string::release() {
 }
 
 byte_string byte_string::with_size(std::size_t size) {
+  expects(size <= UINT32_MAX);
   byte_string result;
   if (const auto capacity = capacity_for(size); capacity > max_inline_size)
     result.set_heap({new char[capacity], nullptr, 0});

@@ -1,6 +1,7 @@
 #pragma once
 // A 16-byte string for keys and elements, of which a keyspace holds millions.
 
+#include "server/store/precondition.hpp"
 #include "server/store/types/allocation.hpp"
 
 #include <algorithm>
@@ -25,6 +26,7 @@ class compact_string {
       rep_.size = static_cast<unsigned char>(bytes.size());
       return;
     }
+    expects(bytes.size() <= UINT32_MAX);
     auto* allocation = static_cast<block*>(::operator new(sizeof(block) + bytes.size()));
     allocation->ref_count = 1;
     allocation->size = static_cast<std::uint32_t>(bytes.size());

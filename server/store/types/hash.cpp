@@ -63,7 +63,7 @@ void hash::set_expiry(std::string_view field, wall_time expiry) {
   auto& stored = unpack();
   if (!stored.expiries)
     stored.expiries = boxed(field_expiries());
-  stored.expiries->put(scan_index()->find(hashed_key_view(field))->key, expiry);
+  stored.expiries->put(existing(scan_index()->find(hashed_key_view(field))).key, expiry);
   if (stored.expiries->by_time().empty())
     stored.expiries = {};
 }

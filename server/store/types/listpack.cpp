@@ -38,6 +38,8 @@ void listpack::append(const listpack& source, std::size_t first) {
 }
 
 void listpack::splice(std::size_t index, std::size_t removed, std::span<const std::string_view> inserted) {
+  expects(index + removed <= size());
+  expects(removed == 0 || inserted.empty() || removed == inserted.size());
   const auto new_size = size() - removed + inserted.size();
   if (new_size == 0) {
     *this = {};
@@ -74,6 +76,7 @@ void listpack::splice(std::size_t index, std::size_t removed, std::span<const st
 
   auto offset = head_bytes;
   for (const auto element : inserted) {
+    expects(offset <= max_offset);
     new_offsets[index++] = static_cast<offset_type>(offset);
     std::copy(element.begin(), element.end(), new_data + offset);
     offset += element.size();

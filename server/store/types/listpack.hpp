@@ -1,6 +1,7 @@
 #pragma once
 // A short sequence of strings in one allocation: a small collection, or a block of a list or stream.
 
+#include "server/store/precondition.hpp"
 #include "server/store/types/allocation.hpp"
 
 #include <cstdint>
@@ -44,6 +45,7 @@ class listpack {
   std::size_t data_bytes() const { return data_bytes_; }
   std::size_t heap_bytes() const { return size_ == 0 ? 0 : allocation_size(packed_size(size_, data_bytes_)); }
   std::string_view operator[](std::size_t index) const {
+    expects(index < size());
     const std::size_t begin = offsets()[index];
     return {data() + begin, offset_of(index + 1) - begin};
   }

@@ -37,6 +37,7 @@ std::size_t estimated_bytes(std::string_view element) {
 } // namespace
 
 void quicklist::insert(std::size_t index, std::string_view element) {
+  expects(index <= size());
   element_bytes_ += estimated_bytes(element);
   if (index > 0 && try_insert(index - 1, true, element))
     return;

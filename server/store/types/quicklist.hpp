@@ -20,7 +20,10 @@ class quicklist {
   std::size_t size() const { return blocks_.size(); }
   bool empty() const { return blocks_.empty(); }
   /// Precondition: index < size().
-  std::string_view at(std::size_t index) const { return *iterator_at(index); }
+  std::string_view at(std::size_t index) const {
+    expects(index < size());
+    return *iterator_at(index);
+  }
   /// Binary search. Returns the index of the first element for which `is_before` is false.
   template <class Predicate>
   std::size_t partition_point(Predicate is_before) const {

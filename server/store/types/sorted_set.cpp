@@ -4,6 +4,7 @@
 
 #include <array>
 #include <charconv>
+#include <cmath>
 
 namespace troupe::store {
 
@@ -34,6 +35,7 @@ std::optional<double> sorted_set::score(std::string_view member) const {
 }
 
 bool sorted_set::put(std::string_view member, double score) {
+  expects(!std::isnan(score));
   score += 0.0; // normalizes -0 to +0
   if (!trees_) {
     const bool existed = erase(member);

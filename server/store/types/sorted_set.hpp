@@ -31,7 +31,9 @@ class sorted_set {
   bool contains(std::string_view member) const { return score(member).has_value(); }
   /// Precondition: the member exists.
   std::size_t rank(std::string_view member) const {
-    return count_less(scored_member{*score(member), member});
+    const auto found = score(member);
+    expects(found.has_value());
+    return count_less(scored_member{*found, member});
   }
   /// The number of elements less than `bound`, which is any type comparable with `scored_member`.
   template <class Bound>

@@ -51,11 +51,12 @@ bool consumer_group::touch_consumer(std::string_view name, wall_time now) {
 }
 
 void consumer_group::set_active_time(std::string_view name, std::optional<wall_time> time) {
-  consumers_.find_mutable(compact_string(name))->value.active_time = time;
+  existing(consumers_.find_mutable(compact_string(name))).value.active_time = time;
 }
 
 void consumer_group::remove_consumer(std::string_view name) {
   const compact_string key(name);
+  expects(existing(consumers_.find(key)).value.pending.empty());
   name_bytes_ -= key.heap_bytes();
   consumers_.erase(key);
 }
@@ -64,13 +65,13 @@ void consumer_group::deliver(stream_id id, const compact_string& name, wall_time
   if (auto* const old = pending_.find_mutable(id)) {
     if (old->value.consumer != name) {
       consumers_.find_mutable(old->value.consumer)->value.pending.erase(id);
-      consumers_.find_mutable(name)->value.pending.insert(id);
+      existing(consumers_.find_mutable(name)).value.pending.insert(id);
     }
     old->value = {name, time, count};
     return;
   }
   pending_.insert(id, {name, time, count});
-  consumers_.find_mutable(name)->value.pending.insert(id);
+  existing(consumers_.find_mutable(name)).value.pending.insert(id);
 }
 
 bool consumer_group::acknowledge(stream_id id) {
@@ -148,6 +149,7 @@ void consumer_group::read_delivery(snapshot_parser& in) {
 // ---- stream
 
 void stream::add(stream_id id, std::span<const std::string_view> fields) {
+  expects(last_id < id);
   entries_.append(id, fields);
   last_id = id;
   ++entries_added;
@@ -181,7 +183,7 @@ void stream::add_group(std::string_view name, consumer_group group) {
 stream stream::take_group(std::string_view name) {
   const compact_string key(name);
   stream taken;
-  taken.add_group(name, std::move(groups_.find_mutable(key)->value));
+  taken.add_group(name, std::move(existing(groups_.find_mutable(key)).value));
   groups_.erase(key);
   group_sizes_ -= taken.group_sizes_;
   group_bytes_ -= taken.group_bytes_;

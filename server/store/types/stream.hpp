@@ -53,7 +53,7 @@ class consumer_group {
   void deliver(stream_id id, const compact_string& name, wall_time time, std::int64_t count);
   /// Precondition: the consumer exists.
   compact_string name_of(std::string_view consumer_name) const {
-    return consumers_.find(compact_string(consumer_name))->key;
+    return existing(consumers_.find(compact_string(consumer_name))).key;
   }
   /// Returns whether the entry was pending.
   bool acknowledge(stream_id id);
@@ -100,7 +100,7 @@ class stream {
   /// Calls `callback` to modify a group, and updates the memory accounting. Precondition: the group exists.
   template <class F>
   void update_group(std::string_view name, F callback) {
-    auto& group = groups_.find_mutable(compact_string(name))->value;
+    auto& group = existing(groups_.find_mutable(compact_string(name))).value;
     untrack(group);
     callback(group);
     track(group);

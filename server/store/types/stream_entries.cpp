@@ -28,6 +28,7 @@ std::uint64_t take_varint(std::string_view& in) {
 } // namespace
 
 std::string_view stream_fields::next() {
+  expects(!empty());
   const auto size = take_varint(rest_);
   const auto text = rest_.substr(0, size);
   rest_.remove_prefix(size);

@@ -1,6 +1,7 @@
 #pragma once
 // The copy-on-write B+-tree underlying databases and all collection types.
 
+#include "server/store/precondition.hpp"
 #include "server/store/types/cow_array.hpp"
 
 #include <compare>
@@ -101,14 +102,19 @@ class tree {
   // ---- Access by zero-based rank
 
   /// Precondition: rank < size().
-  const entry& at(std::size_t rank) const { return *iterator(this, rank); }
+  const entry& at(std::size_t rank) const {
+    expects(rank < size());
+    return *iterator(this, rank);
+  }
   /// Precondition: rank <= size(), and the insertion preserves the key order.
   void insert_at(std::size_t rank, entry new_entry) {
+    expects(rank <= size());
     by_rank locator{rank};
     insert_into(locator, std::move(new_entry));
   }
   /// Returns the entry for modifying its value. Precondition: rank < size().
   entry& mutable_at(std::size_t rank) requires(!is_weighted) {
+    expects(rank < size());
     by_rank locator{rank};
     subtree* node = &root_;
     while (!node->children.empty())
@@ -117,12 +123,14 @@ class tree {
   }
   /// Precondition: rank < size().
   void erase_at(std::size_t rank) {
+    expects(rank < size());
     by_rank locator{rank};
     remove(locator);
   }
 
   /// Removes and returns the first `count` entries in O(log n). Precondition: count <= size().
   tree split_front(std::size_t count) {
+    expects(count <= size());
     tree front;
     if (count == size()) {
       std::swap(front.root_, root_);
@@ -142,6 +150,7 @@ class tree {
   };
   /// Precondition: rank < size().
   position locate(std::size_t rank) const requires is_weighted {
+    expects(rank < size());
     by_rank locator{rank};
     const subtree* node = &root_;
     while (!node->children.empty())
@@ -152,6 +161,7 @@ class tree {
   /// Calls `callback(value, offset)`, which may change the value and its weight. Precondition: rank < size().
   template <class F>
   void update_at(std::size_t rank, F callback) requires is_weighted {
+    expects(rank < size());
     by_rank locator{rank};
     auto with_offset = [&](Value& value) { callback(value, locator.rank); };
     update(root_, locator, with_offset);
@@ -295,6 +305,9 @@ class tree {
           entries.begin(), entries.end(), [this](const entry& candidate) { return candidate.key < key; });
       return static_cast<std::size_t>(found - entries.begin());
     }
+    bool selects(const cow_array<entry>& entries, std::size_t index) const {
+      return index < entries.size() && (entries[index].key <=> key) == 0;
+    }
     /// Binary search in a leaf. Returns null if not found.
     const entry* find(const cow_array<entry>& entries) const {
       const auto* low = entries.begin();
@@ -331,10 +344,18 @@ class tree {
 
   static std::size_t weight(const entry& stored) { return Weight{}(stored.value); }
 
+  template <class Locator>
+  static std::size_t index_of_existing(const cow_array<entry>& entries, Locator& locator) {
+    const auto index = locator.index_in(entries);
+    if constexpr (!std::is_same_v<Locator, by_rank>)
+      expects(locator.selects(entries, index));
+    return index;
+  }
+
   template <class Locator, class F>
   static void update(subtree& node, Locator& locator, F& callback) {
     if (node.children.empty()) {
-      auto& stored = node.entries.mutate(locator.index_in(node.entries));
+      auto& stored = node.entries.mutate(index_of_existing(node.entries, locator));
       node.count -= weight(stored);
       callback(stored.value);
       node.count += weight(stored);
@@ -362,6 +383,8 @@ class tree {
     node.count += weight(new_entry);
     if (node.children.empty()) {
       const auto index = locator.index_in(node.entries);
+      if constexpr (!std::is_same_v<Locator, by_rank>)
+        expects(!locator.selects(node.entries, index));
       return insert_into(node, node.entries, index, std::move(new_entry));
     }
     const auto index = locator.index_in(node.children);
@@ -424,7 +447,7 @@ class tree {
   template <class Locator>
   static void remove(subtree& node, Locator& locator) {
     if (node.children.empty()) {
-      const auto index = locator.index_in(node.entries);
+      const auto index = index_of_existing(node.entries, locator);
       node.count -= weight(node.entries[index]);
       node.entries.erase(index);
       return;
@@ -459,6 +482,7 @@ class tree {
 
   /// Precondition: 0 < count < node.count.
   static subtree split_front(subtree& node, std::size_t count) {
+    expects(count > 0 && count < node.count);
     subtree front;
     front.count = count;
     node.count -= count;

@@ -1,5 +1,6 @@
 #include "server/store/types/tree.hpp"
 
+#include "protocol/invariant.hpp"
 #include "protocol/random_source.hpp"
 
 #include <doctest/doctest.h>
@@ -148,4 +149,15 @@ TEST_CASE("a tree is freed incrementally without affecting copies") {
     CHECK(unshared.free_step(count) <= 32);
   CHECK(values == 10'000);
   CHECK(copy.size() == 10'000);
+}
+
+TEST_CASE("a violated precondition of a tree is reported with its source line") {
+  int_tree numbers;
+  numbers.insert(1, "one");
+  const auto in_tree = doctest::Contains("types/tree.hpp:");
+  CHECK_THROWS_WITH_AS(int_tree(numbers).insert(1, "again"), in_tree, invariant_violation);
+  CHECK_THROWS_WITH_AS(int_tree(numbers).erase(0), in_tree, invariant_violation);
+  CHECK_THROWS_WITH_AS(int_tree(numbers).erase(2), in_tree, invariant_violation);
+  CHECK_THROWS_WITH_AS(int_tree(numbers).erase_at(1), in_tree, invariant_violation);
+  CHECK_THROWS_WITH_AS(numbers.at(1), in_tree, invariant_violation);
 }
