@@ -16,6 +16,7 @@ troupe_library(troupe_protocol INSTALL
     raft/options.cpp
     raft/progress.cpp
     raft/read_index.cpp
+    raft/replication_policy.cpp
     raft/snapshot.cpp
     raft/snapshots.cpp
     raft/stall_detector.cpp

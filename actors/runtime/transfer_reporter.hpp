@@ -30,10 +30,11 @@ class transfer_reporter {
                                   incoming->header.last_index.value, incoming->size >> 20));
     if (const auto* const leader = core.as_leader())
       for (const auto& peer : leader->followers)
-        if (peer.pending_snapshot && peer.snapshot_offset > 0 && peer.retries == 0)
+        if (peer.in_transit.offset > 0 && peer.retries == 0)
           lines.push_back(fmt::format("sending the snapshot at index {} to {}: {} of {} MiB",
-                                      peer.pending_snapshot->last_index.value, to_string(peer.id),
-                                      peer.snapshot_offset >> 20, peer.pending_snapshot->data->size() >> 20));
+                                      peer.in_transit.snapshot->last_index.value, to_string(peer.id),
+                                      peer.in_transit.offset >> 20,
+                                      peer.in_transit.snapshot->data->size() >> 20));
     return lines;
   }
 

@@ -11,11 +11,15 @@
 //   snapshots.cpp   compaction and InstallSnapshot (section 7)
 //   membership.cpp  transfer_leadership and configuration changes (thesis 3.10 and 4.1)
 //
+// Which followers get a message, and when, is up to replication_policy.hpp.
+//
 // "Section" refers to the extended Raft paper, "thesis" to Ongaro's dissertation.
 
 #include "protocol/raft/log.hpp"
 #include "protocol/raft/options.hpp"
 #include "protocol/raft/progress.hpp"
+#include "protocol/raft/quorum_value.hpp"
+#include "protocol/raft/replication_policy.hpp"
 #include "protocol/raft/stall_detector.hpp"
 #include "protocol/raft/step.hpp"
 #include "protocol/raft/timeout_backoff.hpp"
@@ -68,6 +72,7 @@ struct pending_transfer {
 struct leader {
   std::vector<progress> followers; ///< sorted by id; voters and learners, without this replica
   log_index term_start;            ///< index of this term's no-op
+  std::unique_ptr<replication_policy> policy;
   sequence_number next_sequence{1};
   std::size_t uncommitted_bytes = 0;
 
@@ -85,7 +90,6 @@ struct leader {
   /// The stored index has had this value since `stalled_since`, although writes are pending.
   log_index stalled_index;
   instant stalled_since = never;
-  instant commit_notice_at = never; ///< when the delayed commit_notice is due
 };
 
 /// A partially received snapshot. All its chunks come from the leader of one term.
@@ -222,35 +226,31 @@ class core {
   void on_message(replica_id from, append_rejected& message);
   leader& leader_state() { return std::get<leader>(role_); }
   progress* find_progress(replica_id id);
+  leader_view view() const;
   void leader_step();
   void maybe_append_timestamp();
   void advance_commit();
   void learn_commit(log_index index);
   void release_uncommitted_bytes(log_index up_to);
   void replicate();
-  void send_remaining(progress& peer);
+  void send_up_to(progress& peer, log_index last);
   void catch_up();
   void send_heartbeats();
-  void send_commit_notice();
-  void broadcast_commit();
-  std::uint64_t max_unannounced_commits() const;
-  bool is_unreachable(const progress& peer) const;
-  duration heartbeat_interval(const progress& peer) const;
+  void send_commit_notice(progress& peer);
   void maybe_release_backpressure();
-  bool entries_sent_to_quorum() const;
-  bool read_round_sent_to_quorum() const;
-  progress* pick_follower();
   void send_append(progress& peer);
   void send_as_leader(replica_id to, peer_message message);
   void backtrack_next_index(progress& peer, const append_rejected& message, const inflight& rejected);
-  bool can_advance_quorum(const progress& peer) const;
   bool has_lost_quorum() const;
   instant last_quorum_contact() const;
   instant leader_deadline() const;
   void track_followers();
   reject_reason admit(std::size_t bytes) const;
   template <class Value, class Get>
-  Value quorum_value(Value own_value, Get get) const; // quorum_value.hpp
+  Value quorum_value(Value own_value, Get get) const {
+    return raft::quorum_value(active_configuration(), self_, own_value, std::get<leader>(role_).followers,
+                              get);
+  }
 
   // read_index.cpp
   bool is_sole_voter() const;

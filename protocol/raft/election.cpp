@@ -170,6 +170,7 @@ void core::become_leader() {
 
   leader state;
   state.term_start = log_.last_index() + 1;
+  state.policy = make_replication_policy(options_.replication);
   role_ = std::move(state);
   backoff_.on_elected(now_);
   stalls_.on_elected(now_);

@@ -56,6 +56,9 @@ std::optional<std::string> find_violation(const core& node) {
     if (peer.match > node.log().last_index())
       return violation(
           fmt::format("match index of {} must not exceed the leader's last index", to_string(peer.id)));
+    if ((peer.state == progress_state::snapshot) != (peer.in_transit.snapshot != nullptr))
+      return violation(fmt::format("a snapshot must be in transit to {} exactly in the snapshot state",
+                                   to_string(peer.id)));
     if (peer.inflights.size() > node.settings().max_inflight_messages)
       return violation(fmt::format("too many messages in flight to {}", to_string(peer.id)));
   }

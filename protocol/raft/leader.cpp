@@ -1,11 +1,8 @@
 // AppendEntries at the sender (section 5.3), the commit rule (section 5.4.2) and CheckQuorum (thesis 6.2).
-//
-// Unless options::replicate_to_all is set, new entries go to just enough followers for a quorum, in rotation.
-// If a response is late, the leader tries another follower, and retries the late one only as a last resort.
-// Heartbeats update the other followers; those that lag by more than one append get the rest as they respond.
+// The choice of recipients is left to replication_policy.hpp.
 
 #include "protocol/invariant.hpp"
-#include "protocol/raft/quorum_value.hpp"
+#include "protocol/raft/core.hpp"
 
 namespace troupe::raft {
 
@@ -17,19 +14,26 @@ progress* find(std::vector<progress>& followers, replica_id id) {
   return found != followers.end() && found->id == id ? &*found : nullptr;
 }
 
-/// Evicted entries get a smaller window. Reading them blocks, and one step must not delay heartbeats for
-/// long.
-bool window_is_full(const progress& peer, const log& entries, const options& opts) {
-  return peer.window_is_full(opts) ||
-         (peer.next < entries.first_cached_index() && peer.inflight_bytes >= opts.max_append_bytes &&
-          peer.next > entries.base_index());
-}
-
 } // namespace
 
 progress* core::find_progress(replica_id id) {
   auto* state = std::get_if<leader>(&role_);
   return state ? find(state->followers, id) : nullptr;
+}
+
+leader_view core::view() const {
+  const auto& state = std::get<leader>(role_);
+  return {.options = options_,
+          .configuration = active_configuration(),
+          .log = log_,
+          .followers = state.followers,
+          .disconnected = connections_.closed,
+          .self = self_,
+          .now = now_,
+          .response_timeout = response_timeout(),
+          .commit = commit_,
+          .term_start = state.term_start,
+          .read_round = state.read_round};
 }
 
 /// Rebuilds the progress list from the active configuration, keeping the state of existing followers.
@@ -136,21 +140,20 @@ void core::leader_step() {
   replicate();
   catch_up();
   send_heartbeats();
-  send_commit_notice();
+  while (const auto recipient = leader_state().policy->next_commit_recipient(view()))
+    send_commit_notice(*find_progress(*recipient));
   maybe_release_backpressure();
 }
 
 /// Only entries of the current term commit by counting replicas; earlier ones commit indirectly (section
 /// 5.4.2).
 void core::advance_commit() {
-  auto& state = leader_state();
   const auto quorum_index = quorum_value<log_index>(stored_, [](const progress& peer) { return peer.match; });
   if (quorum_index <= commit_ || log_.term_at(quorum_index) != hard_state_.term)
     return;
   release_uncommitted_bytes(quorum_index);
   commit_up_to(quorum_index, true);
-  if (options_.commit_notice_delay > duration::zero() && !options_.replicate_to_all)
-    state.commit_notice_at = now_ + options_.commit_notice_delay;
+  leader_state().policy->on_commit(view());
   // A leader that has removed itself leads until the removal is committed (thesis 4.2.2).
   if (!is_voter() && configurations_.back().first <= commit_)
     become_follower(hard_state_.term, no_replica);
@@ -174,73 +177,23 @@ void core::release_uncommitted_bytes(log_index up_to) {
 
 // ---- sending
 
-/// Whether all entries were sent to a majority. Late followers do not count.
-bool core::entries_sent_to_quorum() const {
-  if (commit_ == log_.last_index())
-    return true;
-  const auto sent = [this](const progress& peer) {
-    return peer.pending_snapshot || !peer.expects_response(now_, options_) ? peer.match : peer.next - 1;
-  };
-  return quorum_value<log_index>(log_.last_index(), sent) == log_.last_index();
-}
-
-/// Whether a message that can confirm the waiting reads was sent to a majority.
-bool core::read_round_sent_to_quorum() const {
-  const auto& state = std::get<leader>(role_);
-  if (!state.read_round)
-    return true;
-  const auto sent = [this](const progress& peer) {
-    return peer.expects_response(now_, options_) ? peer.last_sequence : peer.acked_sequence;
-  };
-  return quorum_value<sequence_number>(state.next_sequence, sent) >= *state.read_round;
-}
-
-/// Whether sending to this follower would bring pending entries or reads closer to a quorum.
-bool core::can_advance_quorum(const progress& peer) const {
-  const auto& state = std::get<leader>(role_);
-  const bool responsive = peer.expects_response(now_, options_);
-  const bool has_all_entries = (responsive ? peer.next - 1 : peer.match) == log_.last_index();
-  const bool has_read_round =
-      !state.read_round || (responsive ? peer.last_sequence : peer.acked_sequence) >= *state.read_round;
-  return active_configuration().is_voter(peer.id) && !peer.pending_snapshot &&
-         !(has_all_entries && has_read_round);
-}
-
-/// Picks the least recently used follower that can advance the quorum. Late followers come last, ordered by
-/// retry count. Disconnected ones come just before them, or reads would wait for the crashed former leader.
-progress* core::pick_follower() {
-  progress* best = nullptr;
-  const auto rank = [this](const progress& peer) {
-    return std::tuple{peer.is_late(now_, options_), connections_.closed.contains(peer.id), peer.retries,
-                      peer.last_sequence};
-  };
-  for (auto& peer : leader_state().followers) {
-    const bool can_send = peer.is_late(now_, options_) ? now_ >= peer.retry_at(options_)
-                                                       : !window_is_full(peer, log_, options_);
-    if (can_send && can_advance_quorum(peer) && (!best || rank(peer) < rank(*best)))
-      best = &peer;
-  }
-  return best;
-}
-
 void core::replicate() {
-  if (options_.replicate_to_all)
-    for (auto& peer : leader_state().followers)
-      if (!peer.is_late(now_, options_))
-        send_remaining(peer);
-  while (!entries_sent_to_quorum() || !read_round_sent_to_quorum()) {
-    auto* peer = pick_follower();
-    if (!peer)
-      return;
-    const bool was_late = peer->is_late(now_, options_);
-    send_append(*peer);
+  auto& state = leader_state();
+  for (auto& peer : state.followers)
+    if (state.policy->streams_to(view(), peer))
+      send_up_to(peer, log_.last_index());
+  while (const auto recipient = replication_policy::next_quorum_recipient(view())) {
+    auto& peer = *find_progress(*recipient);
+    const bool was_late = peer.is_late(now_, options_);
+    send_append(peer);
     if (!was_late)
-      send_remaining(*peer);
+      send_up_to(peer, log_.last_index());
   }
 }
 
-void core::send_remaining(progress& peer) {
-  while (peer.next <= log_.last_index() && !peer.pending_snapshot && !window_is_full(peer, log_, options_))
+/// Pipelines appends, as far as flow control allows.
+void core::send_up_to(progress& peer, log_index last) {
+  while (peer.next <= last && !peer.is_paused(log_, options_))
     send_append(peer);
 }
 
@@ -251,12 +204,12 @@ void core::send_append(progress& peer) {
       peer.next = peer.first_unacked_index();
     ++peer.retries;
   }
-  if (peer.pending_snapshot || peer.next <= log_.base_index())
+  if (peer.state == progress_state::snapshot || peer.next <= log_.base_index())
     return send_snapshot(peer);
   append_request message{
       hard_state_.term, state.next_sequence, peer.next - 1, *log_.term_at(peer.next - 1), commit_, {}};
   log::entry_batch batch;
-  if (!window_is_full(peer, log_, options_))
+  if (!peer.is_paused(log_, options_))
     batch = log_.slice(peer.next, options_.max_append_bytes);
   peer.next = peer.next + batch.entries.size();
   message.entries = std::move(batch.entries);
@@ -282,76 +235,23 @@ void core::catch_up() {
   for (auto& peer : leader_state().followers) {
     if (!peer.is_catching_up())
       continue;
-    if (now_ >= peer.next_chunk_at) {
+    if (now_ >= std::min(peer.in_transit.next_chunk_at, peer.resend_at(now_, options_)))
       send_append(peer);
-      continue;
-    }
-    if (peer.is_late(now_, options_)) {
-      if (now_ >= peer.retry_at(options_))
-        send_append(peer);
-      continue;
-    }
-    while (!peer.pending_snapshot && peer.next <= peer.catch_up_to && !window_is_full(peer, log_, options_))
-      send_append(peer);
+    else if (!peer.is_late(now_, options_))
+      send_up_to(peer, peer.catch_up_to);
   }
 }
 
 void core::send_heartbeats() {
-  for (auto& peer : leader_state().followers)
-    if (now_ >= peer.last_sent + heartbeat_interval(peer))
+  auto& state = leader_state();
+  for (auto& peer : state.followers)
+    if (now_ >= peer.last_sent + state.policy->heartbeat_interval(view(), peer))
       send_append(peer);
 }
 
-/// After this long without a response, the follower is down or no longer follows this leader.
-bool core::is_unreachable(const progress& peer) const {
-  return now_ >= peer.acked_sent_at + 2 * response_timeout();
-}
-
-/// An unreachable follower gets fewer heartbeats; when it returns, its pre-vote triggers an append. On a
-/// reliable transport, a dead follower costs no traffic and a slow one needs its heartbeats.
-duration core::heartbeat_interval(const progress& peer) const {
-  return (!options_.reliable_transport && is_unreachable(peer) ? 4 : 1) * options_.heartbeat_interval;
-}
-
-/// Sends the commit index to one up-to-date voter, unless an append already carried it. If this leader fails,
-/// that voter's vote tells the next leader which requests already have replies.
-void core::send_commit_notice() {
-  if (options_.replicate_to_all)
-    return broadcast_commit();
-  auto& state = leader_state();
-  if (now_ < state.commit_notice_at)
-    return;
-  state.commit_notice_at = never;
-  const auto& configuration = active_configuration();
-  progress* recipient = nullptr;
-  log_index announced;
-  for (auto& peer : state.followers) {
-    if (!configuration.is_voter(peer.id))
-      continue;
-    announced = std::max(announced, std::min(peer.sent_commit, peer.match));
-    if (peer.match >= commit_)
-      recipient = &peer;
-  }
-  if (!recipient || commit_ - announced <= max_unannounced_commits())
-    return;
-  send(recipient->id, commit_notice{hard_state_.term, commit_});
-  recipient->sent_commit = commit_;
-}
-
-void core::broadcast_commit() {
-  for (auto& peer : leader_state().followers) {
-    if (peer.sent_commit >= commit_ || peer.pending_snapshot || peer.is_late(now_, options_))
-      continue;
-    send(peer.id, commit_notice{hard_state_.term, commit_});
-    peer.sent_commit = commit_;
-  }
-}
-
-/// How many commits may wait for the next append instead of a notice. Their clients get a duplicate reply if
-/// the leader fails first, which is cheaper than a notice in every idle period. After a failover, further
-/// failures are likely, so later leaders always send notices.
-std::uint64_t core::max_unannounced_commits() const {
-  return std::get<leader>(role_).term_start == log_index{1} ? 1 : 0;
+void core::send_commit_notice(progress& peer) {
+  send(peer.id, commit_notice{hard_state_.term, commit_});
+  peer.sent_commit = commit_;
 }
 
 /// Releases backpressure once the queues are half empty. Any earlier, most retries would be rejected again.
@@ -406,9 +306,7 @@ void core::backtrack_next_index(progress& peer, const append_rejected& message, 
   if (message.conflict_term > term_number{})
     if (const auto last = log_.last_index_of_term(message.conflict_term))
       next = *last + 1;
-  peer.next = std::clamp(next, peer.match + 1, std::max(peer.match + 1, rejected.previous_index));
-  // The follower will also reject the messages sent after the rejected one.
-  peer.clear_inflights();
+  peer.become_probe(std::min(next, rejected.previous_index));
   send_append(peer);
 }
 
@@ -427,22 +325,16 @@ instant core::leader_deadline() const {
   auto deadline = std::min(last_quorum_contact() + response_timeout(), stall_deadline());
   if (state.transfer)
     deadline = std::min(deadline, state.transfer->deadline);
-  deadline = std::min(deadline, state.commit_notice_at);
-  const bool waiting = commit_ < log_.last_index() || state.read_round;
+  const auto current = view();
+  deadline = std::min(deadline, state.policy->next_deadline(current));
   for (const auto& peer : state.followers) {
-    deadline = std::min({deadline, peer.last_sent + heartbeat_interval(peer), peer.next_chunk_at});
+    const auto heartbeat_at = peer.last_sent + state.policy->heartbeat_interval(current, peer);
+    deadline = std::min({deadline, heartbeat_at, peer.in_transit.next_chunk_at});
     const bool is_transferee = state.transfer && !state.transfer->timeout_now_sent &&
                                state.transfer->transferee == peer.id && peer.match < log_.last_index() &&
-                               !peer.pending_snapshot;
-    if (!waiting && !peer.is_catching_up() && !is_transferee)
-      continue;
-    if (!peer.is_late(now_, options_))
-      deadline = std::min(deadline, peer.late_at(options_));
-    else if (!is_transferee && peer.expects_response(now_, options_))
-      deadline = std::min(deadline, peer.response_deadline(options_));
-    else if (is_transferee || peer.is_catching_up() ||
-             (can_advance_quorum(peer) && (!entries_sent_to_quorum() || !read_round_sent_to_quorum())))
-      deadline = std::min(deadline, peer.retry_at(options_));
+                               peer.state != progress_state::snapshot;
+    if (is_transferee || peer.is_catching_up())
+      deadline = std::min(deadline, peer.resend_at(now_, options_));
   }
   return deadline;
 }

@@ -14,7 +14,7 @@ void core::handle(transfer_leadership& in) {
     return reject("only a leader can transfer leadership");
   if (in.to == self_ || !active_configuration().is_voter(in.to))
     return reject(fmt::format("cannot transfer leadership to {}: not another voter", to_string(in.to)));
-  if (is_unreachable(*find_progress(in.to)))
+  if (find_progress(in.to)->is_unreachable(now_, response_timeout()))
     return reject(fmt::format("cannot transfer leadership to {}: unreachable", to_string(in.to)));
   const auto timeout = options_.election_timeout_min * backoff_.replication_scale();
   // A repeated request does not extend the deadline: writes wait for one election timeout at most.
@@ -39,12 +39,11 @@ void core::advance_leadership_transfer() {
     if (commit_ < log_.last_index()) // commit and reply to pending writes first
       return;
     if (peer->sent_commit < commit_)
-      send(peer->id, commit_notice{hard_state_.term, commit_});
-    peer->sent_commit = commit_;
+      send_commit_notice(*peer);
     state.transfer->timeout_now_sent = true;
     return send(peer->id, timeout_now{hard_state_.term});
   }
-  if (peer->pending_snapshot) // snapshot responses trigger the next chunk
+  if (peer->state == progress_state::snapshot) // snapshot responses trigger the next chunk
     return;
   const bool late = peer->is_late(now_, options_);
   if (late ? now_ >= peer->retry_at(options_)

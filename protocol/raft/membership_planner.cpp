@@ -51,7 +51,7 @@ class planner {
   bool has_caught_up(replica_id id) const {
     constexpr std::uint64_t max_lag = 1'000; // entries; under load a learner always lags a little
     const auto* const peer = progress_of(id);
-    return is_reachable(id) && !peer->pending_snapshot &&
+    return is_reachable(id) && peer->state != progress_state::snapshot &&
            peer->match + max_lag >= leader_.log().last_index() && peer->match > log_index{};
   }
   bool has_reachable_quorum(const configuration& config) const {

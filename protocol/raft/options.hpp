@@ -14,7 +14,15 @@
 
 namespace troupe::raft {
 
+/// Which followers get new entries and commit indexes at once. See replication_policy.hpp.
+enum class replication_mode {
+  minimal_quorum, ///< just enough for a majority, in rotation, which saves messages
+  all_followers   ///< as needed when followers serve clients
+};
+
 struct options {
+  // ---- elections and leases
+
   /// A follower starts an election after a random time in this range without leader contact (section 5.2).
   /// See core::restart_election_timer.
   duration election_timeout_min = std::chrono::milliseconds(1000);
@@ -27,19 +35,6 @@ struct options {
   /// (thesis 6.4.1). Must be below election_timeout_min by the clock drift bound. 0: each batch of reads
   /// needs a ReadIndex round, except on a sole voter.
   duration lease = std::chrono::milliseconds(900);
-  /// The minimum margin over the smoothed round-trip time before a response counts as late.
-  duration retry_min = std::chrono::milliseconds(2);
-  /// The delay before a commit_notice is sent if no append carried the commit index; 0: never. The notice
-  /// keeps the next leader from sending duplicate replies. The default is just below the 100 ms poll timeout
-  /// of the course simulators, so that it does not wake them early.
-  duration commit_notice_delay = std::chrono::milliseconds(95);
-
-  /// Send new entries and commit indexes to all followers immediately, as needed when followers serve
-  /// clients. Otherwise entries go only to a quorum, which saves messages.
-  bool replicate_to_all = false;
-  /// Whether messages arrive in order and are lost only with their connection, as with TCP. The leader then
-  /// resends data only when a response shows that it is missing, not when a response is late.
-  bool reliable_transport = false;
   /// The largest factor by which high latency and failed elections stretch timeouts; 1: they are fixed. It
   /// never applies to the lease, or to how long a follower waits for its leader.
   int max_timeout_scale = 1;
@@ -50,6 +45,21 @@ struct options {
   /// A leader steps down if its storage or its state machine makes no progress for this much longer than
   /// apply_progress::max_pause. 0: only the storage is watched, with the timeout of CheckQuorum.
   duration stall_margin{0};
+
+  // ---- replication
+
+  replication_mode replication = replication_mode::minimal_quorum;
+  /// Only for `minimal_quorum`: the delay before a commit_notice is sent if no append carried the commit
+  /// index; 0: never. The notice keeps the next leader from sending duplicate replies. The default is just
+  /// below the 100 ms poll timeout of the course simulators, so that it does not wake them early.
+  duration commit_notice_delay = std::chrono::milliseconds(95);
+  /// The minimum margin over the smoothed round-trip time before a response counts as late.
+  duration retry_min = std::chrono::milliseconds(2);
+  /// Whether messages arrive in order and are lost only with their connection, as with TCP. The leader then
+  /// resends data only when a response shows that it is missing, not when a response is late.
+  bool reliable_transport = false;
+
+  // ---- limits
 
   /// Computes the entry sizes that the byte limits below apply to.
   entry_size_fn entry_size = encoded_bytes;
@@ -67,6 +77,9 @@ struct options {
   std::size_t max_cached_bytes = 8 << 20;
   /// The limit on reads waiting for a ReadIndex round.
   std::size_t max_pending_reads = 16'384;
+
+  // ---- snapshots
+
   /// Whether snapshots are UTF-8, and must be split at character boundaries.
   bool snapshots_are_text = true;
   /// The largest snapshot that a follower accepts.

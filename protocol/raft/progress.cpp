@@ -1,5 +1,6 @@
 #include "protocol/raft/progress.hpp"
 
+#include "protocol/raft/log.hpp"
 #include "protocol/raft/options.hpp"
 
 #include <algorithm>
@@ -25,6 +26,38 @@ duration rtt_estimator::timeout(const options& opts) const {
   return std::min<duration>(smoothed_ + margin, opts.heartbeat_interval);
 }
 
+// ---- transitions
+
+void progress::become_probe(log_index guess) {
+  if (state == progress_state::replicate)
+    state = progress_state::probe;
+  next = std::max(guess, match + 1);
+  clear_inflights(); // the follower will also reject the messages sent after the rejected one
+}
+
+void progress::raise_match(log_index index) {
+  if (state == progress_state::probe && index > match)
+    state = progress_state::replicate;
+  match = std::max(match, index);
+  next = std::max(next, match + 1);
+}
+
+void progress::become_snapshot(const snapshot_ptr& latest) {
+  if (in_transit.snapshot != latest) // responses to appends or to another snapshot no longer apply
+    clear_inflights();
+  state = progress_state::snapshot;
+  in_transit = {latest};
+}
+
+void progress::finish_snapshot() {
+  raise_match(in_transit.snapshot->last_index);
+  state = progress_state::replicate;
+  next = match + 1;
+  in_transit = {};
+}
+
+// ---- timeouts
+
 instant progress::late_at(const options& opts) const {
   return inflights.empty() ? never : inflights.front().sent_at + rtt.timeout(opts);
 }
@@ -34,8 +67,24 @@ instant progress::retry_at(const options& opts) const {
   return last_sent + std::min<duration>(rtt.timeout(opts) * (1 << doublings), opts.heartbeat_interval);
 }
 
+// ---- flow control
+
+log_index progress::first_unacked_index() const {
+  if (state == progress_state::probe && !inflights.empty())
+    return std::max(match, inflights.front().previous_index) + 1;
+  return match + 1;
+}
+
 bool progress::window_is_full(const options& opts) const {
   return inflights.size() >= opts.max_inflight_messages || inflight_bytes >= opts.max_inflight_bytes;
+}
+
+/// Evicted entries get a smaller window. Reading them blocks, and one step must not delay heartbeats for
+/// long.
+bool progress::is_paused(const log& entries, const options& opts) const {
+  const bool is_next_evicted = next > entries.base_index() && next < entries.first_cached_index();
+  return state == progress_state::snapshot || window_is_full(opts) ||
+         (is_next_evicted && inflight_bytes >= opts.max_append_bytes);
 }
 
 bool progress::must_match(sequence_number sequence) const {
@@ -77,11 +126,6 @@ std::optional<inflight> progress::on_response(sequence_number sequence, instant 
 void progress::clear_inflights() {
   inflights.clear();
   inflight_bytes = 0;
-}
-
-void progress::raise_match(log_index index) {
-  match = std::max(match, index);
-  next = std::max(next, match + 1);
 }
 
 } // namespace troupe::raft

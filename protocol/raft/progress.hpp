@@ -1,7 +1,8 @@
 #pragma once
 // The leader's replication state for one follower (figure 2: nextIndex, matchIndex).
 //
-// Invariants: match never decreases; next > match; inflights is bounded and sorted by sequence number.
+// Invariants: match never decreases; next > match; inflights is bounded and sorted by sequence number;
+// there is a snapshot in transit exactly in the state `snapshot`.
 
 #include "protocol/raft/step.hpp"
 #include "protocol/types.hpp"
@@ -11,6 +12,7 @@
 
 namespace troupe::raft {
 
+class log;
 struct options;
 
 /// The smoothed round-trip time estimator of RFC 6298.
@@ -34,8 +36,23 @@ struct inflight {
   bool must_match = false; ///< previous_index was already acknowledged, so a rejection proves data loss
 };
 
+/// The states of etcd's tracker. Unlike etcd, the leader also pipelines appends while it probes, so that the
+/// first writes of a term do not wait for a round trip.
+enum class progress_state {
+  probe,     ///< `next` is a guess: the follower is new to this leader, or has rejected an append
+  replicate, ///< the follower accepts appends
+  snapshot   ///< the follower needs compacted entries, and gets a snapshot instead of appends
+};
+
+struct outgoing_snapshot {
+  snapshot_ptr snapshot;
+  std::uint64_t offset = 0;      ///< the bytes that the follower has acknowledged
+  instant next_chunk_at = never; ///< rate limiting; `never` while a chunk is in flight
+};
+
 struct progress {
   replica_id id;
+  progress_state state = progress_state::probe;
   log_index match; ///< the highest index known to be durable on the follower
   log_index next;  ///< the next index to send
   std::deque<inflight> inflights;
@@ -58,10 +75,21 @@ struct progress {
   /// The leader's last index at the time an append could not carry all entries.
   log_index catch_up_to;
 
-  /// A snapshot that is being sent instead of entries.
-  snapshot_ptr pending_snapshot;
-  std::uint64_t snapshot_offset = 0;
-  instant next_chunk_at = never; ///< rate limiting; `never` while a chunk is in flight
+  outgoing_snapshot in_transit; ///< empty unless the state is `snapshot`
+
+  // ---- transitions
+
+  /// The follower has rejected an append, and `guess` is the next entry that could match. A snapshot in
+  /// transit continues.
+  void become_probe(log_index guess);
+  /// The follower has the entries up to `index`. If that is news, it ends a probe.
+  void raise_match(log_index index);
+  /// Starts to send this snapshot from its beginning.
+  void become_snapshot(const snapshot_ptr& latest);
+  /// The follower has installed the snapshot, and gets appends again. Precondition: state == snapshot.
+  void finish_snapshot();
+
+  // ---- timeouts
 
   /// When the oldest in-flight message times out; `never` if there is none.
   instant late_at(const options& opts) const;
@@ -74,14 +102,24 @@ struct progress {
   }
   /// When to retry a late follower: exponential backoff, capped at the heartbeat interval.
   instant retry_at(const options& opts) const;
-  /// Where to resume if the in-flight messages are lost. While the match index is unknown, the same entries
-  /// are resent instead of the whole log.
-  log_index first_unacked_index() const {
-    const bool is_unknown = match == log_index{} && !inflights.empty();
-    return (is_unknown ? inflights.front().previous_index : match) + 1;
+  /// When a follower that must get its messages is sent them again, unless it responds first.
+  instant resend_at(instant now, const options& opts) const {
+    return is_late(now, opts) ? retry_at(opts) : late_at(opts);
   }
+  /// After this long without a response, the follower is down or no longer follows this leader.
+  bool is_unreachable(instant now, duration response_timeout) const {
+    return now >= acked_sent_at + 2 * response_timeout;
+  }
+
+  // ---- flow control
+
+  /// Where to resume if the in-flight messages are lost. A probe is repeated, because the match index may be
+  /// far behind the follower's log.
+  log_index first_unacked_index() const;
   bool is_catching_up() const { return match < catch_up_to; }
   bool window_is_full(const options& opts) const;
+  /// Whether further entries must wait for a response.
+  bool is_paused(const log& entries, const options& opts) const;
 
   /// Whether this message is in flight, and has inflight::must_match set.
   bool must_match(sequence_number sequence) const;
@@ -89,7 +127,8 @@ struct progress {
   void on_sent(inflight message, const options& opts);
   /// Records a response. Returns the matching message, or nullopt for a stale or unknown sequence number.
   std::optional<inflight> on_response(sequence_number sequence, instant now);
-  void raise_match(log_index index);
+
+ private:
   void clear_inflights();
 };
 

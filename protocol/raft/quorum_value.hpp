@@ -1,7 +1,8 @@
 #pragma once
-#include "protocol/raft/core.hpp"
+#include "protocol/raft/progress.hpp"
 #include "protocol/raft/quorum.hpp"
 
+#include <span>
 #include <utility>
 #include <vector>
 
@@ -9,15 +10,16 @@ namespace troupe::raft {
 
 /// The largest value that a majority of the voters has reached. Learners never count, nor does a leader that
 /// is not a voter.
+/// @param get  returns the value of a follower
 template <class Value, class Get>
-Value core::quorum_value(Value own_value, Get get) const {
-  const auto& configuration = active_configuration();
+Value quorum_value(const configuration& members, replica_id self, Value own_value,
+                   std::span<const progress> followers, Get get) {
   std::vector<Value> values;
-  values.reserve(configuration.voters.size());
-  if (is_voter())
+  values.reserve(members.voters.size());
+  if (members.is_voter(self))
     values.push_back(own_value);
-  for (const auto& peer : std::get<leader>(role_).followers)
-    if (configuration.is_voter(peer.id))
+  for (const auto& peer : followers)
+    if (members.is_voter(peer.id))
       values.push_back(get(peer));
   return reached_by_quorum(std::move(values));
 }

@@ -1,6 +1,6 @@
 // Linearizable reads without a log entry: ReadIndex (section 8, thesis 6.4) and leases (thesis 6.4.1).
 
-#include "protocol/raft/quorum_value.hpp"
+#include "protocol/raft/core.hpp"
 
 #include <limits>
 

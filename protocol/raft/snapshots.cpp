@@ -46,9 +46,11 @@ void core::handle(compact& in) {
 log_index core::min_follower_index() const {
   auto lowest = log_.last_index();
   if (const auto* state = as_leader())
-    for (const auto& peer : state->followers)
-      if (!is_unreachable(peer))
-        lowest = std::min(lowest, peer.pending_snapshot ? peer.pending_snapshot->last_index : peer.match);
+    for (const auto& peer : state->followers) {
+      const auto& pending = peer.in_transit.snapshot;
+      if (!peer.is_unreachable(now_, response_timeout()))
+        lowest = std::min(lowest, pending ? pending->last_index : peer.match);
+    }
   return lowest;
 }
 
@@ -68,24 +70,21 @@ log_index core::compaction_index(const compact& in) const {
 /// snapshot if no chunk has been acknowledged yet.
 void core::send_snapshot(progress& peer) {
   auto& state = leader_state();
-  if (!peer.pending_snapshot || peer.snapshot_offset == 0) {
+  if (peer.in_transit.offset == 0) {
     require(snapshot_ != nullptr, "entry {} is compacted, but there is no snapshot", peer.next.value);
-    if (peer.pending_snapshot != snapshot_) // ignore responses for the previous snapshot
-      peer.clear_inflights();
-    peer.pending_snapshot = snapshot_;
-    peer.snapshot_offset = 0;
+    peer.become_snapshot(snapshot_);
     peer.catch_up_to = log_.last_index();
   }
-  const auto& snap = *peer.pending_snapshot;
+  const auto& snap = *peer.in_transit.snapshot;
   // While a chunk is in flight, an empty one serves as the heartbeat: copies would congest a slow link.
   const auto max_bytes =
       options_.reliable_transport && peer.inflight_bytes > 0 ? 0 : options_.chunk_size_limit();
-  auto data = options_.snapshots_are_text ? read_text_chunk(*snap.data, peer.snapshot_offset, max_bytes)
-                                          : snap.data->read(peer.snapshot_offset, max_bytes);
+  auto data = options_.snapshots_are_text ? read_text_chunk(*snap.data, peer.in_transit.offset, max_bytes)
+                                          : snap.data->read(peer.in_transit.offset, max_bytes);
   const auto size = data.size();
   // Installing the snapshot would hide data loss on the follower, so an empty append first checks the match
   // index. That entry may be compacted, but its term is known if this leader created it.
-  if (options_.reliable_transport && peer.snapshot_offset == 0 && size > 0 &&
+  if (options_.reliable_transport && peer.in_transit.offset == 0 && size > 0 &&
       peer.match >= state.term_start) {
     peer.on_sent(
         {.sequence = state.next_sequence, .sent_at = now_, .previous_index = peer.match, .must_match = true},
@@ -96,10 +95,10 @@ void core::send_snapshot(progress& peer) {
     ++state.next_sequence;
   }
   snapshot_chunk message{
-      hard_state_.term,     state.next_sequence,       snap.last_index,
-      snap.last_term,       snap.configuration.voters, snap.configuration.learners,
-      peer.snapshot_offset, std::move(data),           peer.snapshot_offset + size == snap.data->size()};
-  peer.next_chunk_at = never;
+      hard_state_.term,       state.next_sequence,       snap.last_index,
+      snap.last_term,         snap.configuration.voters, snap.configuration.learners,
+      peer.in_transit.offset, std::move(data),           peer.in_transit.offset + size == snap.data->size()};
+  peer.in_transit.next_chunk_at = never;
   peer.on_sent({state.next_sequence, now_, {}, size}, options_);
   ++state.next_sequence;
   send_as_leader(peer.id, std::move(message));
@@ -112,24 +111,20 @@ void core::on_message(replica_id from, snapshot_reply& message) {
   if (!peer)
     return;
   const bool was_in_flight = peer->on_response(message.sequence, now_).has_value();
-  if (!was_in_flight || !peer->pending_snapshot)
+  if (!was_in_flight || peer->state != progress_state::snapshot)
     return;
-  if (message.match >= peer->pending_snapshot->last_index) {
-    peer->raise_match(peer->pending_snapshot->last_index);
-    peer->next = peer->match + 1;
-    peer->pending_snapshot = nullptr;
-    return;
-  }
-  if (message.next_offset > peer->pending_snapshot->data->size())
+  auto& in_transit = peer->in_transit;
+  if (message.match >= in_transit.snapshot->last_index)
+    return peer->finish_snapshot();
+  if (message.next_offset > in_transit.snapshot->data->size())
     return reject("follower requested an offset past the end of the snapshot");
-  if (message.next_offset ==
-      peer->snapshot_offset) // response to a duplicate; the requested chunk is in flight
+  if (message.next_offset == in_transit.offset) // response to a duplicate; the requested chunk is in flight
     return;
-  const auto acked_bytes = message.next_offset - std::min(message.next_offset, peer->snapshot_offset);
-  peer->snapshot_offset = message.next_offset;
+  const auto acked_bytes = message.next_offset - std::min(message.next_offset, in_transit.offset);
+  in_transit.offset = message.next_offset;
   if (options_.snapshot_rate == 0)
     return send_snapshot(*peer);
-  peer->next_chunk_at =
+  in_transit.next_chunk_at =
       peer->last_sent + duration(std::chrono::seconds(1)) * acked_bytes / options_.snapshot_rate;
 }
 

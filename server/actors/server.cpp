@@ -18,7 +18,7 @@ raft::options server_raft_options(const server_timeouts& timeouts) {
   // A read waits this long for a dead follower before the leader asks another one.
   options.retry_min = std::min(timeouts.heartbeat, 250ms);
   options.lease = 0ms; // leases are unsafe: the clock of a suspended machine may stop
-  options.replicate_to_all = true;
+  options.replication = raft::replication_mode::all_followers;
   options.reliable_transport = true;
   options.max_timeout_scale = 16;
   options.failover_stagger = 5ms;

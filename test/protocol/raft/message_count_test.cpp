@@ -57,6 +57,18 @@ TEST_CASE("new entries go to just enough followers, in rotation") {
     CHECK(append_counts[follower] == 10);
 }
 
+TEST_CASE("the all-followers policy sends each entry and each commit index to every follower at once") {
+  core_fixture node(5, {.replication = raft::replication_mode::all_followers});
+  node.become_leader();
+  node.propose("a");
+  for (std::size_t follower = 1; follower < 5; ++follower)
+    CHECK(appends_to(node, follower) == 1);
+  node.accept({1, 2});
+  CHECK(node.sent() == 4);
+  for (std::size_t follower = 1; follower < 5; ++follower)
+    CHECK(node.only_sent<commit_notice>(follower).commit == node->log().last_index());
+}
+
 TEST_CASE("the leader tries another follower when a response is late") {
   core_fixture node(5);
   node.become_leader();

@@ -106,6 +106,43 @@ TEST_CASE("pitfall 20: a response counts once, with the send time of its request
   });
 }
 
+TEST_CASE("a follower is probed until it accepts, and again after it rejects") {
+  using enum raft::progress_state;
+  const raft::options opts;
+  raft::progress progress;
+  progress.next = {8};
+  progress.on_sent({{1}, instant{1s}, {7}}, opts);
+  progress.raise_match({0});
+  CHECK(progress.state == probe);
+  CHECK(progress.first_unacked_index() == log_index{8});
+
+  progress.raise_match({3});
+  CHECK(progress.state == replicate);
+  CHECK(progress.first_unacked_index() == log_index{4});
+
+  progress.become_probe({2});
+  CHECK(progress.state == probe);
+  CHECK(progress.next == log_index{4});
+  CHECK(progress.inflights.empty());
+  progress.raise_match({3}); // a duplicate of the earlier response
+  CHECK(progress.state == probe);
+}
+
+TEST_CASE("only the installation of a snapshot resumes appends") {
+  raft::progress progress;
+  progress.become_snapshot(std::make_shared<raft::snapshot>(raft::snapshot{{9}, {1}, {}, nullptr}));
+  progress.raise_match({3});
+  progress.become_probe({4});
+  CHECK(progress.state == raft::progress_state::snapshot);
+
+  progress.in_transit.next_chunk_at = instant{1s};
+  progress.finish_snapshot();
+  CHECK(progress.state == raft::progress_state::replicate);
+  CHECK(progress.match == log_index{9});
+  CHECK(progress.next == log_index{10});
+  CHECK(progress.in_transit.next_chunk_at == never);
+}
+
 TEST_CASE("retries back off up to the heartbeat interval") {
   check_property("retry_at", [] {
     raft::options opts;

@@ -18,7 +18,7 @@ Message await_message_to_first_follower(core_fixture& leader) {
 } // namespace
 
 TEST_CASE("reliable transport: entries are resent only after a rejection") {
-  core_fixture leader(3, {.replicate_to_all = true, .reliable_transport = true});
+  core_fixture leader(3, {.replication = raft::replication_mode::all_followers, .reliable_transport = true});
   leader.become_leader();
   leader.propose("a");
   const auto heartbeat = await_message_to_first_follower<append_request>(leader);
@@ -43,7 +43,7 @@ TEST_CASE("reliable transport: a snapshot chunk is resent only after a response 
 }
 
 TEST_CASE("reliable transport: the match index is checked before a snapshot can hide a rollback") {
-  core_fixture leader(3, {.replicate_to_all = true, .reliable_transport = true});
+  core_fixture leader(3, {.replication = raft::replication_mode::all_followers, .reliable_transport = true});
   leader.become_leader();
   leader.propose("a");
   leader.accept({2});

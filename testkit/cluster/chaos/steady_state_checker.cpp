@@ -120,7 +120,8 @@ bool steady_state_checker::is_sending_snapshot(replica_id except) const {
   const auto* leader_state = cluster_.core(leader_).as_leader();
   return leader_state && std::any_of(leader_state->followers.begin(), leader_state->followers.end(),
                                      [except](const raft::progress& follower) {
-                                       return follower.id != except && follower.pending_snapshot != nullptr;
+                                       return follower.id != except &&
+                                              follower.state == raft::progress_state::snapshot;
                                      });
 }
 
