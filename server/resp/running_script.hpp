@@ -10,6 +10,9 @@
 
 namespace troupe::actors {
 
+/// How long a script runs before it lets the other actors run.
+inline constexpr duration script_yield_interval = std::chrono::milliseconds(5);
+
 /// Thread-safe. A script is published only after it has run for a few milliseconds.
 class running_script {
  public:

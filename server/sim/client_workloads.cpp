@@ -29,7 +29,7 @@ task run_pipeline(conversation self) {
     client.send(next);
   client.send({"ECHO", "end"});
   const auto replies = co_await client.replies();
-  if (!replies.back().empty() && replies.back() != resp::bulk("end"))
+  if (!replies.back().empty() && replies.back() != resp::bulk("end") && !is_busy(replies.back()))
     cluster.add_violation(fmt::format("every command gets one reply: the last reply of r{} is {}",
                                       self.request.number, to_string(command{replies.back()})));
 }

@@ -116,9 +116,9 @@ const command_table& whole_table() {
 /// Generates the requests of one run.
 class request_source {
  public:
-  explicit request_source(random_source& rng)
+  request_source(random_source& rng, const server_settings& settings)
       : rng_(rng), generator_(rng.below(UINT64_MAX), server_argument), may_flush_all_(rng.bernoulli(0.1)) {
-    choose_workloads();
+    settings.scripts_take_time ? choose_slow_script_workloads() : choose_workloads();
     // Half of the commands come from one group, so that they find data to work on.
     const auto group = rng.pick(whole_table().in_store)->group;
     std::ranges::copy_if(whole_table().in_store, std::back_inserter(favourites_),
@@ -136,6 +136,13 @@ class request_source {
   }
 
  private:
+  /// Any command may get -BUSY, even SELECT. The other workloads would then check the wrong keys.
+  void choose_slow_script_workloads() {
+    using enum workload_kind;
+    workloads_ = {slow_script, slow_script, scripts, pipeline, pipeline, pipeline, disconnect};
+    may_flush_all_ = false;
+  }
+
   /// Varies the mix between runs, like that of the faults.
   void choose_workloads() {
     using enum workload_kind;
@@ -239,6 +246,14 @@ void set_random_server_setup(random_source& rng, schedule& plan) {
   if (random_source choice(plan.seed, bootstrap_rng_stream);
       !settings.is_bootstrapped && choice.bernoulli(0.35))
     settings.listed_nodes = std::min(setup.replicas, one_of<std::size_t>(choice, {3, 5}));
+  constexpr std::uint64_t slow_script_rng_stream = 320;
+  if (random_source choice(plan.seed, slow_script_rng_stream);
+      choice.bernoulli(0.15) && settings.version == store::latest_command_version) {
+    settings.scripts_take_time = true;
+    settings.max_script_time_ms =
+        one_of<std::uint64_t>(choice, {300, 300, 2'000}); // an election fits into 2 s
+    settings.busy_threshold_ms = one_of<std::uint64_t>(choice, {20, 200});
+  }
   setup.raft = actors::server_raft_options(settings.timeouts);
   for (std::size_t i = 0; i < setup.replicas; ++i)
     setup.clock_rates.push_back(
@@ -250,7 +265,7 @@ void set_random_server_setup(random_source& rng, schedule& plan) {
 }
 
 std::vector<planned_request> random_server_requests(random_source& rng, const schedule& plan) {
-  request_source source(rng);
+  request_source source(rng, settings_of(plan));
   std::vector<planned_request> all(uniform(rng, std::uint64_t{10}, std::uint64_t{120}));
   duration previous{0};
   for (auto& request : all) {

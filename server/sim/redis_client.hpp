@@ -106,9 +106,12 @@ class redis_client {
 inline bool is_indeterminate(std::string_view reply) {
   return reply.empty() || reply.starts_with("-TIMEOUT");
 }
+/// Whether the command was refused because of a slow script.
+inline bool is_busy(std::string_view reply) { return reply.starts_with("-BUSY "); }
 /// Whether the reply says nothing about the data.
 inline bool is_unavailable(std::string_view reply) {
-  return is_indeterminate(reply) || reply.starts_with("-CLUSTERDOWN") || reply.starts_with("-NOSPACE");
+  return is_indeterminate(reply) || reply.starts_with("-CLUSTERDOWN") || reply.starts_with("-NOSPACE") ||
+         is_busy(reply);
 }
 
 } // namespace troupe::testkit

@@ -1,9 +1,12 @@
 // Workloads that mix scripts, plain writes and expiry on the same keys. server_history evaluates each script
 // again at its position in the log.
 
+#include "server/cluster/messages.hpp"
 #include "server/sim/workloads.hpp"
 
 #include <fmt/format.h>
+
+#include <algorithm>
 
 namespace troupe::testkit::chaos {
 
@@ -63,7 +66,85 @@ command random_script_or_write(random_source& rng) {
   }
 }
 
+/// Leaves 2 in its key, which is 1 for most of its run. A script without a length never ends.
+command slow_script(const std::string& key, std::optional<duration> length) {
+  const auto loop =
+      length ? fmt::format("for i = 1, {} do end", *length / simulated_step_time) : "while true do end";
+  return {"EVAL", fmt::format("redis.call('incr', KEYS[1]) {} return redis.call('incr', KEYS[1])", loop), "1",
+          key};
+}
+
+/// Reads the key of a slow script at a random moment and through any node, and then may kill the script.
+task disturb_script(workload_context& context, std::string key, random_source rng) {
+  const auto wait_time = uniform(rng, 0ms, 400ms);
+  co_await delay(context.cluster, wait_time);
+  redis_client reader(context.cluster, context.pick_node(rng));
+  reader.send(select_reserved_database);
+  reader.send({"GET", key});
+  reader.flush();
+  if (rng.bernoulli(0.6)) {
+    redis_client killer(context.cluster, context.pick_node(rng));
+    killer.send({"SCRIPT", "KILL"});
+    ++context.unused_kills;
+    const auto killed = co_await killer.replies();
+    if (killed[0] != "+OK\r\n" && !is_indeterminate(killed[0]))
+      --context.unused_kills;
+    if (context.unused_kills < 0)
+      context.cluster.add_violation("only SCRIPT KILL kills a script: a refused one did");
+  }
+  const auto read = co_await reader.replies();
+  if (read[1] == resp::bulk("1"))
+    context.cluster.add_violation(fmt::format("no client sees a script half done: {} is 1", key));
+}
+
 } // namespace
+
+task run_slow_script(conversation self) {
+  auto& context = self.context;
+  const auto key = fmt::format("slow {}", self.request.number);
+  redis_client client(context.cluster, self.node);
+  client.send(select_reserved_database);
+  const auto selected = co_await client.replies();
+  if (selected[0] != "+OK\r\n")
+    co_return;
+  const bool is_endless = self.rng.bernoulli(0.3);
+  client.send(
+      slow_script(key, is_endless ? std::nullopt : std::optional<duration>(uniform(self.rng, 50ms, 500ms))));
+  const auto disturber = disturb_script(context, key, {self.rng.below(UINT64_MAX), 0});
+  const auto replies = co_await client.replies();
+  const auto& reply = replies[0];
+  if (reply.starts_with("-ERR Script killed") && --context.unused_kills < 0)
+    context.cluster.add_violation(
+        fmt::format("only SCRIPT KILL kills a script: r{} had none", self.request.number));
+  while (!disturber.is_done())
+    co_await delay(context.cluster, 20ms);
+
+  redis_client reader(context.cluster, context.pick_node(self.rng));
+  reader.send(select_reserved_database);
+  reader.send({"GET", key});
+  const auto read = co_await reader.replies();
+  if (read[0] != "+OK\r\n" || !read[1].starts_with('$'))
+    co_return;
+  const bool has_succeeded = reply == ":2\r\n";
+  const bool may_have_run = !is_endless && (has_succeeded || is_indeterminate(reply));
+  const bool is_valid = read[1] == resp::bulk("2") ? may_have_run : read[1] == "$-1\r\n" && !has_succeeded;
+  if (!is_valid || (reply.starts_with(':') && !has_succeeded))
+    context.cluster.add_violation(
+        fmt::format("a slow script takes effect as its reply says: r{} got {}, and left {}",
+                    self.request.number, to_string(command{reply}), to_string(command{read[1]})));
+}
+
+task await_end_of_scripts(workload_context& context) {
+  constexpr duration quiet_time = 5 * cluster::leader_busy::interval; // followers forget a script by then
+  auto& servers = context.cluster;
+  if (!servers.settings().scripts_take_time)
+    co_return;
+  for (auto quiet_since = servers.now(); servers.now() < quiet_since + quiet_time;) {
+    co_await delay(servers, 20ms);
+    if (std::ranges::any_of(servers.ids(), [&](replica_id id) { return servers.is_router_busy(id); }))
+      quiet_since = servers.now();
+  }
+}
 
 task run_scripts(conversation self) {
   redis_client client(self.context.cluster, self.node);

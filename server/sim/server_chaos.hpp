@@ -19,6 +19,7 @@ enum class workload_kind {
   read_write,
   watch,
   scripts,
+  slow_script,
   produce,
   consume,
   wait_forever,

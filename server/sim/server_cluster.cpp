@@ -37,7 +37,8 @@ virtual_cluster_options machine_options(const server_cluster_options& options) {
           .storage_latency = options.storage_latency,
           .durable = true,
           .recorder = options.recorder,
-          .syncs_in_background = true};
+          .syncs_in_background = true,
+          .routers_take_time = options.server.scripts_take_time};
 }
 
 } // namespace

@@ -30,6 +30,8 @@ task start_workload(conversation self) {
     return run_watch(std::move(self));
   case workload_kind::scripts:
     return run_scripts(std::move(self));
+  case workload_kind::slow_script:
+    return run_slow_script(std::move(self));
   case workload_kind::produce:
     return run_produce(std::move(self));
   case workload_kind::consume:
@@ -155,6 +157,8 @@ class server_driver final : public cluster_driver {
   /// The checks run one at a time, because each needs a cluster without other clients.
   task run_final_checks() {
     constexpr duration poll_interval = 20ms, settling_time = 300ms;
+    for (const auto quiet = await_end_of_scripts(context_); !quiet.is_done();)
+      co_await delay(cluster_, poll_interval);
     while (!cluster_.has_converged() || cluster_.streams().last_arrival() > cluster_.now() + poll_interval)
       co_await delay(cluster_, poll_interval);
     const log_index committed{cluster_.committed().size()};

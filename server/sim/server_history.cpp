@@ -54,6 +54,12 @@ bool is_repeatable(const cluster::operation& op) {
   return bytes[0].find("randomkey") == std::string_view::npos;
 }
 
+/// A replay cannot know when a script was killed. It may be one of several in a transaction.
+bool was_killed(const cluster::operation& op) {
+  const auto bytes = cluster::encode_payload({{}, 0, op});
+  return bytes[0].find("ERR Script killed by user") != std::string_view::npos;
+}
+
 /// Whether a node has replaced the write with an error, for a reason that a replay does not have.
 bool is_refused(const cluster::operation& op) {
   const auto* const script = std::get_if<cluster::script_effects>(&op);
@@ -118,7 +124,8 @@ class reference_store final : public replay::model {
 
   std::optional<std::string> apply(const raft::entry& entry, bool is_retry) override {
     const auto payload = cluster::decode_payload(entry);
-    if (payload && store_.cluster().is_next_in_session(payload->id) && !is_refused(payload->operation))
+    if (payload && store_.cluster().is_next_in_session(payload->id) && !is_refused(payload->operation) &&
+        !was_killed(payload->operation))
       check_effects(entry, payload->id);
     auto result = apply_and_check_maxmemory(entry, payload);
     for (auto& event : result.events)

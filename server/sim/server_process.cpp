@@ -106,6 +106,14 @@ actors::server_setup server_process::make_setup(const disk::log_identity& identi
   setup.router.checksum_interval = settings.checksum_interval;
   setup.cluster_name = machine_.cluster_name;
   setup.router.script_step_time = simulated_step_time;
+  if (settings.scripts_take_time)
+    setup.hooks.run_other_actors = [this] {
+      return cluster_.keep_router_busy(node_, actors::script_yield_interval);
+    };
+  if (settings.max_script_time_ms > 0)
+    setup.router.initial_settings.push_back(
+        {"max-script-time-ms", std::to_string(settings.max_script_time_ms)});
+  setup.clients.busy_threshold_ms = settings.busy_threshold_ms;
   setup.router.max_command_version = machine_.version;
   return setup;
 }
@@ -261,7 +269,7 @@ void server_process::read_queued_input() {
 
 // ---- checks
 
-std::uint64_t server_process::checksum() const { return state().checksum(); }
+std::uint64_t server_process::checksum() const { return node_.busy_router ? 0 : state().checksum(); }
 
 void server_process::after_step(const raft::core& core, const raft::effects& effects) {
   cluster_.after_step(node_, core, effects);
@@ -282,6 +290,8 @@ void server_process::on_idle() {
 }
 
 void server_process::sample_checksum() {
+  if (node_.busy_router) // the state includes the writes of a script that has not ended
+    return;
   if (!state().is_version_unsupported() && !state().loading())
     cluster_.history_.on_checksum(state().applied(), {node_.id, checksum(), state().keyspace().used_bytes()});
   next_checksum_ = state().applied() + checksum_interval;

@@ -33,6 +33,11 @@ struct server_settings {
   duration checksum_interval{0}; ///< 0: never
   /// If not 0, all nodes start with empty directories and an `--initial-cluster` that lists this many.
   std::size_t listed_nodes = 0;
+  /// Each step of a script takes `simulated_step_time`, while everything else goes on. Otherwise a script
+  /// runs in an instant.
+  bool scripts_take_time = false;
+  std::uint64_t max_script_time_ms = 0; ///< 0: the default
+  std::uint64_t busy_threshold_ms = redis::settings{}.busy_threshold_ms;
 };
 
 } // namespace troupe::testkit

@@ -61,6 +61,8 @@ struct workload_context {
   std::vector<std::string> acknowledged_messages{};
   /// All messages up to this index have had time to reach their subscribers.
   log_index delivered_index{};
+  /// The SCRIPT KILL commands that have succeeded or may have, minus the scripts that were reported killed.
+  std::int64_t unused_kills = 0;
   bool may_unblock = false; ///< a client has sent CLIENT UNBLOCK
 
   clock_epoch epoch() const;
@@ -124,6 +126,11 @@ task run_cache(conversation self);
 
 /// Sends scripts and plain commands that share a few keys with short TTLs. Some scripts exceed a limit.
 task run_scripts(conversation self);
+/// Runs a long or endless script, while another client reads its key and may send SCRIPT KILL. The script
+/// takes effect once or not at all, as its reply says, and nobody sees it half done.
+task run_slow_script(conversation self);
+/// Waits until the scripts of clients that have left can no longer cause -BUSY.
+task await_end_of_scripts(workload_context& context);
 void check_aborted_scripts(workload_context& context,
                            const std::vector<server_history::logged_publication>& log);
 

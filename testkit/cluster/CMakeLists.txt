@@ -19,6 +19,7 @@ troupe_library(troupe_testkit INSTALL PRECOMPILE caf
     checkers/lease_checker.cpp
     checkers/request_checker.cpp
     checkers/storage_checker.cpp
+    fiber.cpp
     members.cpp
     replica_cluster.cpp
     virtual_clock.cpp

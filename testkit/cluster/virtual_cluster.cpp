@@ -166,6 +166,7 @@ void virtual_cluster::crash(replica_id id) {
   if (auto* const actors = node.actors()) {
     logs_.at(id)->abort_sync();
     actors->stop();
+    continue_router(node); // its stack must unwind before the process is destroyed
     system_->scheduler().resume(actors->actors());
     run_until_idle();
   }

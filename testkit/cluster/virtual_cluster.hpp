@@ -54,6 +54,8 @@ struct virtual_cluster_options {
   trace::recorder* recorder = nullptr;
   /// Sync as a server does, while the log store actor keeps running; see virtual_log.
   bool syncs_in_background = false;
+  /// Allows `keep_router_busy`, at the cost of two stack switches for each message.
+  bool routers_take_time = false;
 };
 
 class virtual_cluster {
@@ -152,6 +154,8 @@ class virtual_cluster {
   /// Whether the node has a process whose output has an effect.
   bool is_alive(replica_id id) const { return find(id).is_alive; }
   bool paused(replica_id id) const { return find(id).paused; }
+  /// Whether the node's router is in the middle of a message. Its state may then hold uncommitted writes.
+  bool is_router_busy(replica_id id) const { return find(id).busy_router != nullptr; }
   /// The number of times the replica has been started.
   std::uint64_t incarnation(replica_id id) const { return find(id).incarnation; }
 
@@ -223,6 +227,11 @@ class virtual_cluster {
   /// Crashes a node from inside one of its actors, which cannot destroy the process. Output stops
   /// immediately. The deferred crash is skipped if the node has restarted in the meantime.
   void defer_crash(replica_id id);
+  /// Called by the node's router in the middle of a message. Returns when `length` has passed and the router
+  /// is neither paused nor stalled; the rest of the simulation goes on meanwhile. Returns false, possibly
+  /// early, if the process has ended: the router must then finish its message.
+  /// Precondition: `routers_take_time` is set.
+  bool keep_router_busy(virtual_node& node, duration length);
   /// Gives the node another id in Raft, under which it has stored nothing yet.
   void change_member(virtual_node& node, replica_id member);
   bool has_lost_storage(replica_id member) const { return lost_storage_.contains(member); }
@@ -274,6 +283,8 @@ class virtual_cluster {
   void check_start(const virtual_node& node);
   void stop_on_livelock();
   void tick_raft(virtual_node& node);
+  void run_job(std::size_t index);
+  void continue_router(virtual_node& node);
   void count_step(virtual_node& node);
   void forget_storage(virtual_node& node);
   bool delays_log_store(const virtual_node& node) const;
@@ -304,6 +315,7 @@ class virtual_cluster {
   std::size_t steps_this_instant_ = 0;
   bool livelocked_ = false; ///< virtual time has stopped advancing
   std::unique_ptr<actors::loop_system> system_;
+  std::unique_ptr<fiber> fiber_; ///< on which the next actor runs, if `routers_take_time` is set
   std::vector<virtual_node> nodes_;
   std::map<replica_id, std::unique_ptr<virtual_log>> logs_; ///< of the current processes
 };

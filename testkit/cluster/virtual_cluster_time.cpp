@@ -79,12 +79,45 @@ void virtual_cluster::run_until_idle() {
       for (auto& node : nodes_)
         if (!node.countdowns.empty() && loop.is_job_of(job, node.actors()->actors()))
           job_owner = &node;
-    loop.run_job(job);
+    run_job(job);
     if (job_owner)
       count_step(*job_owner);
     if (++jobs_this_instant_ == max_jobs_per_instant)
       stop_on_livelock();
   }
+}
+
+void virtual_cluster::run_job(std::size_t index) {
+  if (!options_.routers_take_time)
+    return system_->scheduler().run_job(index);
+  if (!fiber_)
+    fiber_ = std::make_unique<fiber>();
+  const trace::context_scope trace_scope(trace::current);
+  fiber_->run([this, index] { system_->scheduler().run_job(index); });
+}
+
+/// A real event loop runs the other actors on top of the router's stack. Here each busy router keeps a stack
+/// of its own, so that the routers of several nodes can finish, or crash, in any order.
+bool virtual_cluster::keep_router_busy(virtual_node& node, duration length) {
+  const trace::context_scope unrelated_to_router({});
+  const auto routers_record = std::exchange(trace::unfinished, {});
+  for (bool is_done = false; !is_done && node.is_alive; is_done = !node.is_suspended(node_thread::router)) {
+    schedule_for(node.id, now() + length, [this, &node] { continue_router(node); });
+    node.busy_router = std::move(fiber_);
+    node.busy_router->suspend();
+  }
+  trace::unfinished = routers_record;
+  return node.is_alive;
+}
+
+void virtual_cluster::continue_router(virtual_node& node) {
+  if (!node.busy_router)
+    return;
+  const trace::context_scope trace_scope(trace::current);
+  auto idle = std::exchange(fiber_, std::move(node.busy_router));
+  fiber_->resume();
+  if (!fiber_) // the router is busy again
+    fiber_ = std::move(idle);
 }
 
 void virtual_cluster::count_step(virtual_node& node) {

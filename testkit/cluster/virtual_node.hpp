@@ -3,6 +3,7 @@
 
 #include "actors/disk/memory_storage.hpp"
 #include "actors/runtime/node.hpp"
+#include "testkit/cluster/fiber.hpp"
 #include "testkit/cluster/virtual_clock.hpp"
 #include "testkit/cluster/virtual_disk.hpp"
 
@@ -69,6 +70,8 @@ struct virtual_node {
   bool paused = false;
   std::set<node_thread> stalled;
   std::vector<countdown> countdowns;
+  /// Holds the router while it is in the middle of a message; see `virtual_cluster::keep_router_busy`.
+  std::unique_ptr<fiber> busy_router;
 
   /// Null if the node is down, is being started, or runs without Raft.
   actors::node* actors() const { return process ? process->actors() : nullptr; }

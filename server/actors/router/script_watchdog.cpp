@@ -8,16 +8,12 @@ namespace troupe::actors {
 
 namespace {
 
-constexpr duration script_yield_interval = std::chrono::milliseconds(5);
 /// Limits what the scripts of one request can write to the server's log.
 constexpr std::size_t max_script_log_bytes = 64 << 10;
 
 } // namespace
 
-void script_watchdog::begin_request() {
-  const auto now = context_.now();
-  current_ = {.started_at = now, .next_yield_at = now + script_yield_interval};
-}
+void script_watchdog::begin_request() { current_ = {.started_at = context_.now()}; }
 
 void script_watchdog::set_in_lua(bool is_in_lua) {
   context_.setup.script->set_heartbeat(is_in_lua ? ++heartbeats_ : 0);
@@ -34,20 +30,28 @@ void script_watchdog::end_request() {
 
 store::script_host::progress script_watchdog::poll(store::lua::arg_span command, std::uint64_t steps) {
   current_.steps += steps;
-  const auto now = context_.now();
-  if (now >= current_.next_yield_at && !current_.is_killed) {
-    current_.is_killed = !yield(command) || context_.setup.script->is_killed();
-    current_.next_yield_at = context_.now() + script_yield_interval;
+  const auto& setup = context_.setup;
+  if (setup.options.script_step_time)
+    return poll_simulated(command,
+                          *setup.options.script_step_time * static_cast<std::int64_t>(current_.steps));
+  const auto elapsed = context_.now() - current_.started_at;
+  if (elapsed >= current_.next_yield && !current_.is_killed) {
+    yield(command);
+    current_.next_yield = context_.now() - current_.started_at + script_yield_interval;
   }
-  return {elapsed(now), current_.is_killed};
+  return {elapsed, current_.is_killed};
 }
 
-duration script_watchdog::elapsed(instant now) const {
-  const auto step_time = context_.setup.options.script_step_time;
-  return step_time ? *step_time * static_cast<std::int64_t>(current_.steps) : now - current_.started_at;
+/// A simulated clock advances only during a yield, so the script yields until the clock has caught up.
+store::script_host::progress script_watchdog::poll_simulated(store::lua::arg_span command, duration elapsed) {
+  if (context_.setup.hooks.run_other_actors)
+    for (; elapsed >= current_.next_yield && !current_.is_killed;
+         current_.next_yield += script_yield_interval)
+      yield(command);
+  return {elapsed, current_.is_killed};
 }
 
-bool script_watchdog::yield(store::lua::arg_span command) {
+void script_watchdog::yield(store::lua::arg_span command) {
   context_.setup.script->set_heartbeat(++heartbeats_);
   if (std::exchange(current_.published, command.data()) != command.data())
     context_.setup.script->publish(
@@ -57,7 +61,7 @@ bool script_watchdog::yield(store::lua::arg_span command) {
     notify_followers(cluster::leader_busy{store::kind_of_script(command), now - current_.started_at});
   }
   const auto& run_others = context_.setup.hooks.run_other_actors;
-  return !run_others || run_others();
+  current_.is_killed = (run_others && !run_others()) || context_.setup.script->is_killed();
 }
 
 /// The Raft configuration is used because the member list may be speculative.

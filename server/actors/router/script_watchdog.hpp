@@ -22,16 +22,16 @@ class script_watchdog final : public store::script_host {
   std::string info(store::lua::arg_span sections) override;
 
  private:
-  /// Publishes the script, and lets the other actors run. Returns false if the process is stopping.
-  bool yield(store::lua::arg_span command);
-  duration elapsed(instant now) const;
+  /// Publishes the script, and lets the other actors run. A process that is stopping kills it.
+  void yield(store::lua::arg_span command);
+  progress poll_simulated(store::lua::arg_span command, duration elapsed);
   void notify_followers(const cluster::message& message);
 
   /// The state of one request.
   struct request {
     instant started_at;
-    instant next_yield_at;
-    instant next_notice_at{}; ///< of `leader_busy`
+    duration next_yield = script_yield_interval; ///< since the start
+    instant next_notice_at{};                    ///< of `leader_busy`
     std::uint64_t steps = 0;
     std::size_t logged_bytes = 0;
     const std::string_view* published = nullptr; ///< the command that `running_script` describes
