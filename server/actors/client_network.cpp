@@ -135,9 +135,10 @@ void client_network::send_to_peers() {
 void client_network::send_stats() {
   constexpr double tail_quantile = 0.99;
   next_stats_at_ = now() + stats_interval;
-  const auto& server = frontend_.server();
-  const auto latency = server.latency().since(std::exchange(reported_latency_, server.latency()));
-  send(actors_->router, client_stats{server.connections().size(), server.commands_per_second(),
+  auto& server = frontend_.server();
+  const auto latency =
+      server.recorder().latency().since(std::exchange(reported_latency_, server.recorder().latency()));
+  send(actors_->router, client_stats{server.connections().size(), server.recorder().commands_per_second(),
                                      latency.quantile(0.5), latency.quantile(tail_quantile)});
 }
 

@@ -2,16 +2,19 @@
 troupe_library(troupe_redis INSTALL
   SOURCES
     frontend.cpp
+    read_barriers.cpp
     server_state.cpp
     settings.cpp
     text.cpp
     access/acl_commands.cpp
     access/acl_log.cpp
+    access/client_access.cpp
     access/login.cpp
     access/redaction.cpp
     access/user_directory.cpp
     clients/client_admin_commands.cpp
     clients/client_commands.cpp
+    clients/client_limits.cpp
     clients/client_operations.cpp
     clients/peer_clients.cpp
     commands/admin_commands.cpp
@@ -24,19 +27,21 @@ troupe_library(troupe_redis INSTALL
     commands/server_commands.cpp
     commands/transaction_commands.cpp
     commands/unsupported_commands.cpp
+    connection/client_output.cpp
     connection/connection.cpp
-    connection/connection_access.cpp
-    connection/connection_dispatch.cpp
-    connection/connection_tracking.cpp
     connection/dispatch_table.cpp
+    connection/dispatcher.cpp
+    connection/gates.cpp
     connection/partial_reply.cpp
-    connection/pause_rules.cpp
+    connection/pending_requests.cpp
     connection/reply_queue.cpp
     connection/transaction.cpp
     monitoring/info.cpp
     monitoring/metrics.cpp
+    monitoring/monitor_feed.cpp
     monitoring/readiness.cpp
     monitoring/slow_log.cpp
+    monitoring/statistics.cpp
     pubsub/pubsub.cpp
     pubsub/pubsub_commands.cpp
     pubsub/subscriber_feed.cpp

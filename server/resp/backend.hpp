@@ -4,6 +4,7 @@
 #include "server/cluster/client_messages.hpp"
 #include "server/resp/access/user_directory.hpp"
 #include "server/resp/client_sockets.hpp"
+#include "server/resp/read_barriers.hpp"
 #include "server/resp/requests.hpp"
 #include "server/resp/running_script.hpp"
 
@@ -46,12 +47,15 @@ class backend {
   unix_micros unix_time(monotonic_micros now) const { return unix_origin_ + now; }
   actors::running_script& script() const { return *script_; }
   user_directory& users() { return users_; }
+  read_barriers& barriers() { return barriers_; }
+  /// Whether the node has restarted, and has not found out yet whether it can reach a quorum.
+  bool is_starting() const { return users_.is_restored() && !barriers_.has_outcome(); }
   /// Whether the data exceeded `maxmemory` when the router last sent a batch.
   bool is_out_of_memory() const { return is_out_of_memory_; }
 
   // ---- for the owner
 
-  monotonic_micros next_deadline() const { return users_.next_deadline(); }
+  monotonic_micros next_deadline() const { return barriers_.next_deadline(); }
   bool has_requests() const { return !requests_.empty(); }
   std::vector<request> take_requests() { return std::exchange(requests_, {}); }
   std::vector<std::pair<replica_id, cluster::client_message>> take_peer_messages() {
@@ -74,6 +78,7 @@ class backend {
   std::chrono::microseconds unix_origin_;
   std::shared_ptr<actors::running_script> script_;
   user_directory users_;
+  read_barriers barriers_;
   bool is_out_of_memory_ = false;
 };
 

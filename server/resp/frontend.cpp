@@ -48,8 +48,8 @@ void frontend::on_event(const socket_opened& socket) {
   auto& server = socket.service == service::sentinel ? sentinel_ : data_;
   auto& added =
       clients_.emplace(socket.client, std::make_unique<client>(server, socket)).first->second->connection;
-  if (const auto error_reply = server.check_admission(added))
-    added.refuse(*error_reply);
+  if (const auto error = server.limits().check_admission(added))
+    added.refuse(*error);
   else if (is_draining_)
     added.end_input();
 }
@@ -72,7 +72,7 @@ void frontend::on_event(const socket_written& completion) {
   writer->is_writing = false;
   if (completion.has_failed)
     writer->connection.close();
-  else if (!writer->connection.has_output())
+  else if (!writer->connection.output().has_output())
     writer->connection.next_output(writer->chunk); // releases the chunk
 }
 
@@ -89,12 +89,8 @@ void frontend::on_responses(response_batch& batch) {
 }
 
 void frontend::on_response(store_reply& reply) {
-  if (reply.key.client == user_directory::barrier_client)
-    return on_users_barrier(!reply.bytes.starts_with('-'));
-  if (reply.key.client == client_tracking::barrier_client)
-    return data_.tracking().on_barrier_reply(reply);
   if (reply.key.ticket == read_barrier_ticket)
-    return data_.peers().on_read_barrier(reply.key.client);
+    return on_read_barrier(!reply.bytes.starts_with('-'));
   if (!receiver_counts_.empty()) {
     constexpr std::string_view placeholder = ":0\r\n";
     std::string patched;
@@ -107,7 +103,7 @@ void frontend::on_response(store_reply& reply) {
     reply.bytes = std::move(patched.append(reply.bytes, copied));
   }
   if (auto* const receiver = find(reply.key.client)) {
-    receiver->connection.on_reply(reply.key.ticket, std::move(reply.bytes));
+    receiver->connection.requests().on_reply(reply.key.ticket, std::move(reply.bytes));
     backend_.wake(reply.key.client);
   }
 }
@@ -124,27 +120,27 @@ void frontend::set_node_password(std::string_view password) {
   sentinel_.on_users_changed();
 }
 
-void frontend::on_users_barrier(bool is_passed) {
+void frontend::on_read_barrier(bool is_passed) {
   if (is_passed)
     backend_.users().adopt_applied();
   data_.on_users_changed();
   sentinel_.on_users_changed();
-  backend_.users().finish_barrier(is_passed, data_.now());
+  backend_.barriers().finish(is_passed, data_.now());
 }
 
 void frontend::on_response(request_denied& denied) {
   if (auto* const receiver = find(denied.key.client))
-    receiver->connection.on_denied(denied.key.ticket, std::move(denied.denial));
+    receiver->connection.access().on_denied(denied.key.ticket, std::move(denied.denial));
 }
 
 void frontend::on_response(const request_blocked& blocked) {
   if (auto* const receiver = find(blocked.key.client))
-    receiver->connection.on_blocked();
+    receiver->connection.requests().on_blocked();
 }
 
 void frontend::on_response(const export_chunk& chunk) {
   if (auto* const receiver = find(chunk.key.client)) {
-    receiver->connection.on_export_chunk(chunk);
+    receiver->connection.requests().on_export_chunk(chunk);
     backend_.wake(chunk.key.client);
   }
 }
@@ -156,7 +152,7 @@ void frontend::on_response(const export_aborted& failure) {
 
 void frontend::on_response(const status_ready& ready) {
   if (auto* const receiver = find(ready.client)) {
-    receiver->connection.on_status();
+    receiver->connection.dispatcher().on_status();
     backend_.wake(ready.client);
   }
 }
@@ -193,7 +189,7 @@ void frontend::announce_primary() {
 
 void frontend::on_response(const keyspace_activity& activity) {
   if (auto* const origin = find(activity.key.client))
-    origin->connection.on_activity(activity);
+    origin->connection.requests().on_activity(activity);
   else
     data_.tracking().on_activity(activity.events, nullptr, false);
 }
@@ -225,12 +221,12 @@ void frontend::flush(client_id id) {
   if (woken == nullptr)
     return;
   auto& connection = woken->connection;
-  while (!woken->is_writing && connection.has_output()) {
+  while (!woken->is_writing && connection.output().has_output()) {
     if (data_.router_settings() != sent_settings_) // the router must know of a change before the client does
       send_requests();
     connection.next_output(woken->chunk);
     woken->is_writing = !sockets_.write(id, woken->chunk);
-    if (!woken->is_writing && !connection.has_output())
+    if (!woken->is_writing && !connection.output().has_output())
       connection.next_output(woken->chunk); // releases the chunk
   }
   if (connection.is_closed() || (!woken->is_writing && connection.is_finished())) {
@@ -253,7 +249,7 @@ void frontend::begin_drain() {
 
 bool frontend::is_idle() const {
   return std::all_of(clients_.begin(), clients_.end(), [](const auto& entry) {
-    return !entry.second->is_writing && entry.second->connection.pending_count() == 0;
+    return !entry.second->is_writing && entry.second->connection.output().replies().is_empty();
   });
 }
 

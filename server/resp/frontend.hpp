@@ -75,7 +75,7 @@ class frontend {
   void announce_primary();
   void on_response(users_changed& change);
   void on_response(request_denied& denied);
-  void on_users_barrier(bool is_passed);
+  void on_read_barrier(bool is_passed);
   void send_requests();
   void flush(client_id id);
 

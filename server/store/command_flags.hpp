@@ -34,13 +34,14 @@ enum class command_flag : std::uint64_t {
   movablekeys = 1 << 18, ///< derived from the key specifications
 
   // Troupe's flags for store commands.
-  container = 1 << 19,    ///< only groups subcommands, as OBJECT does
-  calls_script = 1 << 20, ///< EVAL, EVALSHA, FCALL and their read-only variants
-  runs_lua = 1 << 21,     ///< `calls_script`, SCRIPT LOAD and FUNCTION LOAD: never runs in `apply`
-  block_option = 1 << 23, ///< blocks only with the BLOCK option: XREAD, XREADGROUP
-  relative_ttl = 1 << 24, ///< may set a TTL that counts from now
-  ttl_option = 1 << 25,   ///< like `relative_ttl`, but only with the EX or PX option
-  may_grow = 1 << 26,     ///< not `denyoom`, but can use any amount of memory; see `exceeds_hard_limit`
+  container = 1 << 19,        ///< only groups subcommands, as OBJECT does
+  calls_script = 1 << 20,     ///< EVAL, EVALSHA, FCALL and their read-only variants
+  runs_lua = 1 << 21,         ///< `calls_script`, SCRIPT LOAD and FUNCTION LOAD: never runs in `apply`
+  block_option = 1 << 23,     ///< blocks only with the BLOCK option: XREAD, XREADGROUP
+  relative_ttl = 1 << 24,     ///< may set a TTL that counts from now
+  ttl_option = 1 << 25,       ///< like `relative_ttl`, but only with the EX or PX option
+  may_grow = 1 << 26,         ///< not `denyoom`, but can use any amount of memory; see `exceeds_hard_limit`
+  follows_patterns = 1 << 22, ///< reads keys that it does not declare: SORT_RO with BY or GET
 
   // Troupe's flags for local commands.
   not_queued = 1ULL << 27,       ///< runs immediately inside a transaction: EXEC, DISCARD
@@ -49,6 +50,19 @@ enum class command_flag : std::uint64_t {
   barrier = 1ULL << 30,          ///< runs only after the client's earlier commands have completed
   allow_subscriber = 1ULL << 31, ///< allowed in RESP2 subscriber mode
   needs_status = 1ULL << 33,     ///< reads the node's status, which is fetched before the command runs
+
+  // Troupe's flags for how a connection treats a command.
+  runs_transaction = 1ULL << 40, ///< EXEC
+  allow_paused = 1ULL << 41,     ///< runs even during CLIENT PAUSE ALL
+  paused_as_write = 1ULL << 42,  ///< CLIENT PAUSE WRITE delays it, as in Redis, although it changes nothing
+  paused_as_read = 1ULL << 43,   ///< CLIENT PAUSE WRITE lets it run, as in Redis, although it is replicated
+  kills_script = 1ULL << 44,     ///< must overtake the client's earlier commands, which may be the script
+  uses_users = 1ULL << 45,       ///< reads or changes the users; see also `uses_users_with`
+  takes_acl_rules = 1ULL << 46,  ///< the connection checks its rules, and hashes their passwords
+  keeps_caching = 1ULL << 47,    ///< does not use up a preceding CLIENT CACHING
+  sets_caching = 1ULL << 48,     ///< CLIENT CACHING
+  sets_tracking = 1ULL << 49,    ///< CLIENT TRACKING
+  shared_row = 1ULL << 50,       ///< HELP: one row stands for this subcommand of all containers
 };
 
 constexpr command_flag operator|(command_flag left, command_flag right) {

@@ -33,6 +33,15 @@ struct blocking_on {
   std::string_view type;
 };
 
+/// Row option: the command counts as `uses_users` if this keyword is among its arguments.
+struct uses_users_with {
+  std::string_view keyword;
+};
+
+/// Row option for a `sensitive` command: whether the argument at this position is secret. By default, all
+/// after the command's name are.
+using secret_finder = bool (*)(arg_span args, std::size_t position);
+
 /// How many stored elements the commands of a cheap request may return or copy. A string can be much longer
 /// than an element, and counts as several.
 inline constexpr std::size_t max_stored_elements = 8;
@@ -67,7 +76,8 @@ struct command_info {
     local_handler_type local = nullptr;
   };
 
-  /// @param options  any of `acl` categories, `since`, `cheap`, `blocking_on` and a `key_finder`
+  /// @param options  any of `acl` categories, `since`, `cheap`, `blocking_on`, `uses_users_with`, a
+  /// `key_finder` and a `secret_finder`
   template <class... Options>
   constexpr command_info(std::string_view full_name, int argument_count, any_handler function,
                          command_flag flag_set, const key_specs& specs, std::string_view group_name,
@@ -94,6 +104,8 @@ struct command_info {
   key_specs keys;
   cheap cost{not_cheap};
   key_finder custom_key_finder = nullptr; ///< if set, it takes precedence over `keys`
+  std::string_view users_keyword;         ///< see `uses_users_with`
+  secret_finder is_secret = nullptr;
 
   /// Whether the command has at least one of the flags.
   constexpr bool has(command_flag any_of) const { return intersects(flags, any_of); }
@@ -103,6 +115,8 @@ struct command_info {
   constexpr void apply(since introduced) { version = static_cast<std::uint32_t>(introduced); }
   constexpr void apply(cheap bound) { cost = bound; }
   constexpr void apply(key_finder finder) { custom_key_finder = finder; }
+  constexpr void apply(secret_finder finder) { is_secret = finder; }
+  constexpr void apply(uses_users_with option) { users_keyword = option.keyword; }
   constexpr void apply(blocking_on value) {
     blocks_on = value.type;
     flags = flags | command_flag::blocking;

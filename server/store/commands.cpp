@@ -89,8 +89,8 @@ std::string validate_command(const command_info* info, std::span<const std::stri
   if (info->arity > 0 ? args.size() != required : args.size() < required)
     // All containers share one HELP entry, so take the container name from the request.
     return fmt::format("ERR wrong number of arguments for '{}' command",
-                       info->name == "HELP" ? display_name(fmt::format("{} HELP", args[0]))
-                                            : display_name(*info));
+                       info->has(command_flag::shared_row) ? display_name(fmt::format("{} HELP", args[0]))
+                                                           : display_name(*info));
   return {};
 }
 

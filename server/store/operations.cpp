@@ -34,7 +34,7 @@ bool runs_lua(const command& request) {
 /// Scripts, and the BY and GET patterns of SORT_RO.
 bool reads_undeclared_keys(const command& request) {
   const auto* const info = find_command(request.args());
-  return info && (info->has(command_flag::runs_lua) || info->name == "SORT_RO");
+  return info && info->has(command_flag::runs_lua | command_flag::follows_patterns);
 }
 
 bool are_watched_keys_unchanged(const keyspace_state& state, const cluster::run_transaction& op) {

@@ -61,6 +61,7 @@ troupe_test(test_redis UNIT
     resp/conformance_test.cpp
     resp/connection_test.cpp
     resp/fragmentation_test.cpp
+    resp/gates_test.cpp
     resp/metrics_test.cpp
     resp/node_fixture.cpp
     resp/node_test.cpp

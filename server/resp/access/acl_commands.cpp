@@ -44,7 +44,7 @@ void add_text(store::reply& out, std::string_view name, std::string_view text) {
 
 const store::user_table& all_users(local_context& ctx) { return *ctx.server.node().users().table(); }
 
-void whoami(local_context& ctx) { ctx.reply.bulk(ctx.client.login().user().name); }
+void whoami(local_context& ctx) { ctx.reply.bulk(ctx.client.access().login().user().name); }
 
 template <bool with_rules>
 void list_users(local_context& ctx) {
@@ -197,24 +197,25 @@ using enum store::command_flag;
 using store::no_keys;
 
 constexpr auto acl_flags = noscript | loading | stale;
+constexpr auto acl_admin_flags = acl_flags | admin | uses_users;
 
 constexpr store::command_info table[] = {
     {"ACL CAT", -2, cat, acl_flags, no_keys, "server", "[category]",
      "Lists the categories, or the commands in one."},
-    {"ACL DRYRUN", -4, dryrun, acl_flags | admin | sensitive, no_keys, "server",
+    {"ACL DRYRUN", -4, dryrun, acl_admin_flags | sensitive, no_keys, "server",
      "username command [arg [arg ...]]", "Reports whether a user may run a command."},
     {"ACL GENPASS", -2, genpass, acl_flags, no_keys, "server", "[bits]", "Generates a random password."},
-    {"ACL GETUSER", 3, getuser, acl_flags | admin | sensitive, no_keys, "server", "username",
+    {"ACL GETUSER", 3, getuser, acl_admin_flags | sensitive, no_keys, "server", "username",
      "Returns the rules of a user."},
-    {"ACL LIST", 2, list_users<true>, acl_flags | admin, no_keys, "server", "",
+    {"ACL LIST", 2, list_users<true>, acl_admin_flags, no_keys, "server", "",
      "Lists the users with their rules."},
-    {"ACL LOAD", 2, reject_load, acl_flags | admin, no_keys, "server", "",
+    {"ACL LOAD", 2, reject_load, acl_admin_flags, no_keys, "server", "",
      "Not supported: there is no ACL file."},
-    {"ACL LOG", -2, log, acl_flags | admin, no_keys, "server", "[count | RESET]",
+    {"ACL LOG", -2, log, acl_admin_flags, no_keys, "server", "[count | RESET]",
      "Lists or clears the recent denials on all nodes."},
-    {"ACL SAVE", 2, save, acl_flags | admin, no_keys, "server", "",
+    {"ACL SAVE", 2, save, acl_admin_flags, no_keys, "server", "",
      "No-op: users are persisted before the reply."},
-    {"ACL USERS", 2, list_users<false>, acl_flags | admin, no_keys, "server", "", "Lists the user names."},
+    {"ACL USERS", 2, list_users<false>, acl_admin_flags, no_keys, "server", "", "Lists the user names."},
     {"ACL WHOAMI", 2, whoami, acl_flags, no_keys, "server", "", "Returns the user of the connection."},
 };
 

@@ -5,8 +5,9 @@
 
 namespace troupe::redis {
 
-login::login(const user_directory& users, const socket_opened& socket)
-    : users_(users), is_local_(is_loopback(socket.address)), has_certificate_(socket.has_certificate) {
+login::login(const user_directory& users, const read_barriers& barriers, const socket_opened& socket)
+    : users_(users), barriers_(barriers), is_local_(is_loopback(socket.address)),
+      has_certificate_(socket.has_certificate) {
   reset();
 }
 
@@ -22,11 +23,10 @@ void login::reset() {
   user_ = users_.table()->default_user();
   password_hash_.clear();
   is_authenticated_ = accepts(user_, password_hash_);
-  confirmed_by_ = is_authenticated_ ? users_.next_barrier() : 0;
+  confirmed_by_ = is_authenticated_ ? barriers_.next() : 0;
 }
 
-bool login::authenticate(std::string_view name, std::string_view password,
-                         user_directory::barrier_id barrier) {
+bool login::authenticate(std::string_view name, std::string_view password, barrier_id barrier) {
   auto hash = store::hash_password(password); // also for an unknown user, which the time must not reveal
   const auto& candidate = users_.table()->find(name);
   if (!accepts(candidate, hash))

@@ -3,6 +3,7 @@
 
 #include "server/resp/access/user_directory.hpp"
 #include "server/resp/client_sockets.hpp"
+#include "server/resp/read_barriers.hpp"
 
 namespace troupe::redis {
 
@@ -11,14 +12,14 @@ namespace troupe::redis {
 class login {
  public:
   /// Begins with `reset`.
-  login(const user_directory& users, const socket_opened& socket);
+  login(const user_directory& users, const read_barriers& barriers, const socket_opened& socket);
 
   bool is_authenticated() const { return is_authenticated_; }
   /// `default` until the client is authenticated.
   const store::acl_user& user() const { return *user_; }
   /// Whether the client may use a `default` that has no password: it is local, or has a certificate.
   bool is_trusted() const { return is_local_ || has_certificate_; }
-  bool is_confirmed() const { return users_.has_passed(confirmed_by_); }
+  bool is_confirmed() const { return barriers_.has_passed(confirmed_by_); }
   bool is_provisional() const { return is_authenticated_ && !is_confirmed(); }
   cluster::caller caller() const { return {user_->id, is_confirmed() ? 0 : user_->credentials_revision}; }
 
@@ -26,7 +27,7 @@ class login {
   void reset();
   /// Returns false, and changes nothing, if the credentials are wrong.
   /// @param barrier  one that began after the client had sent them
-  bool authenticate(std::string_view name, std::string_view password, user_directory::barrier_id barrier);
+  bool authenticate(std::string_view name, std::string_view password, barrier_id barrier);
   /// The store has accepted a request with `caller()`.
   void confirm() { confirmed_by_ = 0; }
   /// Call when the users have changed. If the login is no longer valid, logs out and returns false.
@@ -36,9 +37,10 @@ class login {
   bool accepts(const store::user_ptr& candidate, std::string_view password_hash) const;
 
   const user_directory& users_;
+  const read_barriers& barriers_;
   store::user_ptr user_;
   std::string password_hash_; ///< empty if the client has sent no password
-  user_directory::barrier_id confirmed_by_ = 0;
+  barrier_id confirmed_by_ = 0;
   bool is_authenticated_ = false;
   bool is_local_;
   bool has_certificate_;

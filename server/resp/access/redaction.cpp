@@ -15,19 +15,6 @@ namespace troupe::redis {
 
 namespace {
 
-bool is_secret_argument(arg_span args, std::size_t position) {
-  const auto follows = [&](std::size_t distance, std::string_view word) {
-    return position > distance && equals_ignore_case(args[position - distance], word);
-  };
-  if (equals_ignore_case(args[0], "AUTH"))
-    return position >= 1;
-  if (equals_ignore_case(args[0], "HELLO"))
-    return follows(1, "AUTH") || follows(2, "AUTH");
-  if (equals_ignore_case(args[0], "CONFIG"))
-    return follows(1, "requirepass") || follows(1, "masterauth") || follows(1, "primaryauth");
-  return equals_ignore_case(args[0], "ACL") && position >= 2;
-}
-
 std::string_view validate_command_rule(const store::command_rule& rule, dispatch_table& commands) {
   const auto* const command = commands.find(rule.command);
   if (command == nullptr)
@@ -59,10 +46,11 @@ std::string validate_rules(server_state& server, std::vector<std::string> rules)
 
 } // namespace
 
-troupe::command redact(arg_span args) {
+troupe::command redact(const store::command_info& command, arg_span args) {
   std::vector<std::string_view> shown(args.begin(), args.end());
-  for (std::size_t n = 1; n < args.size(); ++n)
-    if (is_secret_argument(args, n))
+  const auto name_words = 1 + static_cast<std::size_t>(std::ranges::count(command.name, ' '));
+  for (auto n = name_words; n < args.size(); ++n)
+    if (command.is_secret == nullptr || command.is_secret(args, n))
       shown[n] = "(redacted)";
   return troupe::command(shown);
 }

@@ -8,7 +8,7 @@ namespace troupe::redis {
 
 /// The arguments for MONITOR and SLOWLOG, with `(redacted)` in place of user names and passwords. Needed for
 /// the commands with the flag `sensitive`.
-troupe::command redact(arg_span args);
+troupe::command redact(const store::command_info& command, arg_span args);
 
 struct hashed_setuser {
   troupe::command command{};

@@ -13,7 +13,7 @@ void user_directory::set_node_password(std::string_view password) {
 
 void user_directory::restore(store::user_table_ptr saved) {
   replicated_ = std::move(saved);
-  is_starting_ = true;
+  is_restored_ = true;
   update_table();
 }
 
@@ -45,33 +45,6 @@ void user_directory::adopt_applied() {
     return;
   replicated_ = applied_;
   update_table();
-}
-
-bool user_directory::start_barrier(std::chrono::microseconds now) {
-  if (!is_requested_ || is_in_flight_ || deadline_ != no_deadline)
-    return false;
-  is_requested_ = false;
-  is_in_flight_ = true;
-  ++last_sent_;
-  deadline_ = now + barrier_timeout;
-  return true;
-}
-
-void user_directory::finish_barrier(bool is_passed, std::chrono::microseconds now) {
-  is_in_flight_ = is_starting_ = false;
-  has_quorum_ = is_passed;
-  deadline_ = is_passed ? no_deadline : now + retry_interval;
-  if (is_passed)
-    last_passed_ = last_sent_;
-  else
-    is_requested_ = true;
-}
-
-void user_directory::update_time(std::chrono::microseconds now) {
-  if (now < deadline_)
-    return;
-  deadline_ = no_deadline;
-  has_quorum_ = is_starting_ = false;
 }
 
 } // namespace troupe::redis

@@ -45,10 +45,10 @@ void set_info(local_context& ctx) {
 std::string flags(const server_state& server, const connection& client) {
   const auto& session = client.session();
   const std::pair<bool, char> all[] = {
-      {server.is_monitor(client), 'O'},
+      {server.monitors().contains(client), 'O'},
       {!client.subscriptions().is_empty(), 'P'},
       {client.transaction().is_open(), 'x'},
-      {client.is_blocked() || client.is_paused(), 'b'},
+      {client.requests().is_blocked() || client.dispatcher().is_paused(), 'b'},
       {session.tracking.is_on(), 't'},
       {session.tracking.is_redirect_broken, 'R'},
       {session.tracking.mode == tracking_mode::broadcast, 'B'},
@@ -79,15 +79,17 @@ std::string format_client(const server_state& server, const connection& client) 
       "events={} cmd={} user={} redir={} resp={} lib-name={} lib-ver={} tot-net-in={} tot-net-out={} "
       "tot-cmds={}\n",
       client.id(), client.address(), client.local_address(), client.session().name,
-      seconds(client.connected_at()), seconds(client.last_used_at()), flags(server, client),
+      seconds(client.usage().connected_at), seconds(client.usage().last_used_at), flags(server, client),
       client.session().database, subscription_count(subscription_kind::channel),
       subscription_count(subscription_kind::pattern), subscription_count(subscription_kind::shard_channel),
-      queued, txn.watched_count(), client.buffered_input_bytes(), txn.bytes(), client.pending_count(),
-      client.output_bytes(), client.memory_usage(), client.has_output() ? "rw" : "r",
-      client.last_command() == nullptr ? "NULL" : store::display_name(client.last_command()->info()),
-      client.login().user().name, client.session().tracking.reported_redirect(),
+      queued, txn.watched_count(), client.buffered_input_bytes(), txn.bytes(),
+      client.output().replies().size(), client.output().bytes(), client.memory_usage(),
+      client.output().has_output() ? "rw" : "r",
+      client.usage().last_command == nullptr ? "NULL"
+                                             : store::display_name(client.usage().last_command->info()),
+      client.access().login().user().name, client.session().tracking.reported_redirect(),
       static_cast<int>(client.session().protocol), client.session().library, client.session().library_version,
-      client.traffic().input_bytes, client.traffic().output_bytes, client.traffic().commands);
+      client.usage().input_bytes, client.usage().output_bytes, client.usage().commands);
 }
 
 void info(local_context& ctx) { ctx.reply.verbatim(format_client(ctx.server, ctx.client)); }
@@ -99,13 +101,13 @@ void reply(local_context& ctx) {
   const auto mode = ctx.args[2];
   if (equals_ignore_case(mode, "ON")) {
     session.reply_off = false;
-    ctx.client.cancel_skip();
+    ctx.client.output().cancel_skip();
     ctx.reply.ok();
   } else if (equals_ignore_case(mode, "OFF")) {
     session.reply_off = true;
   } else if (equals_ignore_case(mode, "SKIP")) {
     if (!session.reply_off)
-      ctx.client.skip_next_reply();
+      ctx.client.output().skip_next_reply();
   } else {
     ctx.reply.error("ERR syntax error");
   }
@@ -126,24 +128,25 @@ void capa(local_context& ctx) { ctx.reply.ok(); }
 using enum store::command_flag;
 using store::no_keys;
 
+constexpr auto client_flags = noscript | loading | stale | keeps_caching;
+
 constexpr store::command_info table[] = {
-    {"CLIENT CAPA", -3, capa, noscript | loading | stale, no_keys, "connection",
-     "capability [capability ...]", "No-op: no node redirects clients."},
-    {"CLIENT GETNAME", 2, get_name, noscript | loading | stale, no_keys, "connection", "",
+    {"CLIENT CAPA", -3, capa, client_flags, no_keys, "connection", "capability [capability ...]",
+     "No-op: no node redirects clients."},
+    {"CLIENT GETNAME", 2, get_name, client_flags, no_keys, "connection", "",
      "Returns the name of the connection."},
-    {"CLIENT ID", 2, id, noscript | loading | stale, no_keys, "connection", "",
-     "Returns the id of the connection."},
-    {"CLIENT INFO", 2, info, noscript | loading | stale, no_keys, "connection", "",
+    {"CLIENT ID", 2, id, client_flags, no_keys, "connection", "", "Returns the id of the connection."},
+    {"CLIENT INFO", 2, info, client_flags, no_keys, "connection", "",
      "Returns information about the connection."},
-    {"CLIENT NO-EVICT", 3, set_flag<&session::no_evict>, admin | noscript | loading | stale, no_keys,
-     "connection", "ON | OFF", "Exempts the connection from client eviction."},
-    {"CLIENT NO-TOUCH", 3, set_flag<&session::no_touch>, noscript | loading | stale, no_keys, "connection",
-     "ON | OFF", "No-op: access times are not kept."},
-    {"CLIENT REPLY", 3, reply, noscript | loading | stale, no_keys, "connection", "ON | OFF | SKIP",
+    {"CLIENT NO-EVICT", 3, set_flag<&session::no_evict>, admin | client_flags, no_keys, "connection",
+     "ON | OFF", "Exempts the connection from client eviction."},
+    {"CLIENT NO-TOUCH", 3, set_flag<&session::no_touch>, client_flags, no_keys, "connection", "ON | OFF",
+     "No-op: access times are not kept."},
+    {"CLIENT REPLY", 3, reply, client_flags, no_keys, "connection", "ON | OFF | SKIP",
      "Turns replies on or off."},
-    {"CLIENT SETINFO", 4, set_info, noscript | loading | stale, no_keys, "connection",
-     "LIB-NAME libname | LIB-VER libver", "Sets the client library name or version."},
-    {"CLIENT SETNAME", 3, set_name, noscript | loading | stale, no_keys, "connection", "connection-name",
+    {"CLIENT SETINFO", 4, set_info, client_flags, no_keys, "connection", "LIB-NAME libname | LIB-VER libver",
+     "Sets the client library name or version."},
+    {"CLIENT SETNAME", 3, set_name, client_flags, no_keys, "connection", "connection-name",
      "Sets the name of the connection."},
 };
 

@@ -26,8 +26,8 @@ std::vector<connection*> select_clients(const server_state& server, const cluste
     return client->id() == filter.skipped_id || differs(filter.type, type_of(*client)) ||
            differs(filter.address, client->address()) ||
            differs(filter.local_address, client->local_address()) ||
-           differs(filter.user, client->login().user().name) ||
-           (server.now() - client->connected_at()) / std::chrono::seconds(1) < filter.min_age_s;
+           differs(filter.user, client->access().login().user().name) ||
+           (server.now() - client->usage().connected_at) / std::chrono::seconds(1) < filter.min_age_s;
   });
   return selected;
 }
@@ -66,10 +66,10 @@ cluster::client_result kill_local_clients(server_state& server, const cluster::c
 
 cluster::client_result unblock_local_client(server_state& server, const cluster::unblock_client& request) {
   auto* const client = server.find_connection(request.id);
-  if (client == nullptr || !client->is_blocked())
+  if (client == nullptr || !client->requests().is_blocked())
     return {};
-  client->unblock(request.with_error ? "-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n"
-                                     : block_timeout_reply);
+  client->requests().unblock(request.with_error ? "-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n"
+                                                : block_timeout_reply);
   return {.count = 1};
 }
 
@@ -107,7 +107,7 @@ void run_on_all_nodes(local_context& ctx, cluster::client_operation operation, r
   auto local = run_client_operation(ctx.server, operation, &ctx.client);
   if (!ctx.server.peers().has_responsive_peer())
     return format(ctx.reply, local);
-  ctx.client.await_peer_result(ctx.reply, std::move(local), std::move(format));
+  ctx.client.requests().await_peer_result(ctx.reply, std::move(local), std::move(format));
   ctx.server.peers().query(ctx.client.id(), std::move(operation));
 }
 

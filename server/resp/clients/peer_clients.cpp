@@ -68,9 +68,6 @@ void peer_clients::on_tick() {
   for (auto& query : queries_)
     if (query.id != 0 && ++query.ticks >= response_timeout_ticks)
       query.awaited.clear();
-  for (auto next = read_barriers_.begin(); next != read_barriers_.end();)
-    if (auto& [client, ticks] = *next++; ++ticks >= response_timeout_ticks)
-      on_read_barrier(client);
 }
 
 void peer_clients::tick(replica_id id, peer& node) {
@@ -130,7 +127,7 @@ void peer_clients::on_subscription_changed(connection& client, cluster::subscrip
     return;
   const cluster::subscriber_count changed{kind, std::string(name), static_cast<std::uint32_t>(count)};
   held_outputs_[client.id()] = ++last_change_;
-  client.hold_output();
+  client.output().hold();
   for (auto& [id, node] : peers_)
     if (node.feed.is_started())
       node.feed.add(changed, last_change_);
@@ -158,7 +155,7 @@ void peer_clients::release_outputs() {
     if (held.second > acknowledged)
       return false;
     if (auto* const client = server_.find_connection(held.first))
-      client->release_output();
+      client->output().release();
     return true;
   });
 }
@@ -209,7 +206,7 @@ bool peer_clients::is_synchronizing() const {
 cluster::client_totals peer_clients::count_local_clients() const {
   cluster::client_totals sum{.connected = server_.connections().size()};
   for (const auto& [id, client] : server_.connections()) {
-    sum.blocked += client->is_blocked() || client->is_paused() ? 1 : 0;
+    sum.blocked += client->requests().is_blocked() || client->dispatcher().is_paused() ? 1 : 0;
     sum.subscribed += client->subscriptions().is_empty() ? 0 : 1;
   }
   return sum;
@@ -223,19 +220,6 @@ cluster::client_totals peer_clients::totals() const {
     sum.subscribed += node.copy.totals.subscribed;
   }
   return sum;
-}
-
-// ---- read barriers
-
-void peer_clients::request_read_barrier(client_id client) {
-  read_barriers_[client] = 0;
-  server_.node().submit(read_barrier_request{client});
-}
-
-void peer_clients::on_read_barrier(client_id client) {
-  auto* const waiting = server_.find_connection(client);
-  if (read_barriers_.erase(client) > 0 && waiting != nullptr)
-    waiting->on_read_barrier();
 }
 
 // ---- queries
@@ -265,7 +249,7 @@ void peer_clients::advance_queries() {
     auto done = std::move(queries_.front());
     queries_.pop_front();
     if (auto* const client = server_.find_connection(done.client))
-      client->on_peer_result(std::move(done.result));
+      client->requests().on_peer_result(std::move(done.result));
   }
 }
 

@@ -36,8 +36,6 @@ class peer_clients {
   void update_members();
   void on_peer_message(replica_id from, cluster::client_message& message);
   void on_disconnected(replica_id id);
-  /// The router has completed a `read_barrier_request`.
-  void on_read_barrier(client_id client);
   monotonic_micros next_deadline() const { return peers_.empty() ? monotonic_micros::max() : next_tick_at_; }
   /// Call at `next_deadline`.
   void on_tick();
@@ -60,10 +58,8 @@ class peer_clients {
   /// Tells the peers a new count, and holds back the client's output until they have acknowledged it.
   void on_subscription_changed(connection& client, cluster::subscription_kind kind, std::string_view name,
                                std::size_t count);
-  /// Calls `connection::on_read_barrier` when this node has delivered all messages that are committed now, or
-  /// after a timeout.
-  void request_read_barrier(client_id client);
-  /// Runs the operation on the peers, and passes the sum of their results to `connection::on_peer_result`.
+  /// Runs the operation on the peers, and passes the sum of their results to
+  /// `pending_requests::on_peer_result`.
   void query(client_id client, cluster::client_operation operation);
 
  private:
@@ -122,7 +118,6 @@ class peer_clients {
   std::uint64_t last_change_ = 0;                   ///< numbers the changes of this node's counts
   std::uint64_t released_change_ = 0;               ///< no output waits for this change or an earlier one
   std::map<client_id, std::uint64_t> held_outputs_; ///< the change that each waits for
-  std::map<client_id, int> read_barriers_;          ///< the ticks that each has waited
   std::deque<pending_query> queries_;               ///< completed in order
 };
 

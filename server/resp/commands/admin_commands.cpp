@@ -69,16 +69,17 @@ void add_member(local_context& ctx) {
   if (is_taken)
     return ctx.reply.error(
         fmt::format("ERR a node named {} is already running: choose another --name", name));
-  ctx.client.submit(cluster::add_member{.name = std::string(name),
-                                        .address = to_string(*address),
-                                        .version = static_cast<std::uint32_t>(*version),
-                                        .seed = parse_replica_id(cluster.id).value_or(no_replica),
-                                        .seed_address = local_peer_address(ctx),
-                                        .last_id = parse_replica_id(cluster.last_id).value_or(no_replica)},
-                    [name = cluster.name](std::string& reply) {
-                      if (reply.starts_with(':'))
-                        reply = fmt::format("*2\r\n{}${}\r\n{}\r\n", reply, name.size(), name);
-                    });
+  ctx.client.requests().submit(
+      cluster::add_member{.name = std::string(name),
+                          .address = to_string(*address),
+                          .version = static_cast<std::uint32_t>(*version),
+                          .seed = parse_replica_id(cluster.id).value_or(no_replica),
+                          .seed_address = local_peer_address(ctx),
+                          .last_id = parse_replica_id(cluster.last_id).value_or(no_replica)},
+      [name = cluster.name](std::string& reply) {
+        if (reply.starts_with(':'))
+          reply = fmt::format("*2\r\n{}${}\r\n{}\r\n", reply, name.size(), name);
+      });
 }
 
 /// Without arguments, replies with this node's peer address, which a new node contacts first.
@@ -99,13 +100,13 @@ void remove(local_context& ctx) {
   std::erase_if(voters, [](const auto& member) { return member.role != "voter"; });
   if (voters.size() == 1 && voters.front().name == name)
     return ctx.reply.error("ERR cannot remove the last voter: add two more nodes first");
-  ctx.client.submit(cluster::remove_member{std::string(name)});
+  ctx.client.requests().submit(cluster::remove_member{std::string(name)});
 }
 
-void backup(local_context& ctx) { ctx.client.begin_export({.is_backup = true}); }
-void checksum(local_context& ctx) { ctx.client.submit(cluster::request_checksum{}); }
+void backup(local_context& ctx) { ctx.client.requests().begin_export({.is_backup = true}); }
+void checksum(local_context& ctx) { ctx.client.requests().submit(cluster::request_checksum{}); }
 void transfer_leader(local_context& ctx) {
-  ctx.client.submit(cluster::request_transfer{std::string(ctx.args[2])});
+  ctx.client.requests().submit(cluster::request_transfer{std::string(ctx.args[2])});
 }
 
 /// `TROUPE TRACE SECONDS`
@@ -114,17 +115,18 @@ void trace(local_context& ctx) {
   const auto seconds = store::parse_integer(ctx.args[2]);
   if (!seconds || *seconds < 1 || *seconds > max_seconds)
     return ctx.reply.error(fmt::format("ERR duration must be between 1 and {} seconds", max_seconds));
-  ctx.server.node().submit(trace_request{ctx.client.defer_reply(), std::chrono::seconds(*seconds)});
+  ctx.server.node().submit(
+      trace_request{ctx.client.requests().defer_reply(), std::chrono::seconds(*seconds)});
 }
 
 using enum store::command_flag;
 using store::no_keys;
 
 /// Not `loading`: the members are unknown until the data is loaded.
-constexpr auto admin_flags = admin | noscript | stale;
+constexpr auto admin_flags = admin | noscript | stale | allow_paused;
 
 constexpr store::command_info table[] = {
-    {"TROUPE BACKUP", 2, backup, admin | noscript | no_multi | barrier, no_keys, "cluster", "",
+    {"TROUPE BACKUP", 2, backup, admin | noscript | no_multi | barrier | allow_paused, no_keys, "cluster", "",
      "Streams a snapshot and closes the connection. Sent by troupe-server backup."},
     {"TROUPE CHECKSUM", 2, checksum, admin_flags | no_multi, no_keys, "cluster", "",
      "Compares the state checksums of all nodes. TROUPE MEMBERS shows the result."},

@@ -30,7 +30,7 @@ void reply_with_current_settings(local_context& ctx,
     return write(ctx.reply, ctx.server.settings());
   if (reject_if_loading(ctx))
     return;
-  ctx.client.submit(cluster::get_settings{}, [&server = ctx.server, write](std::string& reply) {
+  ctx.client.requests().submit(cluster::get_settings{}, [&server = ctx.server, write](std::string& reply) {
     if (reply.starts_with('-'))
       return;
     store::reply current;
@@ -76,15 +76,20 @@ void set(local_context& ctx) {
   }
   if (reject_if_loading(ctx))
     return;
-  ctx.client.submit(cluster::change_settings{std::move(changes.replicated)},
-                    [&server = ctx.server, local = std::move(changes.local)](std::string& reply) {
-                      if (reply.starts_with('+'))
-                        apply_changes(server.settings(), local);
-                    });
+  ctx.client.requests().submit(cluster::change_settings{std::move(changes.replicated)},
+                               [&server = ctx.server, local = std::move(changes.local)](std::string& reply) {
+                                 if (reply.starts_with('+'))
+                                   apply_changes(server.settings(), local);
+                               });
+}
+
+bool follows_password_parameter(arg_span args, std::size_t position) {
+  const auto follows = [&](std::string_view name) { return equals_ignore_case(args[position - 1], name); };
+  return follows("requirepass") || follows("masterauth") || follows("primaryauth");
 }
 
 void reset_statistics(local_context& ctx) {
-  ctx.server.reset_statistics();
+  ctx.server.recorder().reset();
   ctx.reply.ok();
 }
 
@@ -127,9 +132,10 @@ constexpr store::command_info table[] = {
      "Not supported: cluster-wide parameters are durable without it."},
     {"CONFIG SET", -4, set, config_flags | sensitive, no_keys, "server",
      "parameter value [parameter value ...]",
-     "Sets parameters atomically. Most are cluster-wide and durable."},
-    {"TROUPE LIMITS", -2, limits, admin | noscript | stale | no_multi, no_keys, "cluster", "[name value]",
-     "Shows the cluster-wide limits of a request, or changes one."},
+     "Sets parameters atomically. Most are cluster-wide and durable.", store::uses_users_with{"requirepass"},
+     follows_password_parameter},
+    {"TROUPE LIMITS", -2, limits, admin | noscript | stale | no_multi | allow_paused, no_keys, "cluster",
+     "[name value]", "Shows the cluster-wide limits of a request, or changes one."},
 };
 
 } // namespace

@@ -48,8 +48,9 @@ void select(local_context& ctx) {
 // ---- authentication
 
 /// Replies with an error if it returns false.
-bool authenticate(local_context& ctx, std::string_view user, std::string_view password) {
-  const auto error = ctx.client.authenticate(user, password);
+bool authenticate(local_context& ctx, std::string_view command, std::string_view user,
+                  std::string_view password) {
+  const auto error = ctx.client.access().authenticate(command, user, password);
   if (!error.empty())
     ctx.reply.error(error);
   return error.empty();
@@ -61,7 +62,7 @@ void auth(local_context& ctx) {
   if (ctx.args.size() == 2 && ctx.server.node().users().table()->default_user()->has_nopass)
     return ctx.reply.error("ERR AUTH <password> called without any password configured for the default user. "
                            "Are you sure your configuration is correct?");
-  if (authenticate(ctx, ctx.args.size() == 3 ? ctx.args[1] : "default", ctx.args.back()))
+  if (authenticate(ctx, "AUTH", ctx.args.size() == 3 ? ctx.args[1] : "default", ctx.args.back()))
     ctx.reply.ok();
 }
 
@@ -116,9 +117,9 @@ void hello(local_context& ctx) {
       return ctx.reply.error(fmt::format("ERR Syntax error in HELLO option '{}'", args[n]));
     }
   }
-  if (!credentials.empty() && !authenticate(ctx, credentials[0], credentials[1]))
+  if (!credentials.empty() && !authenticate(ctx, "HELLO", credentials[0], credentials[1]))
     return;
-  if (!ctx.client.login().is_authenticated())
+  if (!ctx.client.access().login().is_authenticated())
     return ctx.reply.error("NOAUTH HELLO must be called with the client already authenticated, otherwise the "
                            "HELLO AUTH <user> <pass> option can be used to authenticate the client and "
                            "select the RESP protocol version at the same time");
@@ -128,16 +129,21 @@ void hello(local_context& ctx) {
   add_hello_reply(ctx);
 }
 
+bool is_hello_secret(arg_span args, std::size_t position) {
+  return equals_ignore_case(args[position - 1], "AUTH") ||
+         (position > 2 && equals_ignore_case(args[position - 2], "AUTH"));
+}
+
 void reset(local_context& ctx) {
   ctx.client.transaction().close();
-  ctx.server.remove_monitor(ctx.client);
+  ctx.server.monitors().remove(ctx.client);
   ctx.server.tracking().disable(ctx.client);
   ctx.server.channels().unsubscribe(ctx.client);
   session fresh;
   fresh.library = std::move(ctx.client.session().library); // the library has not changed
   fresh.library_version = std::move(ctx.client.session().library_version);
   ctx.client.session() = std::move(fresh);
-  ctx.client.reset_login();
+  ctx.client.access().reset_login();
   ctx.reply.simple("RESET");
 }
 
@@ -145,12 +151,13 @@ using enum store::command_flag;
 using store::no_keys;
 
 constexpr store::command_info table[] = {
-    {"AUTH", -2, auth, noscript | loading | stale | fast | no_auth | allow_busy | sensitive, no_keys,
-     "connection", "[username] password", "Authenticates the connection."},
+    {"AUTH", -2, auth, noscript | loading | stale | fast | no_auth | allow_busy | sensitive | uses_users,
+     no_keys, "connection", "[username] password", "Authenticates the connection."},
     {"ECHO", 2, echo, loading | stale | fast, no_keys, "connection", "message", "Returns the given string."},
     {"HELLO", -1, hello, noscript | loading | stale | fast | no_auth | allow_busy | sensitive, no_keys,
      "connection", "[protover [AUTH username password] [SETNAME clientname]]",
-     "Selects the protocol version and returns server information."},
+     "Selects the protocol version and returns server information.", store::uses_users_with{"AUTH"},
+     is_hello_secret},
     {"PING", -1, ping, fast | allow_subscriber, no_keys, "connection", "[message]",
      "Returns PONG, or the message."},
     {"QUIT", -1, quit,

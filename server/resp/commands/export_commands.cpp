@@ -51,7 +51,7 @@ void sync(local_context& ctx) {
         "file, use redis-cli --rdb (6.2 or later).");
   if (!options.accepts_eof_mark)
     return ctx.reply.error("ERR The size of the file is not known in advance: send REPLCONF capa eof first.");
-  ctx.client.begin_export(
+  ctx.client.requests().begin_export(
       {.dialect = options.is_valkey_9 ? store::rdb::dialect::valkey : ctx.server.settings().rdb_dialect,
        .is_functions_only = options.is_functions_only,
        .is_psync = ctx.args.size() > 1});

@@ -34,7 +34,7 @@ void kill(local_context& ctx) {
   const auto result = ctx.server.node().script().kill(kind);
   if (result != kill_result::not_busy || ctx.is_in_transaction)
     return ctx.reply.append_raw(kill_reply(kind, result));
-  ctx.server.node().submit(kill_request{ctx.client.defer_reply(), kind});
+  ctx.server.node().submit(kill_request{ctx.client.requests().defer_reply(), kind});
 }
 
 void reply_running_function(local_context& ctx, const actors::running_script::description& function) {
@@ -72,13 +72,13 @@ using enum store::command_flag;
 using store::no_keys;
 
 constexpr store::command_info table[] = {
-    {"FUNCTION KILL", 2, kill<script_kind::function>, noscript | allow_busy, no_keys, "scripting", "",
-     "Aborts the running function, and reverts its writes."},
+    {"FUNCTION KILL", 2, kill<script_kind::function>, noscript | allow_busy | kills_script, no_keys,
+     "scripting", "", "Aborts the running function, and reverts its writes."},
     {"FUNCTION STATS", 2, function_stats, noscript | allow_busy | barrier | needs_status, no_keys,
      "scripting", "",
      "Describes the function that this node is running, and counts libraries and functions."},
-    {"SCRIPT KILL", 2, kill<script_kind::script>, noscript | allow_busy, no_keys, "scripting", "",
-     "Aborts the running script, and reverts its writes."},
+    {"SCRIPT KILL", 2, kill<script_kind::script>, noscript | allow_busy | kills_script, no_keys, "scripting",
+     "", "Aborts the running script, and reverts its writes."},
 };
 
 } // namespace

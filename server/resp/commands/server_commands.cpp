@@ -35,7 +35,7 @@ void slowlog_get(local_context& ctx) {
   const auto count = ctx.args.size() > 2 ? store::parse_integer(ctx.args[2]) : default_count;
   if (!count || *count < -1)
     return ctx.reply.error("ERR count should be greater than or equal to -1");
-  const auto& entries = ctx.server.slow_log().entries;
+  const auto& entries = ctx.server.recorder().slow_log().entries;
   const auto size =
       *count == -1 ? entries.size() : std::min(entries.size(), static_cast<std::size_t>(*count));
   ctx.reply.array(size);
@@ -55,11 +55,11 @@ void slowlog_get(local_context& ctx) {
 }
 
 void slowlog_len(local_context& ctx) {
-  ctx.reply.integer(static_cast<std::int64_t>(ctx.server.slow_log().entries.size()));
+  ctx.reply.integer(static_cast<std::int64_t>(ctx.server.recorder().slow_log().entries.size()));
 }
 
 void slowlog_reset(local_context& ctx) {
-  ctx.server.slow_log().entries.clear();
+  ctx.server.recorder().slow_log().entries.clear();
   ctx.reply.ok();
 }
 
@@ -101,7 +101,7 @@ void latency_histogram(local_context& ctx) {
 }
 
 void monitor(local_context& ctx) {
-  ctx.server.add_monitor(ctx.client);
+  ctx.server.monitors().add(ctx.client);
   ctx.reply.ok();
 }
 

@@ -33,18 +33,18 @@ std::string finish_exec(connection& client, server_state& server, const transact
   for (const auto& queued : txn.commands()) {
     if (!is_local(queued.command->info())) {
       merged.append_raw(store::next_reply(rest));
-      server.feed_monitors(client, queued.command->info(), queued.args.args(), store_position++);
+      server.monitors().show(client, queued.command->info(), queued.args.args(), store_position++);
       continue;
     }
     const auto before = merged.begin_command();
     const auto args = queued.args.args();
     local_context ctx{client, server, args, merged, true};
-    if (const auto error = client.authorize_queued(queued.command->info(), args); !error.empty())
+    if (const auto error = client.access().authorize_queued(queued.command->info(), args); !error.empty())
       merged.error(error);
     else
       queued.command->info().local_handler(ctx);
     merged.end_command(before);
-    server.feed_monitors(client, queued.command->info(), args);
+    server.monitors().show(client, queued.command->info(), args);
     if (merged.bytes().size() == before) // as with CLIENT REPLY OFF
       merged.ok();
   }
@@ -60,26 +60,27 @@ void exec(local_context& ctx) {
     return ctx.reply.error("EXECABORT Transaction discarded because of previous errors.");
   }
   const auto txn = std::exchange(client.transaction(), {});
-  client.count_with_next_reply(txn);
+  client.output().count_with_next_reply(txn);
   if (!txn.needs_store() && !uses_settings(txn))
     return ctx.reply.append_raw(finish_exec(client, ctx.server, txn, "*0\r\n"));
   auto& tracking = client.session().tracking;
-  if (tracking.mode == tracking_mode::opt_in && txn.contains("CLIENT CACHING"))
+  if (tracking.mode == tracking_mode::opt_in && txn.has(store::command_flag::sets_caching))
     tracking.has_caching_command = true;
   auto operation = txn.make_operation(client.session().database);
-  operation.caller = client.login().caller();
+  operation.caller = client.access().login().caller();
   operation.settings = replicated_changes(ctx.server.settings(), txn);
-  operation.report = client.wanted_report();
-  if (txn.is_store_only() && !ctx.server.has_monitors())
-    return client.submit(std::move(operation));
+  operation.report = client.requests().wanted_report();
+  if (txn.is_store_only() && !ctx.!server.monitors().is_empty())
+    return client.requests().submit(std::move(operation));
   // If the transaction turns tracking on, its reads come too early to be remembered.
-  const bool has_untracked_reads = !tracking.tracks_next_command() && txn.contains("CLIENT TRACKING");
+  const bool has_untracked_reads =
+      !tracking.tracks_next_command() && txn.has(store::command_flag::sets_tracking);
   const auto finish = [&client, &server = ctx.server, txn, has_untracked_reads](std::string& reply) {
     reply = finish_exec(client, server, txn, std::move(reply));
     if (has_untracked_reads)
       server.tracking().invalidate_all(client);
   };
-  client.submit(std::move(operation), finish, txn.needs_status());
+  client.requests().submit(std::move(operation), finish, txn.has(store::command_flag::needs_status));
 }
 
 /// Parses the reply to `watch_keys`. Empty if that is an error.
@@ -109,12 +110,13 @@ void watch(local_context& ctx) {
   const auto record = [&client = ctx.client, keys](std::string& reply) {
     record_versions(client, keys, reply);
   };
-  ctx.client.submit(cluster::watch_keys{keys}, [&client = ctx.client, keys, record](std::string& reply) {
-    if (const auto versions = parse_versions(reply); std::ranges::count(versions, 0U) == 0)
-      record(reply);
-    else
-      client.resubmit(cluster::watch_keys{keys, true}, record);
-  });
+  ctx.client.requests().submit(
+      cluster::watch_keys{keys}, [&client = ctx.client, keys, record](std::string& reply) {
+        if (const auto versions = parse_versions(reply); std::ranges::count(versions, 0U) == 0)
+          record(reply);
+        else
+          client.requests().resubmit(cluster::watch_keys{keys, true}, record);
+      });
 }
 
 void unwatch(local_context& ctx) {
@@ -130,7 +132,8 @@ using store::no_keys;
 constexpr store::command_info table[] = {
     {"DISCARD", 1, discard, noscript | loading | stale | fast | allow_busy | not_queued, no_keys,
      "transactions", "", "Discards a transaction."},
-    {"EXEC", 1, exec, may_replicate | noscript | loading | stale | skip_slowlog | not_queued, no_keys,
+    {"EXEC", 1, exec,
+     may_replicate | noscript | loading | stale | skip_slowlog | not_queued | runs_transaction, no_keys,
      "transactions", "", "Executes all queued commands atomically."},
     {"MULTI", 1, multi, noscript | loading | stale | fast | allow_busy | no_multi, no_keys, "transactions",
      "", "Begins a transaction: commands are queued until EXEC."},

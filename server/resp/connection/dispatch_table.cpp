@@ -25,7 +25,7 @@ void help(local_context& ctx) {
   }
 }
 
-constexpr store::command_info help_row("HELP", 2, help, store::command_flag::no_flags, store::no_keys,
+constexpr store::command_info help_row("HELP", 2, help, store::command_flag::shared_row, store::no_keys,
                                        "server", "", "Lists subcommands.");
 
 std::vector<const store::command_info*> rows_for(service mode,

@@ -47,15 +47,9 @@ bool transaction::can_watch(arg_span keys) const {
   return bytes() + encoded_size(keys) + keys.size() * overhead_bytes <= max_command_bytes;
 }
 
-bool transaction::needs_status() const {
-  return std::any_of(commands_.begin(), commands_.end(), [](const auto& queued) {
-    return queued.command->info().has(store::command_flag::needs_status);
-  });
-}
-
-bool transaction::contains(std::string_view name) const {
+bool transaction::has(store::command_flag any_of) const {
   return std::ranges::any_of(commands_,
-                             [&](const auto& queued) { return queued.command->info().name == name; });
+                             [&](const auto& queued) { return queued.command->info().has(any_of); });
 }
 
 cluster::run_transaction transaction::make_operation(int database) const {

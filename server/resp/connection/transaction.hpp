@@ -42,10 +42,8 @@ class transaction {
 
   /// Whether there are store commands or watched keys.
   bool needs_store() const { return !watched_.empty() || local_command_count_ < commands_.size(); }
-  /// Whether any queued command reads the node's status.
-  bool needs_status() const;
-  /// Whether the command with this name is queued.
-  bool contains(std::string_view name) const;
+  /// Whether any queued command has one of these flags.
+  bool has(store::command_flag any_of) const;
   bool is_store_only() const { return local_command_count_ == 0; }
   /// Builds the operation from the watched keys and the store commands.
   /// @param database  the database selected at MULTI

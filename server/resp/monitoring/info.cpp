@@ -100,7 +100,7 @@ void memory_section(const info_source& source, section_writer add) {
   add("maxmemory_policy", "noeviction");
   add_allocator_fields(stats, add);
   if (source.server != nullptr)
-    add("mem_clients_normal", source.server->client_memory());
+    add("mem_clients_normal", source.server->limits().memory());
   add("number_of_cached_scripts", stats.scripts)("number_of_functions", stats.functions);
   add("number_of_libraries", stats.libraries)("lazyfree_pending_objects", stats.lazy_free_objects);
 }
@@ -129,11 +129,11 @@ void stats_section(const info_source& source, section_writer add) {
   const auto& counters = server.statistics();
   add("total_connections_received", counters.connections)("total_commands_processed", counters.commands);
   add("log_lines_dropped", source.stats.dropped_log_lines);
-  add("instantaneous_ops_per_sec", server.commands_per_second())("total_net_input_bytes",
-                                                                 counters.input_bytes);
+  add("instantaneous_ops_per_sec", server.recorder().commands_per_second())("total_net_input_bytes",
+                                                                            counters.input_bytes);
   add("total_net_output_bytes", counters.output_bytes)("rejected_connections", counters.rejected_connections);
-  add("instantaneous_input_kbps", format_kilobytes(server.input_bytes_per_second()));
-  add("instantaneous_output_kbps", format_kilobytes(server.output_bytes_per_second()));
+  add("instantaneous_input_kbps", format_kilobytes(server.recorder().input_bytes_per_second()));
+  add("instantaneous_output_kbps", format_kilobytes(server.recorder().output_bytes_per_second()));
   add("evicted_clients", counters.evicted_clients)("total_error_replies", counters.errors);
   if (source.service == service::data) {
     const auto &total = source.stats.counters, &at_reset = counters.keyspace_at_reset;

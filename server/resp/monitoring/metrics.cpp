@@ -91,13 +91,15 @@ void add_process(metrics_writer& out, server_state& server, const node_stats& st
 void add_clients(metrics_writer& out, server_state& server) {
   const auto& counters = server.statistics();
   out.gauge("connected_clients", "Number of client connections.")(server.connections().size());
-  out.gauge("client_memory_bytes", "Memory used by client input and output buffers.")(server.client_memory());
+  out.gauge("client_memory_bytes",
+            "Memory used by client input and output buffers.")(server.limits().memory());
   out.counter("connections_total", "Total client connections received.")(counters.connections);
   out.counter("rejected_connections_total",
               "Total client connections rejected.")(counters.rejected_connections);
   out.counter("received_bytes_total", "Total bytes received from clients.")(counters.input_bytes);
   out.counter("sent_bytes_total", "Total bytes sent to clients.")(counters.output_bytes);
-  out.latency("request_duration_seconds", "Command latency, from arrival to reply.")(server.latency());
+  out.latency("request_duration_seconds",
+              "Command latency, from arrival to reply.")(server.recorder().latency());
 }
 
 void add_commands(metrics_writer& out, server_state& server) {

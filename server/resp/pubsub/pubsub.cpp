@@ -135,7 +135,7 @@ std::size_t pubsub::publish(subscription_kind kind, std::string_view channel, st
   std::size_t count = 0;
   const auto deliver = [&](const clients& subscribers, push_message push) {
     for (const auto& [id, client] : subscribers.local)
-      client->push_after_executed(push.encoded(client->session().protocol));
+      client->output().push_after_executed(push.encoded(client->session().protocol));
     count += subscribers.size();
   };
   const bool is_shard = kind == subscription_kind::shard_channel;

@@ -24,7 +24,7 @@ void send_confirmation(local_context& ctx, std::string_view event, std::optional
     append_bulk(line, *name);
   else
     line += protocol == protocol::resp2 ? "$-1\r\n" : "_\r\n";
-  ctx.client.push(line + fmt::format(":{}\r\n", ctx.client.subscriptions().count(kind)));
+  ctx.client.output().push(line + fmt::format(":{}\r\n", ctx.client.subscriptions().count(kind)));
 }
 
 void subscribe(local_context& ctx, std::string_view event, subscription_kind kind) {

@@ -183,7 +183,7 @@ void failover(local_context& ctx) {
   });
   if (followers.empty() || ctx.server.settings().topology == topology::standalone)
     return ctx.reply.error("NOGOODSLAVE No suitable replica to promote");
-  ctx.client.submit(
+  ctx.client.requests().submit(
       cluster::request_transfer{std::ranges::min(followers, {}, &cluster_status::member::lag).name});
 }
 

@@ -31,7 +31,7 @@ void push_invalidation(connection& receiver, arg_span keys, bool is_redirected) 
     message += fmt::format("*{}\r\n", keys.size());
   for (const auto key : keys)
     append_bulk(message, key);
-  receiver.push_after_executed(message);
+  receiver.output().push_after_executed(message);
 }
 
 /// Returns null unless the client is connected to this node, and can still receive messages.
@@ -158,7 +158,7 @@ void client_tracking::break_redirect(connection& client) {
     return;
   auto message = push_header(session.protocol, 2);
   append_bulk(message, "tracking-redir-broken");
-  client.push_after_executed(message + fmt::format(":{}\r\n", session.tracking.redirect));
+  client.output().push_after_executed(message + fmt::format(":{}\r\n", session.tracking.redirect));
 }
 
 void client_tracking::on_message(replica_id from, const cluster::redirected_invalidation& message) {
@@ -197,12 +197,6 @@ void client_tracking::on_redirect_timeout(client_id target) {
 
 // ---- time and limits
 
-/// A barrier's ticket is the time at which it was sent.
-void client_tracking::on_barrier_reply(const store_reply& reply) {
-  if (!reply.bytes.starts_with('-'))
-    current_as_of_ = std::max(current_as_of_, monotonic_micros(reply.key.ticket));
-}
-
 void client_tracking::advance() {
   if (is_active()) {
     evict_keys();
@@ -216,6 +210,7 @@ void client_tracking::advance() {
 
 void client_tracking::check_staleness() {
   const auto now = server_.now();
+  current_as_of_ = std::max(current_as_of_, server_.node().barriers().current_as_of());
   // Repeated while the node is cut off, because a BCAST client may read through other nodes.
   if (now >= current_as_of_ + max_staleness) {
     current_as_of_ = now;
@@ -223,8 +218,7 @@ void client_tracking::check_staleness() {
   }
   if (now >= next_barrier_at_) {
     next_barrier_at_ = now + barrier_interval;
-    const cluster::request_key key{barrier_client, static_cast<std::uint64_t>(now.count())};
-    server_.node().submit(cluster::store_request{key, 0, cluster::read_barrier{}});
+    server_.node().barriers().request();
   }
 }
 

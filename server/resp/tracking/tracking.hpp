@@ -14,8 +14,6 @@ class server_state;
 /// Sees replies and changes in the order in which this node has executed them.
 class client_tracking {
  public:
-  /// The client id under which this class sends its own `read_barrier`s. No client has it.
-  static constexpr client_id barrier_client = (client_id{1} << 53) + 1;
   static constexpr monotonic_micros barrier_interval = std::chrono::seconds(1);
   /// If the node cannot confirm for this long that it has seen all writes, it invalidates all keys.
   static constexpr monotonic_micros max_staleness = std::chrono::seconds(3);
@@ -47,7 +45,6 @@ class client_tracking {
 
   void on_message(replica_id from, const cluster::redirected_invalidation& message);
   void on_message(const cluster::invalidation_ack& ack);
-  void on_barrier_reply(const store_reply& reply);
   /// Handles timeouts, and evicts keys above the limits. Call after every event, and at `next_deadline`.
   void advance();
   monotonic_micros next_deadline() const;

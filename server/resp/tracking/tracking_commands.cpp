@@ -196,15 +196,17 @@ void tracking_info(local_context& ctx) {
 using enum store::command_flag;
 using store::no_keys;
 
+constexpr auto client_flags = noscript | loading | stale | keeps_caching;
+
 constexpr store::command_info table[] = {
-    {"CLIENT CACHING", 3, caching, noscript | loading | stale, no_keys, "connection", "YES | NO",
+    {"CLIENT CACHING", 3, caching, client_flags | sets_caching, no_keys, "connection", "YES | NO",
      "Decides whether the keys of the next command are tracked."},
-    {"CLIENT GETREDIR", 2, get_redirect, noscript | loading | stale, no_keys, "connection", "",
+    {"CLIENT GETREDIR", 2, get_redirect, client_flags, no_keys, "connection", "",
      "Returns the id of the client that receives the invalidation messages."},
-    {"CLIENT TRACKING", -3, tracking, noscript | loading | stale | barrier, no_keys, "connection",
+    {"CLIENT TRACKING", -3, tracking, client_flags | barrier | sets_tracking, no_keys, "connection",
      "ON | OFF [REDIRECT target-id] [PREFIX prefix] [BCAST] [OPTIN] [OPTOUT] [NOLOOP]",
      "Turns invalidation messages for client-side caching on or off."},
-    {"CLIENT TRACKINGINFO", 2, tracking_info, noscript | loading | stale, no_keys, "connection", "",
+    {"CLIENT TRACKINGINFO", 2, tracking_info, client_flags, no_keys, "connection", "",
      "Returns the tracking settings of the connection."},
 };
 

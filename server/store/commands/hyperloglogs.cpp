@@ -292,8 +292,8 @@ using enum key_flag;
 constexpr command_info command_defs[] = {
     {"PFADD", -2, pfadd, write | denyoom | fast, key_at(1, RW | insert), "hyperloglog", "key [element ...]",
      "Records elements in a HyperLogLog.", cheap()},
-    {"PFCOUNT", -2, pfcount, readonly, keys_from(1, RW | access), "hyperloglog", "key [key ...]",
-     "Estimates the number of distinct elements across HyperLogLogs."},
+    {"PFCOUNT", -2, pfcount, readonly | paused_as_write, keys_from(1, RW | access), "hyperloglog",
+     "key [key ...]", "Estimates the number of distinct elements across HyperLogLogs."},
     {"PFMERGE", -2, pfmerge, write | denyoom, key_at(1, RW | access | insert) + keys_from(2, RO | access),
      "hyperloglog", "destkey [sourcekey ...]", "Merges HyperLogLogs into the destination."},
 };

@@ -162,8 +162,8 @@ constexpr command_info command_defs[] = {
      "Reports for each SHA1 whether the script is cached."},
     {"SCRIPT FLUSH", -2, flush, may_replicate | noscript, no_keys, "scripting", "[ASYNC | SYNC]",
      "Empties the script cache."},
-    {"SCRIPT LOAD", 3, load, may_replicate | runs_lua | noscript | stale, no_keys, "scripting", "script",
-     "Caches a script and returns its SHA1."},
+    {"SCRIPT LOAD", 3, load, may_replicate | runs_lua | noscript | stale | paused_as_read, no_keys,
+     "scripting", "script", "Caches a script and returns its SHA1."},
     {"SCRIPT SHOW", 3, show, noscript, no_keys, "scripting", "sha1", "Returns the source of a cached script.",
      since(3)},
 };

@@ -219,8 +219,8 @@ constexpr command_info command_defs[] = {
      "destination]",
      "Sorts the elements of a list, set or sorted set, and returns or stores them.",
      acl::set | acl::sortedset | acl::list | acl::dangerous, find_sort_keys},
-    {"SORT_RO", -2, sort_ro, readonly, key_at(1, RO | access) + unknown_keys(RO | access), "generic",
-     "key [BY pattern] [LIMIT offset count] [GET pattern [GET pattern ...]] [ASC | DESC] [ALPHA]",
+    {"SORT_RO", -2, sort_ro, readonly | follows_patterns, key_at(1, RO | access) + unknown_keys(RO | access),
+     "generic", "key [BY pattern] [LIMIT offset count] [GET pattern [GET pattern ...]] [ASC | DESC] [ALPHA]",
      "Sorts the elements of a list, set or sorted set.",
      acl::set | acl::sortedset | acl::list | acl::dangerous, find_sort_ro_key},
 };

@@ -31,15 +31,15 @@ void deluser(command_context& ctx) {
 
 using enum command_flag;
 
-constexpr auto user_flags = may_replicate | admin | noscript | loading | stale | sensitive;
+constexpr auto user_flags = may_replicate | admin | noscript | loading | stale | sensitive | uses_users;
 
 constexpr command_info command_defs[] = {
     {"ACL", -2, container_command, container | noscript, no_keys, "server", "subcommand [arg ...]",
      "Manages users and their permissions."},
     {"ACL DELUSER", -3, deluser, user_flags, no_keys, "server", "username [username ...]",
      "Deletes users, and disconnects their clients on all nodes."},
-    {"ACL SETUSER", -3, setuser, user_flags, no_keys, "server", "username [rule [rule ...]]",
-     "Creates or modifies a user on all nodes."},
+    {"ACL SETUSER", -3, setuser, user_flags | takes_acl_rules, no_keys, "server",
+     "username [rule [rule ...]]", "Creates or modifies a user on all nodes."},
 };
 
 } // namespace

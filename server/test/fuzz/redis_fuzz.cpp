@@ -22,12 +22,12 @@ void respond(redis::backend& backend, redis::connection& client) {
   const overloaded handle{
       [&](const cluster::store_request& request) {
         const auto* const run = std::get_if<cluster::run_command>(&request.operation);
-        client.on_reply(request.key.ticket,
-                        run ? std::string(run->command.args().back()) + "\r\n" : "*-1\r\n");
+        client.requests().on_reply(request.key.ticket,
+                                   run ? std::string(run->command.args().back()) + "\r\n" : "*-1\r\n");
       },
-      [&](const redis::read_barrier_request&) { backend.users().finish_barrier(true, {}); },
-      [&](const redis::status_request&) { client.on_status(); },
-      [&](const redis::trace_request& request) { client.on_reply(request.key.ticket, "+OK\r\n"); },
+      [&](const redis::read_barrier_request&) { backend.barriers().finish(true, {}); },
+      [&](const redis::status_request&) { client.dispatcher().on_status(); },
+      [&](const redis::trace_request& request) { client.requests().on_reply(request.key.ticket, "+OK\r\n"); },
       [](const auto&) {}};
   for (const auto& request : backend.take_requests())
     std::visit(handle, request);

@@ -235,9 +235,14 @@ TEST_CASE_FIXTURE(acl_fixture, "the node's password stands in for nopass, and ad
 }
 
 TEST_CASE("MONITOR and SLOWLOG get no passwords") {
+  redis::dispatch_table table(redis::service::data, store::all_commands());
   for (const auto* const line : {"auth u hunter2", "HELLO 3 auth u hunter2 SETNAME n",
-                                 "ACL SETUSER u >hunter2", "CONFIG SET timeout 0 REQUIREPASS hunter2"})
-    CHECK_FALSE(has(to_string(redis::redact(test::to_command(line).args())), "hunter2"));
+                                 "ACL SETUSER u >hunter2", "CONFIG SET timeout 0 REQUIREPASS hunter2"}) {
+    const auto command = test::to_command(line);
+    std::string error;
+    const auto& info = table.find(command.args(), error)->info();
+    CHECK_FALSE(has(to_string(redis::redact(info, command.args())), "hunter2"));
+  }
 }
 
 TEST_SUITE_END();

@@ -199,7 +199,7 @@ TEST_CASE_FIXTURE(redis_fixture, "idle clients are closed after the configured t
 TEST_CASE_FIXTURE(redis_fixture, "a paused client is not idle") {
   send("CONFIG SET timeout 60\r\nCLIENT PAUSE 100000\r\nGET a\r\n");
   advance(std::chrono::seconds(61));
-  CHECK(client.is_paused());
+  CHECK(client.dispatcher().is_paused());
 }
 
 // ---- statistics
@@ -282,7 +282,7 @@ TEST_CASE("commands: TROUPE TRACE delays its reply and later ones until the trac
   CHECK(fixture.send("TROUPE TRACE 5\r\nPING\r\n") == "");
   REQUIRE(fixture.traces.size() == 1);
   CHECK(fixture.traces[0].length == std::chrono::seconds(5));
-  fixture.client.on_reply(fixture.traces[0].key.ticket, "*0\r\n");
+  fixture.client.requests().on_reply(fixture.traces[0].key.ticket, "*0\r\n");
   CHECK(fixture.read(fixture.client) == "*0\r\n+PONG\r\n");
 }
 

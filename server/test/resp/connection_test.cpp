@@ -34,7 +34,7 @@ TEST_CASE_FIXTURE(redis_fixture, "a command that reads the node's status gets a 
   for (const std::uint64_t keys : {1U, 2U}) {
     stats.keyspace[0].keys = keys;
     client.receive("INFO keyspace\r\nPING\r\n");
-    CHECK_FALSE(client.has_output());
+    CHECK_FALSE(client.output().has_output());
     const auto output = read(client);
     CHECK(output.find("db0:keys=" + std::to_string(keys)) != std::string::npos);
     CHECK(output.ends_with("+PONG\r\n"));
@@ -148,7 +148,7 @@ TEST_CASE_FIXTURE(redis_fixture, "input is paused above the soft output limit") 
   const auto large_reply = "$" + std::to_string(redis::output_soft_limit) + "\r\n" +
                            std::string(redis::output_soft_limit, 'x') + "\r\n";
   client.receive("GET a\r\nGET a\r\n");
-  client.on_reply(1, large_reply);
+  client.requests().on_reply(1, large_reply);
   client.receive("GET b\r\n");
   CHECK(pending_count() == 2); // only the first two requests
   CHECK_FALSE(client.wants_input());
@@ -169,11 +169,11 @@ TEST_CASE_FIXTURE(redis_fixture, "a client is disconnected above the hard output
     client.receive("GET a\r\n");
   std::size_t replies = 0;
   for (; !client.is_finished(); ++replies)
-    client.on_reply(first + replies, large_reply);
+    client.requests().on_reply(first + replies, large_reply);
   CHECK(replies == limit);
-  CHECK(client.output_bytes() == 0);
-  client.on_reply(first + replies, large_reply);
-  CHECK_FALSE(client.has_output());
+  CHECK(client.output().bytes() == 0);
+  client.requests().on_reply(first + replies, large_reply);
+  CHECK_FALSE(client.output().has_output());
 }
 
 TEST_CASE("the largest client is evicted above maxmemory-clients") {
@@ -220,10 +220,10 @@ TEST_CASE("a client with a certificate needs no password, even after RESET") {
 namespace {
 
 /// The error for a new client from `address`; nullopt if it is accepted.
-std::optional<std::string> admission_error(redis_fixture& fixture, const std::string& address,
-                                           bool has_certificate = false) {
+std::optional<std::string_view> admission_error(redis_fixture& fixture, const std::string& address,
+                                                bool has_certificate = false) {
   const redis::connection client(fixture.server, fixture.socket(address, has_certificate));
-  return fixture.server.check_admission(client);
+  return fixture.server.limits().check_admission(client);
 }
 
 } // namespace
@@ -236,7 +236,7 @@ TEST_CASE("a server without a password accepts only loopback clients") {
        {"10.0.0.1:5", "[2001:db8::1]:5", "[::ffff:10.0.0.1]:5", "127.evil.example:5", ""}) {
     const auto error = admission_error(passwordless, remote);
     REQUIRE(error);
-    CHECK(error->starts_with("-DENIED "));
+    CHECK(error->starts_with("DENIED "));
     CHECK(error->find("--password-file") != std::string::npos);
     CHECK_FALSE(admission_error(passwordless, remote, true));
   }
@@ -253,6 +253,6 @@ TEST_CASE("at maxclients, a connection that never sent a command is evicted firs
   CHECK(idle.is_finished());
   redis::connection busy(fixture.server, fixture.socket("127.0.0.1:7"));
   fixture.send(busy, "PING\r\n");
-  CHECK(admission_error(fixture, "127.0.0.1:8") == "-ERR max number of clients reached\r\n");
+  CHECK(admission_error(fixture, "127.0.0.1:8") == "ERR max number of clients reached");
   CHECK_FALSE(busy.is_finished());
 }

@@ -60,7 +60,7 @@ bool redis_fixture::answer_settings(const cluster::store_request& request) {
     redis::apply_changes(server.settings(), change->settings);
   else if (!std::holds_alternative<cluster::get_settings>(request.operation))
     return false;
-  server.connections().at(request.key.client)->on_reply(request.key.ticket, "+OK\r\n");
+  server.connections().at(request.key.client)->requests().on_reply(request.key.ticket, "+OK\r\n");
   return true;
 }
 
@@ -74,9 +74,9 @@ void redis_fixture::run() {
       },
       [&](const redis::status_request& request) {
         report_status();
-        server.connections().at(request.client)->on_status();
+        server.connections().at(request.client)->dispatcher().on_status();
       },
-      [&](const redis::read_barrier_request&) { backend_.users().finish_barrier(true, server.now()); },
+      [&](const redis::read_barrier_request&) { backend_.barriers().finish(true, server.now()); },
       [&](const redis::trace_request& request) { traces.push_back(request); },
       [&](const auto& other) { submitted_ += std::string(other.type_name) + "\n"; }};
   for (server.run_deferred(); backend_.has_requests(); server.run_deferred())
@@ -112,7 +112,7 @@ std::string redis_fixture::reply_nth(std::size_t index, std::string_view text) {
   const auto key = pending_.at(index);
   pending_.erase(pending_.begin() + static_cast<std::ptrdiff_t>(index));
   auto& receiver = *server.connections().at(key.client);
-  receiver.on_reply(key.ticket, std::string(text));
+  receiver.requests().on_reply(key.ticket, std::string(text));
   return read(receiver);
 }
 

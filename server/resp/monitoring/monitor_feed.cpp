@@ -1,0 +1,42 @@
+#include "server/resp/monitoring/monitor_feed.hpp"
+
+#include "protocol/quote.hpp"
+#include "server/resp/access/redaction.hpp"
+#include "server/resp/connection/connection.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace troupe::redis {
+
+void monitor_feed::add(connection& client) { monitors_.emplace(client.id(), &client); }
+bool monitor_feed::contains(const connection& client) const { return monitors_.contains(client.id()); }
+void monitor_feed::remove(const connection& client) { monitors_.erase(client.id()); }
+
+void monitor_feed::show(const connection& from, const store::command_info& command, arg_span args,
+                        std::size_t position) {
+  if (is_empty() || command.has(store::command_flag::admin))
+    return;
+  if (command.has(store::command_flag::sensitive))
+    return push(from.session().database, from.address(), redact(command, args).args());
+  push(from.session().database, from.address(), args);
+  if (!command.has(store::command_flag::calls_script))
+    return;
+  for (const auto& call : std::ranges::equal_range(from.requests().script_calls(), position, {},
+                                                   &store::command_executed::position))
+    push(call.database, "lua", call.command.args());
+}
+
+void monitor_feed::push(int database, std::string_view source, arg_span args) {
+  const auto time = server_.unix_time();
+  const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(time);
+  auto line = fmt::format("+{}.{:06} [{} {}]", seconds.count(), (time - seconds).count(), database, source);
+  for (const auto arg : args)
+    (line += ' ') += quote_bytes(arg);
+  line += "\r\n";
+  for (const auto& [id, monitor] : monitors_)
+    monitor->output().push(line);
+}
+
+} // namespace troupe::redis

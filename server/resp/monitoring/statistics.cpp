@@ -1,0 +1,95 @@
+#include "server/resp/monitoring/statistics.hpp"
+
+#include "server/resp/access/redaction.hpp"
+#include "server/resp/connection/connection.hpp"
+#include "server/resp/text.hpp"
+
+#include <algorithm>
+
+namespace troupe::redis {
+
+void statistics_recorder::rate::sample(std::uint64_t total, double elapsed_seconds) {
+  per_second = static_cast<std::uint64_t>(static_cast<double>(total - std::exchange(last_total, total)) /
+                                          elapsed_seconds);
+}
+
+void statistics_recorder::update_rates(monotonic_micros elapsed) {
+  const auto seconds = std::chrono::duration<double>(elapsed).count();
+  command_rate_.sample(statistics_.commands, seconds);
+  input_rate_.sample(statistics_.input_bytes, seconds);
+  output_rate_.sample(statistics_.output_bytes, seconds);
+}
+
+void statistics_recorder::reset() {
+  statistics_ = {};
+  statistics_.keyspace_at_reset = server_.node().get_stats().counters;
+  command_rate_ = input_rate_ = output_rate_ = {};
+  for (auto* command : server_.commands().all())
+    command->statistics = {};
+}
+
+void statistics_recorder::record_reply(const connection& client, const pending_reply& pending) {
+  if (pending.reply.starts_with('-'))
+    count_error(pending.reply, pending.command);
+  if (pending.command == nullptr)
+    return;
+  const auto latency = server_.now() - pending.started_at;
+  count_call(*pending.command, pending.reply, latency);
+  if (!pending.transaction.empty())
+    count_transaction(pending);
+  latency_.add(latency);
+  if (server_.settings().slow_command_us < 0 || latency.count() < server_.settings().slow_command_us)
+    return;
+  const bool is_sensitive = pending.command->info().has(store::command_flag::sensitive);
+  const auto shown = is_sensitive ? redact(pending.command->info(), pending.args.args()) : pending.args;
+  slow_log_.add({0, server_.unix_time(), latency, abbreviate_command(shown.args()), client.address(),
+                 client.session().name},
+                server_.settings().slow_log_length);
+}
+
+void statistics_recorder::count_call(registered_command& command, std::string_view reply,
+                                     monotonic_micros latency) {
+  auto& counters = command.statistics;
+  const bool has_failed = reply.starts_with('-');
+  // The store checks the memory, but the command has not run.
+  if (has_failed && reply.starts_with("-OOM") && !command.info().has(store::command_flag::calls_script)) {
+    ++counters.rejected;
+    return;
+  }
+  ++statistics_.commands;
+  ++counters.calls;
+  counters.time += latency;
+  counters.failed += has_failed ? 1 : 0;
+  if (server_.settings().tracks_latency)
+    counters.latency.add(latency);
+}
+
+/// Each command of a transaction has the latency of its EXEC.
+void statistics_recorder::count_transaction(const pending_reply& pending) {
+  std::string_view rest = pending.reply;
+  if (!rest.starts_with('*') || rest.starts_with("*-1"))
+    return;
+  rest.remove_prefix(rest.find('\n') + 1);
+  for (auto command = pending.transaction.begin(); command != pending.transaction.end() && !rest.empty();
+       ++command) {
+    const auto reply = store::next_reply(rest);
+    if (reply.starts_with('-'))
+      count_error(reply, *command);
+    count_call(**command, reply, server_.now() - pending.started_at);
+  }
+}
+
+/// @param error  an error reply, such as `-ERR syntax error`
+/// @param command  null if none was executed
+void statistics_recorder::count_error(std::string_view error, const registered_command* command) {
+  constexpr std::size_t max_codes = 128; // only scripts can return arbitrary codes
+  ++statistics_.errors;
+  auto& counts = statistics_.errors_by_code;
+  auto code = error.substr(1, std::min(error.find_first_of(" \r") - 1, max_name_bytes));
+  if (command && command->info().has(store::command_flag::runs_lua) && counts.size() >= max_codes &&
+      !counts.contains(code))
+    code = "ERRORSTATS_OVERFLOW";
+  ++counts[std::string(code)];
+}
+
+} // namespace troupe::redis

@@ -1,0 +1,64 @@
+#pragma once
+// What a node counts about its clients and their commands, for INFO, SLOWLOG and the metrics.
+
+#include "server/resp/connection/dispatch_table.hpp"
+#include "server/resp/connection/reply_queue.hpp"
+#include "server/resp/monitoring/slow_log.hpp"
+
+#include <array>
+#include <map>
+
+namespace troupe::redis {
+
+struct server_statistics {
+  std::uint64_t connections = 0; ///< total accepted
+  std::uint64_t rejected_connections = 0;
+  std::uint64_t evicted_clients = 0; ///< closed because of maxmemory-clients
+  std::uint64_t commands = 0;
+  std::uint64_t input_bytes = 0;
+  std::uint64_t output_bytes = 0;
+  std::uint64_t errors = 0;
+  std::array<std::uint64_t, 4> denials{};                           ///< by `cluster::denial_reason`
+  std::map<std::string, std::uint64_t, std::less<>> errors_by_code; ///< `ERR`, `WRONGTYPE`...
+  node_stats::keyspace_counters keyspace_at_reset{}; ///< the store's counters at CONFIG RESETSTAT
+};
+
+class statistics_recorder {
+ public:
+  explicit statistics_recorder(server_state& server) : server_(server) {}
+
+  server_statistics& counters() { return statistics_; }
+  /// CONFIG RESETSTAT.
+  void reset();
+  /// Updates the statistics and the slow log when a reply is sent.
+  void record_reply(const connection& client, const pending_reply& pending);
+  /// @param elapsed  since the last call
+  void update_rates(monotonic_micros elapsed);
+
+  std::uint64_t commands_per_second() const { return command_rate_.per_second; }
+  std::uint64_t input_bytes_per_second() const { return input_rate_.per_second; }
+  std::uint64_t output_bytes_per_second() const { return output_rate_.per_second; }
+  /// Command latency from arrival to reply, since startup. CONFIG RESETSTAT does not reset it.
+  const histogram& latency() const { return latency_; }
+  redis::slow_log& slow_log() { return slow_log_; }
+
+ private:
+  /// The growth of a counter between its last two samples.
+  struct rate {
+    std::uint64_t last_total = 0;
+    std::uint64_t per_second = 0;
+    void sample(std::uint64_t total, double elapsed_seconds);
+  };
+
+  void count_call(registered_command& command, std::string_view reply, monotonic_micros latency);
+  void count_transaction(const pending_reply& pending);
+  void count_error(std::string_view error, const registered_command* command);
+
+  server_state& server_;
+  server_statistics statistics_;
+  redis::slow_log slow_log_;
+  rate command_rate_, input_rate_, output_rate_;
+  histogram latency_;
+};
+
+} // namespace troupe::redis
