@@ -38,8 +38,8 @@ waiting_node::waiting_node(server_arguments& arguments, disk::log_identity ident
 void waiting_node::set_reason(std::string reason, std::string detail) {
   std::ranges::replace_if(
       detail, [](char byte) { return byte == '\r' || byte == '\n'; }, ' ');
-  error_ = fmt::format("-CLUSTERDOWN {}{}{}. This command has had no effect.\r\n", reason,
-                       detail.empty() ? "" : ": ", detail);
+  error_ = cluster::typed_reply::error(fmt::format("CLUSTERDOWN {}{}{}. This command has had no effect.",
+                                                   reason, detail.empty() ? "" : ": ", detail));
   services_.health().set_waiting(std::move(reason));
 }
 
@@ -103,11 +103,11 @@ void waiting_node::on_requests(const redis::request_batch& batch) {
     if (const auto* const status = std::get_if<redis::status_request>(&request))
       responses.emplace_back(redis::status_ready{status->client});
     else if (const auto* const command = std::get_if<cluster::store_request>(&request))
-      responses.emplace_back(redis::store_reply{command->key, error_});
-    else if (const auto* const barrier = std::get_if<redis::read_barrier_request>(&request))
-      responses.emplace_back(redis::store_reply{{barrier->client, redis::read_barrier_ticket}, error_});
+      responses.emplace_back(redis::store_reply{command->key, error_.bytes, error_.outcome});
+    else if (std::holds_alternative<redis::read_barrier_request>(request))
+      responses.emplace_back(redis::read_barrier_ended{false});
     else if (const auto* const trace = std::get_if<redis::trace_request>(&request))
-      responses.emplace_back(redis::store_reply{trace->key, error_});
+      responses.emplace_back(redis::store_reply{trace->key, error_.bytes, error_.outcome});
 }
 
 std::shared_ptr<const redis::node_status> waiting_node::make_status() const {

@@ -41,7 +41,7 @@ class waiting_node {
   process_services& services_;
   const actors::host& host_ = services_.host();
   disk::log_identity identity_;
-  std::string error_; ///< RESP
+  cluster::typed_reply error_;
   redis::monotonic_micros drain_deadline_ = redis::monotonic_micros::max();
   actors::loop_system actors_{actors::time_source::real};
   network::event_loop loop_{actors_.scheduler()};

@@ -29,7 +29,9 @@ bool is_valid_offset(std::chrono::milliseconds offset) {
 }
 
 constexpr auto ok_reply = "+OK\r\n";
-admin_result error(std::string_view text) { return {fmt::format("-ERR {}\r\n", text)}; }
+admin_result error(std::string_view text, std::string_view code = "ERR") {
+  return {.reply = fmt::format("-{} {}\r\n", code, text), .outcome = outcomes::failed(code)};
+}
 
 /// The initial session of a replacement. It identifies retries of `replace_member`, and no node generates it.
 std::string replacement_session(replica_id old_id) { return "replaces " + to_string(old_id); }
@@ -145,7 +147,7 @@ admin_result cluster_state::execute(const add_member& op) {
   // A join can be retried. Compare last_id so that a delayed duplicate cannot replace the member that the
   // retry created.
   if (op.last_id != last_id_)
-    return {"-TRYAGAIN another node joined concurrently\r\n"};
+    return error("another node joined concurrently", "TRYAGAIN");
   if (last_id_.value + std::uint64_t{1} >= max_members)
     return error("member ids exhausted");
   if (op.version < version_)

@@ -3,6 +3,7 @@
 
 #include "protocol/snapshot_format.hpp"
 #include "server/cluster/log_payload.hpp"
+#include "server/cluster/outcome.hpp"
 
 #include <chrono>
 #include <optional>
@@ -29,6 +30,7 @@ struct admin_result {
   replica_id transferee = no_replica; ///< set by `request_transfer`
   replica_id replaced = no_replica;   ///< the old id, if `replace_member` created a member
   bool is_checksum_requested = false;
+  cluster::outcome outcome{};
 };
 
 class cluster_state {

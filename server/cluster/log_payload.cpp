@@ -54,14 +54,15 @@ struct operation_validator {
            });
   }
   bool operator()(const script_effects& op) const {
-    return !op.reply.empty() && std::ranges::all_of(op.effects, [](const script_effect& effect) {
-      if (const auto* const denial = std::get_if<access_denied>(&effect))
-        return denial->reason <= denial_reason::auth && denial->context <= denial_context::lua;
-      if (const auto* const called = std::get_if<reported_command>(&effect))
-        return called->database < database_count && !called->command.empty();
-      const auto* const write = std::get_if<replay_command>(&effect);
-      return !write || (write->database < database_count && !write->command.empty());
-    });
+    return !op.reply.empty() && op.status <= reply_status::transaction_aborted &&
+           std::ranges::all_of(op.effects, [](const script_effect& effect) {
+             if (const auto* const denial = std::get_if<access_denied>(&effect))
+               return denial->reason <= denial_reason::auth && denial->context <= denial_context::lua;
+             if (const auto* const called = std::get_if<reported_command>(&effect))
+               return called->database < database_count && !called->command.empty();
+             const auto* const write = std::get_if<replay_command>(&effect);
+             return !write || (write->database < database_count && !write->command.empty());
+           });
   }
   bool operator()(const watch_keys& op) const { return !op.keys.empty(); }
   /// The other operations report invalid arguments in their reply.

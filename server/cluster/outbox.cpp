@@ -50,8 +50,10 @@ std::size_t outbox::on_leader_lost() {
   for (auto& pending : in_flight_)
     if (pending.kind.needs_trial && (++pending.lost_leaders == max_lost_leaders || pending.timed_out)) {
       pending.kind = {};
-      pending.proposal.command = encode_payload(
-          {{session_, pending.sequence}, 0, script_effects{{}, std::string(abandoned_script_error)}});
+      pending.proposal.command =
+          encode_payload({{session_, pending.sequence},
+                          0,
+                          script_effects{{}, std::string(abandoned_script_error), reply_status::failed}});
       ++replaced;
     }
   return replaced;

@@ -111,6 +111,15 @@ struct report_truncated {
 using script_effect = std::variant<replay_command, cache_script, register_library, access_denied,
                                    reported_command, report_truncated>;
 
+/// The part of an `outcome` that the log must carry.
+enum class reply_status : std::uint8_t { succeeded, failed, transaction_aborted };
+
+constexpr std::string_view to_string(reply_status status) {
+  return status == reply_status::succeeded ? "succeeded"
+         : status == reply_status::failed  ? "failed"
+                                           : "transaction_aborted";
+}
+
 /// The outcome of a command that the leader has run in Lua, or the error of a write that it has refused.
 /// Valid only at the log position and with the timestamp for which it was evaluated, unless it has no
 /// effects.
@@ -119,8 +128,10 @@ struct script_effects {
   static constexpr std::uint8_t code = 6;
   std::vector<script_effect> effects;
   std::string reply; ///< in the format of server/store/reply.hpp
+  reply_status status = reply_status::succeeded;
   static constexpr auto fields() {
-    return std::tuple{field{"effects", &script_effects::effects}, field{"reply", &script_effects::reply}};
+    return std::tuple{field{"effects", &script_effects::effects}, field{"reply", &script_effects::reply},
+                      field{"status", &script_effects::status}};
   }
 };
 

@@ -89,8 +89,6 @@ void frontend::on_responses(response_batch& batch) {
 }
 
 void frontend::on_response(store_reply& reply) {
-  if (reply.key.ticket == read_barrier_ticket)
-    return on_read_barrier(!reply.bytes.starts_with('-'));
   if (!receiver_counts_.empty()) {
     constexpr std::string_view placeholder = ":0\r\n";
     std::string patched;
@@ -103,7 +101,8 @@ void frontend::on_response(store_reply& reply) {
     reply.bytes = std::move(patched.append(reply.bytes, copied));
   }
   if (auto* const receiver = find(reply.key.client)) {
-    receiver->connection.requests().on_reply(reply.key.ticket, std::move(reply.bytes));
+    receiver->connection.requests().on_reply(reply.key.ticket,
+                                             {std::move(reply.bytes), std::move(reply.outcome)});
     backend_.wake(reply.key.client);
   }
 }
@@ -120,12 +119,12 @@ void frontend::set_node_password(std::string_view password) {
   sentinel_.on_users_changed();
 }
 
-void frontend::on_read_barrier(bool is_passed) {
-  if (is_passed)
+void frontend::on_response(const read_barrier_ended& barrier) {
+  if (barrier.is_passed)
     backend_.users().adopt_applied();
   data_.on_users_changed();
   sentinel_.on_users_changed();
-  backend_.barriers().finish(is_passed, data_.now());
+  backend_.barriers().finish(barrier.is_passed, data_.now());
 }
 
 void frontend::on_response(request_denied& denied) {

@@ -75,7 +75,7 @@ class frontend {
   void announce_primary();
   void on_response(users_changed& change);
   void on_response(request_denied& denied);
-  void on_read_barrier(bool is_passed);
+  void on_response(const read_barrier_ended& barrier);
   void send_requests();
   void flush(client_id id);
 

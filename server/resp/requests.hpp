@@ -36,15 +36,15 @@ struct trace_request {
   }
 };
 
-/// Ends a blocking command with `reply`. If a retry is in flight and finds data, the client gets that
-/// instead.
+/// Ends a blocking command as if it had timed out. If a retry is in flight and finds data, the client gets
+/// that instead.
 struct unblock_request {
   static constexpr std::string_view type_name = "unblock_request";
   static constexpr std::uint8_t code = 4;
   cluster::request_key key;
-  std::string reply;
+  bool with_error = false; ///< the reply is the error UNBLOCKED
   static constexpr auto fields() {
-    return std::tuple{field{"key", &unblock_request::key}, field{"reply", &unblock_request::reply}};
+    return std::tuple{field{"key", &unblock_request::key}, field{"with_error", &unblock_request::with_error}};
   }
 };
 
@@ -67,15 +67,12 @@ struct kill_request {
   }
 };
 
-/// The response follows the events of all entries that are committed by now.
+/// The response is `read_barrier_ended`. At most one is in flight; see read_barriers.hpp.
 struct read_barrier_request {
   static constexpr std::string_view type_name = "read_barrier_request";
   static constexpr std::uint8_t code = 7;
-  std::uint64_t client = 0;
-  static constexpr auto fields() { return std::tuple{field{"client", &read_barrier_request::client}}; }
+  static constexpr auto fields() { return std::tuple{}; }
 };
-/// Marks the `store_reply` that responds to a `read_barrier_request`. No command has this ticket.
-inline constexpr std::uint64_t read_barrier_ticket = 0;
 
 /// SYNC, PSYNC or TROUPE BACKUP. The response is an error in a `store_reply`, or a series of `export_chunk`.
 /// A `cancel_request` ends it.
@@ -142,9 +139,18 @@ struct store_reply {
   static constexpr std::uint8_t code = 4;
   cluster::request_key key;
   std::string bytes;
+  cluster::outcome outcome; ///< not traced
   static constexpr auto fields() {
     return std::tuple{field{"key", &store_reply::key}, field{"bytes", &store_reply::bytes}};
   }
+};
+
+/// If the barrier has passed, this follows the events of all entries that were committed when it began.
+struct read_barrier_ended {
+  static constexpr std::string_view type_name = "read_barrier_ended";
+  static constexpr std::uint8_t code = 8;
+  bool is_passed = false; ///< false if no quorum was reachable
+  static constexpr auto fields() { return std::tuple{field{"is_passed", &read_barrier_ended::is_passed}}; }
 };
 
 /// A blocking command found no data, and waits.
@@ -235,9 +241,10 @@ struct keyspace_activity {
 };
 
 /// The `count_offset` of a publication refers to the next `store_reply` of the batch.
-using response = std::variant<store_reply, request_blocked, status_ready, remote_script, settings_changed,
-                              store::notification, store::publication, store::messages_dropped, export_chunk,
-                              export_aborted, users_changed, request_denied, keyspace_activity>;
+using response =
+    std::variant<store_reply, read_barrier_ended, request_blocked, status_ready, remote_script,
+                 settings_changed, store::notification, store::publication, store::messages_dropped,
+                 export_chunk, export_aborted, users_changed, request_denied, keyspace_activity>;
 
 struct response_batch {
   static constexpr std::string_view type_name = "response_batch";

@@ -47,7 +47,7 @@ void server_state::run_deferred() {
     }
   tracking_.advance();
   if (backend_.barriers().start(now_))
-    backend_.submit(read_barrier_request{std::uint64_t{1} << 53});
+    backend_.submit(read_barrier_request{});
 }
 
 void server_state::on_users_changed() {

@@ -247,6 +247,9 @@ void server_history::on_requests(const std::string& session, const redis::reques
 std::string server_history::on_responses(const std::string& session, const redis::response_batch& batch) {
   for (const auto& any : batch.responses) {
     const auto* const reply = std::get_if<redis::store_reply>(&any);
+    if (reply && reply->bytes.starts_with('-') != (cluster::failure_of(reply->outcome) != nullptr))
+      return fmt::format("typed outcomes: that of {} of {}/{} contradicts its reply", reply->key.ticket,
+                         session, reply->key.client);
     const auto found = reply ? by_key_.find(reply->key) : by_key_.end();
     if (found == by_key_.end())
       continue;

@@ -49,6 +49,12 @@ std::size_t heap_bytes(const result& outcome) {
   auto sum = text_bytes(outcome.reply) + allocation_size(outcome.events.capacity() * sizeof(event));
   for (const auto& next : outcome.events)
     sum += std::visit(event_bytes, next);
+  if (const auto* const watched = std::get_if<cluster::outcomes::key_versions>(&outcome.outcome))
+    sum += allocation_size(watched->versions.capacity() * sizeof(std::uint64_t));
+  if (const auto* const executed = std::get_if<cluster::outcomes::transaction_executed>(&outcome.outcome)) {
+    constexpr std::size_t map_node_bytes = 80;
+    sum += executed->failures.size() * map_node_bytes;
+  }
   return sum;
 }
 
@@ -173,7 +179,9 @@ result keyspace::run(cluster::database_index database, const cluster::operation&
   if (!options.needs_reply)
     out.discard();
   auto blocking = execute_operation(state_, database, op, may_write, out);
+  auto outcome = out.take_outcome();
   return {.reply = out.take(),
+          .outcome = std::move(outcome),
           .status = blocking.status,
           .resolved = std::move(blocking.resolved),
           .denials = std::exchange(state_.denials, {})};

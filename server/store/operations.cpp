@@ -119,12 +119,6 @@ void check_trial(keyspace_state& state, const reply& out) {
     throw_limit_error(state.limits, reply_limit);
 }
 
-void append_script_reply(const cluster::script_effects& script, reply& out) {
-  const auto begin = out.begin_command();
-  out.append_raw(script.reply);
-  out.end_command(begin);
-}
-
 /// Replaces each script with its effects. The other commands stay, and run again when the entry is applied.
 cluster::operation evaluate_transaction(keyspace_state& state, cluster::run_transaction op, reply& out) {
   if (auto denied =
@@ -136,7 +130,7 @@ cluster::operation evaluate_transaction(keyspace_state& state, cluster::run_tran
   for (const auto& queued : op.commands)
     plain_bytes += runs_lua(queued.command) ? 0 : queued.command.total_bytes();
   if (!are_watched_keys_unchanged(state, op))
-    return cluster::script_effects{{}, "*-1\r\n"};
+    return cluster::script_effects{{}, "*-1\r\n", cluster::reply_status::transaction_aborted};
   savepoint before(state);
   script_request scripts(state, op.report, plain_bytes);
   for (std::size_t position = 0; position < op.commands.size(); ++position) {
@@ -232,8 +226,10 @@ struct operation_executor {
         std::ranges::any_of(op.commands, [](const auto& queued) { return queued.evaluated.has_value(); });
     if (!is_evaluated && state.is_out_of_memory && is_transaction_denied(state, op))
       throw command_error{transaction_oom_error()};
-    if (!are_watched_keys_unchanged(state, op))
+    if (!are_watched_keys_unchanged(state, op)) {
+      out.set_outcome(cluster::outcomes::transaction_aborted{});
       return out.null_array();
+    }
     auto settings = changed_settings(state, op.settings);
     const bool has_writes =
         is_evaluated || !std::ranges::all_of(op.commands, is_read_command,
@@ -247,7 +243,9 @@ struct operation_executor {
     if (!has_writes && !out.is_discarded()) // it has had no trial, but nothing is lost if a read fails
       start_read_limits(state, out);
     out.array(op.commands.size());
+    cluster::outcomes::transaction_executed executed;
     for (std::size_t position = 0; position < op.commands.size(); ++position) {
+      const auto begin = out.bytes().size();
       if (!is_too_long(op.commands[position]))
         execute_queued(state, op, position, out);
       else if (mode == execution::trial)
@@ -256,7 +254,10 @@ struct operation_executor {
         out.error(limit_error(state.limits, reply_limit));
       if (mode == execution::trial)
         check_trial(state, out);
+      else if (auto failure = out.failure_at(begin))
+        executed.failures.emplace(position, std::move(*failure));
     }
+    out.set_outcome(std::move(executed));
     if (!op.settings.empty() && may_change_settings(state, op.caller.user))
       state.use_settings(std::move(settings));
   }
@@ -269,18 +270,19 @@ struct operation_executor {
   void operator()(const cluster::read_barrier&) const { out.ok(); }
 
   void operator()(const cluster::check_no_writes& op) const {
-    out.integer(std::ranges::all_of(op.scripts, [this](const command& script) {
+    const bool are_read_only = std::ranges::all_of(op.scripts, [this](const command& script) {
       return script.size() > 1 && has_no_writes_flag(state, script.args());
-    }));
+    });
+    out.integer(are_read_only);
+    out.set_outcome(cluster::outcomes::scripts_checked{are_read_only});
   }
 
   void operator()(const cluster::watch_keys& op) const {
     if (op.assigns_versions)
       return assign_versions(op.keys.args());
     const auto& db = state.databases[db_index];
-    out.array(op.keys.size());
-    for (const auto key : op.keys.args())
-      out.integer(db.find(key) ? static_cast<std::int64_t>(db.watch_version(key)) : 0);
+    reply_with_versions(op.keys.args(),
+                        [&](std::string_view key) { return db.find(key) ? db.watch_version(key) : 0; });
   }
 
   void operator()(const cluster::get_settings&) const {
@@ -324,9 +326,17 @@ struct operation_executor {
     if (static_cast<std::size_t>(absent) > watch_table::capacity)
       throw command_error{
           fmt::format("ERR WATCH takes at most {} keys that do not exist", watch_table::capacity)};
+    reply_with_versions(keys, [&](std::string_view key) { return db.watch(key); });
+  }
+
+  /// The versions are also in the bytes, so that a trace shows them.
+  template <class VersionOf>
+  void reply_with_versions(arg_span keys, VersionOf version_of) const {
+    cluster::outcomes::key_versions found;
     out.array(keys.size());
     for (const auto key : keys)
-      out.integer(static_cast<std::int64_t>(db.watch(key)));
+      out.integer(static_cast<std::int64_t>(found.versions.emplace_back(version_of(key))));
+    out.set_outcome(std::move(found));
   }
 };
 

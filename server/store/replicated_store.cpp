@@ -63,7 +63,9 @@ applied_entry replicated_store::apply(const raft::entry& entry,
     keyspace_.use_version(cluster_.version());
   keyspace_.set_unix_offset(cluster_.unix_offset());
   return {.is_skipped = admin->is_skipped,
-          .result = {.reply = std::move(admin->reply), .events = keyspace_.advance_time(entry.time, options)},
+          .result = {.reply = std::move(admin->reply),
+                     .outcome = std::move(admin->outcome),
+                     .events = keyspace_.advance_time(entry.time, options)},
           .transferee = admin->transferee,
           .replaced = admin->replaced,
           .is_checksum_requested = admin->is_checksum_requested};

@@ -41,6 +41,10 @@ bool reply::expect(std::size_t bytes) {
 
 void reply::truncate(std::size_t size) {
   buffer_.resize(size);
+  if (last_error_ >= size)
+    last_error_ = SIZE_MAX;
+  if (size == 0)
+    outcome_ = cluster::outcomes::succeeded{};
   if (size == 0 && !has_overflowed_)
     wasted_bytes_ = 0; // the buffer is reused for another request
   has_overflowed_ = false;
@@ -60,6 +64,36 @@ void reply::append_raw(std::string_view encoded) {
   if (encoded.size() > buffer_.capacity()) // the CRLF after a long value must not double the buffer
     buffer_.reserve(buffer_.size() + encoded.size() + 2);
   buffer_ += encoded;
+}
+
+void reply::append_error(std::string_view encoded) {
+  last_error_ = buffer_.size();
+  append_raw(encoded);
+}
+
+void reply::append(cluster::typed_reply encoded) {
+  if (encoded.has_failed())
+    return append_error(encoded.bytes);
+  if (buffer_.empty())
+    outcome_ = std::move(encoded.outcome);
+  append_raw(encoded.bytes);
+}
+
+std::optional<cluster::outcomes::failed> reply::failure_at(std::size_t offset) const {
+  if (!is_error_at(offset))
+    return std::nullopt;
+  return cluster::outcomes::failed(std::string_view(buffer_).substr(offset + 1));
+}
+
+cluster::outcome reply::take_outcome() {
+  if (auto failure = failure_at(0))
+    return std::move(*failure);
+  return std::move(outcome_);
+}
+
+cluster::typed_reply reply::take_typed() {
+  auto outcome = take_outcome();
+  return {take(), std::move(outcome)};
 }
 
 void reply::insert_nested_map(std::size_t offset, std::size_t size) {
@@ -84,7 +118,7 @@ void reply::simple(std::string_view line) {
 }
 
 void reply::error(std::string_view line) {
-  append_raw("-");
+  append_error("-");
   const auto begin = buffer_.size();
   append_raw(line);
   // The message may quote client input, which must not break the framing.

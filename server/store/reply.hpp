@@ -2,11 +2,14 @@
 // Builds and parses command replies. The format is RESP3 with three extensions (`*-1`, `&` and `@`);
 // `server/resp/` translates it to the client's protocol version.
 
+#include "server/cluster/outcome.hpp"
+
 #include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 
 namespace troupe::store {
 
@@ -42,8 +45,12 @@ class reply {
   void pairs(std::size_t count) { header('&', count); }
   void ok() { append_raw("+OK\r\n"); }
 
-  /// Appends bytes that are already encoded.
+  /// Appends bytes that are already encoded. They do not count as an error.
   void append_raw(std::string_view encoded);
+  /// Appends an error that is already encoded.
+  void append_error(std::string_view encoded);
+  /// Appends the reply to one command. If that is the first output, its outcome becomes that of the whole.
+  void append(cluster::typed_reply encoded);
 
   /// Inserts a header at this byte offset, before `size` key-value pairs that are already written: a map in
   /// RESP3, two-element arrays in RESP2.
@@ -68,6 +75,16 @@ class reply {
   /// Whether the reply of any command has exceeded the limit.
   bool has_lost_output() const { return has_lost_output_; }
 
+  /// Whether the last command, whose reply begins at this offset, has replied with an error.
+  bool is_error_at(std::size_t offset) const { return last_error_ == offset && offset < buffer_.size(); }
+  /// That error, if there is one.
+  std::optional<cluster::outcomes::failed> failure_at(std::size_t offset) const;
+  /// Sets the outcome of the whole reply, unless that is an error.
+  void set_outcome(cluster::outcome outcome) { outcome_ = std::move(outcome); }
+  /// Moves the outcome of the whole reply out. Call before `take`.
+  cluster::outcome take_outcome();
+  cluster::typed_reply take_typed();
+
   const std::string& bytes() const { return buffer_; }
   /// Moves the bytes out, without much spare capacity: client output is accounted by size.
   std::string take();
@@ -78,6 +95,8 @@ class reply {
   void header(char kind, std::size_t count);
 
   std::string buffer_;
+  cluster::outcome outcome_;
+  std::size_t last_error_ = SIZE_MAX; ///< its offset
   std::size_t limit_ = default_limit;
   std::size_t max_size_ = SIZE_MAX; ///< limit on `buffer_` during the current command
   std::size_t wasted_bytes_ = 0;    ///< stored, then replaced with the overflow error

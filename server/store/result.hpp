@@ -119,6 +119,7 @@ inline constexpr std::size_t max_reported_denials = 16;
 
 struct result {
   std::string reply{}; ///< RESP3, see reply.hpp; unspecified unless it is needed and `status` is `done`
+  cluster::outcome outcome{}; ///< of `reply`
   blocking_status status = blocking_status::done;
   /// After a probe of streams that would block: the command with ids such as `$` resolved, so that retries
   /// keep their original meaning. Otherwise empty.
@@ -127,6 +128,13 @@ struct result {
   /// What a write has added to the data, or made this node keep for views and savepoints if that is more.
   std::size_t allocated_bytes = 0;
   std::vector<cluster::access_denied> denials{};
+
+  /// For a request that the keyspace has not seen.
+  static result of(cluster::typed_reply answer) {
+    return {std::move(answer.bytes), std::move(answer.outcome)};
+  }
+  /// @param message  one line that begins with its code
+  static result error(std::string_view message) { return of(cluster::typed_reply::error(message)); }
 };
 
 /// The information about a key that is needed to wake blocked clients.

@@ -18,6 +18,11 @@ constexpr std::size_t max_reported_bytes = 1 << 20;
 /// An upper bound on the encoding overhead of a reported command, and of each argument.
 constexpr std::size_t report_overhead_bytes = 8;
 
+cluster::script_effects with_reply(std::vector<cluster::script_effect> effects, reply& out) {
+  const auto status = out.is_error_at(0) ? cluster::reply_status::failed : cluster::reply_status::succeeded;
+  return {std::move(effects), out.take(), status};
+}
+
 void emit_report(keyspace_state& state, const cluster::script_effect& effect, std::size_t position) {
   if (const auto* const called = std::get_if<cluster::reported_command>(&effect))
     state.shared.events.report({called->database, called->command, true, position});
@@ -81,10 +86,10 @@ cluster::script_effects script_request::evaluate(std::size_t database, arg_span 
   if (exceeded == exceeded_limit::none && out.bytes().size() <= bytes_left_) {
     before.release();
     bytes_left_ -= out.bytes().size();
-    return {std::move(effects), out.take()};
+    return with_reply(std::move(effects), out);
   }
   bytes_left_ = bytes_before;
-  return exceeded == exceeded_limit::request ? cluster::script_effects{{}, out.take()}
+  return exceeded == exceeded_limit::request ? with_reply({}, out)
                                              : script_error(limit_error(state_.limits, script_effects_limit));
 }
 
@@ -95,7 +100,7 @@ exceeded_limit script_request::execute_write(std::size_t database, arg_span args
   reserve(bytes);
   const auto begin = out.bytes().size();
   const auto exceeded = execute_effect(state_, database, args, context_, out);
-  if (std::string_view(out.bytes()).substr(begin).starts_with('-')) // a command that fails changes nothing
+  if (out.is_error_at(begin)) // a command that fails changes nothing
     bytes_left_ += bytes;
   else
     effects_.push_back(std::move(effect));
@@ -151,15 +156,24 @@ void apply_effects(keyspace_state& state, const cluster::script_effects& script,
     if (!out.is_discarded())
       emit_report(state, effect, position);
   }
+  append_script_reply(script, out);
+}
+
+void append_script_reply(const cluster::script_effects& script, reply& out) {
   const auto begin = out.begin_command();
-  out.append_raw(script.reply);
+  if (script.status == cluster::reply_status::failed)
+    out.append_error(script.reply);
+  else
+    out.append_raw(script.reply);
+  if (script.status == cluster::reply_status::transaction_aborted)
+    out.set_outcome(cluster::outcomes::transaction_aborted{});
   out.end_command(begin);
 }
 
 cluster::script_effects script_error(std::string_view error) {
   reply out;
   out.error(error);
-  return {{}, out.take()};
+  return with_reply({}, out);
 }
 
 } // namespace troupe::store

@@ -56,6 +56,7 @@ class script_request {
 /// @param position  see `command_executed`
 void apply_effects(keyspace_state& state, const cluster::script_effects& script, reply& out,
                    std::size_t position = 0);
+void append_script_reply(const cluster::script_effects& script, reply& out);
 
 /// Whether EVAL, EVALSHA or FCALL would run code that has the flag `no-writes`.
 bool has_no_writes_flag(const keyspace_state& state, arg_span args);

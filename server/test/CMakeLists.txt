@@ -65,6 +65,7 @@ troupe_test(test_redis UNIT
     resp/metrics_test.cpp
     resp/node_fixture.cpp
     resp/node_test.cpp
+    resp/outcomes_test.cpp
     resp/parser_test.cpp
     resp/redis_fixture.cpp
     resp/settings_test.cpp

@@ -21,6 +21,11 @@ bool reads_for_group(const store::command_info& info) {
   return waits_for_streams(info) && changes_state(info);
 }
 
+store::result result_without_data(bool is_error) {
+  return is_error ? store::result::error("UNBLOCKED client unblocked via CLIENT UNBLOCK")
+                  : store::result{std::string(redis::block_timeout_reply)};
+}
+
 } // namespace
 
 bool blocked_requests::may_block(const cluster::store_request& request) {
@@ -70,9 +75,10 @@ void blocked_requests::serve_ready_keys() {
 
 void blocked_requests::on_result(cluster::request_key key, store::result result, instant now) {
   auto& request = waiters_.at(key);
+  const auto* const failure = cluster::failure_of(result.outcome);
   // XREAD keeps waiting, because a stream that was replaced by another type may come back.
   if (request.has_blocked() && waits_for_streams(*request.info) && !reads_for_group(*request.info) &&
-      result.reply.starts_with("-WRONGTYPE"))
+      failure != nullptr && failure->is_wrong_type())
     result.status = store::blocking_status::would_block;
   if (result.status == store::blocking_status::done)
     return finish(request, std::move(result));
@@ -93,10 +99,10 @@ void blocked_requests::block(waiter& request, instant now) {
     request.deadline = timeout.count() == 0 ? never : request.arrived_at + timeout;
     responses_.add_blocked(request.key);
   }
-  if (!request.fallback_reply.empty())
-    return finish(request, {request.fallback_reply});
+  if (request.unblocked_with_error.has_value())
+    return finish(request, result_without_data(*request.unblocked_with_error));
   if (request.deadline <= now)
-    return finish(request, {std::string(redis::block_timeout_reply)});
+    return finish(request, result_without_data(false));
   request.versions.clear();
   for (const auto& key : request.keys) {
     queues_[request.database][key].waiters.emplace(request.sequence, &request);
@@ -118,14 +124,14 @@ void blocked_requests::remove(waiter& request) {
   waiters_.erase(cluster::request_key(request.key));
 }
 
-void blocked_requests::unblock(cluster::request_key key, std::string reply) {
+void blocked_requests::unblock(cluster::request_key key, bool with_error) {
   const auto found = waiters_.find(key);
   if (found == waiters_.end())
     return;
   if (found->second.retry_key || !found->second.has_blocked())
-    found->second.fallback_reply = std::move(reply);
+    found->second.unblocked_with_error = with_error;
   else
-    finish(found->second, {std::move(reply)});
+    finish(found->second, result_without_data(with_error));
 }
 
 void blocked_requests::cancel(cluster::request_key key) {
@@ -135,7 +141,7 @@ void blocked_requests::cancel(cluster::request_key key) {
 
 void blocked_requests::handle_timeouts(instant now) {
   while (next_deadline() <= now)
-    finish(*deadlines_.begin()->second, {std::string(redis::block_timeout_reply)});
+    finish(*deadlines_.begin()->second, result_without_data(false));
 }
 
 // ---- ready keys

@@ -36,7 +36,7 @@ class blocked_requests {
   void on_events(const std::vector<store::event>& events);
   void signal_all_keys_ready();
 
-  void unblock(cluster::request_key key, std::string reply);
+  void unblock(cluster::request_key key, bool with_error);
   void cancel(cluster::request_key key);
   /// CLIENT PAUSE holds back retries.
   void set_pause(redis::pause_mode mode);
@@ -58,7 +58,8 @@ class blocked_requests {
     std::vector<std::uint64_t> versions{};
     instant deadline = never;
     std::optional<std::string> retry_key{}; ///< the ready key, while a retry is in flight
-    std::string fallback_reply{};           ///< sent if the retry finds nothing; if empty, it blocks again
+    /// Set by an `unblock` during a retry. It ends the request if the retry finds nothing.
+    std::optional<bool> unblocked_with_error{};
 
     bool has_blocked() const { return sequence != 0; }
   };

@@ -3,19 +3,17 @@
 #include "server/cluster/session.hpp"
 #include "server/store/operations.hpp"
 
-#include <fmt/format.h>
-
 namespace troupe::actors {
 
 namespace {
 
 constexpr std::string_view timeout_error =
-    "-TIMEOUT No quorum is reachable. This command may or may not take effect.\r\n";
+    "TIMEOUT No quorum is reachable. This command may or may not take effect.";
 constexpr std::string_view cluster_down_error =
-    "-CLUSTERDOWN No quorum is reachable. This command has had no effect.\r\n";
+    "CLUSTERDOWN No quorum is reachable. This command has had no effect.";
 constexpr std::string_view forming_error =
-    "-CLUSTERDOWN The nodes in --initial-cluster have not joined yet. This command has had no effect.\r\n";
-constexpr std::string_view loading_error = "-LOADING Redis is loading the dataset in memory\r\n";
+    "CLUSTERDOWN The nodes in --initial-cluster have not joined yet. This command has had no effect.";
+constexpr std::string_view loading_error = "LOADING Redis is loading the dataset in memory";
 constexpr duration timeout_check_interval = std::chrono::milliseconds(250);
 
 std::string_view no_effect_error(const router_context& context) {
@@ -60,7 +58,7 @@ void client_service::start(cluster::store_request request, instant now) {
   if (!server_state_machine::is_read(request.operation)) {
     const auto kind = store::classify_write(request.operation);
     if (const auto level = disk_.cluster_level(); level > kind.tolerated)
-      return complete(request, {fmt::format("-{}\r\n", no_space_error(level))});
+      return complete(request, store::result::error(no_space_error(level)));
     return writes_.outbox().add(std::move(request), now, kind);
   }
   if (auto* earlier = writes_.outbox().last_write_of(request.key.client))
@@ -90,10 +88,12 @@ void client_service::complete(const cluster::store_request& request, store::resu
                               response_builder::reply_kind kind) {
   if (request.needs_status)
     responses_.request_status();
-  if (blocked_.contains(request.key))
+  if (request.key.client == barrier_client)
+    responses_.add_barrier_ended(cluster::failure_of(result.outcome) == nullptr);
+  else if (blocked_.contains(request.key))
     blocked_.on_result(request.key, std::move(result), context_.now());
   else if (exports_.contains(request.key))
-    exports_.on_read(request.key, std::move(result.reply));
+    exports_.on_read(request.key, std::move(result));
   else
     responses_.add_result(request.key, std::move(result), kind);
 }
@@ -233,7 +233,7 @@ void client_service::on_snapshot_installed() {
   // The snapshot contains these writes, but not their replies.
   while (member != nullptr && outbox.has_in_flight() && outbox.front().sequence <= member->last_sequence) {
     for (const auto& earlier : take_reads_before_next_write())
-      complete(earlier, {std::string(timeout_error)});
+      complete(earlier, store::result::error(timeout_error));
     fail(outbox.pop_front(), true);
   }
 }
@@ -266,12 +266,13 @@ void client_service::fail_pending(instant cutoff) {
     fail(std::move(pending), may_take_effect);
   }
   for (const auto& request : reads_.take_timed_out(cutoff))
-    complete(request, {std::string(no_effect_error(context_))});
+    complete(request, store::result::error(no_effect_error(context_)));
 }
 
 void client_service::fail(cluster::outbox::write pending, bool may_take_effect) {
   if (!pending.timed_out)
-    complete(pending.request, {std::string(may_take_effect ? timeout_error : no_effect_error(context_))});
+    complete(pending.request,
+             store::result::error(may_take_effect ? timeout_error : no_effect_error(context_)));
   for (auto& request : pending.reads)
     start_read(std::move(request), pending.arrived_at);
 }

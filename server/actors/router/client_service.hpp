@@ -15,6 +15,9 @@ namespace troupe::actors {
 /// Clients stay connected across leader changes, and their commands execute exactly once and in order.
 class client_service {
  public:
+  /// Stands for the front end's read barrier in the queue of reads. No client has this id.
+  static constexpr std::uint64_t barrier_client = std::uint64_t{1} << 53;
+
   client_service(router_context& context, timekeeper& time, const disk_monitor& disk);
 
   response_builder& responses() { return responses_; }

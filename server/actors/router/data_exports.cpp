@@ -82,20 +82,19 @@ class backup_reply final : public snapshot_writer {
 
 std::optional<cluster::store_request> data_exports::add(const redis::export_request& request) {
   if (exports_.size() >= max_count) {
-    responses_.add_reply(
+    responses_.add_error(
         request.key,
-        fmt::format("-ERR This node is already sending {} RDB files or backups; try again later\r\n",
-                    max_count));
+        fmt::format("ERR This node is already sending {} RDB files or backups; try again later", max_count));
     return std::nullopt;
   }
   exports_.emplace(request.key, transfer{request});
   return cluster::store_request{request.key, 0, cluster::watch_keys{}}; // a read of no keys
 }
 
-void data_exports::on_read(cluster::request_key key, std::string reply) {
-  if (reply.starts_with('-')) {
+void data_exports::on_read(cluster::request_key key, store::result result) {
+  if (cluster::failure_of(result.outcome) != nullptr) {
     exports_.erase(key);
-    return responses_.add_reply(key, std::move(reply));
+    return responses_.add_result(key, std::move(result));
   }
   auto& current = exports_.at(key);
   if (current.request.is_backup)
@@ -148,7 +147,7 @@ void data_exports::write_chunk(transfer& current) {
 void data_exports::abort(const transfer& current, std::string_view reason) {
   const auto key = current.request.key;
   if (!current.has_begun) {
-    responses_.add_reply(key, fmt::format("-ERR {}\r\n", reason));
+    responses_.add_error(key, fmt::format("ERR {}", reason));
   } else {
     context_.host.log(log_level::warning,
                       fmt::format("aborted the {} to client {}: {}",

@@ -25,7 +25,7 @@ class data_exports {
   std::optional<cluster::store_request> add(const redis::export_request& request);
   bool contains(cluster::request_key key) const { return exports_.contains(key); }
   /// Precondition: contains(key).
-  void on_read(cluster::request_key key, std::string reply);
+  void on_read(cluster::request_key key, store::result result);
   void resume(cluster::request_key key);
   void cancel(cluster::request_key key);
 

@@ -34,8 +34,8 @@ class kill_forwarder {
   /// Call about once per second.
   void check_timeouts() {
     while (!pending_.empty() && pending_.begin()->second.deadline <= context_.now())
-      responses_.add_reply(pending_.extract(pending_.begin()).mapped().request.key,
-                           "-TIMEOUT The leader did not respond. Its script may or may not be killed.\r\n");
+      responses_.add_error(pending_.extract(pending_.begin()).mapped().request.key,
+                           "TIMEOUT The leader did not respond. Its script may or may not be killed.");
   }
 
  private:

@@ -8,7 +8,7 @@ namespace troupe::actors {
 namespace {
 
 constexpr std::string_view reply_dropped_error =
-    "-ERR This command was executed, but its reply was dropped: output buffer limit exceeded.\r\n";
+    "ERR This command was executed, but its reply was dropped: output buffer limit exceeded.";
 
 /// The size of an event that belongs in a `keyspace_activity`; 0 for other events.
 std::size_t activity_bytes(const store::event& event) {
@@ -39,9 +39,10 @@ void response_builder::add_result(cluster::request_key key, store::result result
     const auto denial_bytes = denial.object.size() + denial.user.size();
     add(redis::request_denied{key, std::move(denial)}, denial_bytes);
   }
-  redis::store_reply reply{key, is_admitted ? std::move(result.reply) : std::string(reply_dropped_error)};
-  const auto bytes = reply.bytes.size();
-  add(std::move(reply), bytes);
+  if (!is_admitted)
+    result = store::result::error(reply_dropped_error);
+  const auto bytes = result.reply.size();
+  add(redis::store_reply{key, std::move(result.reply), std::move(result.outcome)}, bytes);
 }
 
 /// `has_room` does not hold back the reads that must be served before a write of their client. A few

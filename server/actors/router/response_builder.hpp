@@ -28,7 +28,14 @@ class response_builder {
   void add_events(std::vector<store::event>& events) { add_events(events, {}, false); }
   /// Makes the clients that use CLIENT TRACKING drop their caches.
   void add_all_keys_modified() { add(redis::keyspace_activity{{}, {store::all_keys_modified{}}}, 0); }
-  void add_reply(cluster::request_key key, std::string reply) { add_result(key, {std::move(reply)}); }
+  void add_reply(cluster::request_key key, cluster::typed_reply reply) {
+    add_result(key, store::result::of(std::move(reply)));
+  }
+  /// @param message  one line that begins with its code
+  void add_error(cluster::request_key key, std::string_view message) {
+    add_result(key, store::result::error(message));
+  }
+  void add_barrier_ended(bool is_passed) { add(redis::read_barrier_ended{is_passed}, 0); }
   void add_blocked(cluster::request_key key) { add(redis::request_blocked{key}, 0); }
   void add_remote_script(const redis::remote_script& script) { add(script, 0); }
   void add_chunk(redis::export_chunk chunk) {

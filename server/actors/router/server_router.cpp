@@ -62,14 +62,11 @@ void server_router::on_message(redis::request_batch& batch) {
   const overloaded dispatch{
       [&](cluster::store_request& request) { clients_.submit(std::move(request), arrived_at); },
       [&](const redis::status_request& request) { clients_.responses().add_status_ready(request.client); },
-      [&](const redis::read_barrier_request& request) {
-        clients_.submit({{request.client, redis::read_barrier_ticket}, 0, cluster::read_barrier{}},
-                        arrived_at);
+      [&](const redis::read_barrier_request&) {
+        clients_.submit({{client_service::barrier_client, 0}, 0, cluster::read_barrier{}}, arrived_at);
       },
       [&](const redis::trace_request& request) { tracer_.start(request, monitor_.status().cluster); },
-      [&](redis::unblock_request& request) {
-        clients_.blocked().unblock(request.key, std::move(request.reply));
-      },
+      [&](redis::unblock_request& request) { clients_.blocked().unblock(request.key, request.with_error); },
       [&](const redis::cancel_request& request) {
         clients_.blocked().cancel(request.key);
         clients_.exports().cancel(request.key);

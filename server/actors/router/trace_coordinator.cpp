@@ -22,7 +22,7 @@ trace_coordinator::trace_coordinator(router_context& context, response_builder& 
 
 void trace_coordinator::start(const redis::trace_request& request, const redis::cluster_status& cluster) {
   if (client_)
-    return responses_.add_reply(request.key, "-ERR a trace is already in progress\r\n");
+    return responses_.add_error(request.key, "ERR a trace is already in progress");
   client_ = request.key;
   deadline_ = context_.now() + request.length + trace_write_timeout;
   participants_.clear();
@@ -71,7 +71,7 @@ void trace_coordinator::finish() {
   lines.array(participants_.size());
   for (const auto& node : participants_)
     lines.bulk(fmt::format("{}  {}", node.name, node.result.value_or("timed out")));
-  responses_.add_reply(*std::exchange(client_, std::nullopt), lines.take());
+  responses_.add_reply(*std::exchange(client_, std::nullopt), lines.take_typed());
 }
 
 } // namespace troupe::actors

@@ -146,9 +146,10 @@ void client_access::on_denied(std::uint64_t ticket, cluster::access_denied denia
   log_denial(std::move(denial));
 }
 
-void client_access::on_reply(std::uint64_t ticket, const pending_reply& pending, std::string_view reply) {
+void client_access::on_reply(std::uint64_t ticket, const pending_reply& pending,
+                             const cluster::typed_reply& reply) {
   if (ticket >= first_ticket_of_login_ && pending.command != nullptr && !is_local(pending.command->info()) &&
-      !reply.starts_with('-'))
+      !reply.has_failed())
     login_.confirm();
 }
 

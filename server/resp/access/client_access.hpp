@@ -37,7 +37,7 @@ class client_access {
   // ---- from the router
 
   /// A store command that has succeeded confirms the login.
-  void on_reply(std::uint64_t ticket, const pending_reply& pending, std::string_view reply);
+  void on_reply(std::uint64_t ticket, const pending_reply& pending, const cluster::typed_reply& reply);
   /// See `request_denied`.
   void on_denied(std::uint64_t ticket, cluster::access_denied denial);
   /// Disconnects the client if its user is gone, or may no longer receive what it subscribes to.

@@ -68,8 +68,7 @@ cluster::client_result unblock_local_client(server_state& server, const cluster:
   auto* const client = server.find_connection(request.id);
   if (client == nullptr || !client->requests().is_blocked())
     return {};
-  client->requests().unblock(request.with_error ? "-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n"
-                                                : block_timeout_reply);
+  client->requests().unblock(request.with_error);
   return {.count = 1};
 }
 
@@ -107,7 +106,7 @@ void run_on_all_nodes(local_context& ctx, cluster::client_operation operation, r
   auto local = run_client_operation(ctx.server, operation, &ctx.client);
   if (!ctx.server.peers().has_responsive_peer())
     return format(ctx.reply, local);
-  ctx.client.requests().await_peer_result(ctx.reply, std::move(local), std::move(format));
+  ctx.client.requests().await_peer_result(ctx, std::move(local), std::move(format));
   ctx.server.peers().query(ctx.client.id(), std::move(operation));
 }
 

@@ -76,9 +76,9 @@ void add_member(local_context& ctx) {
                           .seed = parse_replica_id(cluster.id).value_or(no_replica),
                           .seed_address = local_peer_address(ctx),
                           .last_id = parse_replica_id(cluster.last_id).value_or(no_replica)},
-      [name = cluster.name](std::string& reply) {
-        if (reply.starts_with(':'))
-          reply = fmt::format("*2\r\n{}${}\r\n{}\r\n", reply, name.size(), name);
+      [name = cluster.name](cluster::typed_reply& reply) {
+        if (!reply.has_failed())
+          reply.bytes = fmt::format("*2\r\n{}${}\r\n{}\r\n", reply.bytes, name.size(), name);
       });
 }
 

@@ -30,13 +30,14 @@ void reply_with_current_settings(local_context& ctx,
     return write(ctx.reply, ctx.server.settings());
   if (reject_if_loading(ctx))
     return;
-  ctx.client.requests().submit(cluster::get_settings{}, [&server = ctx.server, write](std::string& reply) {
-    if (reply.starts_with('-'))
-      return;
-    store::reply current;
-    write(current, server.settings());
-    reply = current.take();
-  });
+  ctx.client.requests().submit(cluster::get_settings{},
+                               [&server = ctx.server, write](cluster::typed_reply& reply) {
+                                 if (reply.has_failed())
+                                   return;
+                                 store::reply current;
+                                 write(current, server.settings());
+                                 reply = current.take_typed();
+                               });
 }
 
 void add_parameters(store::reply& reply, const std::vector<parameter_value>& values) {
@@ -76,11 +77,12 @@ void set(local_context& ctx) {
   }
   if (reject_if_loading(ctx))
     return;
-  ctx.client.requests().submit(cluster::change_settings{std::move(changes.replicated)},
-                               [&server = ctx.server, local = std::move(changes.local)](std::string& reply) {
-                                 if (reply.starts_with('+'))
-                                   apply_changes(server.settings(), local);
-                               });
+  ctx.client.requests().submit(
+      cluster::change_settings{std::move(changes.replicated)},
+      [&server = ctx.server, local = std::move(changes.local)](cluster::typed_reply& reply) {
+        if (!reply.has_failed())
+          apply_changes(server.settings(), local);
+      });
 }
 
 bool follows_password_parameter(arg_span args, std::size_t position) {

@@ -16,13 +16,13 @@ std::string busy_error(script_kind running) {
                      running == script_kind::function ? "FUNCTION" : "SCRIPT");
 }
 
-std::string kill_reply(script_kind requested, kill_result result) {
+cluster::typed_reply kill_reply(script_kind requested, kill_result result) {
   if (result == kill_result::killed)
-    return "+OK\r\n";
+    return cluster::typed_reply::ok();
   if (result == kill_result::not_busy)
-    return "-NOTBUSY No scripts in execution right now.\r\n";
+    return cluster::typed_reply::error("NOTBUSY No scripts in execution right now.");
   const auto running = requested == script_kind::function ? script_kind::script : script_kind::function;
-  return fmt::format("-{}\r\n", busy_error(running));
+  return cluster::typed_reply::error(busy_error(running));
 }
 
 namespace script_handlers {
@@ -33,7 +33,7 @@ template <script_kind kind>
 void kill(local_context& ctx) {
   const auto result = ctx.server.node().script().kill(kind);
   if (result != kill_result::not_busy || ctx.is_in_transaction)
-    return ctx.reply.append_raw(kill_reply(kind, result));
+    return ctx.reply.append(kill_reply(kind, result));
   ctx.server.node().submit(kill_request{ctx.client.requests().defer_reply(), kind});
 }
 

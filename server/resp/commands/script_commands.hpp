@@ -2,6 +2,7 @@
 // Replies that concern a running script.
 
 #include "server/cluster/messages.hpp"
+#include "server/cluster/outcome.hpp"
 
 #include <string>
 
@@ -10,7 +11,7 @@ namespace troupe::redis {
 /// The error for commands that arrive while a script has exceeded `busy-reply-threshold`.
 std::string busy_error(cluster::script_kind running);
 
-/// The encoded reply to SCRIPT KILL or FUNCTION KILL.
-std::string kill_reply(cluster::script_kind requested, cluster::kill_result result);
+/// The reply to SCRIPT KILL or FUNCTION KILL.
+cluster::typed_reply kill_reply(cluster::script_kind requested, cluster::kill_result result);
 
 } // namespace troupe::redis

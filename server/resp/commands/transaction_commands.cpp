@@ -20,35 +20,46 @@ void discard(local_context& ctx) {
   ctx.reply.ok();
 }
 
+/// Runs a local command of a transaction, and returns its failure, if any.
+std::optional<cluster::outcomes::failed> run_queued(local_context ctx, const store::command_info& info) {
+  const auto before = ctx.reply.begin_command();
+  if (const auto error = ctx.client.access().authorize_queued(info, ctx.args); !error.empty())
+    ctx.reply.error(error);
+  else
+    info.local_handler(ctx);
+  ctx.reply.end_command(before);
+  ctx.server.monitors().show(ctx.client, info, ctx.args);
+  if (ctx.reply.bytes().size() == before) // as with CLIENT REPLY OFF
+    ctx.reply.ok();
+  return ctx.reply.failure_at(before);
+}
+
 /// Runs the transaction's local commands and merges their replies with the store's. They run last because the
-/// store may abort the transaction, in which case its reply is an error or null.
-std::string finish_exec(connection& client, server_state& server, const transaction& txn, std::string reply) {
-  if (!reply.starts_with('*') || reply.starts_with("*-1"))
-    return reply;
-  auto rest = std::string_view(reply).substr(reply.find('\n') + 1);
+/// store may abort the transaction.
+void finish_exec(connection& client, server_state& server, const transaction& txn,
+                 cluster::typed_reply& reply) {
+  auto* const in_store = std::get_if<cluster::outcomes::transaction_executed>(&reply.outcome);
+  if (in_store == nullptr)
+    return;
+  std::string_view elements = reply.bytes;
+  store::next_token(elements); // skips the array's header
   store::reply merged;
   merged.set_limit(server.settings().limits.reply_bytes);
   merged.array(txn.commands().size());
-  std::size_t store_position = 0;
-  for (const auto& queued : txn.commands()) {
-    if (!is_local(queued.command->info())) {
-      merged.append_raw(store::next_reply(rest));
-      server.monitors().show(client, queued.command->info(), queued.args.args(), store_position++);
+  cluster::outcomes::transaction_executed all;
+  for (std::size_t position = 0, store_position = 0; position < txn.commands().size(); ++position) {
+    const auto& [command, args] = txn.commands()[position];
+    if (is_local(command->info())) {
+      if (auto failure = run_queued({client, server, args.args(), merged, true, position}, command->info()))
+        all.failures.emplace(position, std::move(*failure));
       continue;
     }
-    const auto before = merged.begin_command();
-    const auto args = queued.args.args();
-    local_context ctx{client, server, args, merged, true};
-    if (const auto error = client.access().authorize_queued(queued.command->info(), args); !error.empty())
-      merged.error(error);
-    else
-      queued.command->info().local_handler(ctx);
-    merged.end_command(before);
-    server.monitors().show(client, queued.command->info(), args);
-    if (merged.bytes().size() == before) // as with CLIENT REPLY OFF
-      merged.ok();
+    merged.append_raw(store::next_reply(elements));
+    if (const auto failure = in_store->failures.extract(store_position))
+      all.failures.emplace(position, std::move(failure.mapped()));
+    server.monitors().show(client, command->info(), args.args(), store_position++);
   }
-  return merged.take();
+  reply = {merged.take(), std::move(all)};
 }
 
 void exec(local_context& ctx) {
@@ -61,8 +72,11 @@ void exec(local_context& ctx) {
   }
   const auto txn = std::exchange(client.transaction(), {});
   client.output().count_with_next_reply(txn);
-  if (!txn.needs_store() && !uses_settings(txn))
-    return ctx.reply.append_raw(finish_exec(client, ctx.server, txn, "*0\r\n"));
+  if (!txn.needs_store() && !uses_settings(txn)) {
+    cluster::typed_reply reply{"*0\r\n", cluster::outcomes::transaction_executed{}};
+    finish_exec(client, ctx.server, txn, reply);
+    return ctx.reply.append(std::move(reply));
+  }
   auto& tracking = client.session().tracking;
   if (tracking.mode == tracking_mode::opt_in && txn.has(store::command_flag::sets_caching))
     tracking.has_caching_command = true;
@@ -70,36 +84,32 @@ void exec(local_context& ctx) {
   operation.caller = client.access().login().caller();
   operation.settings = replicated_changes(ctx.server.settings(), txn);
   operation.report = client.requests().wanted_report();
-  if (txn.is_store_only() && !ctx.!server.monitors().is_empty())
+  if (txn.is_store_only() && ctx.server.monitors().is_empty())
     return client.requests().submit(std::move(operation));
   // If the transaction turns tracking on, its reads come too early to be remembered.
   const bool has_untracked_reads =
       !tracking.tracks_next_command() && txn.has(store::command_flag::sets_tracking);
-  const auto finish = [&client, &server = ctx.server, txn, has_untracked_reads](std::string& reply) {
-    reply = finish_exec(client, server, txn, std::move(reply));
+  const auto finish = [&client, &server = ctx.server, txn, has_untracked_reads](cluster::typed_reply& reply) {
+    finish_exec(client, server, txn, reply);
     if (has_untracked_reads)
       server.tracking().invalidate_all(client);
   };
   client.requests().submit(std::move(operation), finish, txn.has(store::command_flag::needs_status));
 }
 
-/// Parses the reply to `watch_keys`. Empty if that is an error.
-std::vector<std::uint64_t> parse_versions(std::string_view reply) {
-  std::vector<std::uint64_t> versions;
-  while (const auto token = store::next_token(reply))
-    if (token->kind == ':')
-      versions.push_back(static_cast<std::uint64_t>(token->count));
-  return versions;
-}
-
 /// Records the key versions from the store's reply, and replaces that reply with OK.
-void record_versions(connection& client, const troupe::command& keys, std::string& reply) {
-  const auto versions = parse_versions(reply);
-  if (versions.size() != keys.size())
+void record_versions(connection& client, const troupe::command& keys, cluster::typed_reply& reply) {
+  const auto* const found = std::get_if<cluster::outcomes::key_versions>(&reply.outcome);
+  if (found == nullptr)
     return;
   for (std::size_t n = 0; n < keys.size(); ++n)
-    client.transaction().watch(client.session().database, keys[n], versions[n]);
-  reply = "+OK\r\n";
+    client.transaction().watch(client.session().database, keys[n], found->versions.at(n));
+  reply = cluster::typed_reply::ok();
+}
+
+bool lacks_versions(const cluster::typed_reply& reply) {
+  const auto* const found = std::get_if<cluster::outcomes::key_versions>(&reply.outcome);
+  return found != nullptr && std::ranges::count(found->versions, 0U) > 0;
 }
 
 /// Reads the version of each key, for EXEC to compare. An absent key needs a write to get a version.
@@ -107,16 +117,16 @@ void watch(local_context& ctx) {
   if (!ctx.client.transaction().can_watch(ctx.args.subspan(1)))
     return ctx.reply.error("ERR Too many keys are watched: the limit is 16 MB");
   const troupe::command keys(ctx.args.subspan(1));
-  const auto record = [&client = ctx.client, keys](std::string& reply) {
+  const auto record = [&client = ctx.client, keys](cluster::typed_reply& reply) {
     record_versions(client, keys, reply);
   };
-  ctx.client.requests().submit(
-      cluster::watch_keys{keys}, [&client = ctx.client, keys, record](std::string& reply) {
-        if (const auto versions = parse_versions(reply); std::ranges::count(versions, 0U) == 0)
-          record(reply);
-        else
-          client.requests().resubmit(cluster::watch_keys{keys, true}, record);
-      });
+  ctx.client.requests().submit(cluster::watch_keys{keys},
+                               [&client = ctx.client, keys, record](cluster::typed_reply& reply) {
+                                 if (!lacks_versions(reply))
+                                   record(reply);
+                                 else
+                                   client.requests().resubmit(cluster::watch_keys{keys, true}, record);
+                               });
 }
 
 void unwatch(local_context& ctx) {

@@ -28,7 +28,7 @@ pending_reply& client_output::add_pending(registered_command* command, troupe::c
   return pending;
 }
 
-void client_output::complete(pending_reply& pending, std::string reply) {
+void client_output::complete(pending_reply& pending, cluster::typed_reply&& reply) {
   replies_.complete(pending, std::move(reply));
   replies_.pop_ready([this](pending_reply& ready) {
     auto& usage = client_.usage();
@@ -36,7 +36,7 @@ void client_output::complete(pending_reply& pending, std::string reply) {
     usage.commands += ready.command == nullptr ? 0 : 1 + ready.transaction.size();
     server_.recorder().record_reply(client_, ready);
     if (!ready.is_suppressed)
-      buffer_.append_reply(std::move(ready.reply), ready.protocol);
+      buffer_.append_reply(std::move(ready.reply.bytes), ready.protocol);
     if (!ready.followed_by.empty())
       buffer_.append_encoded(ready.followed_by);
   });
@@ -50,7 +50,7 @@ void client_output::count_with_next_reply(const transaction& executed) {
 void client_output::add_error(std::string_view error) {
   store::reply out;
   out.error(error);
-  complete(add_pending(), out.take());
+  complete(add_pending(), out.take_typed());
 }
 
 // ---- push messages

@@ -36,7 +36,7 @@ class client_output {
   pending_reply& add_pending(registered_command* command = nullptr, troupe::command args = {},
                              std::size_t request_bytes = 0);
   /// Fills that place, and passes on the replies that no longer wait for an earlier one.
-  void complete(pending_reply& pending, std::string reply);
+  void complete(pending_reply& pending, cluster::typed_reply&& reply);
   /// Replies to the current command, which has not been executed.
   void add_error(std::string_view error);
   /// Makes the command statistics count the commands of an EXEC, each with its part of the reply.

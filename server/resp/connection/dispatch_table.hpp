@@ -28,6 +28,7 @@ struct local_context {
   arg_span args; ///< including the command name
   store::reply& reply;
   bool is_in_transaction = false; ///< the reply cannot be deferred
+  std::size_t position = 0;       ///< among the commands of that transaction
 };
 
 /// The topology as it appears to this client.

@@ -68,7 +68,7 @@ void dispatcher::queue(registered_command& command, arg_span args) {
   if (!client_.transaction().add(command, args))
     return reject(&command, "ERR The transaction is too long: the limit is 16 MB");
   end_command(nullptr);
-  client_.output().complete(client_.output().add_pending(), "+QUEUED\r\n");
+  client_.output().complete(client_.output().add_pending(), {"+QUEUED\r\n"});
 }
 
 /// Closes the connection on cross-protocol scripting, where a web page makes a browser POST commands to a

@@ -70,9 +70,9 @@ verdict memory(command_attempt& attempt) {
     return verdict::run;
   if (attempt.progress.has_memory_flag)
     return attempt.reject(store::oom_error);
-  attempt.client.requests().query(cluster::read_barrier{}, [&progress = attempt.progress](std::string&) {
-    progress.has_memory_flag = true;
-  });
+  attempt.client.requests().query(
+      cluster::read_barrier{},
+      [&progress = attempt.progress](cluster::typed_reply&) { progress.has_memory_flag = true; });
   return attempt.wait_for(wait_reason::query);
 }
 
@@ -105,8 +105,10 @@ verdict write_pause(command_attempt& attempt) {
   if (writes.scripts.empty() || are_read_only == true)
     return verdict::run;
   attempt.client.requests().query(
-      cluster::check_no_writes{std::move(writes.scripts)},
-      [&are_read_only](std::string& reply) { are_read_only = reply == ":1\r\n"; });
+      cluster::check_no_writes{std::move(writes.scripts)}, [&are_read_only](cluster::typed_reply& reply) {
+        const auto* const checked = std::get_if<cluster::outcomes::scripts_checked>(&reply.outcome);
+        are_read_only = checked != nullptr && checked->are_read_only;
+      });
   return attempt.wait_for(wait_reason::query);
 }
 

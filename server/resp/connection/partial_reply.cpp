@@ -8,6 +8,7 @@ namespace troupe::redis {
 
 namespace {
 
+/// So short that the limit on replies never replaces it; see `store::reply::set_limit`.
 constexpr std::string_view gap_placeholder = "_\r\n";
 
 } // namespace
@@ -18,27 +19,25 @@ void add_result(cluster::client_result& sum, cluster::client_result result) {
   std::ranges::move(result.acl_log, std::back_inserter(sum.acl_log));
 }
 
-void partial_reply::add_gap(store::reply& out, cluster::client_result local, result_formatter format) {
+void partial_reply::add_gap(store::reply& out, std::size_t position, cluster::client_result local,
+                            result_formatter format) {
   bytes_ += sizeof(gap);
   for (const auto& line : local.lines)
     bytes_ += line.text.size();
   for (const auto& entry : local.acl_log)
     bytes_ += sizeof entry + entry.client_info.size() + entry.denial.object.size();
-  gaps_.push_back({out.bytes().size(), std::move(local), std::move(format)});
+  gaps_.push_back({out.bytes().size(), position, std::move(local), std::move(format)});
   out.append_raw(gap_placeholder);
 }
 
-void partial_reply::set_reply(std::string reply) {
-  bytes_ += reply.size();
-  incomplete_ = std::move(reply);
+void partial_reply::set_reply(cluster::typed_reply reply) {
+  bytes_ += reply.bytes.size();
+  incomplete_ = std::move(reply.bytes);
+  outcome_ = std::move(reply.outcome);
 }
 
 void partial_reply::fill(cluster::client_result remote, std::size_t max_bytes) {
   auto next = std::move(gaps_[filled_++]);
-  // The reply size limit may have replaced the placeholder with an error.
-  if (next.offset < copied_ || next.offset > incomplete_.size() ||
-      !std::string_view(incomplete_).substr(next.offset).starts_with(gap_placeholder))
-    return;
   complete_.append(incomplete_, copied_, next.offset - copied_);
   copied_ = next.offset + gap_placeholder.size();
   add_result(next.local, std::move(remote));
@@ -49,11 +48,17 @@ void partial_reply::fill(cluster::client_result remote, std::size_t max_bytes) {
   out.end_command(0);
   complete_ += out.bytes();
   bytes_ += out.bytes().size();
+  if (auto failure = out.failure_at(0)) {
+    if (auto* const executed = std::get_if<cluster::outcomes::transaction_executed>(&outcome_))
+      executed->failures.emplace(next.position, std::move(*failure));
+    else
+      outcome_ = std::move(*failure);
+  }
 }
 
-std::string partial_reply::take() {
+cluster::typed_reply partial_reply::take() {
   auto done = std::exchange(*this, {});
-  return std::move(done.complete_.append(done.incomplete_, done.copied_));
+  return {std::move(done.complete_.append(done.incomplete_, done.copied_)), std::move(done.outcome_)};
 }
 
 } // namespace troupe::redis

@@ -23,18 +23,21 @@ class partial_reply {
   std::size_t bytes() const { return bytes_; }
 
   /// Appends a placeholder to `out`, which must become the argument of `set_reply`.
+  /// @param position  of the command in its transaction, if there is one
   /// @param local  this node's result
-  void add_gap(store::reply& out, cluster::client_result local, result_formatter format);
-  void set_reply(std::string reply);
+  void add_gap(store::reply& out, std::size_t position, cluster::client_result local,
+               result_formatter format);
+  void set_reply(cluster::typed_reply reply);
   /// Fills the next gap. Precondition: is_waiting().
   /// @param max_bytes  a gap that would make the reply longer gets an error
   void fill(cluster::client_result remote, std::size_t max_bytes);
   /// Returns the whole reply, and resets this object. Precondition: !is_waiting().
-  std::string take();
+  cluster::typed_reply take();
 
  private:
   struct gap {
     std::size_t offset;
+    std::size_t position;
     cluster::client_result local;
     result_formatter format;
   };
@@ -44,6 +47,7 @@ class partial_reply {
   std::string incomplete_; ///< with the placeholders
   std::size_t copied_ = 0; ///< the bytes of `incomplete_` that `complete_` stands for
   std::string complete_;
+  cluster::outcome outcome_;
   std::size_t bytes_ = 0;
 };
 

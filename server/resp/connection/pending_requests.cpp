@@ -69,9 +69,9 @@ void pending_requests::resubmit(cluster::operation operation, reply_hook hook) {
 
 void pending_requests::query(cluster::operation read, reply_hook hook) {
   last_ = state::exclusive;
-  output_.add_pending().hook = [hook = std::move(hook)](std::string& reply) {
+  output_.add_pending().hook = [hook = std::move(hook)](cluster::typed_reply& reply) {
     hook(reply);
-    reply.clear();
+    reply = {};
   };
   send_to_store(std::move(read), false);
 }
@@ -89,7 +89,7 @@ void pending_requests::cancel() {
 
 // ---- replies
 
-void pending_requests::on_reply(std::uint64_t ticket, std::string reply) {
+void pending_requests::on_reply(std::uint64_t ticket, cluster::typed_reply reply) {
   if (client_.is_closed())
     return;
   auto* const pending = output_.replies().find(ticket);
@@ -111,7 +111,7 @@ void pending_requests::on_reply(std::uint64_t ticket, std::string reply) {
     script_calls_ = decltype(script_calls_)();
   if (client_.is_closed() || output_.bytes() > output_hard_limit) // this reply may exceed the limit by itself
     return client_.close();
-  output_.replies().observe_reply_size(reply.size());
+  output_.replies().observe_reply_size(reply.bytes.size());
   output_.complete(*pending, std::move(reply));
   if (client_.has_unparsed_input())
     server_.resume_later(client_);
@@ -119,11 +119,11 @@ void pending_requests::on_reply(std::uint64_t ticket, std::string reply) {
 }
 
 /// Returns whether the reply is final.
-bool pending_requests::run_hook(pending_reply& pending, std::string& reply) {
+bool pending_requests::run_hook(pending_reply& pending, cluster::typed_reply& reply) {
   std::exchange(pending.hook, nullptr)(reply);
   if (pending.hook) // the hook called `resubmit`
     return false;
-  pending.is_suppressed = output_.is_suppressed() || reply.empty();
+  pending.is_suppressed = output_.is_suppressed() || reply.bytes.empty();
   pending.protocol = client_.session().protocol;
   if (!partial_reply_.is_waiting())
     return true;
@@ -157,16 +157,16 @@ void pending_requests::on_blocked() {
   release_if_input_ended();
 }
 
-void pending_requests::unblock(std::string_view reply) {
+void pending_requests::unblock(bool with_error) {
   last_ = state::unblocked;
-  server_.node().submit(unblock_request{last_key(), std::string(reply)});
+  server_.node().submit(unblock_request{last_key(), with_error});
 }
 
 void pending_requests::release_if_input_ended() {
   if (!is_blocked() || client_.is_open())
     return;
   client_.close_after_reply();
-  unblock(block_timeout_reply);
+  unblock(false);
 }
 
 // ---- exports
@@ -198,19 +198,19 @@ void pending_requests::on_output_taken() {
 
 // ---- local commands, which may ask the other nodes
 
-void pending_requests::await_peer_result(store::reply& out, cluster::client_result local,
+void pending_requests::await_peer_result(const local_context& ctx, cluster::client_result local,
                                          result_formatter format) {
-  partial_reply_.add_gap(out, std::move(local), std::move(format));
+  partial_reply_.add_gap(ctx.reply, ctx.position, std::move(local), std::move(format));
   client_.report_memory();
 }
 
 void pending_requests::finish_local(registered_command& command, arg_span args, store::reply& out) {
   if (partial_reply_.is_waiting()) {
-    partial_reply_.set_reply(out.take());
+    partial_reply_.set_reply(out.take_typed());
     output_.add_pending(&command, troupe::command(args));
     last_ = state::exclusive;
   } else if (!out.bytes().empty()) { // CLIENT REPLY OFF, for example, has no reply
-    output_.complete(output_.add_pending(&command, troupe::command(args)), out.bytes());
+    output_.complete(output_.add_pending(&command, troupe::command(args)), {out.bytes(), out.take_outcome()});
   }
 }
 

@@ -2,8 +2,8 @@
 // The commands of one client whose replies come later: from the router, or from the other nodes.
 
 #include "server/resp/connection/client_output.hpp"
+#include "server/resp/connection/dispatch_table.hpp"
 #include "server/resp/connection/partial_reply.hpp"
-#include "server/resp/wire/parser.hpp"
 
 namespace troupe::redis {
 
@@ -43,7 +43,7 @@ class pending_requests {
   /// Sends a dump file as the reply to the current command, and then closes the connection.
   void begin_export(export_request request);
   /// Leaves a gap in the reply under construction, and pauses input until it is filled.
-  void await_peer_result(store::reply& out, cluster::client_result local, result_formatter format);
+  void await_peer_result(const local_context& ctx, cluster::client_result local, result_formatter format);
   /// Sends the reply of a local command, as soon as it has no gap.
   void finish_local(registered_command& command, arg_span args, store::reply& out);
   /// For MONITOR: what the scripts of the command that is being completed have called, by position.
@@ -52,7 +52,7 @@ class pending_requests {
   // ---- ending a request early
 
   /// Precondition: is_blocked(). See `unblock_request`.
-  void unblock(std::string_view reply);
+  void unblock(bool with_error);
   /// As in Redis, a blocked client that half-closes counts as disconnected.
   void release_if_input_ended();
   /// The client has gone.
@@ -60,7 +60,7 @@ class pending_requests {
 
   // ---- events
 
-  void on_reply(std::uint64_t ticket, std::string reply);
+  void on_reply(std::uint64_t ticket, cluster::typed_reply reply);
   void on_activity(const keyspace_activity& activity);
   /// See `request_blocked`.
   void on_blocked();
@@ -84,7 +84,7 @@ class pending_requests {
   cluster::request_key last_key() const;
   pending_reply& add_pending(registered_command* command, troupe::command args, std::size_t request_bytes);
   void send_to_store(cluster::operation operation, bool needs_status);
-  bool run_hook(pending_reply& pending, std::string& reply);
+  bool run_hook(pending_reply& pending, cluster::typed_reply& reply);
   void report_to_monitors(pending_reply& pending);
 
   connection& client_;

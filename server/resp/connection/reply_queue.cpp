@@ -16,8 +16,8 @@ pending_reply* reply_queue::find(std::uint64_t ticket) {
   return index < size() && !slots_[head_ + index].is_ready ? &slots_[head_ + index] : nullptr;
 }
 
-void reply_queue::complete(pending_reply& pending, std::string reply) {
-  ready_bytes_ += reply.size();
+void reply_queue::complete(pending_reply& pending, cluster::typed_reply&& reply) {
+  ready_bytes_ += reply.bytes.size();
   pending.reply = std::move(reply);
   pending.is_ready = true;
 }

@@ -14,11 +14,11 @@ namespace troupe::redis {
 struct registered_command;
 
 /// Post-processes the store's reply before it is sent.
-using reply_hook = std::function<void(std::string& reply)>;
+using reply_hook = std::function<void(cluster::typed_reply& reply)>;
 
 /// A command whose reply is not in the output buffer yet.
 struct pending_reply {
-  std::string reply;
+  cluster::typed_reply reply;
   reply_hook hook;
   registered_command* command = nullptr;        ///< null: excluded from the statistics
   std::vector<registered_command*> transaction; ///< for EXEC: the queued commands
@@ -54,7 +54,7 @@ class reply_queue {
   pending_reply& push(std::size_t request_size);
   /// Returns null unless the ticket awaits its reply.
   pending_reply* find(std::uint64_t ticket);
-  void complete(pending_reply& pending, std::string reply);
+  void complete(pending_reply& pending, cluster::typed_reply&& reply);
   /// Makes an encoded message follow the reply with this ticket. Returns false if that has left the queue.
   bool append_after(std::uint64_t ticket, std::string_view message);
   /// Records the size of a reply from the store, for `is_full`.
@@ -64,10 +64,10 @@ class reply_queue {
   void pop_ready(Consume consume) {
     for (; !is_empty() && slots_[head_].is_ready; ++head_, ++first_ticket_) {
       auto& pending = slots_[head_];
-      ready_bytes_ -= pending.reply.size() + pending.followed_by.size();
+      ready_bytes_ -= pending.reply.bytes.size() + pending.followed_by.size();
       request_bytes_ -= pending.request_bytes;
       consume(pending);
-      std::string().swap(pending.reply);
+      std::string().swap(pending.reply.bytes);
       if (!pending.followed_by.empty())
         std::string().swap(pending.followed_by);
       pending.args = {};

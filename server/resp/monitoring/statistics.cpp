@@ -2,7 +2,6 @@
 
 #include "server/resp/access/redaction.hpp"
 #include "server/resp/connection/connection.hpp"
-#include "server/resp/text.hpp"
 
 #include <algorithm>
 
@@ -29,12 +28,13 @@ void statistics_recorder::reset() {
 }
 
 void statistics_recorder::record_reply(const connection& client, const pending_reply& pending) {
-  if (pending.reply.starts_with('-'))
-    count_error(pending.reply, pending.command);
+  const auto* const failure = cluster::failure_of(pending.reply.outcome);
+  if (failure != nullptr)
+    count_error(*failure, pending.command);
   if (pending.command == nullptr)
     return;
   const auto latency = server_.now() - pending.started_at;
-  count_call(*pending.command, pending.reply, latency);
+  count_call(*pending.command, failure, latency);
   if (!pending.transaction.empty())
     count_transaction(pending);
   latency_.add(latency);
@@ -47,12 +47,12 @@ void statistics_recorder::record_reply(const connection& client, const pending_r
                 server_.settings().slow_log_length);
 }
 
-void statistics_recorder::count_call(registered_command& command, std::string_view reply,
+void statistics_recorder::count_call(registered_command& command, const cluster::outcomes::failed* failure,
                                      monotonic_micros latency) {
   auto& counters = command.statistics;
-  const bool has_failed = reply.starts_with('-');
+  const bool has_failed = failure != nullptr;
   // The store checks the memory, but the command has not run.
-  if (has_failed && reply.starts_with("-OOM") && !command.info().has(store::command_flag::calls_script)) {
+  if (has_failed && failure->is_out_of_memory() && !command.info().has(store::command_flag::calls_script)) {
     ++counters.rejected;
     return;
   }
@@ -66,26 +66,26 @@ void statistics_recorder::count_call(registered_command& command, std::string_vi
 
 /// Each command of a transaction has the latency of its EXEC.
 void statistics_recorder::count_transaction(const pending_reply& pending) {
-  std::string_view rest = pending.reply;
-  if (!rest.starts_with('*') || rest.starts_with("*-1"))
+  const auto* const executed = std::get_if<cluster::outcomes::transaction_executed>(&pending.reply.outcome);
+  if (executed == nullptr)
     return;
-  rest.remove_prefix(rest.find('\n') + 1);
-  for (auto command = pending.transaction.begin(); command != pending.transaction.end() && !rest.empty();
-       ++command) {
-    const auto reply = store::next_reply(rest);
-    if (reply.starts_with('-'))
-      count_error(reply, *command);
-    count_call(**command, reply, server_.now() - pending.started_at);
+  for (std::size_t position = 0; position < pending.transaction.size(); ++position) {
+    auto& command = *pending.transaction[position];
+    const auto found = executed->failures.find(position);
+    const auto* const failure = found == executed->failures.end() ? nullptr : &found->second;
+    if (failure != nullptr)
+      count_error(*failure, &command);
+    count_call(command, failure, server_.now() - pending.started_at);
   }
 }
 
-/// @param error  an error reply, such as `-ERR syntax error`
 /// @param command  null if none was executed
-void statistics_recorder::count_error(std::string_view error, const registered_command* command) {
+void statistics_recorder::count_error(const cluster::outcomes::failed& failure,
+                                      const registered_command* command) {
   constexpr std::size_t max_codes = 128; // only scripts can return arbitrary codes
   ++statistics_.errors;
   auto& counts = statistics_.errors_by_code;
-  auto code = error.substr(1, std::min(error.find_first_of(" \r") - 1, max_name_bytes));
+  std::string_view code = failure.code;
   if (command && command->info().has(store::command_flag::runs_lua) && counts.size() >= max_codes &&
       !counts.contains(code))
     code = "ERRORSTATS_OVERFLOW";

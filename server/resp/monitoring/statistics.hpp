@@ -50,9 +50,10 @@ class statistics_recorder {
     void sample(std::uint64_t total, double elapsed_seconds);
   };
 
-  void count_call(registered_command& command, std::string_view reply, monotonic_micros latency);
+  void count_call(registered_command& command, const cluster::outcomes::failed* failure,
+                  monotonic_micros latency);
   void count_transaction(const pending_reply& pending);
-  void count_error(std::string_view error, const registered_command* command);
+  void count_error(const cluster::outcomes::failed& failure, const registered_command* command);
 
   server_state& server_;
   server_statistics statistics_;

@@ -58,7 +58,7 @@ bool execute_command(lua_State* lua) {
   memory.add(lua, encoded_reply.size());
   lua_settop(lua, 0); // thousands of arguments may leave no stack space for the reply
   push_reply(lua, encoded_reply, script.protocol);
-  return encoded_reply.starts_with('-');
+  return script.last_reply.is_error_at(0);
 }
 
 int call(lua_State* lua) { return execute_command(lua) ? lua_error(lua) : 1; }

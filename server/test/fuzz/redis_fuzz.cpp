@@ -19,16 +19,19 @@ const store::command_info* const commands[] = {store::find_command("GET"), store
 
 /// Replies to each command with its last argument as raw RESP.
 void respond(redis::backend& backend, redis::connection& client) {
-  const overloaded handle{
-      [&](const cluster::store_request& request) {
-        const auto* const run = std::get_if<cluster::run_command>(&request.operation);
-        client.requests().on_reply(request.key.ticket,
-                                   run ? std::string(run->command.args().back()) + "\r\n" : "*-1\r\n");
-      },
-      [&](const redis::read_barrier_request&) { backend.barriers().finish(true, {}); },
-      [&](const redis::status_request&) { client.dispatcher().on_status(); },
-      [&](const redis::trace_request& request) { client.requests().on_reply(request.key.ticket, "+OK\r\n"); },
-      [](const auto&) {}};
+  const overloaded handle{[&](const cluster::store_request& request) {
+                            const auto* const run = std::get_if<cluster::run_command>(&request.operation);
+                            client.requests().on_reply(
+                                request.key.ticket,
+                                run ? cluster::typed_reply{std::string(run->command.args().back()) + "\r\n"}
+                                    : cluster::typed_reply::error("ERR not a command"));
+                          },
+                          [&](const redis::read_barrier_request&) { backend.barriers().finish(true, {}); },
+                          [&](const redis::status_request&) { client.dispatcher().on_status(); },
+                          [&](const redis::trace_request& request) {
+                            client.requests().on_reply(request.key.ticket, cluster::typed_reply::ok());
+                          },
+                          [](const auto&) {}};
   for (const auto& request : backend.take_requests())
     std::visit(handle, request);
 }

@@ -282,7 +282,7 @@ TEST_CASE("commands: TROUPE TRACE delays its reply and later ones until the trac
   CHECK(fixture.send("TROUPE TRACE 5\r\nPING\r\n") == "");
   REQUIRE(fixture.traces.size() == 1);
   CHECK(fixture.traces[0].length == std::chrono::seconds(5));
-  fixture.client.requests().on_reply(fixture.traces[0].key.ticket, "*0\r\n");
+  fixture.client.requests().on_reply(fixture.traces[0].key.ticket, {"*0\r\n"});
   CHECK(fixture.read(fixture.client) == "*0\r\n+PONG\r\n");
 }
 

@@ -148,7 +148,7 @@ TEST_CASE_FIXTURE(redis_fixture, "input is paused above the soft output limit") 
   const auto large_reply = "$" + std::to_string(redis::output_soft_limit) + "\r\n" +
                            std::string(redis::output_soft_limit, 'x') + "\r\n";
   client.receive("GET a\r\nGET a\r\n");
-  client.requests().on_reply(1, large_reply);
+  client.requests().on_reply(1, {large_reply});
   client.receive("GET b\r\n");
   CHECK(pending_count() == 2); // only the first two requests
   CHECK_FALSE(client.wants_input());
@@ -169,10 +169,10 @@ TEST_CASE_FIXTURE(redis_fixture, "a client is disconnected above the hard output
     client.receive("GET a\r\n");
   std::size_t replies = 0;
   for (; !client.is_finished(); ++replies)
-    client.requests().on_reply(first + replies, large_reply);
+    client.requests().on_reply(first + replies, {large_reply});
   CHECK(replies == limit);
   CHECK(client.output().bytes() == 0);
-  client.requests().on_reply(first + replies, large_reply);
+  client.requests().on_reply(first + replies, {large_reply});
   CHECK_FALSE(client.output().has_output());
 }
 

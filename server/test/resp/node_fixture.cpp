@@ -107,11 +107,9 @@ void node_fixture::on_requests(redis::request_batch batch) {
       [](const redis::snapshot_request&) {},
       [](const redis::export_request&) {},
       [](const redis::continue_export&) {},
-      [&](const redis::read_barrier_request& request) {
-        responses_.add_reply({request.client, 0}, "*0\r\n");
-      },
-      [&](const redis::unblock_request& request) { blocked_.unblock(request.key, request.reply); },
-      [&](const redis::kill_request& request) { responses_.add_reply(request.key, "-NOTBUSY\r\n"); },
+      [&](const redis::read_barrier_request&) { responses_.add_barrier_ended(true); },
+      [&](const redis::unblock_request& request) { blocked_.unblock(request.key, request.with_error); },
+      [&](const redis::kill_request& request) { responses_.add_error(request.key, "NOTBUSY"); },
       [&](const redis::cancel_request& request) { blocked_.cancel(request.key); }};
   for (auto& request : batch.requests)
     std::visit(handle, request);

@@ -45,6 +45,30 @@ std::string describe(const cluster::store_request& request) {
   return std::visit(format, request.operation);
 }
 
+cluster::outcome outcome_of(const cluster::operation& operation, std::string_view reply) {
+  using namespace cluster::outcomes;
+  if (reply.starts_with('-'))
+    return failed(reply.substr(1));
+  const auto first = store::next_token(reply);
+  if (std::holds_alternative<cluster::check_no_writes>(operation))
+    return scripts_checked{first.value().count == 1};
+  if (std::holds_alternative<cluster::watch_keys>(operation)) {
+    key_versions found;
+    while (const auto token = store::next_token(reply))
+      found.versions.push_back(static_cast<std::uint64_t>(token->count));
+    return found;
+  }
+  if (!std::holds_alternative<cluster::run_transaction>(operation))
+    return succeeded{};
+  if (first.value().is_null())
+    return transaction_aborted{};
+  transaction_executed executed;
+  for (std::size_t position = 0; position < first.value().elements(); ++position)
+    if (const auto element = store::next_reply(reply); element.starts_with('-'))
+      executed.failures.emplace(position, failed(element.substr(1)));
+  return executed;
+}
+
 redis_fixture::redis_fixture(redis::settings config)
     : server(std::move(config), fake_store_commands(), backend_, std::chrono::seconds(1'700'000'000)),
       client(server, socket("127.0.0.1:50001")) {}
@@ -60,7 +84,10 @@ bool redis_fixture::answer_settings(const cluster::store_request& request) {
     redis::apply_changes(server.settings(), change->settings);
   else if (!std::holds_alternative<cluster::get_settings>(request.operation))
     return false;
-  server.connections().at(request.key.client)->requests().on_reply(request.key.ticket, "+OK\r\n");
+  server.connections()
+      .at(request.key.client)
+      ->requests()
+      .on_reply(request.key.ticket, cluster::typed_reply::ok());
   return true;
 }
 
@@ -70,7 +97,7 @@ void redis_fixture::run() {
         if (answers_settings && answer_settings(request))
           return;
         submitted_ += describe(request) + "\n";
-        pending_.push_back(request.key);
+        pending_.push_back(request);
       },
       [&](const redis::status_request& request) {
         report_status();
@@ -109,10 +136,10 @@ std::string redis_fixture::submitted() {
 
 std::string redis_fixture::reply_nth(std::size_t index, std::string_view text) {
   run();
-  const auto key = pending_.at(index);
+  const auto request = pending_.at(index);
   pending_.erase(pending_.begin() + static_cast<std::ptrdiff_t>(index));
-  auto& receiver = *server.connections().at(key.client);
-  receiver.requests().on_reply(key.ticket, std::string(text));
+  auto& receiver = *server.connections().at(request.key.client);
+  receiver.requests().on_reply(request.key.ticket, {std::string(text), outcome_of(request.operation, text)});
   return read(receiver);
 }
 

@@ -16,6 +16,9 @@ std::vector<const store::command_info*> fake_store_commands();
 /// Describes a request on one line, such as `db3 GET a` or `exec watching 0:a=7; SET a 1; db5 GET b`.
 std::string describe(const cluster::store_request& request);
 
+/// The outcome that the store would report together with this reply.
+cluster::outcome outcome_of(const cluster::operation& operation, std::string_view reply);
+
 class redis_fixture {
  public:
   explicit redis_fixture(redis::settings config = {});
@@ -60,7 +63,7 @@ class redis_fixture {
   bool answer_settings(const cluster::store_request& request);
 
   redis::client_id last_client_ = 0;
-  std::vector<cluster::request_key> pending_;
+  std::vector<cluster::store_request> pending_;
   std::string submitted_;
   redis::backend backend_{{}};
 

@@ -1,0 +1,73 @@
+#pragma once
+// What a reply means. The server decides by this; the reply's bytes are only for the client.
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <string_view>
+#include <variant>
+#include <vector>
+
+namespace troupe::cluster {
+
+namespace outcomes {
+
+struct succeeded {};
+
+/// The reply is an error.
+struct failed {
+  static constexpr std::size_t max_code_bytes = 255; ///< a script can make up its own code
+
+  /// @param message  begins with its code
+  explicit failed(std::string_view message)
+      : code(message.substr(0, max_code_bytes).substr(0, message.find_first_of(" \r"))) {}
+
+  bool is_out_of_memory() const { return code == "OOM"; }
+  bool is_wrong_type() const { return code == "WRONGTYPE"; }
+
+  std::string code; ///< Redis's error code, such as `ERR`
+};
+
+/// A watched key has changed, so no command of the transaction has run.
+struct transaction_aborted {};
+
+/// The reply is an array with one element for each command.
+struct transaction_executed {
+  std::map<std::size_t, failed> failures{}; ///< by position in that array
+};
+
+/// Of `watch_keys`: one for each key, and 0 for an absent key that has none yet.
+struct key_versions {
+  std::vector<std::uint64_t> versions{};
+};
+
+/// Of `check_no_writes`.
+struct scripts_checked {
+  bool are_read_only = false;
+};
+
+} // namespace outcomes
+
+using outcome =
+    std::variant<outcomes::succeeded, outcomes::failed, outcomes::transaction_aborted,
+                 outcomes::transaction_executed, outcomes::key_versions, outcomes::scripts_checked>;
+
+/// Returns null unless the whole request has failed.
+inline const outcomes::failed* failure_of(const outcome& result) {
+  return std::get_if<outcomes::failed>(&result);
+}
+
+struct typed_reply {
+  std::string bytes{}; ///< in the format of server/store/reply.hpp
+  cluster::outcome outcome{};
+
+  static typed_reply ok() { return {"+OK\r\n"}; }
+  /// @param message  one line that begins with its code
+  static typed_reply error(std::string_view message) {
+    return {std::string("-").append(message).append("\r\n"), outcomes::failed(message)};
+  }
+
+  bool has_failed() const { return failure_of(outcome) != nullptr; }
+};
+
+} // namespace troupe::cluster
