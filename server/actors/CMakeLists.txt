@@ -5,6 +5,7 @@ troupe_library(troupe_server_actors INSTALL PRECOMPILE caf
     client_network.cpp
     peer_network.cpp
     traced_payload.cpp
+    router/background_work.cpp
     router/blocked_requests.cpp
     router/client_service.cpp
     router/cluster_monitor.cpp
@@ -13,10 +14,14 @@ troupe_library(troupe_server_actors INSTALL PRECOMPILE caf
     router/snapshot_scheduler.cpp
     router/leader_service.cpp
     router/loading_monitor.cpp
+    router/log_applier.cpp
+    router/member_admission.cpp
+    router/member_publisher.cpp
     router/response_builder.cpp
     router/script_watchdog.cpp
     router/server_router.cpp
     router/server_state_machine.cpp
+    router/settings_proposer.cpp
     router/timekeeper.cpp
     router/trace_coordinator.cpp
     router/write_forwarder.cpp

@@ -90,6 +90,7 @@ server::server(server_systems systems, server_setup& setup, std::shared_ptr<serv
   handles_->request_path = handles_->raft;
   start();
   caf::anon_send(handles_->clients, actors::start{});
+  caf::anon_send(handles_->router, actors::start{});
 }
 
 void server::receive(std::vector<redis::socket_event> events) {

@@ -43,7 +43,7 @@ using peer_network_actor =
 using server_router_actor =
     router_interface<redis::request_batch, cluster::from_peer, tick, snapshot_tick, response_credit,
                      client_stats, peer_stats, cluster::notice_received, cluster::peer_disconnected,
-                     cluster::rejoin_requested, cluster::bootstrap_requested>;
+                     cluster::rejoin_requested, cluster::bootstrap_requested, start>;
 
 struct server_handles : consensus_handles {
   client_network_actor clients;

@@ -37,7 +37,7 @@ struct socket_events {
   static constexpr auto fields() { return std::tuple{field{"events", &socket_events::events}}; }
 };
 
-/// The response to `client_stats`.
+/// Sent once per second.
 struct status_update {
   static constexpr std::string_view type_name = "status_update";
   std::shared_ptr<const redis::node_status> status;
@@ -136,7 +136,7 @@ struct response_credit {
   static constexpr auto fields() { return std::tuple{}; }
 };
 
-/// Sent once per second. Makes the router report to its peers, and respond with `status_update`.
+/// Sent once per second, for the router's next report to its peers.
 struct client_stats {
   static constexpr std::string_view type_name = "client_stats";
   std::uint64_t clients = 0;

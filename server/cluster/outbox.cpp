@@ -4,14 +4,16 @@
 
 namespace troupe::cluster {
 
-void outbox::add(store_request request, instant now, write_class kind) {
+void outbox::add(pending_request request, instant now, write_class kind) {
   const auto bytes = size_of(request.operation);
   waiting_.push_back({.request = std::move(request), .bytes = bytes, .arrived_at = now, .kind = kind});
-  last_by_client_.insert_or_assign(waiting_.back().request.key.client, std::prev(waiting_.end()));
+  if (const auto client = client_of(waiting_.back().request.from))
+    last_by_client_.insert_or_assign(*client, std::prev(waiting_.end()));
 }
 
-outbox::write* outbox::last_write_of(std::uint64_t client) {
-  const auto found = last_by_client_.find(client);
+outbox::write* outbox::last_write_of(const requester& from) {
+  const auto client = client_of(from);
+  const auto found = client ? last_by_client_.find(*client) : last_by_client_.end();
   return found == last_by_client_.end() ? nullptr : &*found->second;
 }
 
@@ -22,13 +24,13 @@ std::vector<client_request> outbox::next_batch(const window& limits) {
     auto& next = waiting_.front();
     next.sequence = ++last_sequence_;
     auto& request = next.request;
-    next.proposal = {
-        {session_ + '/' + std::to_string(request.key.client), std::to_string(request.key.ticket)},
-        encode_payload({{session_, next.sequence},
-                        request.database,
-                        std::exchange(request.operation, {}),
-                        next.kind.needs_trial,
-                        next.kind.tolerated})};
+    const auto label = key_of(request.from).value_or(request_key{}); // only for traces
+    next.proposal = {{session_ + '/' + std::to_string(label.client), std::to_string(label.ticket)},
+                     encode_payload({{session_, next.sequence},
+                                     request.database,
+                                     std::exchange(request.operation, {}),
+                                     next.kind.needs_trial,
+                                     next.kind.tolerated})};
     in_flight_bytes_ += next.bytes;
     batch.push_back(next.proposal);
     in_flight_.splice(in_flight_.end(), waiting_, waiting_.begin());
@@ -70,7 +72,8 @@ outbox::write outbox::take(list& from, list::iterator it) {
 
 /// Removes the write from the per-client index.
 void outbox::unindex(list::iterator it) {
-  const auto last = last_by_client_.find(it->request.key.client);
+  const auto client = client_of(it->request.from);
+  const auto last = client ? last_by_client_.find(*client) : last_by_client_.end();
   if (last != last_by_client_.end() && last->second == it)
     last_by_client_.erase(last);
 }
@@ -96,7 +99,8 @@ std::vector<outbox::write> outbox::take_waiting_data_writes() {
   std::vector<write> taken;
   for (auto next = waiting_.begin(); next != waiting_.end();) {
     const auto pending = next++;
-    if (pending->request.key.client != 0 && !std::visit(is_admin, pending->request.operation))
+    if (!std::holds_alternative<requesters::node>(pending->request.from) &&
+        !std::visit(is_admin, pending->request.operation))
       taken.push_back(take(waiting_, pending));
   }
   return taken;

@@ -2,7 +2,7 @@
 // Holds the writes of a node's clients from their arrival until the node has applied them.
 
 #include "protocol/client_messages.hpp"
-#include "server/cluster/request.hpp"
+#include "server/cluster/requester.hpp"
 
 #include <cstddef>
 #include <cstdint>
@@ -18,15 +18,15 @@ namespace troupe::cluster {
 class outbox {
  public:
   struct write {
-    store_request request;        ///< its operation moves into `proposal`
+    pending_request request;      ///< its operation moves into `proposal`
     client_request proposal = {}; ///< empty until the write has a sequence number
     std::size_t bytes = 0;
     instant arrived_at;
     std::uint64_t sequence = 0; ///< 0: waiting for a leader or for window space
     bool timed_out = false;
     write_class kind{};
-    unsigned lost_leaders = 0;             ///< leaders that it was sent to, and that are gone
-    std::vector<store_request> reads = {}; ///< the same client's reads, pipelined after this write
+    unsigned lost_leaders = 0;               ///< leaders that it was sent to, and that are gone
+    std::vector<pending_request> reads = {}; ///< the same client's reads, pipelined after this write
   };
   /// Limits on writes that are forwarded but not yet applied.
   struct window {
@@ -36,9 +36,9 @@ class outbox {
 
   explicit outbox(std::string session) : session_(std::move(session)) {}
 
-  void add(store_request request, instant now, write_class kind = {});
-  /// The client's latest pending write, or null.
-  write* last_write_of(std::uint64_t client);
+  void add(pending_request request, instant now, write_class kind = {});
+  /// The latest pending write of the same client, or null.
+  write* last_write_of(const requester& from);
 
   /// Assigns sequence numbers to the waiting writes that fit in the window, and returns them.
   std::vector<client_request> next_batch(const window& limits);

@@ -4,8 +4,8 @@
 
 namespace troupe::cluster {
 
-void read_queue::add(store_request request, instant now) {
-  ++reads_per_client_[request.key.client];
+void read_queue::add(pending_request request, instant now) {
+  ++reads_per_client_[client_of(request.from)];
   waiting_.push_back({std::move(request), now});
 }
 
@@ -44,8 +44,8 @@ void read_queue::serve(log_index applied, const std::function<bool(read&)>& try_
   }
 }
 
-std::vector<store_request> read_queue::take_if(const std::function<bool(const read&)>& predicate) {
-  std::vector<store_request> taken;
+std::vector<pending_request> read_queue::take_if(const std::function<bool(const read&)>& predicate) {
+  std::vector<pending_request> taken;
   const auto take_from = [&](list& reads) {
     for (auto it = reads.begin(); it != reads.end();) {
       if (!predicate(*it)) {
@@ -65,18 +65,18 @@ std::vector<store_request> read_queue::take_if(const std::function<bool(const re
   return taken;
 }
 
-std::vector<store_request> read_queue::take_for_client(std::uint64_t client) {
+std::vector<pending_request> read_queue::take_for_client(std::uint64_t client) {
   if (!reads_per_client_.contains(client))
     return {};
-  return take_if([&](const read& pending) { return pending.request.key.client == client; });
+  return take_if([&](const read& pending) { return client_of(pending.request.from) == client; });
 }
 
-std::vector<store_request> read_queue::take_timed_out(instant before) {
+std::vector<pending_request> read_queue::take_timed_out(instant before) {
   return take_if([&](const read& pending) { return pending.arrived_at < before; });
 }
 
-void read_queue::untrack(const store_request& request) {
-  const auto found = reads_per_client_.find(request.key.client);
+void read_queue::untrack(const pending_request& request) {
+  const auto found = reads_per_client_.find(client_of(request.from));
   if (--found->second == 0)
     reads_per_client_.erase(found);
 }

@@ -1,7 +1,7 @@
 #pragma once
 // Holds the reads of a node's clients until the node has applied their read index (thesis 6.4).
 
-#include "server/cluster/request.hpp"
+#include "server/cluster/requester.hpp"
 
 #include <cstdint>
 #include <functional>
@@ -18,7 +18,7 @@ namespace troupe::cluster {
 class read_queue {
  public:
   struct read {
-    store_request request;
+    pending_request request;
     instant arrived_at;
     wall_time delayed_at = max_wall_time; ///< the log time at which it first waited for an expiry
   };
@@ -26,7 +26,7 @@ class read_queue {
   /// @param initial_id  request ids count up from here; see initial_request_id()
   explicit read_queue(std::uint64_t initial_id) : last_request_id_(initial_id) {}
 
-  void add(store_request request, instant now);
+  void add(pending_request request, instant now);
   bool is_empty() const { return reads_per_client_.empty(); }
 
   /// Returns the id of a new request, or nullopt if no read is waiting or a request is already pending.
@@ -41,12 +41,12 @@ class read_queue {
   /// false.
   void serve(log_index applied, const std::function<bool(read&)>& try_serve);
   /// Removes and returns a client's reads in order, so that they cannot observe its later writes.
-  std::vector<store_request> take_for_client(std::uint64_t client);
-  std::vector<store_request> take_timed_out(instant before);
+  std::vector<pending_request> take_for_client(std::uint64_t client);
+  std::vector<pending_request> take_timed_out(instant before);
 
  private:
-  std::vector<store_request> take_if(const std::function<bool(const read&)>& predicate);
-  void untrack(const store_request& request);
+  std::vector<pending_request> take_if(const std::function<bool(const read&)>& predicate);
+  void untrack(const pending_request& request);
 
   using list = std::list<read>;
   struct confirmed_batch {
@@ -59,7 +59,7 @@ class read_queue {
   list requested_;
   list waiting_;
   std::uint64_t last_request_id_;
-  std::unordered_map<std::uint64_t, std::size_t> reads_per_client_;
+  std::unordered_map<std::optional<std::uint64_t>, std::size_t> reads_per_client_;
 };
 
 } // namespace troupe::cluster

@@ -8,7 +8,7 @@ namespace troupe::cluster {
 /// Routes a reply to its connection, and to its position among that connection's replies.
 struct request_key {
   static constexpr std::string_view type_name = "request_key";
-  std::uint64_t client = 0; ///< the CLIENT ID; 0: the node itself, which needs no reply
+  std::uint64_t client = 0; ///< the CLIENT ID
   std::uint64_t ticket = 0; ///< counts the client's commands
   auto operator<=>(const request_key&) const = default;
   static constexpr auto fields() {

@@ -53,11 +53,11 @@ void blocked_requests::add(cluster::store_request request, instant now) {
 void blocked_requests::attempt(const waiter& request, blocking_phase phase) {
   if (phase == blocking_phase::first_attempt) // it must not overtake the requests that have waited
     serve_ready_keys();
-  attempts_.push_back(
-      {request.key, request.database, cluster::run_command{request.command, phase, request.caller}});
+  attempts_.push_back({cluster::requesters::blocked_client{request.key}, request.database,
+                       cluster::run_command{request.command, phase, request.caller}});
 }
 
-std::vector<cluster::store_request> blocked_requests::take_attempts() {
+std::vector<cluster::pending_request> blocked_requests::take_attempts() {
   serve_ready_keys();
   return std::exchange(attempts_, {});
 }
@@ -74,7 +74,10 @@ void blocked_requests::serve_ready_keys() {
 // ---- results
 
 void blocked_requests::on_result(cluster::request_key key, store::result result, instant now) {
-  auto& request = waiters_.at(key);
+  const auto found = waiters_.find(key);
+  if (found == waiters_.end()) // it was cancelled while the attempt was in flight
+    return responses_.add_result(key, std::move(result));
+  auto& request = found->second;
   const auto* const failure = cluster::failure_of(result.outcome);
   // XREAD keeps waiting, because a stream that was replaced by another type may come back.
   if (request.has_blocked() && waits_for_streams(*request.info) && !reads_for_group(*request.info) &&

@@ -2,6 +2,7 @@
 // The requests that wait in BLPOP, XREAD and similar commands (compare blocked.c in Redis; see decision 16).
 
 #include "server/actors/router/response_builder.hpp"
+#include "server/cluster/requester.hpp"
 #include "server/store/keyspace.hpp"
 
 #include <array>
@@ -25,12 +26,11 @@ class blocked_requests {
   static bool may_block(const cluster::store_request& request);
   /// Takes over a blocking command until its final reply. Precondition: may_block(request).
   void add(cluster::store_request request, instant now);
-  bool contains(cluster::request_key key) const { return !waiters_.empty() && waiters_.contains(key); }
   bool is_empty() const { return waiters_.empty(); }
 
   /// The attempts that the caller must execute, including the first ones. Serves the ready keys first.
-  std::vector<cluster::store_request> take_attempts();
-  /// Call immediately after executing an attempt. Precondition: contains(key).
+  std::vector<cluster::pending_request> take_attempts();
+  /// Call immediately after executing an attempt.
   void on_result(cluster::request_key key, store::result result, instant now);
   /// Call for the events of every entry.
   void on_events(const std::vector<store::event>& events);
@@ -89,7 +89,7 @@ class blocked_requests {
   std::array<queues, redis::database_count> queues_;
   std::deque<std::pair<cluster::database_index, std::string>> ready_keys_; ///< in the order of their changes
   std::map<std::pair<instant, std::uint64_t>, waiter*> deadlines_;         ///< of queued requests only
-  std::vector<cluster::store_request> attempts_;
+  std::vector<cluster::pending_request> attempts_;
   std::uint64_t last_sequence_ = 0;
   redis::pause_mode pause_ = redis::pause_mode::none;
 };

@@ -2,6 +2,7 @@
 // The requests of this node's own clients, from their arrival until their reply.
 
 #include "server/actors/router/blocked_requests.hpp"
+#include "server/actors/router/busy_meter.hpp"
 #include "server/actors/router/data_exports.hpp"
 #include "server/actors/router/disk_monitor.hpp"
 #include "server/actors/router/timekeeper.hpp"
@@ -15,10 +16,8 @@ namespace troupe::actors {
 /// Clients stay connected across leader changes, and their commands execute exactly once and in order.
 class client_service {
  public:
-  /// Stands for the front end's read barrier in the queue of reads. No client has this id.
-  static constexpr std::uint64_t barrier_client = std::uint64_t{1} << 53;
-
-  client_service(router_context& context, timekeeper& time, const disk_monitor& disk);
+  client_service(const router_context& context, server_state_machine& state, const timekeeper& time,
+                 const disk_monitor& disk, const busy_meter& busy);
 
   response_builder& responses() { return responses_; }
   blocked_requests& blocked() { return blocked_; }
@@ -26,20 +25,25 @@ class client_service {
   write_forwarder& writes() { return writes_; }
   /// Latency of writes, from arrival until they are applied here.
   const histogram& write_latency() const { return write_latency_; }
-  /// Whether no request is pending, except for blocked ones.
-  bool is_idle() const { return writes_.outbox().is_empty() && reads_.is_empty(); }
+  /// False while the front end cannot take the replies and events of further entries.
+  bool has_room() const { return responses_.has_room(); }
 
   void configure(const redis::router_settings& settings);
   void submit(cluster::store_request request, instant now);
+  /// Begins a read or a write that does not block.
+  void start(cluster::pending_request request, instant now);
   /// Retries blocked requests, serves reads, and sends to the leader what is due. Returns whether the caller
   /// must call it again.
   bool advance();
 
-  /// Applies the next entry, and replies to the requests that waited for it.
-  applied_entry apply(const raft::entry& entry);
-  /// Call after a series of `apply`.
-  void on_applied(instant now);
-  void on_snapshot_installed();
+  /// Serves the reads that must not see the next entry. Returns what this node needs from that entry.
+  /// @param own_id  its id if it belongs to this node's session, or else null
+  store::output_options before_apply(const cluster::write_id* own_id, wall_time entry_time);
+  /// Passes on the entry's events, and completes the requests that waited for it. Takes `applied.result`.
+  void after_apply(const cluster::write_id* own_id, applied_entry& applied);
+  void on_batch_applied(instant now);
+  void before_snapshot_load();
+  void after_snapshot_load();
 
   void on_leader_changed();
   void on_read_index(const cluster::read_index_response& response);
@@ -49,39 +53,38 @@ class client_service {
 
   void on_tick();
   instant next_deadline();
-  /// Fails the requests that arrived before `cutoff`.
-  void fail_pending(instant cutoff);
+
+  output_queue<to_router, stop_node> output;
 
  private:
-  void start(cluster::store_request request, instant now);
-  void start_read(cluster::store_request request, instant arrived_at);
-  bool can_read() const {
-    return responses_.has_room() && !context_.must_yield() && !context_.state.loading();
-  }
-  bool try_lease_read(const cluster::store_request& request);
+  void check_session();
+  void start_read(cluster::pending_request request, instant arrived_at);
+  bool can_read() const { return responses_.has_room() && !busy_.must_yield() && !state_.loading(); }
+  bool try_lease_read(const cluster::pending_request& request);
   void serve_reads();
   void serve_reads_before_next_write(wall_time write_time);
-  std::vector<cluster::store_request> take_reads_before_next_write();
+  std::vector<cluster::pending_request> take_reads_before_next_write();
   void request_read_index(std::uint64_t id);
-  store::result read(const cluster::store_request& request, wall_time time);
-  bool needs_expiry(const cluster::store_request& request, wall_time time) const;
-  const store::settings_ptr& replicated_settings() const {
-    return context_.state.keyspace().state().settings;
-  }
+  store::result read(const cluster::pending_request& request, wall_time time);
+  bool needs_expiry(const cluster::pending_request& request, wall_time time) const;
   store::output_options output_options(bool needs_reply) const;
 
   void publish_users();
-  void complete(const cluster::store_request& request, store::result result,
+  void complete(const cluster::requester& from, store::result result,
                 response_builder::reply_kind kind = response_builder::reply_kind::read);
+  /// Fails the requests that arrived before `cutoff`.
+  void fail_pending(instant cutoff);
   void fail(cluster::outbox::write pending, bool may_take_effect);
 
-  router_context& context_;
-  timekeeper& time_;
+  const router_context& context_;
+  server_state_machine& state_;
+  const timekeeper& time_;
   const disk_monitor& disk_;
+  const busy_meter& busy_;
   redis::router_settings settings_;
   response_builder responses_;
   blocked_requests blocked_;
-  data_exports exports_{context_, responses_};
+  data_exports exports_{context_, state_, responses_};
   write_forwarder writes_;
   cluster::read_queue reads_;
   std::optional<instant> lease_until_; ///< on this node's clock
@@ -89,7 +92,7 @@ class client_service {
   bool has_replayed_users_ = false; ///< see `publish_users`
   instant last_applied_at_;         ///< when an entry or a snapshot was last applied
   instant next_timeout_check_ = never;
-  std::vector<instant> arrivals_; ///< of the writes applied since `on_applied`
+  std::vector<instant> arrivals_; ///< of the writes applied since `on_batch_applied`
   histogram write_latency_;
 };
 

@@ -174,17 +174,36 @@ std::int64_t cluster_monitor::local_lag() const {
 
 // ---- reports
 
-cluster::status_report cluster_monitor::make_report(const client_stats& clients) {
+void cluster_monitor::check() {
+  update_addresses();
+  request_checksum_if_due();
+  compare_checksums();
   std::erase_if(peers_, [&](const auto& peer) { return context_.state.cluster().was_removed(peer.first); });
   local_report_.term = context_.soft_state.term;
   local_report_.applied = context_.state.applied();
   local_report_.memory = context_.state.keyspace().used_bytes();
-  local_report_.clients = clients.clients;
-  local_report_.commands = clients.commands;
-  local_report_.latency_p50 = clients.latency_p50;
-  local_report_.latency_p99 = clients.latency_p99;
   detect_stalls();
-  return local_report_;
+  output.push(broadcast_status{local_report_, context_.state.last_checksum()});
+}
+
+void cluster_monitor::report_now() {
+  for (const auto& member : context_.state.cluster().members())
+    if (is_reachable(member.id))
+      introduce_to(member.id);
+}
+
+/// Sends this node's report ahead of the periodic one. A peer that has none yet replies with its own, so both
+/// can tell clients the other's address.
+void cluster_monitor::introduce_to(replica_id peer) { output.push(send_notice{peer, current_report()}); }
+
+void cluster_monitor::set_snapshotting(bool is_active) {
+  if (std::exchange(local_report_.is_snapshotting, is_active) != is_active)
+    report_now();
+}
+
+void cluster_monitor::set_loading(bool is_loading) {
+  local_report_.is_loading = is_loading;
+  output.push(status_changed{});
 }
 
 cluster::status_report cluster_monitor::current_report() const {
@@ -213,6 +232,10 @@ void cluster_monitor::detect_stalls() {
 
 void cluster_monitor::on_report(replica_id from, const std::string& address,
                                 const cluster::status_report& report) {
+  if (!is_reachable(from)) {
+    introduce_to(from);
+    output.push(status_changed{});
+  }
   const auto entries_ahead = static_cast<std::int64_t>(report.applied.value - context_.state.applied().value);
   peers_.insert_or_assign(from,
                           peer_status{address, report, context_.now() + reachability_timeout, entries_ahead});
@@ -246,8 +269,12 @@ std::optional<std::uint64_t> cluster_monitor::node_memory_update() const {
 }
 
 void cluster_monitor::on_leader_changed() {
-  if (context_.has_leader())
-    last_leader_ = context_.soft_state.leader;
+  output.push(status_changed{}); // HELLO and Sentinel subscribers follow the leader
+  if (!context_.has_leader())
+    return;
+  last_leader_ = context_.soft_state.leader;
+  if (!context_.is_leader() && !is_reachable(last_leader_))
+    introduce_to(last_leader_);
 }
 
 void cluster_monitor::mark_unreachable(replica_id id) {
@@ -260,7 +287,15 @@ void cluster_monitor::update(const storage_stats& stats) {
   sync_latency_ = stats.sync_latency;
 }
 
-bool cluster_monitor::take_checksum_request() {
+void cluster_monitor::update(const client_stats& stats) {
+  local_report_.clients = stats.clients;
+  local_report_.commands = stats.commands;
+  local_report_.latency_p50 = stats.latency_p50;
+  local_report_.latency_p99 = stats.latency_p99;
+}
+
+/// The periodic comparison needs new entries since the last one.
+void cluster_monitor::request_checksum_if_due() {
   const auto& state = context_.state;
   const auto interval = context_.setup.options.checksum_interval;
   const auto index = state.last_checksum().index;
@@ -269,12 +304,13 @@ bool cluster_monitor::take_checksum_request() {
     checksum_at_ = context_.now();
   if (interval == duration::zero() || context_.now() < checksum_at_ + interval || !context_.is_leader() ||
       state.cluster().members().size() < 2 || state.applied() == index)
-    return false;
+    return;
   checksum_at_ = context_.now();
-  return true;
+  output.push(own_write{cluster::request_checksum{.takes_snapshot = false}});
 }
 
-std::string cluster_monitor::checksum_mismatch() const {
+/// Stops this node if a majority agrees on another checksum. The delay lets the peers learn of it.
+void cluster_monitor::compare_checksums() {
   const auto& local_checksum = context_.state.last_checksum();
   const auto& members = context_.state.cluster().members();
   std::vector<state_checksum> peer_checksums;
@@ -282,13 +318,17 @@ std::string cluster_monitor::checksum_mismatch() const {
     if (const auto checksum = checksums_.find(node.id); checksum != checksums_.end())
       peer_checksums.push_back(checksum->second);
   if (!differs_from_majority(local_checksum, peer_checksums, members.size()))
-    return {};
-  return fmt::format("checksum mismatch at index {}: this node's data differs from the majority's, and its "
-                     "memory or disk may be faulty. Restart it with an empty directory and --join",
-                     local_checksum.index.value);
+    return;
+  auto reason =
+      fmt::format("checksum mismatch at index {}: this node's data differs from the majority's, and its "
+                  "memory or disk may be faulty. Restart it with an empty directory and --join",
+                  local_checksum.index.value);
+  output.push(stop_node{std::move(reason), true});
 }
 
-std::vector<cluster::update_address> cluster_monitor::address_updates() const {
+/// If a member advertises no host, nodes may observe different addresses for it. So only the leader updates
+/// followers, and only the first reachable follower updates the leader.
+void cluster_monitor::update_addresses() {
   const auto leader = context_.soft_state.leader;
   const auto& members = context_.state.cluster().members();
   const auto observed_address = [this](replica_id id) {
@@ -300,12 +340,10 @@ std::vector<cluster::update_address> cluster_monitor::address_updates() const {
     return node.id != leader && (node.id == context_.self() || !observed_address(node.id).empty());
   });
   const bool updates_leader = first != members.end() && first->id == context_.self();
-  std::vector<cluster::update_address> updates;
   for (const auto& node : members)
     if (node.id == leader ? updates_leader : context_.is_leader())
       if (auto address = observed_address(node.id); !address.empty() && address != node.address)
-        updates.push_back({node.id, std::move(address)});
-  return updates;
+        output.push(own_write{cluster::update_address{node.id, std::move(address)}});
 }
 
 } // namespace troupe::actors

@@ -16,20 +16,10 @@ class cluster_monitor {
   redis::node_status status();
   /// Like `status`, but records no memory peak. A script may call it on speculative state.
   redis::node_status current_status() const;
-  /// Builds the status report for peers. Call once per second.
-  cluster::status_report make_report(const client_stats& clients);
-  /// The last report, with the current term and applied index.
-  cluster::status_report current_report() const;
-  /// The operations that update members whose current address differs from the replicated one. If a member
-  /// advertises no host, nodes may observe different ones, so only the leader updates followers, and only the
-  /// first reachable follower updates the leader.
-  std::vector<cluster::update_address> address_updates() const;
-  /// Returns true if the caller must propose the periodic checksum, which needs new entries since the last
-  /// one. Call once per second.
-  bool take_checksum_request();
-  /// Returns a fatal error message if a majority agrees on a checksum that differs from this node's, else an
-  /// empty string.
-  std::string checksum_mismatch() const;
+  /// Reports to all peers, and checks their addresses and checksums. Call once per second.
+  void check();
+  /// Tells the reachable peers of a change that cannot wait for the periodic report.
+  void report_now();
 
   /// @param address  the sender's peer address
   void on_report(replica_id from, const std::string& address, const cluster::status_report& report);
@@ -37,20 +27,20 @@ class cluster_monitor {
   bool is_reachable(replica_id id) const;
   bool is_peer_snapshotting() const;
   void on_leader_changed();
-  /// Returns whether this is a change.
-  bool set_snapshotting(bool is_active) {
-    return std::exchange(local_report_.is_snapshotting, is_active) != is_active;
-  }
+  void set_snapshotting(bool is_active);
   void set_disk_available(std::uint64_t bytes) { local_report_.disk_available = bytes; }
 
   /// The memory of the smallest member, if the cluster's `node-memory` should change to it.
   std::optional<std::uint64_t> node_memory_update() const;
 
-  void set_loading(bool is_loading) { local_report_.is_loading = is_loading; }
+  void set_loading(bool is_loading);
   /// Keeps the peer's last report.
   void mark_unreachable(replica_id id);
   void update(peer_stats stats) { traffic_ = std::move(stats.traffic); }
   void update(const storage_stats& stats);
+  void update(const client_stats& stats);
+
+  output_queue<send_notice, broadcast_status, own_write, status_changed, stop_node> output;
 
  private:
   struct peer_status {
@@ -68,6 +58,12 @@ class cluster_monitor {
   void describe_self(redis::cluster_status::member& status) const;
   void describe_peer(const peer_status& peer, redis::cluster_status::member& status) const;
   std::vector<redis::node_endpoint> endpoints() const;
+  /// The last report, with the current term and applied index.
+  cluster::status_report current_report() const;
+  void introduce_to(replica_id peer);
+  void update_addresses();
+  void request_checksum_if_due();
+  void compare_checksums();
   void detect_stalls();
   std::int64_t local_lag() const;
 

@@ -14,11 +14,11 @@ namespace {
 /// The reply to SYNC or PSYNC.
 class rdb_reply final : public snapshot_writer {
  public:
-  rdb_reply(router_context& context, const redis::export_request& request)
-      : file_(context.state.keyspace().state(), request.dialect,
+  rdb_reply(const router_context& context, server_state_machine& state, const redis::export_request& request)
+      : file_(state.keyspace().state(), request.dialect,
               request.is_functions_only ? store::rdb::file_contents::libraries
                                         : store::rdb::file_contents::all,
-              context.state.open_view()) {
+              state.open_view()) {
     // The size is not known in advance, so the file ends with a mark. The mark is chosen when the view is
     // taken, so a client cannot put it into a value to truncate the file.
     constexpr std::size_t mark_bytes = 40;
@@ -80,7 +80,7 @@ class backup_reply final : public snapshot_writer {
 
 } // namespace
 
-std::optional<cluster::store_request> data_exports::add(const redis::export_request& request) {
+std::optional<cluster::pending_request> data_exports::add(const redis::export_request& request) {
   if (exports_.size() >= max_count) {
     responses_.add_error(
         request.key,
@@ -88,19 +88,22 @@ std::optional<cluster::store_request> data_exports::add(const redis::export_requ
     return std::nullopt;
   }
   exports_.emplace(request.key, transfer{request});
-  return cluster::store_request{request.key, 0, cluster::watch_keys{}}; // a read of no keys
+  return cluster::pending_request{cluster::requesters::data_export{request.key}, 0,
+                                  cluster::watch_keys{}}; // a read of no keys
 }
 
 void data_exports::on_read(cluster::request_key key, store::result result) {
+  if (!exports_.contains(key))
+    return;
   if (cluster::failure_of(result.outcome) != nullptr) {
     exports_.erase(key);
     return responses_.add_result(key, std::move(result));
   }
   auto& current = exports_.at(key);
   if (current.request.is_backup)
-    current.reply = std::make_unique<backup_reply>(context_.state.take_backup());
+    current.reply = std::make_unique<backup_reply>(state_.take_backup());
   else
-    current.reply = std::make_unique<rdb_reply>(context_, current.request);
+    current.reply = std::make_unique<rdb_reply>(context_, state_, current.request);
 }
 
 void data_exports::resume(cluster::request_key key) {

@@ -3,6 +3,7 @@
 
 #include "server/actors/router/response_builder.hpp"
 #include "server/actors/router/router_context.hpp"
+#include "server/cluster/requester.hpp"
 
 #include <map>
 #include <memory>
@@ -18,13 +19,12 @@ class data_exports {
   /// How long a client may leave its output unread; `repl-timeout` in Redis.
   static constexpr duration stall_timeout = std::chrono::seconds(60);
 
-  data_exports(router_context& context, response_builder& responses)
-      : context_(context), responses_(responses) {}
+  data_exports(const router_context& context, server_state_machine& state, response_builder& responses)
+      : context_(context), state_(state), responses_(responses) {}
 
   /// Returns the read to submit, or nullopt if the request has been refused.
-  std::optional<cluster::store_request> add(const redis::export_request& request);
-  bool contains(cluster::request_key key) const { return exports_.contains(key); }
-  /// Precondition: contains(key).
+  std::optional<cluster::pending_request> add(const redis::export_request& request);
+  /// Does nothing if the export has been cancelled meanwhile.
   void on_read(cluster::request_key key, store::result result);
   void resume(cluster::request_key key);
   void cancel(cluster::request_key key);
@@ -49,7 +49,8 @@ class data_exports {
   void write_chunk(transfer& current);
   void abort(const transfer& current, std::string_view reason);
 
-  router_context& context_;
+  const router_context& context_;
+  server_state_machine& state_;
   response_builder& responses_;
   std::map<cluster::request_key, transfer> exports_;
 };

@@ -1,5 +1,7 @@
 #include "server/actors/router/disk_monitor.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <vector>
 
@@ -11,9 +13,15 @@ bool disk_monitor::on_local_space(const disk_space& space) {
   const auto level_before = level_of(context_.self());
   segment_bytes_ = space.segment_bytes;
   measurements_[context_.self()] = {space.available, applied_bytes_};
+  const auto level = level_of(context_.self());
+  if (level != level_before && level != disk_level::ok)
+    context_.host.log(
+        log_level::warning,
+        fmt::format("disk space is {}: {} bytes are available, and the next snapshot and the log need {}",
+                    to_string(level), space.available, reserve()));
   const auto [low, high] = std::minmax(space.available, published_available_);
-  const bool is_news = level_of(context_.self()) != level_before ||
-                       (low < reserve() + 16 * segment_bytes_ && high - low >= segment_bytes_ / 2);
+  const bool is_news =
+      level != level_before || (low < reserve() + 16 * segment_bytes_ && high - low >= segment_bytes_ / 2);
   if (is_news)
     published_available_ = space.available;
   return is_news;
@@ -26,11 +34,18 @@ void disk_monitor::on_peer_space(replica_id peer, std::uint64_t available) {
   measurements_[peer] = {available, applied_bytes_};
 }
 
-bool disk_monitor::take_request() {
+void disk_monitor::on_applied(std::size_t bytes) {
+  applied_bytes_ += bytes;
   if (local_available() == UINT64_MAX || applied_bytes_ - requested_at_bytes_ <= segment_bytes_ / 4)
-    return false;
+    return;
   requested_at_bytes_ = applied_bytes_;
-  return true;
+  output.push(disk_space_request{});
+}
+
+void disk_monitor::check() {
+  if (const auto to = successor(); to != no_replica && context_.is_leader())
+    output.push(transfer_leadership{to});
+  output.push(disk_space_request{});
 }
 
 std::uint64_t disk_monitor::local_available() const {

@@ -17,14 +17,13 @@ class disk_monitor {
   /// Returns whether the peers should learn of it before the next periodic report.
   bool on_local_space(const disk_space& space);
   void on_peer_space(replica_id peer, std::uint64_t available);
-  /// @param bytes  the size of the entry, which every node has stored by now or soon will
-  void on_applied(std::size_t bytes) { applied_bytes_ += bytes; }
+  /// @param bytes  the size of the entries, which every node has stored by now or soon will
+  void on_applied(std::size_t bytes);
   /// All nodes hold the same data, so this node's estimate serves for all. A FLUSHALL then counts at once.
   void set_next_snapshot_bytes(std::uint64_t bytes) { next_snapshot_bytes_ = bytes; }
 
-  /// Returns true if the caller must send a `disk_space_request`, because much has been written since the
-  /// last.
-  bool take_request();
+  /// Measures the disk again, and hands over leadership if it is full. Call once per second.
+  void check();
 
   /// 0 until the log store has reported a disk.
   std::uint64_t segment_bytes() const { return segment_bytes_; }
@@ -41,8 +40,7 @@ class disk_monitor {
     return majority_level(unapplied_bytes);
   }
 
-  /// A reachable voter with enough space, if this node's disk is full. Otherwise `no_replica`.
-  replica_id successor() const;
+  output_queue<disk_space_request, transfer_leadership> output;
 
  private:
   struct measurement {
@@ -50,6 +48,8 @@ class disk_monitor {
     std::uint64_t applied_bytes; ///< when it arrived
   };
 
+  /// A reachable voter with enough space, if this node's disk is full. Otherwise `no_replica`.
+  replica_id successor() const;
   cluster::disk_level level_at(std::uint64_t available) const;
   cluster::disk_level majority_level(std::optional<std::uint64_t> unapplied_bytes) const;
 

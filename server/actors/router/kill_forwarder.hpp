@@ -13,7 +13,7 @@ namespace troupe::actors {
 
 class kill_forwarder {
  public:
-  kill_forwarder(router_context& context, response_builder& responses)
+  kill_forwarder(const router_context& context, response_builder& responses)
       : context_(context), responses_(responses),
         last_id_(cluster::initial_request_id(context.setup.session)) {}
 
@@ -22,7 +22,7 @@ class kill_forwarder {
       return responses_.add_reply(request.key,
                                   redis::kill_reply(request.kind, cluster::kill_result::not_busy));
     pending_.emplace(++last_id_, pending_kill{request, context_.now() + context_.request_timeout()});
-    context_.send(context_.soft_state.leader, cluster::kill_script{last_id_, request.kind});
+    output.push(to_router{context_.soft_state.leader, cluster::kill_script{last_id_, request.kind}});
   }
 
   void on_response(const cluster::kill_response& response) {
@@ -38,13 +38,15 @@ class kill_forwarder {
                            "TIMEOUT The leader did not respond. Its script may or may not be killed.");
   }
 
+  output_queue<to_router> output;
+
  private:
   struct pending_kill {
     redis::kill_request request;
     instant deadline;
   };
 
-  router_context& context_;
+  const router_context& context_;
   response_builder& responses_;
   std::uint64_t last_id_;
   std::map<std::uint64_t, pending_kill> pending_;

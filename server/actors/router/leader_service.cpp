@@ -27,7 +27,7 @@ void leader_service::advance() {
     if (waiting_.empty()) // rejected proposals are never applied
       unapplied_bytes_ = 0;
     time_.hold_expiry(!waiting_.empty());
-    if (!waiting_.empty() && !context_.must_yield())
+    if (!waiting_.empty() && !busy_.must_yield())
       evaluate_batch();
   } else if (!waiting_.empty()) {
     time_.hold_expiry(true);
@@ -106,15 +106,14 @@ bool leader_service::is_drained() const {
 
 /// Raft may append an entry of its own meanwhile, such as a configuration. It then rejects the batch.
 void leader_service::evaluate_batch() {
-  auto& state = context_.state;
-  const raft::proposal_base base{state.applied(), context_.soft_state.term,
-                                 std::max(time_.log_time(), state.cluster().time())};
-  context_.output.proposals.base = base;
+  const raft::proposal_base base{state_.applied(), context_.soft_state.term,
+                                 std::max(time_.log_time(), state_.cluster().time())};
+  proposals_.base = base;
   std::size_t bytes = 0;
   auto index = base.index;
   const auto started_at = context_.now();
-  const auto busy_before = context_.busy_time;
-  auto speculation = state.speculate();
+  const auto busy_before = busy_.time();
+  auto speculation = state_.speculate();
   do {
     auto next = take_waiting();
     index = index + 1;
@@ -122,22 +121,21 @@ void leader_service::evaluate_batch() {
     on_applied(next.request.command.total_bytes());
     auto evaluated = speculation.execute({index, base.term, base.time}, std::move(next.request), level);
     unapplied_bytes_ += evaluated.command.total_bytes();
-    context_.busy_time = busy_before + (context_.now() - started_at);
+    busy_.set_time(busy_before + (context_.now() - started_at));
     bytes += evaluated.command.total_bytes();
     propose(std::move(next.origin), std::move(evaluated));
-  } while (waiting_trials_ > 0 && bytes + speculation.heap_growth() < max_batch_bytes &&
-           !context_.must_yield());
+  } while (waiting_trials_ > 0 && bytes + speculation.heap_growth() < max_batch_bytes && !busy_.must_yield());
   while (!waiting_.empty() && !waiting_.front().needs_trial) { // no trial of this batch depends on them
     auto next = take_waiting();
     propose(std::move(next.origin), std::move(next.request));
   }
-  if (context_.busy_time - busy_before >= router_context::max_busy_time)
-    context_.last_busy_at = context_.now();
+  if (busy_.time() - busy_before >= busy_meter::max_time)
+    busy_.record_delay(context_.now());
 }
 
 void leader_service::propose(pending_proposal origin, client_request write) {
   pending_proposals_.push_back(std::move(origin));
-  context_.output.proposals.requests.push_back(std::move(write));
+  proposals_.requests.push_back(std::move(write));
 }
 
 void leader_service::on_outcome(const raft::proposal_outcome& outcome) {
@@ -154,7 +152,7 @@ void leader_service::on_outcome(const raft::proposal_outcome& outcome) {
 
 void leader_service::reject(replica_id from, std::uint64_t round) {
   if (std::exchange(rejected_rounds_[from], round) != round)
-    context_.send(from, cluster::forward_rejected{round});
+    output.push(to_router{from, cluster::forward_rejected{round}});
 }
 
 // ---- reads
@@ -163,7 +161,7 @@ void leader_service::on_message(replica_id from, const cluster::read_index_reque
   if (!context_.is_leader())
     return;
   pending_reads_.emplace_hint(pending_reads_.end(), ++last_read_id_, pending_read{from, request.id});
-  context_.output.reads.ids.push_back(last_read_id_);
+  reads_.ids.push_back(last_read_id_);
 }
 
 bool leader_service::on_read_ready(std::uint64_t id, log_index commit) {
@@ -171,7 +169,7 @@ bool leader_service::on_read_ready(std::uint64_t id, log_index commit) {
   if (!found)
     return false;
   const auto& read = found.mapped();
-  context_.send(read.from, cluster::read_index_response{read.id, commit, time_.log_time()});
+  output.push(to_router{read.from, cluster::read_index_response{read.id, commit, time_.log_time()}});
   return read.from == context_.self();
 }
 

@@ -3,6 +3,7 @@
 // Scripts and expensive writes are tried here first: see docs/decisions/0021-script-effects.md and
 // 0036-trials.md.
 
+#include "server/actors/router/busy_meter.hpp"
 #include "server/actors/router/disk_monitor.hpp"
 #include "server/actors/router/timekeeper.hpp"
 #include "server/cluster/admission_filter.hpp"
@@ -14,8 +15,9 @@ namespace troupe::actors {
 
 class leader_service {
  public:
-  leader_service(router_context& context, timekeeper& time, const disk_monitor& disk)
-      : context_(context), time_(time), disk_(disk) {}
+  leader_service(const router_context& context, server_state_machine& state, timekeeper& time,
+                 const disk_monitor& disk, busy_meter& busy)
+      : context_(context), state_(state), time_(time), disk_(disk), busy_(busy) {}
 
   /// Whether this node leads, has applied all earlier terms, and knows the time.
   bool is_ready() const { return is_ready_; }
@@ -28,7 +30,7 @@ class leader_service {
   void on_message(replica_id from, cluster::forward_request message);
   void on_message(replica_id from, const cluster::read_index_request& request);
 
-  /// @param bytes  the size of an entry that has been applied
+  /// @param bytes  the size of the entries that have been applied
   void on_applied(std::size_t bytes) { unapplied_bytes_ -= std::min(unapplied_bytes_, bytes); }
 
   void on_outcome(const raft::proposal_outcome& outcome);
@@ -37,6 +39,14 @@ class leader_service {
   bool on_read_ready(std::uint64_t id, log_index commit);
   /// The requester will retry.
   void on_read_rejected(std::uint64_t id) { pending_reads_.erase(id); }
+
+  /// The batches for Raft, which may be empty. Reads wait until this leader is ready.
+  actors::propose take_proposals() { return std::exchange(proposals_, {}); }
+  read_requests take_reads() {
+    return is_ready_ || !context_.is_leader() ? std::exchange(reads_, {}) : read_requests{};
+  }
+
+  output_queue<to_router> output;
 
  private:
   struct pending_proposal {
@@ -66,9 +76,13 @@ class leader_service {
   void propose(pending_proposal origin, client_request write);
   void reject(replica_id from, std::uint64_t round);
 
-  router_context& context_;
+  const router_context& context_;
+  server_state_machine& state_;
   timekeeper& time_;
   const disk_monitor& disk_;
+  busy_meter& busy_;
+  actors::propose proposals_;
+  read_requests reads_;
   bool is_ready_ = false;
   cluster::admission_filter admission_;
   std::vector<std::pair<replica_id, cluster::forward_request>> deferred_; ///< received before it was ready

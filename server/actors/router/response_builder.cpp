@@ -29,12 +29,8 @@ void response_builder::add(redis::response response, std::size_t bytes) {
 }
 
 void response_builder::add_result(cluster::request_key key, store::result result, reply_kind kind) {
-  const bool has_client = key.client != 0;
-  const bool is_admitted =
-      has_client && (admit_reply(key.client, result.reply.size()) || kind == reply_kind::write);
+  const bool is_admitted = admit_reply(key.client, result.reply.size()) || kind == reply_kind::write;
   add_events(result.events, key, is_admitted);
-  if (!has_client)
-    return;
   for (auto& denial : result.denials) {
     const auto denial_bytes = denial.object.size() + denial.user.size();
     add(redis::request_denied{key, std::move(denial)}, denial_bytes);

@@ -1,16 +1,15 @@
 #pragma once
-// What the components of a server's router share. They send nothing themselves: the actor does that after
-// each message, in batches.
+// What every component of a server's router may read: the node's setup, its role and its applied state.
 
 #include "actors/runtime/host.hpp"
 #include "protocol/host_port.hpp"
+#include "server/actors/router/output_queue.hpp"
 #include "server/actors/router/server_router_options.hpp"
 #include "server/actors/router/server_state_machine.hpp"
 #include "server/actors/server_hooks.hpp"
 #include "server/actors/server_messages.hpp"
 #include "server/resp/running_script.hpp"
 
-#include <deque>
 #include <functional>
 
 namespace troupe::actors {
@@ -32,15 +31,10 @@ struct router_setup {
   redis::topology topology = redis::topology::standalone;
 };
 
-/// Messages that the components have produced.
-struct router_output {
-  std::deque<cluster::message> to_self; ///< the leader is its own peer, so its clients take the same path
-  actors::to_peers to_peers;
-  std::vector<send_notice> notices;
-  propose proposals;
-  read_requests reads;
-};
+/// A message for the router of any node. The leader is its own peer, so its clients take the same path.
+using to_router = to_peers::envelope;
 
+/// Only the actor changes it. The components that change `state` are given a reference of their own.
 struct router_context {
   router_context(router_setup router_setup, const actors::host& node_host, std::function<instant()> clock)
       : setup(std::move(router_setup)), host(node_host), now(std::move(clock)),
@@ -58,21 +52,6 @@ struct router_context {
   bool is_forming() const;
   /// How long a command waits while nothing commits, including the extension for high latency.
   duration request_timeout() const { return setup.options.request_timeout + timeout_extension; }
-  /// If so, further trials and reads wait until the router has handled the messages in its mailbox.
-  bool must_yield() const { return busy_time >= max_busy_time; }
-  static constexpr duration max_busy_time = std::chrono::milliseconds(10);
-  /// Sends to the router of any node, including this one.
-  void send(replica_id to, cluster::message message) {
-    if (to == self())
-      output.to_self.push_back(std::move(message));
-    else
-      output.to_peers.messages.push_back({to, std::move(message)});
-  }
-  /// See `server_hooks::on_applying`.
-  void set_applying(const raft::entry* entry) const {
-    if (setup.hooks.on_applying)
-      setup.hooks.on_applying(entry);
-  }
   /// The members in the applied state.
   std::vector<cluster::peer_info> members() const;
   /// All nodes that need a connection, including this one. A removed node stays connected until it has left
@@ -86,9 +65,6 @@ struct router_context {
   raft::soft_state soft_state;
   bool is_restored = setup.options.is_restored; ///< until the cluster has a second voter
   duration timeout_extension{0};
-  instant last_busy_at;  ///< when a slow script last delayed the requests, here or on the leader
-  duration busy_time{0}; ///< spent in scripts and trials since the last tick
-  router_output output;
 };
 
 inline bool router_context::is_forming() const {

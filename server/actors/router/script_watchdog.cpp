@@ -20,11 +20,11 @@ void script_watchdog::set_in_lua(bool is_in_lua) {
 }
 
 void script_watchdog::end_request() {
-  context_.busy_time += context_.now() - current_.started_at;
+  busy_.set_time(busy_.time() + (context_.now() - current_.started_at));
   if (current_.published == nullptr)
     return;
   context_.setup.script->clear();
-  context_.last_busy_at = context_.now();
+  busy_.record_delay(context_.now());
   notify_followers(cluster::leader_idle{});
 }
 
@@ -72,7 +72,7 @@ void script_watchdog::notify_followers(const cluster::message& message) {
   for (const auto* const ids : {&configuration.voters, &configuration.learners})
     for (const auto id : *ids)
       if (id != context_.self())
-        context_.send(id, message);
+        output.push(to_router{id, message});
   flush_();
 }
 

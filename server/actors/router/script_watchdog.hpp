@@ -1,6 +1,7 @@
 #pragma once
 // Times the scripts that the router runs, and keeps the node responsive meanwhile.
 
+#include "server/actors/router/busy_meter.hpp"
 #include "server/actors/router/cluster_monitor.hpp"
 #include "server/store/script_host.hpp"
 
@@ -8,11 +9,10 @@ namespace troupe::actors {
 
 class script_watchdog final : public store::script_host {
  public:
-  /// @param flush  sends the context's messages for peers, in the middle of a script
-  script_watchdog(router_context& context, const cluster_monitor& monitor, std::function<void()> flush)
-      : context_(context), monitor_(monitor), flush_(std::move(flush)) {
-    context_.state.set_script_host(*this);
-  }
+  /// @param flush  sends `output`, in the middle of a script
+  script_watchdog(const router_context& context, const cluster_monitor& monitor, busy_meter& busy,
+                  std::function<void()> flush)
+      : context_(context), monitor_(monitor), busy_(busy), flush_(std::move(flush)) {}
 
   void begin_request() override;
   void end_request() override;
@@ -20,6 +20,8 @@ class script_watchdog final : public store::script_host {
   progress poll(store::lua::arg_span command, std::uint64_t steps) override;
   void log(store::lua::log_level level, std::string_view message) override;
   std::string info(store::lua::arg_span sections) override;
+
+  output_queue<to_router> output;
 
  private:
   /// Publishes the script, and lets the other actors run. A process that is stopping kills it.
@@ -38,8 +40,9 @@ class script_watchdog final : public store::script_host {
     bool is_killed = false;
   };
 
-  router_context& context_;
+  const router_context& context_;
   const cluster_monitor& monitor_;
+  busy_meter& busy_;
   std::function<void()> flush_;
   request current_;
   std::uint64_t heartbeats_ = 0;

@@ -1,10 +1,9 @@
 #include "server/actors/router/server_router.hpp"
 
 #include "protocol/overloaded.hpp"
-#include "server/cluster/bootstrap.hpp"
 #include "server/store/oom.hpp"
 
-#include <fmt/format.h>
+#include <concepts>
 
 namespace troupe::actors {
 
@@ -12,8 +11,10 @@ using namespace std::chrono_literals;
 
 namespace {
 
-/// What one step of a snapshot serializes. With small keys, that takes about half a millisecond.
-constexpr std::size_t step_bytes = 16 << 10;
+constexpr duration housekeeping_interval = 1s;
+
+template <class Type, class... Types>
+concept any_of_types = (std::same_as<Type, Types> || ...);
 
 } // namespace
 
@@ -21,7 +22,9 @@ server_router::server_router(caf::actor_config& config, handles_ptr<server_handl
                              router_setup setup, host node_host)
     : actor_base(config, actor_kind::router, std::move(actors), std::move(node_host)),
       context_(std::move(setup), host_, [this] { return now(); }) {
-  init_settings(); // before the first write of a client
+  context_.state.set_script_host(watchdog_);
+  settings_.propose_initial_settings();
+  collect_outputs(); // before the first write of a client
 }
 
 server_router::behavior_type server_router::make_behavior() {
@@ -36,13 +39,14 @@ server_router::behavior_type server_router::make_behavior() {
       handler<reads_rejected>(),
       handler<role_changed>(),
       handler<install_snapshot>(),
-      handler<client_stats>(),
       handler<cluster::notice_received>(),
       handler<cluster::rejoin_requested>(),
       handler<cluster::bootstrap_requested>(),
       handler<snapshot_tick>(),
       handler<snapshot_written>(),
       handler<disk_space>(),
+      handler<start>(),
+      [this](const client_stats& stats) { monitor_.update(stats); },
       [this](lease_expired) { clients_.set_lease(std::nullopt); },
       [this](timeouts_extended update) { context_.timeout_extension = update.extension; },
       [this](const storage_stats& stats) { monitor_.update(stats); },
@@ -56,14 +60,14 @@ server_router::behavior_type server_router::make_behavior() {
 // ---- from the client network
 
 void server_router::on_message(redis::request_batch& batch) {
-  has_had_requests_ = true;
+  background_.on_requests();
   clients_.configure(batch.settings);
   const auto arrived_at = now();
   const overloaded dispatch{
       [&](cluster::store_request& request) { clients_.submit(std::move(request), arrived_at); },
       [&](const redis::status_request& request) { clients_.responses().add_status_ready(request.client); },
       [&](const redis::read_barrier_request&) {
-        clients_.submit({{client_service::barrier_client, 0}, 0, cluster::read_barrier{}}, arrived_at);
+        clients_.start({cluster::requesters::barrier{}, 0, cluster::read_barrier{}}, arrived_at);
       },
       [&](const redis::trace_request& request) { tracer_.start(request, monitor_.status().cluster); },
       [&](redis::unblock_request& request) { clients_.blocked().unblock(request.key, request.with_error); },
@@ -73,7 +77,7 @@ void server_router::on_message(redis::request_batch& batch) {
       },
       [&](const redis::export_request& request) {
         if (auto read = clients_.exports().add(request))
-          clients_.submit(std::move(*read), arrived_at);
+          clients_.start(std::move(*read), arrived_at);
       },
       [&](const redis::continue_export& request) { clients_.exports().resume(request.key); },
       [&](const redis::kill_request& request) { kills_.submit(request); },
@@ -83,117 +87,17 @@ void server_router::on_message(redis::request_batch& batch) {
     std::visit(dispatch, request);
 }
 
-/// Once per second: proposes address updates, verifies the checksum, and reports this node's status.
-void server_router::on_message(const client_stats& stats) {
-  for (auto& update : monitor_.address_updates())
-    clients_.submit({{}, 0, std::move(update)}, now());
-  init_settings();
-  update_node_memory();
-  if (const auto successor = disk_.successor(); successor != no_replica && context_.is_leader())
-    send(actors_->raft, transfer_leadership{successor});
-  if (monitor_.take_checksum_request())
-    clients_.submit({{}, 0, cluster::request_checksum{.takes_snapshot = false}}, now());
-  if (auto reason = monitor_.checksum_mismatch(); !reason.empty())
-    stop_soon(std::move(reason)); // the peers must receive this node's checksum to report the mismatch
-  tracer_.check_timeout();
-  kills_.check_timeouts();
-  clients_.exports().check_timeouts();
-  publish_members(); // the link must know the peers before it can send to them
-  send(actors_->peers, broadcast_status{monitor_.make_report(stats), context_.state.last_checksum()});
-  send(actors_->raft, storage_stats_request{});
-  send(actors_->log_store, disk_space_request{});
-  report_progress();
-  send(actors_->clients, status_update{make_status()});
-}
-
-/// How long one request may keep this actor busy.
-duration server_router::max_pause() const {
-  const auto& limits = context_.state.keyspace().state().limits;
-  return std::chrono::milliseconds(std::max(limits.script_time_ms, limits.time_ms));
-}
-
-void server_router::update_node_memory() {
-  if (const auto bytes = leader_.is_ready() ? monitor_.node_memory_update() : std::nullopt)
-    clients_.submit(
-        {{},
-         0,
-         cluster::change_settings{{{std::string(store::node_memory_setting), std::to_string(*bytes)}}}},
-        now());
-}
-
-void server_router::report_progress() {
-  reported_max_pause_ = max_pause();
-  send(actors_->raft, raft::apply_progress{context_.state.applied(), reported_max_pause_});
-}
-
-/// Proposes the initial settings until the cluster has them all, and then warns of those that differ.
-void server_router::init_settings() {
-  const auto& wanted = context_.setup.options.initial_settings;
-  const auto& values = context_.state.keyspace().state().settings->values();
-  if (are_settings_settled_)
-    return;
-  if (!std::ranges::all_of(wanted, [&](const auto& setting) { return values.contains(setting.name); }))
-    return clients_.submit({{}, 0, cluster::change_settings{wanted, true}}, now());
-  // Until its session is open, this node may be replaying older values.
-  are_settings_settled_ = context_.has_session();
-  for (const auto& [name, value] : wanted)
-    if (are_settings_settled_ && values.at(name) != value)
-      host_.log(log_level::warning,
-                fmt::format("ignoring --{0} {1}: the cluster uses {2}; change it with CONFIG SET {0}", name,
-                            value, values.at(name)));
-}
-
-std::shared_ptr<const redis::node_status> server_router::make_status() {
-  auto status = std::make_shared<redis::node_status>(monitor_.status());
-  status->cluster.write_latency = clients_.write_latency();
-  status->cluster.apply_latency = apply_latency_;
-  status->loading = loading_.status();
-  status->stats.disk_available = disk_.local_available();
-  status->stats.disk_reserve = disk_.reserve();
-  status->cluster.disk = disk_.cluster_level();
-  status->cluster.is_out_of_memory = store::exceeds_maxmemory(context_.state.keyspace().state());
-  for (auto& member : status->cluster.members)
-    member.disk = disk_.level_of(parse_replica_id(member.id).value());
-  // The store's time stands still while nothing is written.
-  const auto idle_ms =
-      std::max<std::int64_t>(time_.log_time().ms - context_.state.keyspace().state().shared.now.ms, 0);
-  for (auto& database : status->stats.keyspace)
-    database.avg_ttl_ms -= std::min(database.avg_ttl_ms, static_cast<std::uint64_t>(idle_ms));
-  return status;
-}
-
 // ---- from raft
 
 void server_router::on_message(committed& commit) {
-  has_had_requests_ = true;
+  background_.on_requests();
   time_.observe(commit.entries.back()->time, now());
-  backlog_.insert(backlog_.end(), std::make_move_iterator(commit.entries.begin()),
-                  std::make_move_iterator(commit.entries.end()));
-  owed_commit_credits_ += commit.returns_credit ? 1 : 0;
+  applier_.on_committed(commit);
 }
 
 void server_router::on_message(const install_snapshot& message) {
-  backlog_.clear();
-  owed_commit_credits_ += message.returns_credit ? 1 : 0;
-  clients_.exports().on_snapshot_load();
-  context_.state.begin_load(message);
+  applier_.begin_load(message);
   loading_.on_snapshot(*message.snapshot);
-  clients_.set_lease(std::nullopt);
-}
-
-void server_router::load_snapshot_step() {
-  const auto index = context_.state.loading()->snapshot->last_index;
-  if (const auto error = context_.state.load_step()) {
-    host_.fatal(fmt::format("cannot load snapshot at index {}: {}", index.value, *error));
-    return quit();
-  }
-  if (context_.state.loading())
-    return;
-  if (context_.state.is_version_unsupported())
-    return stop_on_unsupported_version();
-  time_.observe(context_.state.cluster().time(), now());
-  snapshots_.on_loaded();
-  clients_.on_snapshot_installed();
 }
 
 void server_router::on_message(const role_changed& change) {
@@ -201,27 +105,11 @@ void server_router::on_message(const role_changed& change) {
   clients_.set_lease(std::nullopt);
   if (change.soft_state.leader == previous.leader && change.soft_state.term == previous.term)
     return;
-  published_.raft = UINT64_MAX;
+  publisher_.on_leader_changed();
   leader_.on_leader_changed();
   time_.on_leader_changed();
   clients_.on_leader_changed();
   monitor_.on_leader_changed();
-  clients_.responses().request_status(); // HELLO and Sentinel subscribers follow the leader
-  if (context_.has_leader() && !context_.is_leader() && !monitor_.is_reachable(change.soft_state.leader))
-    introduce_to(change.soft_state.leader);
-}
-
-/// For changes that cannot wait for the periodic report.
-void server_router::report_to_peers() {
-  for (const auto& member : context_.state.cluster().members())
-    if (monitor_.is_reachable(member.id))
-      introduce_to(member.id);
-}
-
-/// Sends this node's report ahead of the periodic one. A peer that has none yet replies with its own, so both
-/// can tell clients the other's address.
-void server_router::introduce_to(replica_id peer) {
-  context_.output.notices.push_back({peer, monitor_.current_report()});
 }
 
 void server_router::on_message(const proposal_outcomes& outcomes) {
@@ -230,10 +118,9 @@ void server_router::on_message(const proposal_outcomes& outcomes) {
 }
 
 void server_router::on_message(const reads_ready& batch) {
-  const auto* const loading = context_.state.loading();
-  const auto commit = (loading ? loading->snapshot->last_index : context_.state.applied()) + backlog_.size();
   for (const auto& ready : batch.list)
-    if (leader_.on_read_ready(ready.id, commit) && ready.until != never && backlog_.empty() && !loading)
+    if (leader_.on_read_ready(ready.id, applier_.commit()) && ready.until != never &&
+        applier_.is_up_to_date())
       clients_.set_lease(ready.until);
 }
 
@@ -250,7 +137,7 @@ void server_router::on_peer_message(replica_id from, cluster::message& message) 
       [&](cluster::forward_request& request) { leader_.on_message(from, std::move(request)); },
       [&](const cluster::forward_rejected& rejection) { clients_.writes().on_rejected(rejection.round); },
       [&](const cluster::read_index_request& request) {
-        has_had_requests_ = true;
+        background_.on_requests();
         leader_.on_message(from, request);
       },
       [&](const cluster::read_index_response& response) {
@@ -259,9 +146,7 @@ void server_router::on_peer_message(replica_id from, cluster::message& message) 
       },
       [&](const cluster::clock_request& request) { time_.on_message(from, request); },
       [&](const cluster::clock_response& response) { time_.on_message(from, response); },
-      [&](cluster::removed_notice& notice) {
-        stop_soon(notice.reason + ". To add it again, start it with an empty data directory");
-      },
+      [&](const cluster::removed_notice& notice) { admission_.on_removed(notice); },
       [&](const cluster::leader_busy& busy) { on_leader_busy(busy); },
       [&](const cluster::leader_idle&) { clients_.responses().add_remote_script({}); },
       [&](const cluster::kill_response& response) { kills_.on_response(response); },
@@ -274,7 +159,8 @@ void server_router::on_peer_message(replica_id from, cluster::message& message) 
 }
 
 void server_router::on_leader_busy(const cluster::leader_busy& busy) {
-  const auto at = context_.last_busy_at = now();
+  const auto at = now();
+  busy_.record_delay(at);
   const auto elapsed = std::clamp(busy.elapsed, duration::zero(), at.since_start);
   clients_.responses().add_remote_script({busy.kind, at - elapsed, at + 4 * cluster::leader_busy::interval});
 }
@@ -282,56 +168,14 @@ void server_router::on_leader_busy(const cluster::leader_busy& busy) {
 void server_router::on_message(const cluster::notice_received& received) {
   const overloaded dispatch{
       [&](const cluster::status_report& report) {
-        if (!monitor_.is_reachable(received.from)) {
-          introduce_to(received.from);
-          clients_.responses().request_status();
-        }
         monitor_.on_report(received.from, received.address, report);
         disk_.on_peer_space(received.from, report.disk_available);
-        notify_if_removed(received.from);
+        admission_.notify_if_removed(received.from);
       },
       [&](const state_checksum& checksum) { monitor_.on_checksum(received.from, checksum); },
       [&](const auto& trace_notice) { tracer_.on_notice(received.from, trace_notice); },
   };
   std::visit(dispatch, received.notice);
-}
-
-/// The link turns away most former members, but does not know of ids above those of the current members.
-void server_router::notify_if_removed(replica_id peer) {
-  const auto& configuration = context_.state.configuration();
-  if (context_.state.cluster().was_removed(peer) && !configuration.is_voter(peer) &&
-      !configuration.is_learner(peer))
-    context_.send(peer, cluster::removed_notice{"this node was removed from the cluster"});
-}
-
-void server_router::on_message(const cluster::bootstrap_requested& request) {
-  const auto& cluster = context_.state.cluster();
-  const auto* const namesake = cluster.find(request.sender.name);
-  auto [response, proposal] =
-      cluster::answer_bootstrap(request, cluster,
-                                {.cluster_name = context_.setup.cluster_name,
-                                 .has_leader = context_.has_leader(),
-                                 .is_name_running = namesake && (namesake->id == context_.self() ||
-                                                                 monitor_.is_reachable(namesake->id))});
-  send(actors_->peers, std::move(response));
-  if (proposal)
-    clients_.submit({{}, 0, std::move(*proposal)}, now());
-}
-
-/// Proposes to replace the requester, and reports what is committed so far. The requester asks repeatedly.
-void server_router::on_message(const cluster::rejoin_requested& request) {
-  const auto& [id, name, address] = request.requester;
-  const auto& cluster = context_.state.cluster();
-  const auto* const replacement = cluster.find_replacement(id);
-  if (replacement == nullptr && cluster.find(id) == nullptr)
-    return send(actors_->peers, rejoin_result{id, {.was_removed = cluster.was_removed(id)}});
-  if (rejoining_.insert(id).second)
-    host_.log(log_level::warning,
-              fmt::format("node {} (id {}) has lost data and asks to rejoin", name, to_string(id)));
-  const bool is_done = replacement != nullptr && replacement->address == address;
-  send(actors_->peers, rejoin_result{id, {.new_id = is_done ? replacement->id : no_replica}});
-  if (!is_done && context_.has_leader())
-    clients_.submit({{}, 0, cluster::replace_member{id, address}}, now());
 }
 
 trace_coordinator::result_sender server_router::trace_result_sender() {
@@ -345,238 +189,214 @@ trace_coordinator::result_sender server_router::trace_result_sender() {
   };
 }
 
+// ---- from the log store
+
+void server_router::on_message(const disk_space& space) {
+  monitor_.set_disk_available(space.available);
+  if (disk_.on_local_space(space))
+    monitor_.report_now();
+}
+
+// ---- timers
+
+void server_router::on_message(snapshot_tick) {
+  is_snapshot_tick_pending_ = false;
+  clients_.exports().step();
+  if (!context_.state.loading())
+    return background_.step();
+  if (applier_.load_step()) {
+    time_.observe(context_.state.cluster().time(), now());
+    snapshots_.on_loaded();
+  }
+  collect_outputs(); // a failed load stops the node before anything uses the state
+}
+
 void server_router::on_message(const tick& timer) {
   timers_.on_fired(timer.deadline);
-  if (stop_ && now() >= stop_->at) {
-    host_.fatal(stop_->reason);
-    return quit();
-  }
-  context_.busy_time = {};
+  if (stop_ && now() >= stop_->at)
+    return stop({stop_->reason});
+  busy_.set_time({});
   time_.on_tick();
   clients_.on_tick();
+  if (now() >= next_housekeeping_)
+    do_housekeeping();
+}
+
+void server_router::do_housekeeping() {
+  next_housekeeping_ = now() + housekeeping_interval;
+  publisher_.update(leader_.is_ready()); // the link must know the peers before it can send the report
+  monitor_.check();
+  disk_.check();
+  settings_.propose_initial_settings();
+  if (leader_.is_ready())
+    settings_.propose_node_memory();
+  tracer_.check_timeout();
+  kills_.check_timeouts();
+  clients_.exports().check_timeouts();
+  send(actors_->raft, storage_stats_request{});
+  report_progress();
+  send(actors_->clients, status_update{make_status()});
 }
 
 // ---- after each message
 
 void server_router::advance() {
-  if (getf(is_terminated_flag) || getf(is_shutting_down_flag))
+  if (has_quit())
     return;
   for (bool has_work = true; has_work;) {
     apply_backlog();
-    if (max_pause() != reported_max_pause_) // before a script makes use of a longer timeout
-      report_progress();
-    check_membership();
-    for (auto& loopback = context_.output.to_self; !loopback.empty(); loopback.pop_front())
-      on_peer_message(context_.self(), loopback.front());
+    for (collect_outputs(); !to_self_.empty(); collect_outputs()) {
+      on_peer_message(context_.self(), to_self_.front());
+      to_self_.pop_front();
+    }
+    if (has_quit())
+      return;
     if (leader_.has_waiting_trials()) // a slow script must not hold back the replies that are ready
       send_responses();
     const bool was_ready = leader_.is_ready();
     leader_.advance();
-    update_snapshots(); // after the trials, which can drop a view too
-    if (!was_ready)
-      update_node_memory();
-    has_work = clients_.advance() || !context_.output.to_self.empty();
-    if (!clients_.responses().has_room() && !clients_.responses().is_empty()) {
+    if (!was_ready && leader_.is_ready())
+      settings_.propose_node_memory();
+    snapshots_.advance(); // after the trials, which can drop a view too
+    monitor_.set_snapshotting(snapshots_.is_in_progress());
+    collect_outputs();
+    has_work = clients_.advance();
+    collect_outputs();
+    has_work = has_work || !to_self_.empty();
+    if (!clients_.has_room() && !clients_.responses().is_empty()) {
       send_responses();
       has_work = true;
     }
   }
-  continue_background_work();
+  background_.catch_up();
+  if (loading_.update())
+    monitor_.set_loading(loading_.status().has_value());
   send_to_consensus();
   send_responses();
-  const auto deadline = std::min({time_.next_deadline(), clients_.next_deadline(), stop_ ? stop_->at : never,
-                                  context_.must_yield() ? now() : never});
+  arm_timers();
+}
+
+void server_router::apply_backlog() {
+  if (const auto bytes = applier_.apply_backlog()) {
+    time_.on_commit();
+    leader_.on_applied(*bytes);
+    disk_.on_applied(*bytes);
+    snapshots_.update_estimate();
+  }
+  if (max_pause() != reported_max_pause_) // before a script makes use of a longer timeout
+    report_progress();
+  if (context_.state.configuration().voters.size() > 1)
+    context_.is_restored = false;
+}
+
+void server_router::arm_timers() {
+  const bool is_urgent = context_.state.loading() || clients_.exports().has_work();
+  if (const auto step_at = is_urgent ? now() : background_.next_step_at();
+      step_at != never && !std::exchange(is_snapshot_tick_pending_, true))
+    send_at(std::max(now(), step_at), snapshot_tick{});
+  const auto deadline = std::min({time_.next_deadline(), clients_.next_deadline(), next_housekeeping_,
+                                  stop_ ? stop_->at : never, busy_.must_yield() ? now() : never});
   if (timers_.add(deadline, 1ms))
     send_at(deadline, tick{deadline});
 }
 
-void server_router::apply_backlog() {
-  if (context_.state.loading())
-    return;
-  const auto can_apply = [this] {
-    return !backlog_.empty() && clients_.responses().has_room() &&
-           !context_.state.snapshots().is_far_behind();
-  };
-  if (can_apply()) {
-    const auto started_at = now();
-    for (; can_apply(); backlog_.pop_front())
-      apply(*backlog_.front());
-    const auto finished_at = now();
-    apply_latency_.add(finished_at - started_at);
-    time_.on_commit();
-    clients_.on_applied(finished_at);
-    snapshots_.update_estimate();
-    if (disk_.take_request())
-      send(actors_->log_store, disk_space_request{});
-  }
-  if (!backlog_.empty()) // the state lags the commit index
-    return clients_.set_lease(std::nullopt);
-  for (; owed_commit_credits_ > 0; --owed_commit_credits_)
-    send(actors_->raft, commit_credit{});
-}
+// ---- outputs
 
-void server_router::apply(const raft::entry& entry) {
-  const auto& state = context_.state;
-  const auto applied = clients_.apply(entry);
-  const auto bytes = raft::encoded_bytes(entry.payload);
-  disk_.on_applied(bytes);
-  leader_.on_applied(bytes);
-  // A removed node may still be needed to commit its own removal, which does not require newer commands.
-  if (state.is_version_unsupported() && state.cluster().find(context_.self()) != nullptr)
-    stop_on_unsupported_version();
-  if (!context_.is_leader() || entry.term != context_.soft_state.term)
-    return;
-  if (applied.transferee != no_replica && applied.transferee != context_.self())
-    send(actors_->raft, transfer_leadership{applied.transferee});
-  if (const auto* const member =
-          applied.replaced == no_replica ? nullptr : state.cluster().find_replacement(applied.replaced))
-    host_.log(log_level::warning, fmt::format("node {} (id {}) has lost data; its new id is {}", member->name,
-                                              to_string(applied.replaced), to_string(member->id)));
-}
-
-void server_router::stop_on_unsupported_version() {
-  host_.fatal(
-      fmt::format("this binary supports version {}, but the cluster uses version {}: upgrade troupe-server",
-                  context_.state.supported_version(), context_.state.cluster().version()));
-  quit();
-}
-
-void server_router::stop_soon(std::string reason) {
-  if (!stop_)
-    stop_ = {std::move(reason), now() + 250ms};
-}
-
-// ---- snapshots and freeing, in steps that yield to other messages
-
-void server_router::on_message(snapshot_tick) {
-  is_snapshot_tick_pending_ = false;
-  clients_.exports().step();
-  if (context_.state.loading())
-    load_snapshot_step();
-  else if (now() >= rest_until_)
-    background_step();
-}
-
-/// While requests arrive, each step is followed by a longer rest, so that most of them never wait for one.
-/// Writes still force the parts that are overdue.
-void server_router::background_step() {
-  constexpr int rest_per_work = 3;
-  auto& snapshots = context_.state.snapshots();
-  const auto started_at = now();
-  if (snapshots.can_write_part()) {
-    if (auto part = snapshots.write_step(step_bytes))
-      send(actors_->log_store, std::move(*part));
-  } else if (snapshots.is_hashing()) {
-    snapshots.hash_part(step_bytes);
-  } else {
-    context_.state.free_step();
-  }
-  if (const auto finished_at = now(); std::exchange(has_had_requests_, false) && !snapshots.is_far_behind())
-    rest_until_ = finished_at + rest_per_work * (finished_at - started_at);
-}
-
-void server_router::on_message(const snapshot_written& response) {
-  const bool was_snapshotting = context_.state.is_snapshotting();
-  if (auto snapshot = context_.state.snapshots().on_part_written(response)) {
-    snapshots_.on_stored();
-    send(actors_->raft, std::move(*snapshot));
-  } else if (was_snapshotting && !context_.state.is_snapshotting()) {
-    snapshots_.on_out_of_space();
-  }
-}
-
-void server_router::on_message(const disk_space& space) {
-  const auto before = disk_.level_of(context_.self());
-  monitor_.set_disk_available(space.available);
-  if (disk_.on_local_space(space))
-    report_to_peers();
-  const auto level = disk_.level_of(context_.self());
-  if (level != before && level != cluster::disk_level::ok)
-    host_.log(
-        log_level::warning,
-        fmt::format("disk space is {}: {} bytes are available, and the next snapshot and the log need {}",
-                    to_string(level), space.available, disk_.reserve()));
-}
-
-void server_router::update_snapshots() {
-  if (auto discard = context_.state.snapshots().abandon_dropped_views()) {
-    host_.log(log_level::info, "restarting the snapshot, because too much of its data has changed");
-    send(actors_->log_store, std::move(*discard));
-    snapshots_.request();
-  }
-  if (snapshots_.advance())
-    clients_.submit({{}, 0, cluster::change_settings{}}, now());
-  if (monitor_.set_snapshotting(snapshots_.is_in_progress()))
-    report_to_peers();
-}
-
-void server_router::continue_background_work() {
-  auto& snapshots = context_.state.snapshots();
-  while (snapshots.is_part_overdue())
-    if (auto part = snapshots.write_step(step_bytes))
-      send(actors_->log_store, std::move(*part));
-  while (snapshots.is_hashing_overdue())
-    snapshots.hash_part(step_bytes);
-  const bool is_urgent = context_.state.loading() || clients_.exports().has_work();
-  const bool has_work =
-      is_urgent || snapshots.can_write_part() || snapshots.is_hashing() || context_.state.has_deleted_data();
-  if (has_work && !std::exchange(is_snapshot_tick_pending_, true))
-    send_at(is_urgent ? now() : std::max(now(), rest_until_), snapshot_tick{});
-  if (loading_.update()) {
-    monitor_.set_loading(loading_.status().has_value());
+template <class Output>
+void server_router::deliver(Output& output) {
+  if constexpr (std::same_as<Output, to_router>) {
+    if (output.to == context_.self())
+      to_self_.push_back(std::move(output.message));
+    else
+      to_peers_.messages.push_back(std::move(output));
+  } else if constexpr (std::same_as<Output, own_write>) {
+    clients_.start({cluster::requesters::node{}, 0, std::move(output.operation)}, now());
+  } else if constexpr (std::same_as<Output, status_changed>) {
     clients_.responses().request_status();
+  } else if constexpr (std::same_as<Output, stop_node>) {
+    stop(std::move(output));
+  } else if constexpr (any_of_types<Output, commit_credit, desired_members, snapshot_taken,
+                                    transfer_leadership>) {
+    send(actors_->raft, std::move(output));
+  } else if constexpr (any_of_types<Output, disk_space_request, write_snapshot>) {
+    send(actors_->log_store, std::move(output));
+  } else {
+    send(actors_->peers, std::move(output));
   }
 }
 
-void server_router::check_membership() {
-  if (context_.state.configuration().voters.size() > 1)
-    context_.is_restored = false;
-  if (!clients_.writes().update_session())
-    stop_soon("another node is using this node's identity: was the data directory copied?");
-  if (context_.state.cluster().was_removed(
-          context_.self())) // it keeps voting until a `removed_notice` arrives
-    clients_.fail_pending(never);
+void server_router::collect_outputs() {
+  const auto collect = [this](auto&... components) {
+    (components.output.drain([this](auto& output) { this->deliver(output); }), ...);
+  };
+  collect(publisher_, applier_, settings_, admission_, monitor_, disk_, snapshots_, background_, time_,
+          leader_, clients_, clients_.writes(), watchdog_, kills_, tracer_);
+}
+
+/// Called in the middle of a script, when no other component may run.
+void server_router::flush_watchdog() {
+  watchdog_.output.drain([this](to_router& message) { deliver(message); });
+  send_to_peers();
+}
+
+void server_router::stop(stop_node request) {
+  if (has_quit())
+    return;
+  if (!request.is_delayed) {
+    host_.fatal(request.reason);
+    quit();
+  } else if (!stop_) {
+    stop_ = {std::move(request.reason), now() + 250ms};
+  }
+}
+
+/// How long one request may keep this actor busy.
+duration server_router::max_pause() const {
+  const auto& limits = context_.state.keyspace().state().limits;
+  return std::chrono::milliseconds(std::max(limits.script_time_ms, limits.time_ms));
+}
+
+void server_router::report_progress() {
+  reported_max_pause_ = max_pause();
+  send(actors_->raft, raft::apply_progress{context_.state.applied(), reported_max_pause_});
 }
 
 void server_router::send_to_consensus() {
-  auto& output = context_.output;
   if (const auto update = time_.take_clock_update())
     send(actors_->raft, *update);
   send_to_peers();
-  for (auto& notice : std::exchange(output.notices, {}))
-    send(actors_->peers, std::move(notice));
-  if (!output.reads.ids.empty() && (leader_.is_ready() || !context_.is_leader()))
-    send(actors_->raft, std::exchange(output.reads, {}));
-  if (!output.proposals.requests.empty())
-    send(actors_->raft, std::exchange(output.proposals, {}));
+  if (auto reads = leader_.take_reads(); !reads.ids.empty())
+    send(actors_->raft, std::move(reads));
+  if (auto proposals = leader_.take_proposals(); !proposals.requests.empty())
+    send(actors_->raft, std::move(proposals));
   if (time_.take_expiry_request())
     send(actors_->raft, advance_time{});
-  publish_members();
+  publisher_.update(leader_.is_ready());
+  collect_outputs();
 }
 
 void server_router::send_to_peers() {
-  if (!context_.output.to_peers.messages.empty())
-    send(actors_->peers, std::exchange(context_.output.to_peers, {}));
+  if (!to_peers_.messages.empty())
+    send(actors_->peers, std::exchange(to_peers_, {}));
 }
 
-void server_router::publish_members() {
-  const auto revision = context_.state.cluster().membership_revision();
-  if (leader_.is_ready() && std::exchange(published_.raft, revision) != revision) {
-    desired_members desired;
-    for (const auto& member : context_.members())
-      desired.ids.push_back(member.id);
-    send(actors_->raft, std::move(desired));
-  }
-  const auto contacts_revision = context_.state.membership_revision();
-  if (std::exchange(published_.network, contacts_revision) != contacts_revision) {
-    send(actors_->peers, members_changed{context_.contacts()});
-    clients_.responses().request_status();
-  }
-  // The host saves the list, which must not go back in time while this node replays its log.
-  const auto& hook = context_.setup.hooks.on_members_changed;
-  if (hook && context_.state.applied() >= context_.setup.startup.commit &&
-      std::exchange(published_.host, contacts_revision) != contacts_revision)
-    hook(context_.members());
+std::shared_ptr<const redis::node_status> server_router::make_status() {
+  auto status = std::make_shared<redis::node_status>(monitor_.status());
+  status->cluster.write_latency = clients_.write_latency();
+  status->cluster.apply_latency = applier_.latency();
+  status->loading = loading_.status();
+  status->stats.disk_available = disk_.local_available();
+  status->stats.disk_reserve = disk_.reserve();
+  status->cluster.disk = disk_.cluster_level();
+  status->cluster.is_out_of_memory = store::exceeds_maxmemory(context_.state.keyspace().state());
+  for (auto& member : status->cluster.members)
+    member.disk = disk_.level_of(parse_replica_id(member.id).value());
+  // The store's time stands still while nothing is written.
+  const auto idle_ms =
+      std::max<std::int64_t>(time_.log_time().ms - context_.state.keyspace().state().shared.now.ms, 0);
+  for (auto& database : status->stats.keyspace)
+    database.avg_ttl_ms -= std::min(database.avg_ttl_ms, static_cast<std::uint64_t>(idle_ms));
+  return status;
 }
 
 /// Without responses, a batch is sent only if the clock or the verdict on `maxmemory` has changed.

@@ -10,8 +10,9 @@ namespace troupe::actors {
 /// expires, and BGSAVE, a long log and a lack of disk space override it.
 class snapshot_scheduler {
  public:
-  snapshot_scheduler(router_context& context, const cluster_monitor& members, disk_monitor& disk)
-      : context_(context), members_(members), disk_(disk) {}
+  snapshot_scheduler(const router_context& context, server_state_machine& state,
+                     const cluster_monitor& members, disk_monitor& disk)
+      : context_(context), state_(state), members_(members), disk_(disk) {}
 
   /// BGSAVE.
   void request() { is_requested_ = true; }
@@ -22,15 +23,15 @@ class snapshot_scheduler {
     disk_.set_next_snapshot_bytes(estimate_size(context_.state.keyspace().used_bytes()));
   }
 
-  /// Begins a snapshot if one is due. Returns true if the caller must write
-  /// an entry first, because Raft cannot compact the log twice at one index.
-  bool advance();
+  /// Begins a snapshot if one is due, or if the state has dropped the view of the current one. Call after
+  /// entries and trials.
+  void advance();
 
   /// Call when a snapshot has been loaded.
   void on_loaded();
-  /// Call when a snapshot has been stored, or has run out of space.
-  void on_stored();
-  void on_out_of_space();
+  void on_part_written(const snapshot_written& response);
+
+  output_queue<own_write, write_snapshot, snapshot_taken> output;
 
  private:
   /// The circumstances of a snapshot.
@@ -41,11 +42,15 @@ class snapshot_scheduler {
     std::uint64_t available = 0;
   };
 
+  void begin_if_due();
+  void on_stored();
+  void on_out_of_space();
   std::uint64_t estimate_size(std::uint64_t used_bytes) const;
   bool would_free_space() const;
   bool has_turn();
 
-  router_context& context_;
+  const router_context& context_;
+  server_state_machine& state_;
   const cluster_monitor& members_;
   disk_monitor& disk_;
   attempt last_;                   ///< the newest stored snapshot

@@ -38,7 +38,7 @@ void timekeeper::on_leader_changed() {
 }
 
 void timekeeper::on_message(replica_id from, const cluster::clock_request& request) {
-  context_.send(from, clock_.respond(request, clock_context(context_.now())));
+  output.push(to_router{from, clock_.respond(request, clock_context(context_.now()))});
 }
 
 void timekeeper::on_message(replica_id from, const cluster::clock_response& response) {
@@ -54,7 +54,7 @@ void timekeeper::poll_clocks() {
   next_poll_ = context_.now() + cluster_clock::poll_interval;
   for (const auto& peer : context_.contacts())
     if (peer.id != context_.self())
-      context_.send(peer.id, cluster::clock_request{context_.now()});
+      output.push(to_router{peer.id, cluster::clock_request{context_.now()}});
   if (is_leading_)
     adjust_clock();
   log_clock_skew();

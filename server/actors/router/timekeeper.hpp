@@ -10,7 +10,7 @@ namespace troupe::actors {
 
 class timekeeper {
  public:
-  explicit timekeeper(router_context& context) : context_(context), clock_(context.self()) {}
+  explicit timekeeper(const router_context& context) : context_(context), clock_(context.self()) {}
 
   wall_time log_time() const { return clock_.log_time(context_.now()); }
   /// Cluster time since 1970, minus this node's monotonic time.
@@ -48,6 +48,8 @@ class timekeeper {
   /// Suspends expiry requests while scripts need the log to stay as it is. Their entries advance time too.
   void hold_expiry(bool is_held) { is_expiry_held_ = is_held; }
 
+  output_queue<to_router> output;
+
  private:
   cluster::cluster_clock::context clock_context(instant at) const;
   void poll_clocks();
@@ -56,7 +58,7 @@ class timekeeper {
   /// The time until the next key expires; nullopt if this node need not act on that.
   std::optional<std::chrono::milliseconds> time_to_expiry() const;
 
-  router_context& context_;
+  const router_context& context_;
   cluster::cluster_clock clock_;
   instant next_poll_;
   term_number leader_term_; ///< the last term in which `become_leader` was called

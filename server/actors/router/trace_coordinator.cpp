@@ -15,7 +15,7 @@ constexpr auto trace_write_timeout = std::chrono::minutes(1);
 
 } // namespace
 
-trace_coordinator::trace_coordinator(router_context& context, response_builder& responses,
+trace_coordinator::trace_coordinator(const router_context& context, response_builder& responses,
                                      result_sender send_result)
     : context_(context), responses_(responses), send_result_(std::move(send_result)),
       trace_id_(cluster::initial_request_id(context.setup.session)) {}
@@ -32,7 +32,7 @@ void trace_coordinator::start(const redis::trace_request& request, const redis::
     participants_.push_back(
         {id, node.name, node.is_reachable ? std::nullopt : std::optional<std::string>("unreachable")});
     if (node.is_reachable && id != context_.self())
-      context_.output.notices.push_back({id, record});
+      output.push(send_notice{id, record});
   }
   on_notice(context_.self(), record);
 }

@@ -12,7 +12,7 @@ class trace_coordinator {
   /// Passes the result of a local recording to this node's router. Called on any thread.
   using result_sender = std::function<void(replica_id initiator, cluster::record_response)>;
 
-  trace_coordinator(router_context& context, response_builder& responses, result_sender send_result);
+  trace_coordinator(const router_context& context, response_builder& responses, result_sender send_result);
 
   /// Starts a cluster-wide trace for a client.
   void start(const redis::trace_request& request, const redis::cluster_status& cluster);
@@ -23,6 +23,8 @@ class trace_coordinator {
   /// Call about once per second.
   void check_timeout();
 
+  output_queue<send_notice> output;
+
  private:
   struct participant {
     replica_id id;
@@ -32,7 +34,7 @@ class trace_coordinator {
 
   void finish();
 
-  router_context& context_;
+  const router_context& context_;
   response_builder& responses_;
   result_sender send_result_;
   std::uint64_t trace_id_;                     ///< of the latest trace

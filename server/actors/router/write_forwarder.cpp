@@ -16,7 +16,7 @@ constexpr duration rejection_backoff = std::chrono::milliseconds(10);
 
 } // namespace
 
-write_forwarder::write_forwarder(router_context& context)
+write_forwarder::write_forwarder(const router_context& context)
     : context_(context), outbox_(context.setup.session),
       round_(cluster::initial_request_id(context.setup.session)) {}
 
@@ -73,13 +73,13 @@ void write_forwarder::send_to_leader(std::vector<client_request> writes) {
   for (auto& pending : writes) {
     const auto write_bytes = pending.command.total_bytes();
     if (!chunk.writes.empty() && bytes + write_bytes > max_forward_bytes) {
-      context_.send(leader, std::exchange(chunk, {round_, {}}));
+      output.push(to_router{leader, std::exchange(chunk, {round_, {}})});
       bytes = 0;
     }
     bytes += write_bytes;
     chunk.writes.push_back(std::move(pending));
   }
-  context_.send(leader, std::move(chunk));
+  output.push(to_router{leader, std::move(chunk)});
 }
 
 void write_forwarder::on_rejected(std::uint64_t round) {

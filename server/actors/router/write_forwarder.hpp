@@ -9,7 +9,7 @@ namespace troupe::actors {
 
 class write_forwarder {
  public:
-  explicit write_forwarder(router_context& context);
+  explicit write_forwarder(const router_context& context);
 
   cluster::outbox& outbox() { return outbox_; }
   const cluster::outbox& outbox() const { return outbox_; }
@@ -33,6 +33,8 @@ class write_forwarder {
   /// Postpones the retransmission timeout.
   void on_progress(instant at) { last_progress_at_ = at; }
 
+  output_queue<to_router> output;
+
  private:
   enum class session_state { closed, opening, open };
 
@@ -40,7 +42,7 @@ class write_forwarder {
   void retransmit();
   void send_to_leader(std::vector<client_request> writes);
 
-  router_context& context_;
+  const router_context& context_;
   cluster::outbox outbox_;
   session_state session_ = session_state::closed;
   term_number leader_term_;       ///< of the leader that the writes were last sent to

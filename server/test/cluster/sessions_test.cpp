@@ -12,8 +12,8 @@ using namespace std::chrono_literals;
 
 namespace {
 
-cluster::store_request request(std::uint64_t client, const command& cmd) {
-  return {{client, 1}, 0, cluster::run_command{cmd}};
+cluster::pending_request request(std::uint64_t client, const command& cmd) {
+  return {cluster::requesters::client{{client, 1}}, 0, cluster::run_command{cmd}};
 }
 std::uint64_t sequence_of(const client_request& write) {
   return cluster::decode_header(write.command).value().id.sequence;
@@ -49,7 +49,7 @@ TEST_CASE("sessions: a forwarded write keeps its sequence number after a timeout
   CHECK(timed_out[1].sequence == 0); // never forwarded
   CHECK(outbox.take_timed_out({3s}).empty());
   CHECK(outbox.in_flight().size() == 1);
-  CHECK(outbox.last_write_of(1) == nullptr);
+  CHECK(outbox.last_write_of(cluster::requesters::client{{1, 2}}) == nullptr);
   outbox.add(request(1, {"INCR", "l"}), {4s});
   CHECK(sequence_of(outbox.next_batch(large_window).at(0)) == 2);
 }
@@ -98,7 +98,7 @@ TEST_CASE("reads: a read index covers only earlier reads, and only once it is ap
   const auto serve = [&](log_index applied) {
     served.clear();
     reads.serve(applied, [&](const cluster::read_queue::read& read) {
-      served.push_back(read.request.key.client);
+      served.push_back(cluster::client_of(read.request.from).value());
       return true;
     });
     return served;

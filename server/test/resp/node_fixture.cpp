@@ -85,8 +85,11 @@ void node_fixture::step(std::size_t index) {
 
 std::string node_fixture::in_flight() const {
   std::string text;
-  for (const auto& request : in_flight_)
-    text += (text.empty() ? "" : "; ") + std::to_string(request.key.client) + ": " + describe(request);
+  for (const auto& [from, database, operation] : in_flight_) {
+    const auto key = cluster::key_of(from).value();
+    text += (text.empty() ? "" : "; ") + std::to_string(key.client) + ": " +
+            describe(cluster::store_request{key, database, operation});
+  }
   return text;
 }
 
@@ -100,7 +103,8 @@ void node_fixture::on_requests(redis::request_batch batch) {
         if (actors::blocked_requests::may_block(request))
           blocked_.add(std::move(request), now_);
         else
-          in_flight_.push_back(std::move(request));
+          in_flight_.push_back(
+              {cluster::requesters::client{request.key}, request.database, std::move(request.operation)});
       },
       [&](const redis::status_request& request) { responses_.add_status_ready(request.client); },
       [](const redis::trace_request&) {},
@@ -130,10 +134,11 @@ void node_fixture::execute_request(std::size_t index) {
   const auto request = std::move(in_flight_[index]);
   in_flight_.erase(in_flight_.begin() + static_cast<std::ptrdiff_t>(index));
   auto result = execute(request.operation, request.database);
-  if (blocked_.contains(request.key))
-    blocked_.on_result(request.key, std::move(result), now_);
+  const auto key = cluster::key_of(request.from).value();
+  if (std::holds_alternative<cluster::requesters::blocked_client>(request.from))
+    blocked_.on_result(key, std::move(result), now_);
   else
-    responses_.add_result(request.key, std::move(result));
+    responses_.add_result(key, std::move(result));
 }
 
 void node_fixture::run_until_idle() {

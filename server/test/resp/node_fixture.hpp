@@ -71,7 +71,7 @@ class node_fixture {
   actors::server_router_options options_;
   actors::response_builder responses_{options_};
   actors::blocked_requests blocked_{local.state, responses_};
-  std::deque<cluster::store_request> in_flight_;
+  std::deque<cluster::pending_request> in_flight_;
   bool is_holding_ = false;
   fake_sockets sockets_;
   client last_client_ = 0;

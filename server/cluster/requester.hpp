@@ -1,0 +1,65 @@
+#pragma once
+// Who waits for the outcome of a read or a write that a router has begun.
+
+#include "server/cluster/request.hpp"
+
+#include <optional>
+#include <variant>
+
+namespace troupe::cluster {
+
+namespace requesters {
+
+/// A command, whose reply goes to its connection.
+struct client {
+  request_key key;
+  bool needs_status = false; ///< see `store_request`
+};
+
+/// One attempt of a command such as BLPOP. The outcome decides whether the command ends or blocks.
+struct blocked_client {
+  request_key key;
+};
+
+/// The read at which an RDB file or a backup takes its view of the data.
+struct data_export {
+  request_key key;
+};
+
+/// The front end, which waits until this node has applied everything that is committed.
+struct barrier {};
+
+/// The node itself, on its own or on a peer's behalf. Nobody waits: it sees the effect in the applied state.
+struct node {};
+
+} // namespace requesters
+
+using requester = std::variant<requesters::client, requesters::blocked_client, requesters::data_export,
+                               requesters::barrier, requesters::node>;
+
+/// The command that a request belongs to, if there is one.
+inline std::optional<request_key> key_of(const requester& from) {
+  return std::visit(
+      [](const auto& waiting) -> std::optional<request_key> {
+        if constexpr (requires { waiting.key; })
+          return waiting.key;
+        else
+          return std::nullopt;
+      },
+      from);
+}
+
+/// The client among whose requests this one must keep its order, if there is one.
+inline std::optional<std::uint64_t> client_of(const requester& from) {
+  const auto key = key_of(from);
+  return key ? std::optional(key->client) : std::nullopt;
+}
+
+/// A read or a write inside the router.
+struct pending_request {
+  requester from;
+  database_index database = 0;
+  cluster::operation operation;
+};
+
+} // namespace troupe::cluster
