@@ -53,6 +53,8 @@ std::vector<std::size_t> key_positions(const command_info& info, std::span<const
 struct stream_read_layout {
   std::size_t timeout = 0;   ///< the value of the last BLOCK option
   std::size_t first_key = 0; ///< the argument after STREAMS
+  std::size_t count = 0;     ///< the value of COUNT
+  std::size_t group = 0;     ///< the name after GROUP
 };
 /// Skips the values of options, so a group may be named `block`. Validation is left to the command.
 stream_read_layout locate_stream_options(std::span<const std::string_view> args);

@@ -16,10 +16,8 @@ constexpr std::string_view stream_type = "stream";
 
 bool waits_for_streams(const store::command_info& info) { return info.blocks_on == stream_type; }
 
-/// XREADGROUP. Deleting a stream also deletes its consumer groups, so the command is retried and fails.
-bool reads_for_group(const store::command_info& info) {
-  return waits_for_streams(info) && changes_state(info);
-}
+/// Keeps the sum of the claims on a key from overflowing.
+constexpr std::size_t max_claim = UINT32_MAX;
 
 store::result result_without_data(bool is_error) {
   return is_error ? store::result::error("UNBLOCKED client unblocked via CLIENT UNBLOCK")
@@ -65,8 +63,8 @@ std::vector<cluster::pending_request> blocked_requests::take_attempts() {
 void blocked_requests::serve_ready_keys() {
   for (; !ready_keys_.empty(); ready_keys_.pop_front()) {
     const auto& [database, key] = ready_keys_.front();
-    if (const auto found = queues_[database].find(key);
-        found != queues_[database].end() && std::exchange(found->second.is_ready, false))
+    if (const auto found = keys_[database].find(key);
+        found != keys_[database].end() && std::exchange(found->second.is_ready, false))
       serve(database, key);
   }
 }
@@ -80,14 +78,15 @@ void blocked_requests::on_result(cluster::request_key key, store::result result,
   auto& request = found->second;
   const auto* const failure = cluster::failure_of(result.outcome);
   // XREAD keeps waiting, because a stream that was replaced by another type may come back.
-  if (request.has_blocked() && waits_for_streams(*request.info) && !reads_for_group(*request.info) &&
-      failure != nullptr && failure->is_wrong_type())
+  if (request.has_blocked() && waits_for_streams(*request.info) && !request.group && failure != nullptr &&
+      failure->is_wrong_type())
     result.status = store::blocking_status::would_block;
   if (result.status == store::blocking_status::done)
     return finish(request, std::move(result));
   responses_.add_events(result.events);
-  if (result.status == store::blocking_status::has_data)
-    return attempt(request, request.has_blocked() ? blocking_phase::retry : blocking_phase::first_attempt);
+  // A request that has blocked goes back into its queue, which knows whether there is enough for it.
+  if (result.status == store::blocking_status::has_data && !request.has_blocked())
+    return attempt(request, blocking_phase::first_attempt);
   if (!result.resolved.empty())
     request.command = std::move(result.resolved);
   block(request, now);
@@ -95,10 +94,12 @@ void blocked_requests::on_result(cluster::request_key key, store::result result,
 
 void blocked_requests::block(waiter& request, instant now) {
   if (!request.has_blocked()) {
-    auto [keys, timeout] = store::parse_block_spec(*request.info, request.command.args());
+    auto [keys, timeout, count, group] = store::parse_block_spec(*request.info, request.command.args());
     request.sequence = ++last_sequence_;
     request.caller.credentials = 0; // the first attempt has confirmed the login
     request.keys = std::move(keys);
+    request.count = std::min(count, max_claim);
+    request.group = std::move(group);
     request.deadline = timeout.count() == 0 ? never : request.arrived_at + timeout;
     responses_.add_blocked(request.key);
   }
@@ -108,7 +109,7 @@ void blocked_requests::block(waiter& request, instant now) {
     return finish(request, result_without_data(false));
   request.versions.clear();
   for (const auto& key : request.keys) {
-    queues_[request.database][key].waiters.emplace(request.sequence, &request);
+    keys_[request.database][key].queues[request.awaited()].waiters.emplace(request.sequence, &request);
     request.versions.push_back(keyspace_.peek(request.database, key).version);
   }
   deadlines_.emplace(std::pair(request.deadline, request.sequence), &request);
@@ -131,7 +132,7 @@ void blocked_requests::unblock(cluster::request_key key, bool with_error) {
   const auto found = waiters_.find(key);
   if (found == waiters_.end())
     return;
-  if (found->second.retry_key || !found->second.has_blocked())
+  if (!found->second.claims.empty() || !found->second.has_blocked())
     found->second.unblocked_with_error = with_error;
   else
     finish(found->second, result_without_data(with_error));
@@ -158,14 +159,14 @@ void blocked_requests::on_events(const std::vector<store::event>& events) {
 }
 
 void blocked_requests::signal_key_ready(cluster::database_index database, std::string_view key) {
-  if (const auto found = queues_[database].find(key);
-      found != queues_[database].end() && !std::exchange(found->second.is_ready, true))
+  if (const auto found = keys_[database].find(key);
+      found != keys_[database].end() && !std::exchange(found->second.is_ready, true))
     ready_keys_.emplace_back(database, key);
 }
 
 void blocked_requests::signal_all_keys_ready() {
-  for (std::size_t database = 0; database < queues_.size(); ++database)
-    for (const auto& awaited : queues_[database])
+  for (std::size_t database = 0; database < keys_.size(); ++database)
+    for (const auto& awaited : keys_[database])
       signal_key_ready(static_cast<cluster::database_index>(database), awaited.first);
 }
 
@@ -175,58 +176,73 @@ void blocked_requests::set_pause(redis::pause_mode mode) {
 }
 
 void blocked_requests::serve(cluster::database_index database, const std::string& key) {
-  while (auto* const request = next_to_retry(database, key)) {
-    ++queues_[database].at(key).retries;
-    request->retry_key = key;
-    leave_queues(*request);
-    attempt(*request, waits_for_streams(*request->info) ? blocking_phase::probe : blocking_phase::retry);
+  // A retry leaves a claim behind, so no queue of this key is removed meanwhile.
+  for (auto& [awaited, line] : keys_[database].at(key).queues)
+    if (!line.waiters.empty() &&
+        !redis::is_paused(pause_, changes_state(*line.waiters.begin()->second->info)))
+      serve(database, key, awaited, line);
+}
+
+void blocked_requests::serve(cluster::database_index database, const std::string& key, const source& awaited,
+                             queue& line) {
+  const auto& [type, group] = awaited;
+  const auto current = keyspace_.peek(database, key);
+  if (!group && current.type != type)
+    return;
+  const auto elements = group ? store::count_undelivered(keyspace_.state().databases[database], key, *group)
+                              : std::optional(current.elements);
+  const bool is_plain_read = type == stream_type && !group;
+  for (auto next = line.waiters.begin(); next != line.waiters.end();) {
+    auto& request = *(next++)->second;
+    if (is_plain_read) {
+      const auto position = std::ranges::find(request.keys, key) - request.keys.begin();
+      if (request.versions[static_cast<std::size_t>(position)] != current.version)
+        retry(request, key, blocking_phase::probe);
+    } else if (!elements) { // the group is gone, and a read is enough to get the error
+      retry(request, key, blocking_phase::probe);
+    } else if (*elements > line.claimed) {
+      retry(request, key, blocking_phase::retry);
+    } else {
+      break;
+    }
   }
 }
 
-/// The next request that should be retried, or null.
-blocked_requests::waiter* blocked_requests::next_to_retry(cluster::database_index database,
-                                                          std::string_view key) {
-  const auto found = queues_[database].find(key);
-  if (found == queues_[database].end())
-    return nullptr;
-  const auto current = keyspace_.peek(database, key);
-  const auto has_data_for = [&](const waiter& request) {
-    if (!waits_for_streams(*request.info))
-      return current.elements > found->second.retries;
-    const auto position = std::find(request.keys.begin(), request.keys.end(), key) - request.keys.begin();
-    return request.versions[static_cast<std::size_t>(position)] != current.version;
-  };
-  for (const auto& [sequence, request] : found->second.waiters)
-    if ((request->info->blocks_on == current.type || reads_for_group(*request->info)) &&
-        has_data_for(*request) && !redis::is_paused(pause_, changes_state(*request->info)))
-      return request;
-  return nullptr;
+/// A pop takes from one key, and XREADGROUP from all of its keys.
+void blocked_requests::retry(waiter& request, const std::string& key, blocking_phase phase) {
+  request.claims = request.group ? request.keys : std::vector{key};
+  for (const auto& claimed_key : request.claims)
+    keys_[request.database].at(claimed_key).queues.at(request.awaited()).claimed += request.count;
+  leave_queues(request);
+  attempt(request, phase);
 }
 
 void blocked_requests::leave_queues(const waiter& request) {
-  auto& by_key = queues_[request.database];
-  for (const auto& key : request.keys)
-    if (const auto found = by_key.find(key); found != by_key.end()) { // a key may be listed twice
-      found->second.waiters.erase(request.sequence);
-      remove_if_unused(by_key, found);
-    }
-  deadlines_.erase({request.deadline, request.sequence});
+  if (deadlines_.erase({request.deadline, request.sequence}) == 0) // it is not queued
+    return;
+  for (const auto& key : request.keys) {
+    keys_[request.database][key].queues[request.awaited()].waiters.erase(request.sequence);
+    remove_if_unused(request, key);
+  }
 }
 
 /// Whatever the result of a retry was, the next request may now retry.
 void blocked_requests::finish_retry(waiter& request) {
-  const auto key = std::exchange(request.retry_key, std::nullopt);
-  if (!key)
-    return;
-  signal_key_ready(request.database, *key);
-  const auto found = queues_[request.database].find(*key);
-  --found->second.retries;
-  remove_if_unused(queues_[request.database], found);
+  for (const auto& key : std::exchange(request.claims, {})) {
+    keys_[request.database].at(key).queues.at(request.awaited()).claimed -= request.count;
+    remove_if_unused(request, key);
+    signal_key_ready(request.database, key);
+  }
 }
 
-void blocked_requests::remove_if_unused(queues& by_key, queues::iterator position) {
-  if (position->second.waiters.empty() && position->second.retries == 0)
-    by_key.erase(position);
+void blocked_requests::remove_if_unused(const waiter& request, std::string_view key) {
+  const auto awaited = keys_[request.database].find(key);
+  auto& queues = awaited->second.queues;
+  if (const auto line = queues.find(request.awaited());
+      line->second.waiters.empty() && line->second.claimed == 0)
+    queues.erase(line);
+  if (queues.empty())
+    keys_[request.database].erase(awaited);
 }
 
 } // namespace troupe::actors

@@ -11,9 +11,9 @@
 
 namespace troupe::actors {
 
-/// Each key has a FIFO queue of requests. When a key gains n elements, the first n requests are retried. A
-/// retry goes through the Raft log, so clients of different nodes cannot pop the same element. A request that
-/// loses the race keeps its position in the queue.
+/// The requests that compete for the same elements of a key form a FIFO queue. When it has elements, only as
+/// many requests are retried as it takes to consume them. A retry goes through the Raft log, so clients of
+/// different nodes cannot pop the same element. A request that loses the race keeps its position.
 ///
 /// It reads the keyspace only between entries. A request is queued at the state in which it found no data, so
 /// no wake-up is lost.
@@ -44,6 +44,9 @@ class blocked_requests {
   instant next_deadline() const { return deadlines_.empty() ? never : deadlines_.begin()->first.first; }
 
  private:
+  /// The type that a request needs, and its consumer group. Each group gets all entries of a stream.
+  using source = std::pair<std::string_view, std::optional<std::string>>;
+
   struct waiter {
     cluster::request_key key;
     cluster::database_index database = 0;
@@ -52,23 +55,30 @@ class blocked_requests {
     instant arrived_at;
     cluster::caller caller{};
     // The remaining fields are set when the command first blocks.
-    std::uint64_t sequence = 0;      ///< requests are served in this order
-    std::vector<std::string> keys{}; ///< any one of them can unblock the request
-    /// The key versions at the last attempt. Reading a stream does not consume it, so it waits for a change.
+    std::uint64_t sequence = 0;         ///< requests are served in this order
+    std::vector<std::string> keys{};    ///< any one of them can unblock the request
+    std::size_t count = 1;              ///< the most elements that it takes from a key
+    std::optional<std::string> group{}; ///< of XREADGROUP
+    /// The key versions at the last attempt. XREAD consumes nothing, so it waits for a change.
     std::vector<std::uint64_t> versions{};
     instant deadline = never;
-    std::optional<std::string> retry_key{}; ///< the ready key, while a retry is in flight
+    std::vector<std::string> claims{}; ///< the keys that its retry counts on; empty unless one is in flight
     /// Set by an `unblock` during a retry. It ends the request if the retry finds nothing.
     std::optional<bool> unblocked_with_error{};
 
     bool has_blocked() const { return sequence != 0; }
+    source awaited() const { return {info->blocks_on, group}; }
   };
   struct queue {
     std::map<std::uint64_t, waiter*> waiters; ///< by sequence number
-    std::size_t retries = 0;                  ///< in flight; those requests are not in `waiters`
-    bool is_ready = false;                    ///< the key is in `ready_keys_`
+    /// The elements that the retries in flight may take. Those requests are not in `waiters`.
+    std::size_t claimed = 0;
   };
-  using queues = std::map<std::string, queue, std::less<>>;
+  struct awaited_key {
+    std::map<source, queue> queues;
+    bool is_ready = false; ///< the key is in `ready_keys_`
+  };
+  using awaited_keys = std::map<std::string, awaited_key, std::less<>>;
 
   void attempt(const waiter& request, cluster::blocking_phase phase);
   void block(waiter& request, instant now);
@@ -78,15 +88,16 @@ class blocked_requests {
   void signal_key_ready(cluster::database_index database, std::string_view key);
   void serve_ready_keys();
   void serve(cluster::database_index database, const std::string& key);
-  waiter* next_to_retry(cluster::database_index database, std::string_view key);
+  void serve(cluster::database_index database, const std::string& key, const source& awaited, queue& line);
+  void retry(waiter& request, const std::string& key, cluster::blocking_phase phase);
   void leave_queues(const waiter& request);
   void finish_retry(waiter& request);
-  static void remove_if_unused(queues& by_key, queues::iterator position);
+  void remove_if_unused(const waiter& request, std::string_view key);
 
   const store::keyspace& keyspace_;
   response_builder& responses_;
   std::map<cluster::request_key, waiter> waiters_;
-  std::array<queues, redis::database_count> queues_;
+  std::array<awaited_keys, redis::database_count> keys_;
   std::deque<std::pair<cluster::database_index, std::string>> ready_keys_; ///< in the order of their changes
   std::map<std::pair<instant, std::uint64_t>, waiter*> deadlines_;         ///< of queued requests only
   std::vector<cluster::pending_request> attempts_;

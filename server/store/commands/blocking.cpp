@@ -14,6 +14,12 @@ namespace {
 /// Longer timeouts are clamped, so that a deadline in nanoseconds cannot overflow.
 constexpr std::chrono::milliseconds max_block_timeout = std::chrono::years(100);
 
+/// A stream command takes a COUNT below 1 as no limit.
+std::size_t parse_count(std::string_view text) {
+  const auto count = parse_integer(text).value_or(0);
+  return count > 0 ? static_cast<std::size_t>(count) : SIZE_MAX;
+}
+
 } // namespace
 
 bool can_block(const command_info& info, arg_span args) {
@@ -26,13 +32,20 @@ block_spec parse_block_spec(const command_info& info, arg_span args) {
   for (const auto position : key_positions(info, args))
     spec.keys.emplace_back(args[position]);
   if (info.has(command_flag::block_option)) {
-    const auto timeout_ms = parse_integer(args[locate_stream_options(args).timeout]).value_or(0);
+    const auto layout = locate_stream_options(args);
+    const auto timeout_ms = parse_integer(args[layout.timeout]).value_or(0);
+    spec.count = layout.count == 0 ? SIZE_MAX : parse_count(args[layout.count]);
+    if (layout.group != 0)
+      spec.group = args[layout.group];
     spec.timeout = std::min(std::chrono::milliseconds(timeout_ms), max_block_timeout);
     return spec;
   }
   if (info.keys.size() > 1) // BLMOVE and BRPOPLPUSH block only on the source key
     spec.keys.resize(1);
   spec.timeout = parse_timeout(has_numkeys(info) ? args[1] : args.back());
+  constexpr std::size_t other_arguments = 4; // the name, the timeout, `numkeys` and the end to pop from
+  if (has_numkeys(info) && args.size() > spec.keys.size() + other_arguments)
+    spec.count = parse_count(args.back());
   return spec;
 }
 

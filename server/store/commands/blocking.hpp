@@ -1,6 +1,6 @@
 #pragma once
 // Support for blocking commands such as BLPOP. The keyspace never blocks: it reports `would_block` if there
-// is no data, and `server/resp/` retries when a key may be ready.
+// is no data, and the router retries when a key may be ready.
 
 #include "server/store/command_context.hpp"
 #include "server/store/keyspace_state.hpp"
@@ -14,11 +14,18 @@ bool can_block(const command_info& info, arg_span args);
 
 /// The keys that a client blocks on, and its timeout.
 struct block_spec {
-  std::vector<std::string> keys;     ///< data in any of them unblocks the client
-  std::chrono::milliseconds timeout; ///< 0 blocks indefinitely
+  std::vector<std::string> keys;        ///< data in any of them unblocks the client
+  std::chrono::milliseconds timeout{0}; ///< 0 blocks indefinitely
+  std::size_t count = 1;                ///< the most elements that it takes from a key
+  std::optional<std::string> group;     ///< of XREADGROUP
 };
 /// Precondition: the keyspace has accepted these arguments.
 block_spec parse_block_spec(const command_info& info, arg_span args);
+
+/// How many entries of a stream have never been delivered to the group. Returns nullopt if the key holds no
+/// stream, or the stream has no such group.
+std::optional<std::size_t> count_undelivered(const database& db, std::string_view key,
+                                             std::string_view group);
 
 /// Parses fractional seconds. Throws `command_error` if they are invalid or negative.
 std::chrono::milliseconds parse_timeout(std::string_view seconds);

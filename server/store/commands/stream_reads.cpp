@@ -272,14 +272,12 @@ void xreadgroup(command_context& ctx) { xread_generic(ctx, read_options(ctx, tru
 std::size_t elements_of_xreadgroup(arg_span args) {
   constexpr std::int64_t max_count = 1'000;
   constexpr std::size_t max_name_bytes = 1'024;
-  const auto first_key = locate_stream_options(args).first_key;
-  std::int64_t count = 0;
-  for (std::size_t n = 1; n + 1 < first_key; n += option_length(args[n]))
-    if (equals_ignore_case(args[n], "COUNT"))
-      count = parse_integer(args[n + 1]).value_or(0);
+  const auto layout = locate_stream_options(args);
+  const auto first_key = layout.first_key;
+  const auto count = layout.count == 0 ? 0 : parse_integer(args[layout.count]).value_or(0);
   const auto streams = (args.size() - first_key) / 2;
   const bool is_bounded =
-      count > 0 && count <= max_count &&
+      first_key != 0 && count > 0 && count <= max_count &&
       std::ranges::all_of(args.first(first_key), [](auto arg) { return arg.size() <= max_name_bytes; }) &&
       std::ranges::all_of(args.last(streams), [](auto id) { return id == ">"; });
   return is_bounded ? streams : not_cheap;
@@ -320,10 +318,24 @@ stream_read_layout locate_stream_options(arg_span args) {
        n += stream_reads::option_length(args[n])) {
     if (equals_ignore_case(args[n], "BLOCK"))
       layout.timeout = n + 1;
+    else if (equals_ignore_case(args[n], "COUNT"))
+      layout.count = n + 1;
+    else if (equals_ignore_case(args[n], "GROUP"))
+      layout.group = n + 1;
     else if (equals_ignore_case(args[n], "STREAMS"))
       layout.first_key = n + 1;
   }
   return layout;
+}
+
+std::optional<std::size_t> count_undelivered(const database& db, std::string_view key,
+                                             std::string_view group) {
+  const auto* const stored = db.find(key);
+  const auto* const stream_value = stored ? stored->value.as<stream>() : nullptr;
+  const auto* const found = stream_value ? stream_value->find_group(group) : nullptr;
+  if (!found)
+    return std::nullopt;
+  return stream_reads::ranks_after(stream_value->entries(), found->last_id, SIZE_MAX).size();
 }
 
 std::span<const command_info> stream_read_commands() {

@@ -64,8 +64,6 @@ TEST_CASE_FIXTURE(held_node, "XREADGROUP submits a write only when its group has
   apply_remote("XGROUP CREATECONSUMER x g c");
   block(first, "XREADGROUP GROUP g c BLOCK 100 STREAMS x >");
   apply_remote("XADD x 1-1 f v");
-  CHECK(in_flight() == "1: probe XREADGROUP GROUP g c BLOCK 100 STREAMS x >");
-  step();
   CHECK(in_flight() == "1: retry XREADGROUP GROUP g c BLOCK 100 STREAMS x >");
   step();
   CHECK(read(first) == R"([["x" [["1-1" ["f" "v"]]]]])");
@@ -123,6 +121,84 @@ TEST_CASE_FIXTURE(three_blocked_clients, "one client retries per element, in FIF
   CHECK(read(second) == element_b);
   CHECK(connection(third).requests().is_blocked());
   CHECK(in_flight() == "");
+}
+
+TEST_CASE("only as many clients retry as it takes to consume the elements") {
+  struct scenario {
+    std::string blocking, write;
+    std::ptrdiff_t retries;
+  };
+  for (const auto& next : std::vector<scenario>{
+           {"BLPOP p q 0", "RPUSH q a b c", 3},
+           {"BLMOVE q r LEFT LEFT 0", "RPUSH q a b c", 3},
+           {"BZPOPMIN q 0", "ZADD q 1 a 2 b 3 c", 3},
+           {"BLMPOP 0 2 p q LEFT", "RPUSH q a b c", 3},
+           {"BLMPOP 0 2 p q LEFT COUNT 2", "RPUSH q a b c", 2},
+           {"BZMPOP 0 1 q MIN COUNT 9223372036854775807", "ZADD q 1 a 2 b 3 c", 1},
+           {"XREADGROUP GROUP g c COUNT 1 BLOCK 0 STREAMS x >", "XADD x * f v;XADD x * f v;XADD x * f v", 3},
+           {"XREADGROUP GROUP g c COUNT 2 BLOCK 0 STREAMS x x > >", "XADD x * f v;XADD x * f v", 1},
+           {"XREADGROUP GROUP g c BLOCK 0 STREAMS x >", "XADD x * f v;XADD x * f v", 1},
+           {"XREADGROUP GROUP g c COUNT 1 BLOCK 0 STREAMS x y > >", "XADD x * f v;XADD y * f v", 1},
+           {"XREADGROUP GROUP g c BLOCK 0 STREAMS x >", "XGROUP CREATE x other $", 0}}) {
+    CAPTURE(next.blocking);
+    test::node_fixture node;
+    node.send(node.first, "XGROUP CREATE x g $ MKSTREAM;XGROUP CREATE y g $ MKSTREAM");
+    for (int n = 0; n < 10; ++n)
+      node.send(node.connect(), next.blocking);
+    node.advance(1min); // the consumer's seen time is now outdated
+    node.hold();
+    node.send(node.first, "MULTI;" + next.write + ";EXEC");
+    node.step();
+    std::ptrdiff_t requests = 0;
+    for (; !node.in_flight().empty(); ++requests)
+      node.step();
+    CHECK(requests == next.retries);
+    CHECK(std::cmp_equal(node.server().peers().totals().blocked, 10 - next.retries));
+  }
+}
+
+TEST_CASE_FIXTURE(test::node_fixture, "each group gets a new entry, and its consumers take turns") {
+  apply_remote("XGROUP CREATE x g $ MKSTREAM");
+  apply_remote("XGROUP CREATE x h $");
+  send(first, "XREADGROUP GROUP g a BLOCK 0 STREAMS x >");
+  send(second, "XREADGROUP GROUP g b BLOCK 0 STREAMS x >");
+  send(third, "XREADGROUP GROUP h a BLOCK 0 STREAMS x >");
+  apply_remote("XADD x 1-1 f v");
+  const std::string entry = R"([["x" [["1-1" ["f" "v"]]]]])";
+  CHECK(read(first) == entry);
+  CHECK(read(second) == "");
+  CHECK(read(third) == entry);
+  send(first, "XREADGROUP GROUP g a BLOCK 0 STREAMS x >");
+  apply_remote("XGROUP SETID x g 0"); // makes the entry new again
+  CHECK(read(first) == "");
+  CHECK(read(second) == entry);
+  apply_remote("XGROUP DESTROY x g");
+  CHECK(read(first).starts_with("NOGROUP"));
+}
+
+TEST_CASE_FIXTURE(held_node, "a cancelled retry passes the entry to the next consumer") {
+  apply_remote("XGROUP CREATE x g $ MKSTREAM");
+  apply_remote("XGROUP CREATECONSUMER x g c");
+  for (const auto worker : {first, second})
+    block(worker, "XREADGROUP GROUP g c BLOCK 0 STREAMS x >");
+  apply_remote("XADD x 1-1 f v");
+  send(third, "CLIENT KILL ID 1");
+  step(1);
+  CHECK(read(second) == R"([["x" [["1-1" ["f" "v"]]]]])");
+}
+
+TEST_CASE_FIXTURE(held_node, "a group that is created again during the probes causes no write") {
+  apply_remote("XGROUP CREATE x g $ MKSTREAM");
+  apply_remote("XGROUP CREATECONSUMER x g c");
+  for (const auto worker : {first, second})
+    block(worker, "XREADGROUP GROUP g c BLOCK 0 STREAMS x >");
+  apply_remote("DEL x");
+  apply_remote("XGROUP CREATE x g $ MKSTREAM");
+  step();
+  step();
+  CHECK(in_flight() == "");
+  apply_remote("XADD x 1-1 f v");
+  CHECK(in_flight() == "1: retry XREADGROUP GROUP g c BLOCK 0 STREAMS x >");
 }
 
 TEST_CASE_FIXTURE(three_blocked_clients, "a client that loses the race keeps its queue position") {
