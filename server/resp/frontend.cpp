@@ -174,6 +174,14 @@ void frontend::on_response(const store::messages_dropped& dropped) {
       subscriber->close();
 }
 
+/// Closing is the only way to tell a subscriber or a MONITOR client of a gap.
+void frontend::on_response(events_skipped) {
+  data_.tracking().invalidate_everything();
+  for (const auto& [id, listener] : data_.connections())
+    if (!listener->subscriptions().is_empty() || data_.monitors().contains(*listener))
+      listener->close();
+}
+
 /// Tells the subscribers on the Sentinel port when another node has become the primary.
 void frontend::announce_primary() {
   const topology_view view(sentinel_.settings().topology, backend_.get_cluster_status());

@@ -229,6 +229,14 @@ struct export_aborted {
   static constexpr auto fields() { return std::tuple{field{"key", &export_aborted::key}}; }
 };
 
+/// The node is replacing its state with a snapshot, so the events of the entries up to it never come. Those
+/// entries were all committed before this response.
+struct events_skipped {
+  static constexpr std::string_view type_name = "events_skipped";
+  static constexpr std::uint8_t code = 21;
+  static constexpr auto fields() { return std::tuple{}; }
+};
+
 /// What one operation means for CLIENT TRACKING and MONITOR. It precedes the operation's `store_reply`, and
 /// follows the replies to all reads that were executed before the operation.
 struct keyspace_activity {
@@ -241,10 +249,10 @@ struct keyspace_activity {
 };
 
 /// The `count_offset` of a publication refers to the next `store_reply` of the batch.
-using response =
-    std::variant<store_reply, read_barrier_ended, request_blocked, status_ready, remote_script,
-                 settings_changed, store::notification, store::publication, store::messages_dropped,
-                 export_chunk, export_aborted, users_changed, request_denied, keyspace_activity>;
+using response = std::variant<store_reply, read_barrier_ended, request_blocked, status_ready, remote_script,
+                              settings_changed, store::notification, store::publication,
+                              store::messages_dropped, export_chunk, export_aborted, users_changed,
+                              request_denied, keyspace_activity, events_skipped>;
 
 struct response_batch {
   static constexpr std::string_view type_name = "response_batch";

@@ -167,7 +167,9 @@ task run_subscribe(conversation self) {
   if (!has_data(confirmation.back()) || !cluster.running(self.node) ||
       cluster.incarnation(self.node) != incarnation)
     co_return;
-  self.context.subscribers.push_back({self.node, cluster.state(self.node).applied(), is_by_name});
+  const auto& state = cluster.state(self.node);
+  const auto since = state.loading() ? state.loading()->snapshot->last_index : state.applied();
+  self.context.subscribers.push_back({self.node, since, is_by_name});
   auto& record = self.context.subscribers.back();
   while (record.is_connected) {
     client.send_bytes({});
@@ -236,10 +238,9 @@ void check_subscribers(workload_context& context,
         continue;
       }
       const bool is_due = has_more || (client.is_connected && logged.index <= context.delivered_index);
-      if (is_due && logged.index > client.applied && !cluster.may_have_skipped(client.node, logged.index))
-        return cluster.add_violation(
-            fmt::format("subscribers get all messages in log order: a client of {} missed {}",
-                        to_string(client.node), logged.message));
+      if (is_due && logged.index > client.applied)
+        return cluster.add_violation(fmt::format("no gap on an open connection: a subscriber on {} missed {}",
+                                                 to_string(client.node), logged.message));
     }
     if (next != client.messages.end())
       return cluster.add_violation(

@@ -44,7 +44,7 @@ struct blocked_client {
 
 struct subscriber {
   replica_id node;
-  log_index applied; ///< by its node, when the subscription was confirmed
+  log_index applied; ///< or being loaded by its node, when the subscription was confirmed
   bool is_by_name;   ///< not by pattern
   std::vector<std::string> messages{};
   bool is_connected = true;
@@ -147,7 +147,8 @@ task check_wake_ups(workload_context& context);
 /// All nodes count exactly the subscribers that have survived the faults. A confirmed subscription or name is
 /// visible through any other node at once. Needs a healthy cluster without other clients.
 task check_subscriber_counts(workload_context& context);
-/// Each subscriber has received the messages in log order, without gaps or repetitions.
+/// Each subscriber has received the messages in log order, without gaps or repetitions, for as long as its
+/// connection was open.
 void check_subscribers(workload_context& context, const std::vector<server_history::logged_publication>& log);
 
 } // namespace troupe::testkit::chaos

@@ -239,6 +239,7 @@ void client_service::on_batch_applied(instant now) {
 }
 
 void client_service::before_snapshot_load() {
+  responses_.add_events_skipped();
   exports_.on_snapshot_load();
   lease_until_.reset();
 }
@@ -248,8 +249,6 @@ void client_service::after_snapshot_load() {
   responses_.update_settings(state_.keyspace().state().settings);
   publish_users();
   blocked_.signal_all_keys_ready();
-  if (settings_.wants_modified_keys)
-    responses_.add_all_keys_modified();
   auto& outbox = writes_.outbox();
   const auto* const member = state_.cluster().find_by_session(context_.setup.session);
   // The snapshot contains these writes, but not their replies.

@@ -79,6 +79,12 @@ void log_applier::act_as_leader(const applied_entry& applied) {
 void log_applier::begin_load(const install_snapshot& message) {
   backlog_.clear();
   owed_credits_ += message.returns_credit ? 1 : 0;
+  if (message.is_from_leader)
+    context_.host.log(
+        log_level::info,
+        fmt::format("skipping from index {} to the leader's snapshot at index {}; disconnecting "
+                    "any subscribers, because they would miss messages",
+                    state_.applied().value, message.snapshot->last_index.value));
   clients_.before_snapshot_load();
   state_.begin_load(message);
 }

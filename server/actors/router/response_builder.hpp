@@ -26,8 +26,7 @@ class response_builder {
   void add_result(cluster::request_key key, store::result result, reply_kind kind = reply_kind::read);
   /// Adds the notifications and publications of an operation that gets no reply here.
   void add_events(std::vector<store::event>& events) { add_events(events, {}, false); }
-  /// Makes the clients that use CLIENT TRACKING drop their caches.
-  void add_all_keys_modified() { add(redis::keyspace_activity{{}, {store::all_keys_modified{}}}, 0); }
+  void add_events_skipped() { add(redis::events_skipped{}, 0); }
   void add_reply(cluster::request_key key, cluster::typed_reply reply) {
     add_result(key, store::result::of(std::move(reply)));
   }

@@ -42,6 +42,8 @@ class client_tracking {
   void on_activity(const std::vector<store::event>& events, connection* origin, bool tracks_reads);
   /// Tells one client to drop its whole cache.
   void invalidate_all(connection& client) { invalidate(client, {}); }
+  /// Tells all clients to drop their caches.
+  void invalidate_everything();
 
   void on_message(replica_id from, const cluster::redirected_invalidation& message);
   void on_message(const cluster::invalidation_ack& ack);
@@ -59,7 +61,6 @@ class client_tracking {
 
   void invalidate_readers(std::string_view key, const connection* writer);
   void broadcast(connection& client, const std::vector<store::event>& events, const connection* origin);
-  void invalidate_everything();
   /// @param keys  empty: all keys
   void invalidate(connection& client, arg_span keys);
   void break_redirect(connection& client);

@@ -60,6 +60,7 @@ void node_fixture::apply_remote(std::string_view command, cluster::database_inde
 void node_fixture::install_snapshot() {
   const auto reader = local.state.make_snapshot_reader();
   REQUIRE(!reader->read(replica.snapshot(), true));
+  responses_.add_events_skipped();
   local.state.load_snapshot(*reader);
   responses_.update_users(local.state.state().users);
   blocked_.signal_all_keys_ready();
