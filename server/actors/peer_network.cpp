@@ -42,7 +42,8 @@ void peer_network::on_event(cluster::from_peer& message) {
       stop_voting(host_.self, fmt::format("it acknowledged entry {} to the leader and no longer has it",
                                           loss->match.value));
   } else if (const auto* const kill = std::get_if<cluster::kill_script>(&message.message)) {
-    link_.send(message.from, cluster::message(cluster::kill_response{kill->id, script_->kill(kill->kind)}));
+    link_.send(message.from,
+               cluster::message(cluster::kill_response{kill->id, script_->kill(kill->kind, kill->origin)}));
   } else if (std::holds_alternative<cluster::to_clients>(message.message)) {
     send(actors_->clients, std::move(message));
   } else if (!must_drop(message)) {

@@ -1,8 +1,9 @@
-// How requests name their ACL user, and report a denial. See docs/decisions/0027-replicated-users.md.
+// How requests name their ACL user, and report a denial. See decisions 27 and 39.
 #pragma once
 
 #include <cstdint>
 #include <string>
+#include <variant>
 
 #include "protocol/fields.hpp"
 
@@ -24,6 +25,37 @@ struct caller {
     return std::tuple{field{"user", &caller::user}, field{"credentials", &caller::credentials}};
   }
 };
+
+/// A client has sent a command that its node translates into an operation, as CONFIG SET and TROUPE REMOVE.
+/// The store does not know these commands, so this holds all that permission rules can refer to.
+struct client_origin {
+  static constexpr std::string_view type_name = "client_origin";
+  static constexpr std::uint8_t code = 1;
+  cluster::caller caller = {};
+  std::string command = {};     ///< as in the command table: `CONFIG SET`
+  std::uint32_t categories = 0; ///< the command's `store::acl` categories
+  static constexpr auto fields() {
+    return std::tuple{field{"caller", &client_origin::caller}, field{"command", &client_origin::command},
+                      field{"categories", &client_origin::categories}};
+  }
+};
+
+/// A node acts for itself, and needs no permission.
+struct node_origin {
+  static constexpr std::string_view type_name = "node_origin";
+  static constexpr std::uint8_t code = 2;
+  static constexpr auto fields() { return std::tuple{}; }
+};
+
+/// The default value names no command, and is refused.
+using operation_origin = std::variant<client_origin, node_origin>;
+
+/// Marks an operation that clients can also cause as the node's own.
+template <class Operation>
+Operation by_node(Operation op) {
+  op.origin = node_origin{};
+  return op;
+}
 
 /// If several selectors deny a command, the highest reason is reported.
 enum class denial_reason : std::uint8_t { command, key, channel, auth };

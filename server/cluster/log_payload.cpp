@@ -103,6 +103,17 @@ std::optional<payload_header> decode_header(const command& bytes) {
   return in.failed() ? std::nullopt : std::optional(std::move(header));
 }
 
+const operation_origin* origin_of(const operation& op) {
+  return std::visit(
+      [](const auto& alternative) -> const operation_origin* {
+        if constexpr (requires { alternative.origin; })
+          return &alternative.origin;
+        else
+          return nullptr;
+      },
+      op);
+}
+
 std::size_t size_of(const operation& op) { return encoded_size(op); }
 std::size_t size_of(const script_effect& effect) { return encoded_size(effect); }
 

@@ -99,9 +99,11 @@ struct watch_keys {
   troupe::command keys;
   /// False: a read, in which an absent key has version 0. True: a write that gives absent keys a version.
   bool assigns_versions = false;
+  operation_origin origin = {};
   static constexpr auto fields() {
     return std::tuple{field{"keys", &watch_keys::keys},
-                      field{"assigns_versions", &watch_keys::assigns_versions}};
+                      field{"assigns_versions", &watch_keys::assigns_versions},
+                      field{"origin", &watch_keys::origin}};
   }
 };
 
@@ -109,7 +111,8 @@ struct watch_keys {
 struct get_settings {
   static constexpr std::string_view type_name = "get_settings";
   static constexpr std::uint8_t code = 4;
-  static constexpr auto fields() { return std::tuple{}; }
+  operation_origin origin = {};
+  static constexpr auto fields() { return std::tuple{field{"origin", &get_settings::origin}}; }
 };
 
 /// Changes all of these settings from the next entry on, or none if one is invalid.
@@ -118,9 +121,11 @@ struct change_settings {
   static constexpr std::uint8_t code = 5;
   std::vector<setting> settings;
   bool only_if_unset = false; ///< for startup options: skips the settings that have ever been set
+  operation_origin origin = {};
   static constexpr auto fields() {
     return std::tuple{field{"settings", &change_settings::settings},
-                      field{"only_if_unset", &change_settings::only_if_unset}};
+                      field{"only_if_unset", &change_settings::only_if_unset},
+                      field{"origin", &change_settings::origin}};
   }
 };
 
@@ -188,7 +193,10 @@ struct remove_member {
   static constexpr std::string_view type_name = "remove_member";
   static constexpr std::uint8_t code = 20;
   std::string name;
-  static constexpr auto fields() { return std::tuple{field{"name", &remove_member::name}}; }
+  operation_origin origin = {};
+  static constexpr auto fields() {
+    return std::tuple{field{"name", &remove_member::name}, field{"origin", &remove_member::origin}};
+  }
 };
 
 /// Asks the leader to transfer leadership to the named member.
@@ -196,7 +204,10 @@ struct request_transfer {
   static constexpr std::string_view type_name = "request_transfer";
   static constexpr std::uint8_t code = 21;
   std::string name;
-  static constexpr auto fields() { return std::tuple{field{"name", &request_transfer::name}}; }
+  operation_origin origin = {};
+  static constexpr auto fields() {
+    return std::tuple{field{"name", &request_transfer::name}, field{"origin", &request_transfer::origin}};
+  }
 };
 
 /// Sets Unix time to log time plus `offset_ms`.
@@ -212,8 +223,10 @@ struct request_checksum {
   static constexpr std::string_view type_name = "request_checksum";
   static constexpr std::uint8_t code = 23;
   bool takes_snapshot = true; ///< false for the periodic comparison, which writes nothing to disk
+  operation_origin origin = {};
   static constexpr auto fields() {
-    return std::tuple{field{"takes_snapshot", &request_checksum::takes_snapshot}};
+    return std::tuple{field{"takes_snapshot", &request_checksum::takes_snapshot},
+                      field{"origin", &request_checksum::origin}};
   }
 };
 
@@ -245,6 +258,20 @@ using operation =
 /// Whether the operation applies to the cluster metadata instead of the keyspace.
 template <class Operation>
 inline constexpr bool is_administrative = Operation::code >= open_session::code;
+
+template <class T, class... Candidates>
+concept one_of_types = (std::is_same_v<T, Candidates> || ...);
+
+/// The operations that no command submits. Every other one has a `caller` or an `origin`, or else
+/// `store::authorize` does not compile. The two reads tell a client nothing, and the leader creates
+/// `script_effects` for a caller that it has authorized at the same position of the log.
+template <class Operation>
+concept internal_operation =
+    one_of_types<Operation, read_barrier, check_no_writes, script_effects, open_session, add_member,
+                 replace_member, update_address, set_clock_offset, found_cluster>;
+
+/// Null unless the operation has an `origin`.
+const operation_origin* origin_of(const operation& op);
 
 /// The position of a write in its session. Writes apply once and in sequence order, however often they are
 /// retransmitted (thesis 6.3).

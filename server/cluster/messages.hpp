@@ -101,8 +101,10 @@ struct kill_script {
   static constexpr std::uint8_t code = 8;
   std::uint64_t id = 0;
   script_kind kind = script_kind::script;
+  client_origin origin = {};
   static constexpr auto fields() {
-    return std::tuple{field{"id", &kill_script::id}, field{"kind", &kill_script::kind}};
+    return std::tuple{field{"id", &kill_script::id}, field{"kind", &kill_script::kind},
+                      field{"origin", &kill_script::origin}};
   }
 };
 
@@ -110,11 +112,13 @@ enum class kill_result : std::uint8_t {
   killed,
   not_busy,
   other_kind, ///< a function is running instead of a script, or the reverse
+  denied,     ///< by the users that the script runs under
 };
 
 constexpr std::string_view to_string(kill_result result) {
   return result == kill_result::killed     ? "killed"
          : result == kill_result::not_busy ? "not_busy"
+         : result == kill_result::denied   ? "denied"
                                            : "other_kind";
 }
 

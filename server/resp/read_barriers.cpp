@@ -35,16 +35,23 @@ void read_barriers::update_time(std::chrono::microseconds now) {
 
 // ---- barrier_waiters
 
+bool barrier_waiters::may_still_pass(barrier_id barrier) const {
+  return !server_.node().barriers().has_ended(barrier) && !server_.node().loading() && !server_.busy_script();
+}
+
 bool barrier_waiters::is_worth_waiting_for(barrier_id barrier) const {
-  const auto& barriers = server_.node().barriers();
-  return barriers.has_quorum() && !barriers.has_passed(barrier) && !server_.node().loading() &&
-         !server_.busy_script();
+  return server_.node().barriers().has_quorum() && may_still_pass(barrier);
 }
 
 void barrier_waiters::release() {
-  for (; !for_users_.empty() && !is_worth_waiting_for(for_users_.front().barrier); for_users_.pop_front())
-    if (const auto* const client = server_.find_connection(for_users_.front().client))
+  const auto resume = [this](const waiter& first) {
+    if (const auto* const client = server_.find_connection(first.client))
       server_.resume_later(*client);
+  };
+  for (; !for_users_.empty() && !is_worth_waiting_for(for_users_.front().barrier); for_users_.pop_front())
+    resume(for_users_.front());
+  for (; !for_outcome_.empty() && !may_still_pass(for_outcome_.front().barrier); for_outcome_.pop_front())
+    resume(for_outcome_.front());
   const auto is_over = [this](const waiter& first) {
     return server_.node().barriers().has_ended(first.barrier) ||
            ticks_ - first.since_tick >= peer_clients::response_timeout_ticks;

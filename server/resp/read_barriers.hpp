@@ -71,6 +71,11 @@ class barrier_waiters {
   bool is_worth_waiting_for(barrier_id barrier) const;
   /// Resumes the client when the barrier is no longer worth waiting for.
   void add_for_users(client_id client, barrier_id barrier) { for_users_.push_back({client, barrier}); }
+  /// Like `is_worth_waiting_for`, for a command that fails without the barrier. As a data command does, it
+  /// waits for a quorum until the router gives up.
+  bool may_still_pass(barrier_id barrier) const;
+  /// Resumes the client when `may_still_pass` no longer holds.
+  void add_for_outcome(client_id client, barrier_id barrier) { for_outcome_.push_back({client, barrier}); }
   /// Calls `dispatcher::on_read_barrier` when the barrier has ended, or when a peer that has been silent for
   /// as long would count as unresponsive.
   void add_for_messages(client_id client, barrier_id barrier) {
@@ -91,6 +96,7 @@ class barrier_waiters {
 
   server_state& server_;
   std::deque<waiter> for_users_;
+  std::deque<waiter> for_outcome_;
   std::deque<waiter> for_messages_;
   std::int64_t ticks_ = 0;
 };

@@ -62,6 +62,7 @@ struct kill_request {
   static constexpr std::uint8_t code = 6;
   cluster::request_key key;
   cluster::script_kind kind = cluster::script_kind::script;
+  cluster::client_origin origin = {};
   static constexpr auto fields() {
     return std::tuple{field{"key", &kill_request::key}, field{"kind", &kill_request::kind}};
   }

@@ -3,6 +3,7 @@
 // actors, so that they can report the script and kill it. See docs/decisions/0021-script-effects.md.
 
 #include "server/cluster/messages.hpp"
+#include "server/store/acl/authorization.hpp"
 
 #include <atomic>
 #include <mutex>
@@ -20,6 +21,9 @@ class running_script {
     cluster::script_kind kind;
     troupe::command command;
     instant started_at;
+    /// No read barrier can pass while the script runs, and no later entry is applied, so these decide who may
+    /// kill it.
+    store::user_table_ptr users;
   };
 
   // ---- for the router
@@ -47,11 +51,13 @@ class running_script {
     const std::lock_guard lock(mutex_);
     return script_;
   }
-  /// Asks the router to abort the script, if it is of this kind.
-  cluster::kill_result kill(cluster::script_kind kind) {
+  /// Asks the router to abort the script, if it is of this kind and the client is permitted to.
+  cluster::kill_result kill(cluster::script_kind kind, const cluster::client_origin& origin) {
     const std::lock_guard lock(mutex_);
     if (!script_)
       return cluster::kill_result::not_busy;
+    if (!store::is_permitted(*script_->users, origin))
+      return cluster::kill_result::denied;
     if (script_->kind != kind)
       return cluster::kill_result::other_kind;
     is_killed_ = true;

@@ -13,6 +13,7 @@ troupe_library(troupe_server_sim INSTALL PRECOMPILE caf
     read_operation.cpp
     redis_client.cpp
     resp.cpp
+    revocation_workload.cpp
     script_workloads.cpp
     server_cluster.cpp
     server_driver.cpp

@@ -156,6 +156,7 @@ class request_source {
     add({oversized}, rng_.bernoulli(0.2) ? 1 : 0);
     add({publish, publish, subscribe}, random_weight());
     add({permissions}, random_weight());
+    add({revocation}, rng_.below(3));
     add({scripts, scripts}, 1 + random_weight());
     add({cache, cache}, random_weight());
     if (may_flush_all_) // the remaining workloads rely on their keys

@@ -30,6 +30,7 @@ enum class workload_kind {
   slow_reader,
   oversized,
   permissions,
+  revocation,
   disconnect,
 };
 

@@ -51,6 +51,8 @@ task start_workload(conversation self) {
     return run_oversized(std::move(self));
   case workload_kind::permissions:
     return run_permissions(std::move(self));
+  case workload_kind::revocation:
+    return run_revocation(std::move(self));
   case workload_kind::disconnect:
     break;
   }
@@ -129,6 +131,7 @@ class server_driver final : public cluster_driver {
     check_locks(context_);
     check_transactions(context_);
     check_aborted_scripts(context_, replayed.publications);
+    check_revocations(context_, replayed.publications);
     if (replayed.violations.empty()) // otherwise the replay may have stopped early
       check_subscribers(context_, replayed.publications);
     result.violations = std::move(replayed.violations);

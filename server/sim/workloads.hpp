@@ -115,6 +115,10 @@ void check_locks(workload_context& context);
 
 /// Grants, revokes and deletes through some nodes. Each acknowledged change is enforced through the others.
 task run_permissions(conversation self);
+/// Revokes a user, and then sends administrative and data commands as that user to every node. All must fail.
+task run_revocation(conversation self);
+/// Finds the effects of such commands whose replies were lost.
+void check_revocations(workload_context& context, const std::vector<server_history::logged_publication>& log);
 
 // ---- client-side caching
 

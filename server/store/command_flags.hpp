@@ -50,6 +50,9 @@ enum class command_flag : std::uint64_t {
   barrier = 1ULL << 30,          ///< runs only after the client's earlier commands have completed
   allow_subscriber = 1ULL << 31, ///< allowed in RESP2 subscriber mode
   needs_status = 1ULL << 33,     ///< reads the node's status, which is fetched before the command runs
+  /// Acts on other nodes or reveals data, but not through an operation of the store. It waits for a read
+  /// barrier, so that its caller is checked against the current users, and is refused if that fails.
+  beyond_node = 1ULL << 34,
 
   // Troupe's flags for how a connection treats a command.
   runs_transaction = 1ULL << 40, ///< EXEC
@@ -57,7 +60,7 @@ enum class command_flag : std::uint64_t {
   paused_as_write = 1ULL << 42,  ///< CLIENT PAUSE WRITE delays it, as in Redis, although it changes nothing
   paused_as_read = 1ULL << 43,   ///< CLIENT PAUSE WRITE lets it run, as in Redis, although it is replicated
   kills_script = 1ULL << 44,     ///< must overtake the client's earlier commands, which may be the script
-  uses_users = 1ULL << 45,       ///< reads or changes the users; see also `uses_users_with`
+  uses_users = 1ULL << 45,       ///< checks a password; see also `uses_users_with`
   takes_acl_rules = 1ULL << 46,  ///< the connection checks its rules, and hashes their passwords
   keeps_caching = 1ULL << 47,    ///< does not use up a preceding CLIENT CACHING
   sets_caching = 1ULL << 48,     ///< CLIENT CACHING

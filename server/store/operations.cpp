@@ -53,14 +53,14 @@ std::string transaction_oom_error() {
   return fmt::format("EXECABORT Transaction discarded because of: {}", oom_error);
 }
 
-/// Returns the outcome of a command that would run Lua, if the caller may not run it.
-std::optional<cluster::script_effects> deny_script(keyspace_state& state, cluster::caller caller,
-                                                   arg_span args, cluster::denial_context context) {
+/// Returns the outcome of a command that would run Lua, if `check` throws.
+/// @param check  gets the steps for matching patterns. Applying the entry does not repeat the check, so these
+///   are not the replicated ones.
+template <class Check>
+std::optional<cluster::script_effects> deny_script(keyspace_state& state, const Check& check) {
   state.denials.clear();
   try {
-    authenticate(state, caller);
-    // Applying the entry does not repeat this check, so it must not use up replicated steps.
-    authorize(state, args, context, state.local.acl_steps_left);
+    check(state.local.acl_steps_left);
     return std::nullopt;
   } catch (const command_error& error) {
     auto outcome = script_error(error.message);
@@ -69,12 +69,10 @@ std::optional<cluster::script_effects> deny_script(keyspace_state& state, cluste
   }
 }
 
-/// Looks the user up again, because an earlier command of the transaction may have changed it. Replies with
-/// the error if it returns false.
-bool authorize_queued(keyspace_state& state, cluster::user_id user, arg_span args, reply& out) {
+/// Replies with the error if it returns false.
+bool admit_queued(keyspace_state& state, cluster::user_id user, arg_span args, reply& out) {
   try {
-    authenticate(state, {user});
-    authorize(state, args, cluster::denial_context::multi, state.replicated.acl_steps_left);
+    authorize_queued(state, user, args, state.replicated.acl_steps_left);
     return true;
   } catch (const command_error& error) {
     const auto begin = out.begin_command();
@@ -89,7 +87,7 @@ void execute_queued(keyspace_state& state, const cluster::run_transaction& op, s
   const auto& queued = op.commands[position];
   if (queued.evaluated) {
     apply_effects(state, *queued.evaluated, out, position);
-  } else if (!authorize_queued(state, op.caller.user, queued.command.args(), out)) {
+  } else if (!admit_queued(state, op.caller.user, queued.command.args(), out)) {
     return;
   } else if (!is_read_command(queued.command)) {
     execute(state, queued.database, queued.command.args(), true, state.replicated, out);
@@ -121,9 +119,6 @@ void check_trial(keyspace_state& state, const reply& out) {
 
 /// Replaces each script with its effects. The other commands stay, and run again when the entry is applied.
 cluster::operation evaluate_transaction(keyspace_state& state, cluster::run_transaction op, reply& out) {
-  if (auto denied =
-          deny_script(state, op.caller, {}, cluster::denial_context::multi)) // checks only the login
-    return std::move(*denied);
   if (is_transaction_denied(state, op))
     return script_error(transaction_oom_error());
   std::size_t plain_bytes = 0;
@@ -135,8 +130,9 @@ cluster::operation evaluate_transaction(keyspace_state& state, cluster::run_tran
   script_request scripts(state, op.report, plain_bytes);
   for (std::size_t position = 0; position < op.commands.size(); ++position) {
     if (auto& queued = op.commands[position]; runs_lua(queued.command)) {
-      queued.evaluated =
-          deny_script(state, {op.caller.user}, queued.command.args(), cluster::denial_context::multi);
+      queued.evaluated = deny_script(state, [&](std::uint64_t& steps) {
+        authorize_queued(state, op.caller.user, queued.command.args(), steps);
+      });
       if (!queued.evaluated)
         queued.evaluated = scripts.evaluate(queued.database, queued.command.args());
       queued.command = {queued.command[0]};
@@ -158,8 +154,6 @@ cluster::operation evaluate_transaction(keyspace_state& state, cluster::run_tran
 cluster::script_effects evaluate_script(keyspace_state& state, cluster::database_index database,
                                         const cluster::run_command& op) {
   const auto args = op.command.args();
-  if (auto denied = deny_script(state, op.caller, args, cluster::denial_context::toplevel))
-    return std::move(*denied);
   // Scripts check their own flags, after their arguments.
   if (!find_command(args)->has(command_flag::calls_script) && is_denied_for_memory(state, args))
     return script_error(oom_error);
@@ -198,10 +192,13 @@ struct operation_executor {
   reply& out;
   bool may_write = mode != execution::read;
 
+  void run(const cluster::operation& op) const {
+    authorize(state, op, state.replicated.acl_steps_left);
+    std::visit(*this, op);
+  }
+
   void operator()(const cluster::run_command& op) const {
     const auto args = op.command.args();
-    authenticate(state, op.caller);
-    authorize(state, args, cluster::denial_context::toplevel, state.replicated.acl_steps_left);
     if (op.phase != blocking_phase::non_blocking)
       if (const auto* const info = find_command(args); info && !info->blocks_on.empty())
         state.blocking.phase = op.phase;
@@ -220,7 +217,6 @@ struct operation_executor {
 
   void operator()(const cluster::run_transaction& op) const {
     require_write();
-    authenticate(state, op.caller);
     // The leader has checked a transaction that it has evaluated.
     const bool is_evaluated =
         std::ranges::any_of(op.commands, [](const auto& queued) { return queued.evaluated.has_value(); });
@@ -352,29 +348,36 @@ blocking_state end_request(keyspace_state& state) {
   return std::exchange(state.blocking, {});
 }
 
+bool has_scripts(const cluster::operation& op) {
+  if (const auto* const single = std::get_if<cluster::run_command>(&op))
+    return runs_lua(single->command);
+  const auto* const transaction = std::get_if<cluster::run_transaction>(&op);
+  return transaction && std::ranges::any_of(transaction->commands, runs_lua,
+                                            &cluster::run_transaction::queued_command::command);
+}
+
 /// Executes a write, and replaces its scripts with their effects.
 void try_write(keyspace_state& state, cluster::database_index database, cluster::operation& op, reply& out) {
-  const auto* const single = std::get_if<cluster::run_command>(&op);
-  auto* const transaction = std::get_if<cluster::run_transaction>(&op);
-  if (single && runs_lua(single->command)) {
-    auto script = evaluate_script(state, database, *single);
-    append_script_reply(script, out);
-    op = std::move(script);
-  } else if (transaction && std::ranges::any_of(transaction->commands, [](const auto& queued) {
-               return runs_lua(queued.command);
-             })) {
-    auto settings = changed_settings(state, transaction->settings);
-    op = evaluate_transaction(state, std::move(*transaction), out);
-    if (const auto* const evaluated = std::get_if<cluster::run_transaction>(&op); // it was not aborted
-        evaluated && may_change_settings(state, evaluated->caller.user))
-      state.use_settings(std::move(settings));
-  } else {
+  if (!has_scripts(op)) {
     try {
-      std::visit(operation_executor{state, database, execution::trial, out}, op);
+      operation_executor{state, database, execution::trial, out}.run(op);
     } catch (const command_error& error) {
       if (error.is_over_limit) // any other error recurs when the entry is applied
         throw;
     }
+  } else if (auto denied = deny_script(state, [&](std::uint64_t& steps) { authorize(state, op, steps); })) {
+    op = std::move(*denied);
+  } else if (const auto* const single = std::get_if<cluster::run_command>(&op)) {
+    auto script = evaluate_script(state, database, *single);
+    append_script_reply(script, out);
+    op = std::move(script);
+  } else {
+    auto& transaction = std::get<cluster::run_transaction>(op);
+    auto settings = changed_settings(state, transaction.settings);
+    op = evaluate_transaction(state, std::move(transaction), out);
+    if (const auto* const evaluated = std::get_if<cluster::run_transaction>(&op); // it was not aborted
+        evaluated && may_change_settings(state, evaluated->caller.user))
+      state.use_settings(std::move(settings));
   }
 }
 
@@ -435,7 +438,7 @@ blocking_state execute_operation(keyspace_state& state, cluster::database_index 
   else
     start_read_limits(state, out);
   try {
-    std::visit(operation_executor{state, database, may_write ? execution::apply : execution::read, out}, op);
+    operation_executor{state, database, may_write ? execution::apply : execution::read, out}.run(op);
   } catch (const command_error& error) {
     out.error(error.message);
   }

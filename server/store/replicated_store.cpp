@@ -1,5 +1,6 @@
 #include "server/store/replicated_store.hpp"
 
+#include "server/store/acl/authorization.hpp"
 #include "server/store/operations.hpp"
 #include "server/store/script_effects.hpp"
 #include "server/store/snapshot_loader.hpp"
@@ -54,7 +55,10 @@ applied_entry replicated_store::apply(const raft::entry& entry,
     return {.is_skipped = std::holds_alternative<client_request>(entry.payload),
             .result = {.events = keyspace_.advance_time(entry.time, options)}};
   const auto old_version = cluster_.version();
-  auto admin = cluster_.apply(*payload);
+  // The keyspace authorizes its own operations, and also replies to the administrative ones that are denied.
+  const auto* const origin = cluster::origin_of(payload->operation);
+  const bool is_denied = origin != nullptr && !is_permitted(*keyspace_.state().users, *origin);
+  auto admin = is_denied ? std::nullopt : cluster_.apply(*payload);
   if (!admin)
     return {.result = keyspace_.apply({entry.index, entry.term, entry.time}, payload->database,
                                       payload->operation, options)};

@@ -94,6 +94,7 @@ troupe_test(test_server_sim PRECOMPILE caf
     sim/payload_test.cpp
     sim/peer_clients_test.cpp
     sim/rdb_export_test.cpp
+    sim/revocation_test.cpp
     sim/scripts_test.cpp
     sim/servers_test.cpp
     sim/single_server_test.cpp

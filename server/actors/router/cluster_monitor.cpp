@@ -306,7 +306,7 @@ void cluster_monitor::request_checksum_if_due() {
       state.cluster().members().size() < 2 || state.applied() == index)
     return;
   checksum_at_ = context_.now();
-  output.push(own_write{cluster::request_checksum{.takes_snapshot = false}});
+  output.push(own_write{cluster::by_node(cluster::request_checksum{.takes_snapshot = false})});
 }
 
 /// Stops this node if a majority agrees on another checksum. The delay lets the peers learn of it.

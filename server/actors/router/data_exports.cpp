@@ -88,8 +88,7 @@ std::optional<cluster::pending_request> data_exports::add(const redis::export_re
     return std::nullopt;
   }
   exports_.emplace(request.key, transfer{request});
-  return cluster::pending_request{cluster::requesters::data_export{request.key}, 0,
-                                  cluster::watch_keys{}}; // a read of no keys
+  return cluster::pending_request{cluster::requesters::data_export{request.key}, 0, cluster::read_barrier{}};
 }
 
 void data_exports::on_read(cluster::request_key key, store::result result) {

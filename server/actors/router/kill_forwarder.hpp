@@ -22,7 +22,8 @@ class kill_forwarder {
       return responses_.add_reply(request.key,
                                   redis::kill_reply(request.kind, cluster::kill_result::not_busy));
     pending_.emplace(++last_id_, pending_kill{request, context_.now() + context_.request_timeout()});
-    output.push(to_router{context_.soft_state.leader, cluster::kill_script{last_id_, request.kind}});
+    output.push(
+        to_router{context_.soft_state.leader, cluster::kill_script{last_id_, request.kind, request.origin}});
   }
 
   void on_response(const cluster::kill_response& response) {

@@ -54,8 +54,8 @@ store::script_host::progress script_watchdog::poll_simulated(store::lua::arg_spa
 void script_watchdog::yield(store::lua::arg_span command) {
   context_.setup.script->set_heartbeat(++heartbeats_);
   if (std::exchange(current_.published, command.data()) != command.data())
-    context_.setup.script->publish(
-        {store::kind_of_script(command), troupe::command(command), current_.started_at});
+    context_.setup.script->publish({store::kind_of_script(command), troupe::command(command),
+                                    current_.started_at, context_.state.keyspace().state().users});
   if (const auto now = context_.now(); now >= current_.next_notice_at) {
     current_.next_notice_at = now + cluster::leader_busy::interval;
     notify_followers(cluster::leader_busy{store::kind_of_script(command), now - current_.started_at});

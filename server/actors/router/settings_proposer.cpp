@@ -12,7 +12,7 @@ void settings_proposer::propose_initial_settings() {
   if (are_settled_)
     return;
   if (!std::ranges::all_of(wanted, [&](const auto& setting) { return values.contains(setting.name); }))
-    return output.push(own_write{cluster::change_settings{wanted, true}});
+    return output.push(own_write{cluster::by_node(cluster::change_settings{wanted, true})});
   // Until its session is open, this node may be replaying older values.
   are_settled_ = context_.has_session();
   for (const auto& [name, value] : wanted)
@@ -24,8 +24,8 @@ void settings_proposer::propose_initial_settings() {
 
 void settings_proposer::propose_node_memory() {
   if (const auto bytes = monitor_.node_memory_update())
-    output.push(own_write{
-        cluster::change_settings{{{std::string(store::node_memory_setting), std::to_string(*bytes)}}}});
+    output.push(own_write{cluster::by_node(
+        cluster::change_settings{{{std::string(store::node_memory_setting), std::to_string(*bytes)}}})});
 }
 
 } // namespace troupe::actors

@@ -30,7 +30,8 @@ void snapshot_scheduler::begin_if_due() {
     if (!context_.has_leader())
       entry_requested_after_.reset(); // the request may time out
     else if (std::exchange(entry_requested_after_, state_.applied()) != state_.applied())
-      output.push(own_write{cluster::change_settings{}}); // Raft cannot compact the log twice at one index
+      output.push(own_write{
+          cluster::by_node(cluster::change_settings{})}); // Raft cannot compact the log twice at one index
     return;
   }
   // A leader then keeps up to a segment for its followers.

@@ -197,7 +197,7 @@ using enum store::command_flag;
 using store::no_keys;
 
 constexpr auto acl_flags = noscript | loading | stale;
-constexpr auto acl_admin_flags = acl_flags | admin | uses_users;
+constexpr auto acl_admin_flags = acl_flags | admin;
 
 constexpr store::command_info table[] = {
     {"ACL CAT", -2, cat, acl_flags, no_keys, "server", "[category]",

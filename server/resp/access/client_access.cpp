@@ -13,7 +13,7 @@ namespace {
 
 constexpr std::string_view stale_users_note = " (the users of this node may be outdated)";
 
-bool reads_or_changes_users(const store::command_info& info, arg_span args) {
+bool checks_password(const store::command_info& info, arg_span args) {
   const auto is_keyword = [&](std::string_view arg) { return equals_ignore_case(arg, info.users_keyword); };
   return info.has(store::command_flag::uses_users) ||
          (!info.users_keyword.empty() && std::ranges::any_of(args, is_keyword));
@@ -31,35 +31,55 @@ std::optional<cluster::access_denied> client_access::find_denial(const store::co
   return login_.user().is_unrestricted() ? std::nullopt : check_permission(login_.user(), info, args);
 }
 
-bool client_access::needs_current_users(const store::command_info& info, arg_span args) const {
+bool client_access::involves(const command_attempt& attempt, store::command_flag any_of) const {
+  return attempt.has(any_of) ||
+         (attempt.has(store::command_flag::runs_transaction) && client_.transaction().has(any_of));
+}
+
+/// A subscriber on the Sentinel port receives only this node's announcements, and needs them during
+/// elections.
+bool client_access::acts_beyond_node(const command_attempt& attempt) const {
+  return involves(attempt, store::command_flag::beyond_node) &&
+         !(server_.settings().service == service::sentinel && attempt.has(store::command_flag::pubsub));
+}
+
+bool client_access::needs_current_users(const command_attempt& attempt) const {
+  using enum store::command_flag;
   const auto& users = server_.node().users();
-  if (!login_.is_authenticated() && !info.has(store::command_flag::no_auth))
+  if (!login_.is_authenticated() && !attempt.has(no_auth))
     return true;
-  if (!is_local(info) && !info.has(store::command_flag::admin)) // the store would reject an outdated login
+  // The store checks these. Waiting only spares a valid client the rejection of an outdated login.
+  if (!is_local(attempt.info()) && !attempt.has(admin))
     return server_.node().is_starting() && users.replicated() && !users.table()->is_initial();
-  return server_.node().is_starting() || reads_or_changes_users(info, args) ||
-         (info.has(store::command_flag::admin) && !users.table()->is_initial());
+  // Sentinel's discovery commands count as administration, but must not wait for an election.
+  return server_.node().is_starting() || checks_password(attempt.info(), attempt.args) ||
+         acts_beyond_node(attempt) ||
+         (server_.settings().service == service::data && involves(attempt, admin));
 }
 
 /// The client's earlier commands complete first, because they may change the users.
-bool client_access::waits_for_users() {
-  if (barrier_ == 0 && !client_.output().replies().is_empty() && !server_.busy_script())
+bool client_access::waits_for_users(const command_attempt& attempt) {
+  if (!client_.output().replies().is_empty() && !server_.busy_script())
     return true;
   if (barrier_ == 0)
     barrier_ = server_.node().barriers().request();
-  if (!server_.barrier_waiters().is_worth_waiting_for(barrier_))
+  auto& waiters = server_.barrier_waiters();
+  if (acts_beyond_node(attempt) && waiters.may_still_pass(barrier_))
+    waiters.add_for_outcome(client_.id(), barrier_);
+  else if (waiters.is_worth_waiting_for(barrier_))
+    waiters.add_for_users(client_.id(), barrier_);
+  else
     return false;
-  server_.barrier_waiters().add_for_users(client_.id(), barrier_);
   return true;
 }
 
 bool client_access::has_stale_users() const { return !server_.node().barriers().has_passed(barrier_); }
 
-bool client_access::is_unverified_administration() const {
-  const auto& info = client_.usage().last_command->info();
-  return has_stale_users() && is_local(info) && info.has(store::command_flag::admin) &&
-         (!server_.node().users().table()->is_initial() ||
-          reads_or_changes_users(info, client_.dispatcher().args()));
+bool client_access::may_act_beyond_node() const { return barrier_ != 0 && !has_stale_users(); }
+
+std::string_view client_access::outdated_users_error() const {
+  return server_.node().loading() ? "LOADING Redis is loading the dataset in memory"
+                                  : "CLUSTERDOWN No quorum is reachable. This command has had no effect.";
 }
 
 bool client_access::may_send_large_commands() const {
@@ -69,7 +89,7 @@ bool client_access::may_send_large_commands() const {
 verdict client_access::check(command_attempt& attempt) {
   const auto& info = attempt.info();
   auto denial = login_.is_authenticated() ? find_denial(info, attempt.args) : std::nullopt;
-  if ((denial || needs_current_users(info, attempt.args)) && waits_for_users())
+  if ((denial || needs_current_users(attempt)) && waits_for_users(attempt))
     return attempt.wait_for(wait_reason::retry);
   if (!login_.is_authenticated() && !info.has(store::command_flag::no_auth))
     return attempt.reject(unauthenticated_error());
@@ -84,6 +104,18 @@ verdict client_access::check(command_attempt& attempt) {
   if (is_local(info) && login_.is_provisional()) // the reply to a store command confirms it too
     server_.node().barriers().request();
   return verdict::run;
+}
+
+verdict client_access::require_current_users(command_attempt& attempt) {
+  if (!acts_beyond_node(attempt))
+    return verdict::run;
+  if (may_act_beyond_node()) {
+    attempt.progress.has_read_barrier |= !has_new_input_; // a subscription needs no second one
+    return verdict::run;
+  }
+  if (attempt.has(store::command_flag::pubsub)) // many libraries subscribe again only on a new connection
+    client_.close_after_reply();
+  return attempt.reject_or_abort(outdated_users_error());
 }
 
 std::string_view client_access::unauthenticated_error() const {

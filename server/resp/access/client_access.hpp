@@ -1,9 +1,11 @@
 #pragma once
-// All access checks of one connection. See docs/decisions/0027-replicated-users.md.
+// All access checks of one connection. See decisions 27 and 39.
 
 #include "server/resp/access/login.hpp"
 #include "server/resp/connection/gates.hpp"
 #include "server/resp/connection/reply_queue.hpp"
+
+#include <utility>
 
 namespace troupe::redis {
 
@@ -17,10 +19,17 @@ class client_access {
 
   /// A client that may turn out to need no password must not hit the limits for unauthenticated ones.
   bool may_send_large_commands() const;
+  /// New commands have arrived, which an earlier read barrier does not cover.
+  void on_input() { has_new_input_ = true; }
   /// Call before the first attempt of each command.
-  void begin_command() { barrier_ = 0; }
+  void begin_command() {
+    if (std::exchange(has_new_input_, false))
+      barrier_ = 0;
+  }
   /// The gate: checks the login and its permissions, against current users where that is needed.
   verdict check(command_attempt& attempt);
+  /// The gate that refuses a command with the flag `beyond_node`, unless `check` has had current users.
+  verdict require_current_users(command_attempt& attempt);
 
   // ---- for commands
 
@@ -31,8 +40,11 @@ class client_access {
   std::string authorize_queued(const store::command_info& info, arg_span args);
   /// See `login::reset`.
   void reset_login();
-  /// Whether a local command must not submit its operation, which the store would not check again.
-  bool is_unverified_administration() const;
+  /// Whether the current command has been checked against users that include every change that was
+  /// acknowledged before it arrived. If not, it must not act on other nodes.
+  bool may_act_beyond_node() const;
+  /// The error for a command that needed `may_act_beyond_node`.
+  std::string_view outdated_users_error() const;
 
   // ---- from the router
 
@@ -45,8 +57,11 @@ class client_access {
 
  private:
   std::optional<cluster::access_denied> find_denial(const store::command_info& info, arg_span args) const;
-  bool needs_current_users(const store::command_info& info, arg_span args) const;
-  bool waits_for_users();
+  /// Whether the command, or one that its EXEC runs, has one of these flags.
+  bool involves(const command_attempt& attempt, store::command_flag any_of) const;
+  bool acts_beyond_node(const command_attempt& attempt) const;
+  bool needs_current_users(const command_attempt& attempt) const;
+  bool waits_for_users(const command_attempt& attempt);
   /// Whether the current command has waited for a read barrier in vain.
   bool has_stale_users() const;
   bool may_keep_listening() const;
@@ -58,7 +73,8 @@ class client_access {
   server_state& server_;
   redis::login login_;
   std::uint64_t first_ticket_of_login_ = 0;
-  barrier_id barrier_ = 0; ///< that the current command has waited for; 0: none
+  barrier_id barrier_ = 0; ///< one that began after the current command had arrived; 0: none
+  bool has_new_input_ = false;
 };
 
 } // namespace troupe::redis

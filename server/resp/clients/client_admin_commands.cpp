@@ -155,17 +155,18 @@ using enum store::command_flag;
 using store::no_keys;
 
 constexpr auto client_flags = noscript | loading | stale | keeps_caching;
+constexpr auto control_flags = admin | client_flags | beyond_node;
 
 constexpr store::command_info table[] = {
-    {"CLIENT KILL", -3, kill, admin | client_flags, no_keys, "connection",
+    {"CLIENT KILL", -3, kill, control_flags, no_keys, "connection",
      "ip:port | option value [option value ...]", "Closes connections."},
     {"CLIENT LIST", -2, list, admin | client_flags, no_keys, "connection",
      "[TYPE type | ID client-id [client-id ...]]", "Lists open connections."},
-    {"CLIENT PAUSE", -3, pause, admin | client_flags, no_keys, "connection", "timeout [WRITE | ALL]",
+    {"CLIENT PAUSE", -3, pause, control_flags, no_keys, "connection", "timeout [WRITE | ALL]",
      "Suspends all data commands, or only writes, for the given milliseconds."},
-    {"CLIENT UNBLOCK", -3, unblock, admin | client_flags, no_keys, "connection",
-     "client-id [TIMEOUT | ERROR]", "Unblocks a client that is in a blocking command."},
-    {"CLIENT UNPAUSE", 2, unpause, admin | client_flags | allow_paused, no_keys, "connection", "",
+    {"CLIENT UNBLOCK", -3, unblock, control_flags, no_keys, "connection", "client-id [TIMEOUT | ERROR]",
+     "Unblocks a client that is in a blocking command."},
+    {"CLIENT UNPAUSE", 2, unpause, control_flags | allow_paused, no_keys, "connection", "",
      "Resumes paused clients."},
 };
 

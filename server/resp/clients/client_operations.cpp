@@ -103,8 +103,13 @@ cluster::client_result run_client_operation(server_state& server, const cluster:
 void run_on_all_nodes(local_context& ctx, cluster::client_operation operation, result_formatter format) {
   if (ctx.client.is_closed()) // evicted for the results of earlier commands in its transaction
     return;
+  const bool may_ask_peers = ctx.client.access().may_act_beyond_node();
+  const bool only_reads = std::holds_alternative<cluster::list_clients>(operation) ||
+                          std::holds_alternative<cluster::read_acl_log>(operation);
+  if (!may_ask_peers && !only_reads)
+    return ctx.reply.error(ctx.client.access().outdated_users_error());
   auto local = run_client_operation(ctx.server, operation, &ctx.client);
-  if (!ctx.server.peers().has_responsive_peer())
+  if (!may_ask_peers || !ctx.server.peers().has_responsive_peer())
     return format(ctx.reply, local);
   ctx.client.requests().await_peer_result(ctx, std::move(local), std::move(format));
   ctx.server.peers().query(ctx.client.id(), std::move(operation));

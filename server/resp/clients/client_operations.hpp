@@ -15,6 +15,7 @@ cluster::client_result run_client_operation(server_state& server, const cluster:
                                             connection* caller);
 
 /// Runs the operation here and on all responsive peers. The client's next command waits for the reply.
+/// Unless `client_access::may_act_beyond_node`, it only reads this node, and refuses to change anything.
 /// @param format  may be called later, while the client still exists
 void run_on_all_nodes(local_context& ctx, cluster::client_operation operation, result_formatter format);
 

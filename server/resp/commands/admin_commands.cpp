@@ -126,8 +126,8 @@ using store::no_keys;
 constexpr auto admin_flags = admin | noscript | stale | allow_paused;
 
 constexpr store::command_info table[] = {
-    {"TROUPE BACKUP", 2, backup, admin | noscript | no_multi | barrier | allow_paused, no_keys, "cluster", "",
-     "Streams a snapshot and closes the connection. Sent by troupe-server backup."},
+    {"TROUPE BACKUP", 2, backup, admin | noscript | no_multi | barrier | allow_paused | beyond_node, no_keys,
+     "cluster", "", "Streams a snapshot and closes the connection. Sent by troupe-server backup."},
     {"TROUPE CHECKSUM", 2, checksum, admin_flags | no_multi, no_keys, "cluster", "",
      "Compares the state checksums of all nodes. TROUPE MEMBERS shows the result."},
     {"TROUPE JOIN", -2, join, admin_flags | no_multi | needs_status, no_keys, "cluster",
@@ -139,7 +139,7 @@ constexpr store::command_info table[] = {
      "Lists the cluster members as seen by this node."},
     {"TROUPE REMOVE", 3, remove, admin_flags | no_multi | needs_status, no_keys, "cluster", "name",
      "Permanently removes a node from the cluster."},
-    {"TROUPE TRACE", 3, trace, admin_flags | no_multi, no_keys, "cluster", "seconds",
+    {"TROUPE TRACE", 3, trace, admin_flags | no_multi | beyond_node, no_keys, "cluster", "seconds",
      "Records the messages on all nodes, for troupe-trace."},
 };
 

@@ -134,8 +134,7 @@ constexpr store::command_info table[] = {
      "Not supported: cluster-wide parameters are durable without it."},
     {"CONFIG SET", -4, set, config_flags | sensitive, no_keys, "server",
      "parameter value [parameter value ...]",
-     "Sets parameters atomically. Most are cluster-wide and durable.", store::uses_users_with{"requirepass"},
-     follows_password_parameter},
+     "Sets parameters atomically. Most are cluster-wide and durable.", follows_password_parameter},
     {"TROUPE LIMITS", -2, limits, admin | noscript | stale | no_multi | allow_paused, no_keys, "cluster",
      "[name value]", "Shows the cluster-wide limits of a request, or changes one."},
 };

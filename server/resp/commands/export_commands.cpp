@@ -60,7 +60,7 @@ void sync(local_context& ctx) {
 using enum store::command_flag;
 using store::no_keys;
 
-constexpr auto sync_flags = admin | noscript | no_async_loading | no_multi | barrier;
+constexpr auto sync_flags = admin | noscript | no_async_loading | no_multi | barrier | beyond_node;
 
 constexpr store::command_info table[] = {
     {"PSYNC", -3, sync, sync_flags, no_keys, "server", "replicationid offset",

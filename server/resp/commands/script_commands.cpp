@@ -21,6 +21,8 @@ cluster::typed_reply kill_reply(script_kind requested, kill_result result) {
     return cluster::typed_reply::ok();
   if (result == kill_result::not_busy)
     return cluster::typed_reply::error("NOTBUSY No scripts in execution right now.");
+  if (result == kill_result::denied)
+    return cluster::typed_reply::error("NOPERM This login is outdated, or may not kill scripts");
   const auto running = requested == script_kind::function ? script_kind::script : script_kind::function;
   return cluster::typed_reply::error(busy_error(running));
 }
@@ -31,10 +33,11 @@ namespace {
 /// Tries this node first, which runs its clients' read-only scripts, and then the leader.
 template <script_kind kind>
 void kill(local_context& ctx) {
-  const auto result = ctx.server.node().script().kill(kind);
+  auto origin = store::make_origin(ctx.client.access().login().caller(), ctx.command);
+  const auto result = ctx.server.node().script().kill(kind, origin);
   if (result != kill_result::not_busy || ctx.is_in_transaction)
     return ctx.reply.append(kill_reply(kind, result));
-  ctx.server.node().submit(kill_request{ctx.client.requests().defer_reply(), kind});
+  ctx.server.node().submit(kill_request{ctx.client.requests().defer_reply(), kind, std::move(origin)});
 }
 
 void reply_running_function(local_context& ctx, const actors::running_script::description& function) {

@@ -21,7 +21,8 @@ void discard(local_context& ctx) {
 }
 
 /// Runs a local command of a transaction, and returns its failure, if any.
-std::optional<cluster::outcomes::failed> run_queued(local_context ctx, const store::command_info& info) {
+std::optional<cluster::outcomes::failed> run_queued(local_context ctx) {
+  const auto& info = ctx.command;
   const auto before = ctx.reply.begin_command();
   if (const auto error = ctx.client.access().authorize_queued(info, ctx.args); !error.empty())
     ctx.reply.error(error);
@@ -50,7 +51,7 @@ void finish_exec(connection& client, server_state& server, const transaction& tx
   for (std::size_t position = 0, store_position = 0; position < txn.commands().size(); ++position) {
     const auto& [command, args] = txn.commands()[position];
     if (is_local(command->info())) {
-      if (auto failure = run_queued({client, server, args.args(), merged, true, position}, command->info()))
+      if (auto failure = run_queued({client, server, command->info(), args.args(), merged, true, position}))
         all.failures.emplace(position, std::move(*failure));
       continue;
     }
@@ -81,7 +82,6 @@ void exec(local_context& ctx) {
   if (tracking.mode == tracking_mode::opt_in && txn.has(store::command_flag::sets_caching))
     tracking.has_caching_command = true;
   auto operation = txn.make_operation(client.session().database);
-  operation.caller = client.access().login().caller();
   operation.settings = replicated_changes(ctx.server.settings(), txn);
   operation.report = client.requests().wanted_report();
   if (txn.is_store_only() && ctx.server.monitors().is_empty())

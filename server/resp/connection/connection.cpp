@@ -26,6 +26,7 @@ void connection::receive(std::string_view bytes) {
   if (!is_open())
     return;
   dispatcher_.on_input();
+  access_.on_input();
   parser_.feed(bytes);
   process_input();
   report_memory();

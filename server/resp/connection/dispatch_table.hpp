@@ -25,6 +25,7 @@ class server_state;
 struct local_context {
   connection& client;
   redis::server_state& server;
+  const store::command_info& command;
   arg_span args; ///< including the command name
   store::reply& reply;
   bool is_in_transaction = false; ///< the reply cannot be deferred

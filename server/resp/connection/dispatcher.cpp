@@ -46,7 +46,7 @@ void dispatcher::run_local(registered_command& command, arg_span args) {
   auto& replies = client_.output().replies();
   const auto ticket_before = replies.last_ticket();
   scratch_.truncate(0);
-  local_context ctx{client_, server_, args, scratch_};
+  local_context ctx{client_, server_, command.info(), args, scratch_};
   // A low limit must not lock an operator out of INFO and CONFIG. EXEC applies the limit per command.
   scratch_.set_limit(std::max(server_.settings().limits.reply_bytes, store::reply::default_limit));
   if (!command.info().has(store::command_flag::not_queued))

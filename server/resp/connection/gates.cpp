@@ -45,6 +45,10 @@ verdict busy_script(command_attempt& attempt) {
   return attempt.reject_or_abort(busy_error(*busy));
 }
 
+verdict current_users(command_attempt& attempt) {
+  return attempt.client.access().require_current_users(attempt);
+}
+
 /// No password may enter a transaction's queue or the log.
 verdict password_hashing(command_attempt& attempt) {
   if (!attempt.has(command_flag::takes_acl_rules))
@@ -167,7 +171,8 @@ verdict in_order(command_attempt& attempt) {
   return result;
 }
 
-constexpr auto common = in_order<subscriber_mode, arity, permissions, loading, busy_script, password_hashing>;
+constexpr auto common =
+    in_order<subscriber_mode, arity, permissions, loading, busy_script, current_users, password_hashing>;
 constexpr auto to_queue = in_order<common, allowed_in_transaction, memory>;
 constexpr auto to_run =
     in_order<common, client_pause, earlier_replies, subscriber_counts, committed_messages, current_status>;

@@ -2,6 +2,7 @@
 
 #include "protocol/invariant.hpp"
 #include "server/resp/connection/connection.hpp"
+#include "server/store/acl/authorization.hpp"
 #include "server/store/commands/blocking.hpp"
 
 #include <algorithm>
@@ -29,6 +30,10 @@ pending_reply& pending_requests::add_pending(registered_command* command, troupe
   return pending;
 }
 
+void pending_requests::attribute(cluster::operation& operation) const {
+  store::attribute(operation, client_.access().login().caller(), client_.usage().last_command->info());
+}
+
 void pending_requests::send_to_store(cluster::operation operation, bool needs_status) {
   const auto database = static_cast<cluster::database_index>(client_.session().database);
   server_.node().submit(cluster::store_request{last_key(), database, std::move(operation), needs_status});
@@ -52,8 +57,7 @@ void pending_requests::submit_command(registered_command& command, arg_span args
 }
 
 void pending_requests::submit(cluster::operation operation, reply_hook hook, bool needs_status) {
-  if (client_.access().is_unverified_administration())
-    return output_.add_error("CLUSTERDOWN No quorum is reachable. This command has had no effect.");
+  attribute(operation);
   if (hook)
     last_ = state::exclusive;
   auto& pending = add_pending(client_.usage().last_command, troupe::command(client_.dispatcher().args()),
@@ -63,6 +67,7 @@ void pending_requests::submit(cluster::operation operation, reply_hook hook, boo
 }
 
 void pending_requests::resubmit(cluster::operation operation, reply_hook hook) {
+  attribute(operation);
   output_.replies().find(last_key().ticket)->hook = std::move(hook);
   send_to_store(std::move(operation), false);
 }

@@ -101,13 +101,13 @@ using store::no_keys;
 constexpr auto subscribe_flags = pubsub | noscript | loading | stale | no_multi | barrier | allow_subscriber;
 
 constexpr store::command_info table[] = {
-    {"PSUBSCRIBE", -2, psubscribe, subscribe_flags, no_keys, "pubsub", "pattern [pattern ...]",
+    {"PSUBSCRIBE", -2, psubscribe, subscribe_flags | beyond_node, no_keys, "pubsub", "pattern [pattern ...]",
      "Subscribes to channels that match patterns."},
     {"PUNSUBSCRIBE", -1, punsubscribe, subscribe_flags, no_keys, "pubsub", "[pattern ...]",
      "Unsubscribes from patterns."},
-    {"SSUBSCRIBE", -2, ssubscribe, subscribe_flags, keys_from(1, not_key), "pubsub",
+    {"SSUBSCRIBE", -2, ssubscribe, subscribe_flags | beyond_node, keys_from(1, not_key), "pubsub",
      "shardchannel [shardchannel ...]", "Subscribes to shard channels."},
-    {"SUBSCRIBE", -2, subscribe, subscribe_flags, no_keys, "pubsub", "channel [channel ...]",
+    {"SUBSCRIBE", -2, subscribe, subscribe_flags | beyond_node, no_keys, "pubsub", "channel [channel ...]",
      "Subscribes to channels."},
     {"SUNSUBSCRIBE", -1, sunsubscribe, subscribe_flags, keys_from(1, not_key), "pubsub", "[shardchannel ...]",
      "Unsubscribes from shard channels."},

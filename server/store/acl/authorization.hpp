@@ -1,18 +1,26 @@
 #pragma once
-// Enforces permissions where a command runs, against the users at that position of the log.
+// The one place that decides whether an operation may run, against the users at its position in the log. See
+// docs/decisions/0039-every-effect-has-a-caller.md.
 
+#include "server/cluster/log_payload.hpp"
+#include "server/store/acl/user_table.hpp"
 #include "server/store/command_context.hpp"
 
 namespace troupe::store {
 
-/// Makes the following commands run as the caller. Throws NOAUTH if its user has been deleted, or its login
-/// is outdated.
-void authenticate(keyspace_state& state, cluster::caller caller);
+cluster::client_origin make_origin(cluster::caller caller, const command_info& command);
+/// Records that the caller has caused the operation with this command. It must not be an internal operation.
+void attribute(cluster::operation& op, cluster::caller caller, const command_info& command);
 
-/// Records the denial for ACL LOG, and throws NOPERM, unless the caller may run the command. A malformed
-/// command passes, because `execute` rejects it. `steps_left` bounds matching the user's patterns.
-void authorize(keyspace_state& state, arg_span args, cluster::denial_context context,
-               std::uint64_t& steps_left);
+/// Throws NOAUTH if the caller's user has been deleted or its login is outdated, and NOPERM, which it also
+/// records for ACL LOG, if the user lacks a permission. Otherwise the following commands run as the caller. A
+/// malformed command passes, because `execute` rejects it.
+/// @param steps_left  bounds matching the user's patterns
+void authorize(keyspace_state& state, const cluster::operation& op, std::uint64_t& steps_left);
+/// Like `authorize`, for one command of a transaction. An earlier one may have changed the user.
+void authorize_queued(keyspace_state& state, cluster::user_id user, arg_span args, std::uint64_t& steps_left);
+/// Whether `authorize` accepts an operation that has this origin and no keys.
+bool is_permitted(const user_table& users, const cluster::operation_origin& origin);
 
 /// For the CONFIG SETs of a transaction. Their node checks them against the same users, and replies.
 bool may_change_settings(const keyspace_state& state, cluster::user_id user);

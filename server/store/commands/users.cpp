@@ -31,7 +31,7 @@ void deluser(command_context& ctx) {
 
 using enum command_flag;
 
-constexpr auto user_flags = may_replicate | admin | noscript | loading | stale | sensitive | uses_users;
+constexpr auto user_flags = may_replicate | admin | noscript | loading | stale | sensitive;
 
 constexpr command_info command_defs[] = {
     {"ACL", -2, container_command, container | noscript, no_keys, "server", "subcommand [arg ...]",

@@ -37,7 +37,7 @@ TEST_CASE_FIXTURE(single_node, "server state: tracks the committed configuration
 TEST_CASE_FIXTURE(single_node,
                   "server state: a snapshot from disk has the checksum, unless versions differ") {
   write(cluster::open_session{{1}, "alpha", "", state.supported_version()});
-  write(cluster::request_checksum{});
+  write(cluster::by_node(cluster::request_checksum{}));
   write(cluster::run_command{{"SET", "later", "1"}});
   REQUIRE(state.is_snapshotting());
   const auto taken = raft::memory_stager().write(state.snapshots().write_part().part);
@@ -61,7 +61,7 @@ TEST_CASE_FIXTURE(single_node,
 
 TEST_CASE_FIXTURE(single_node, "server state: the old keys are freed before a snapshot is parsed") {
   write(cluster::open_session{{1}, "alpha", "", state.supported_version()});
-  write(cluster::request_checksum{});
+  write(cluster::by_node(cluster::request_checksum{}));
   const auto empty = raft::memory_stager().write(state.snapshots().write_part().part);
   single_node target;
   target.write(cluster::open_session{{1}, "alpha", "", state.supported_version()});

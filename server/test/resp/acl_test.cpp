@@ -139,6 +139,54 @@ TEST_CASE("the store denies a request that was allowed when its node sent it") {
   }
 }
 
+TEST_CASE("the store denies the operation of a local command that was allowed when its node sent it") {
+  const std::pair<const char*, const char*> examples[] = {{"CONFIG SET timeout 7", "-config|set"},
+                                                          {"CONFIG GET timeout", "-@admin"},
+                                                          {"TROUPE LIMITS max-reply-size 2000", "-troupe"},
+                                                          {"TROUPE REMOVE other", "-@dangerous"},
+                                                          {"WATCH app:k", "-@fast"},
+                                                          {"WATCH app:k", "resetkeys"},
+                                                          {"MULTI;CONFIG SET timeout 7;EXEC", "-exec"}};
+  for (const auto& [request, rule] : examples) {
+    acl_fixture node;
+    node.change("+@all");
+    node.hold();
+    node.send(node.second, request);
+    node.apply_remote(std::string("ACL SETUSER app ") + rule);
+    node.step();
+    CHECK_MESSAGE(node.read(node.second).starts_with("NOPERM"), request);
+    CHECK(node.server().acl_log().entries().size() == 1);
+    CHECK(node.replica.state.state().settings->values().empty());
+  }
+}
+
+TEST_CASE("the first password stops the operation of a client that was admitted without one") {
+  test::keyspace_fixture keys;
+  keys.run("ACL SETUSER default #" + store::hash_password("secret"));
+  const cluster::client_origin outdated{{cluster::default_user_id, 1}, "CONFIG SET"};
+  CHECK(keys.run(cluster::change_settings{{{"timeout", "7"}}, false, outdated}).starts_with("NOAUTH"));
+}
+
+TEST_CASE("an operation without an origin is refused") {
+  test::keyspace_fixture keys;
+  const cluster::change_settings change{{{"timeout", "7"}}};
+  CHECK(keys.run(change) == "ERR this operation has no origin");
+  CHECK(keys.run(cluster::by_node(change)) == "OK");
+}
+
+TEST_CASE_FIXTURE(acl_fixture, "a script is killed only for a caller that the users at its position permit") {
+  auto& script = server().node().script();
+  for (const std::string rule : {"-script|kill", "+@all"}) {
+    replica.run("ACL SETUSER app " + rule); // the connection's copy of the users does not change
+    script.publish({cluster::script_kind::script,
+                    {"EVAL"},
+                    instant{std::chrono::seconds(1)},
+                    replica.state.state().users});
+    CHECK(send(second, "SCRIPT KILL").starts_with(rule == "+@all" ? "OK" : "NOPERM"));
+    CHECK(script.is_killed() == (rule == "+@all"));
+  }
+}
+
 TEST_CASE_FIXTURE(acl_fixture, "a transaction is checked when it is queued, and again by EXEC") {
   CHECK(send(second, "MULTI;GET other;EXEC") ==
         "OK; " + key_denied + "; EXECABORT Transaction discarded because of previous errors.");

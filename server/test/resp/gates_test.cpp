@@ -14,7 +14,7 @@ using store::command_flag;
 
 TEST_SUITE_BEGIN("redis: gates");
 
-TEST_CASE("every subcommand of TROUPE, CLIENT and ACL has the flags of its family") {
+TEST_CASE("every subcommand of TROUPE and CLIENT has the flags of its family") {
   const redis::dispatch_table table(redis::service::data, store::all_commands());
   for (const auto* const command : table.all()) {
     const auto& info = command->info();
@@ -23,8 +23,6 @@ TEST_CASE("every subcommand of TROUPE, CLIENT and ACL has the flags of its famil
       CHECK(info.has(command_flag::allow_paused));
     if (info.name.starts_with("CLIENT "))
       CHECK(info.has(command_flag::keeps_caching));
-    if (info.name.starts_with("ACL ") && info.has(command_flag::admin))
-      CHECK(info.has(command_flag::uses_users));
   }
 }
 

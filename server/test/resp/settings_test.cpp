@@ -8,7 +8,7 @@ TEST_SUITE_BEGIN("redis: settings");
 TEST_CASE_FIXTURE(node_fixture, "CONFIG SET replicates all parameters except those of the machine") {
   CHECK(send(first, "CONFIG SET MAXMEMORY 1gb maxclients 50 lua-time-limit 7 hash-max-ziplist-value 1kb") ==
         "OK");
-  CHECK(replica.run(cluster::get_settings{}) ==
+  CHECK(replica.run(cluster::by_node(cluster::get_settings{})) ==
         R"({"busy-reply-threshold" "7" "hash-max-listpack-value" "1kb" "maxmemory" "1073741824"})");
   CHECK(server().settings().busy_threshold_ms == 7);
   CHECK(send(second, "CONFIG GET maxclients hash-max-*-value") ==
@@ -35,11 +35,11 @@ TEST_CASE_FIXTURE(redis_fixture, "CONFIG SET changes no local parameter if the r
 TEST_CASE_FIXTURE(node_fixture,
                   "CONFIG SET in a transaction takes effect if, and only if, the transaction does") {
   CHECK(send(first, "WATCH k;SET k 1;MULTI;CONFIG SET timeout 5;EXEC").ends_with("nil"));
-  CHECK(replica.run(cluster::get_settings{}) == "{}");
+  CHECK(replica.run(cluster::by_node(cluster::get_settings{})) == "{}");
   CHECK(
       send(first, "MULTI;CONFIG SET timeout 6;CONFIG GET timeout;EXEC").ends_with(R"([OK ["timeout" "6"]])"));
   CHECK(send(first, "MULTI;EVAL return(1) 0;CONFIG SET timeout 7;EXEC").ends_with("[1 OK]"));
-  CHECK(replica.run(cluster::get_settings{}) == R"({"timeout" "7"})");
+  CHECK(replica.run(cluster::by_node(cluster::get_settings{})) == R"({"timeout" "7"})");
 }
 
 TEST_CASE_FIXTURE(redis_fixture, "a node that is loading reports no cluster-wide setting") {

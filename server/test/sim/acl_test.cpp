@@ -46,10 +46,14 @@ TEST_CASE_FIXTURE(acl_cluster,
   const auto stale = connect(lagging);
   CHECK(ask(stale, "AUTH app secret") == ok);
   CHECK(ask(stale, "TROUPE MEMBERS").starts_with("*3"));
-  CHECK(ask(stale, "TROUPE REMOVE nobody").starts_with("-CLUSTERDOWN"));
   send(stale, "SET k v\r\n");
-  heal();
+  const auto remover = connect(lagging);
+  CHECK(ask(remover, "AUTH app secret") == ok);
+  send(remover, "TROUPE REMOVE " + name_of(lagging) + "\r\n");
+  heal(); // before the requests time out, so only their check can stop them
   CHECK(await_reply(stale).starts_with("-NOAUTH"));
+  CHECK(await_reply(remover).starts_with("-NOAUTH"));
+  CHECK(state(leader_id).cluster().members().size() == 3);
   CHECK_FALSE(sockets().is_connected(stale));
   CHECK(ask(client, "GET k") == "$-1\r\n");
 }

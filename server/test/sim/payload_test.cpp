@@ -35,9 +35,10 @@ TEST_CASE("trace: a server's log entry shows its command, session and database")
   CHECK(entry_json(cluster::run_command{{"SET", "k", "v"}}) ==
         R"({"id":{"client":"s/4","MID":"7"},"command":["SET","k","v"],)"
         R"("write":{"session":"s","sequence":2,"database":3}})");
-  CHECK(entry_json(cluster::remove_member{"beta"})
+  CHECK(entry_json(cluster::by_node(cluster::remove_member{"beta"}))
             .ends_with(R"("command":["remove_member"],"write":{"session":"s","sequence":2,"database":3,)"
-                       R"("operation":{"type":"remove_member","name":"beta"}}})"));
+                       R"("operation":{"type":"remove_member","name":"beta",)"
+                       R"("origin":{"type":"node_origin"}}}})"));
   CHECK(entry_json(cluster::run_command{{"SET", "k", std::string(9'000, 'v')}}).size() < 1'000);
 }
 
@@ -45,7 +46,8 @@ TEST_CASE("trace: an operation can be read back") {
   const cluster::operation operations[] = {
       cluster::run_command{{"BLPOP", "l", "0"}, cluster::blocking_phase::retry},
       cluster::run_transaction{{{15, "k", UINT64_MAX}}, {{1, {"SET", "k", ""}}}},
-      cluster::add_member{"beta", "host:2", 3, {1}, "host:1", {0xA4}}, cluster::set_clock_offset{-5}};
+      cluster::add_member{"beta", "host:2", 3, {1}, "host:1", {0xA4}}, cluster::set_clock_offset{-5},
+      cluster::remove_member{"beta", cluster::client_origin{{4, 5}, "TROUPE REMOVE", 6}}};
   for (const auto& op : operations) {
     const auto parsed = trace::read_operation(trace::parse(entry_json(op))["write"]["operation"]);
     REQUIRE(parsed.has_value());

@@ -76,17 +76,21 @@ TEST_CASE_FIXTURE(spread_clients, "peers: a subscription on a lagging node start
 TEST_CASE_FIXTURE(spread_clients, "peers: the clients of a partitioned node drop out, and return with it") {
   const auto lost = follower(), other = elect();
   const auto client = subscribe(lost);
+  const auto leaving = subscribe(lost, "SUBSCRIBE d");
   isolate({lost});
   subscribe(other);
-  subscribe(lost, "SUBSCRIBE d");
+  send(leaving, "UNSUBSCRIBE\r\n");
+  const auto refused = submit(lost, "SUBSCRIBE c");
   CHECK(!is_listed(other, client));
   run_for(3s);
   CHECK(subscribers(other) == 1);
   CHECK(subscribers(lost) == 1);
+  CHECK(await_reply(refused).starts_with("-CLUSTERDOWN"));
+  CHECK_FALSE(sockets().is_connected(refused));
   heal();
   run_for(5s);
   CHECK(subscribers(other) == 2);
-  CHECK(subscribers(other, "d") == 1);
+  CHECK(subscribers(other, "d") == 0);
   CHECK(subscribers(lost) == 2);
   CHECK(is_listed(other, client));
 }

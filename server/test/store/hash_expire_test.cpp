@@ -139,7 +139,7 @@ TEST_CASE("field TTLs: writes and expiry emit the events of Valkey") {
 TEST_CASE("field TTLs: expiry invalidates WATCH, and reclamation does not") {
   expiry_fixture node;
   node.create_backlog();
-  const auto version = [&] { return node.run(cluster::watch_keys{{"backlog"}}); };
+  const auto version = [&] { return node.run(cluster::by_node(cluster::watch_keys{{"backlog"}})); };
   const auto before = version();
   node.events_after(1);
   const auto after = version();

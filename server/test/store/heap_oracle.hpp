@@ -43,10 +43,10 @@ class heap_oracle {
     const auto limit = [](const char* name, std::size_t value) {
       return cluster::setting{name, std::to_string(value)};
     };
-    run(cluster::change_settings{
+    run(cluster::by_node(cluster::change_settings{
         {limit("max-request-memory", request_limit), limit("max-reply-size", reply_limit),
          limit("max-script-memory", request_limit), limit("max-script-effects", mebibyte),
-         limit("max-request-time-ms", 10), limit("max-script-time-ms", 20)}});
+         limit("max-request-time-ms", 10), limit("max-script-time-ms", 20)}}));
   }
 
   /// Begins a snapshot that makes no progress, which is the worst case for memory.

@@ -24,7 +24,7 @@ inline troupe::command to_command(std::string_view line) { return to_command(spl
 cluster::run_transaction multi(const std::vector<std::string>& lines);
 
 inline cluster::change_settings set_limit(std::string name, std::uint64_t value) {
-  return {{{std::move(name), std::to_string(value)}}};
+  return cluster::by_node(cluster::change_settings{{{std::move(name), std::to_string(value)}}});
 }
 
 class keyspace_fixture {

@@ -71,9 +71,10 @@ TEST_CASE("the keyspace reports the next expiry and the reads that depend on it"
   CHECK(!fixture.state.needs_expiry(0, cluster::run_command{{"GET", "l"}}, later));
   CHECK(!fixture.state.needs_expiry(0, cluster::run_command{{"GET", "none"}}, later));
   CHECK(fixture.state.needs_expiry(0, cluster::run_command{{"DBSIZE"}}, later));
-  CHECK(fixture.state.needs_expiry(0, cluster::watch_keys{{"l", "k"}}, later));
+  CHECK(fixture.state.needs_expiry(0, cluster::by_node(cluster::watch_keys{{"l", "k"}}), later));
   CHECK(!fixture.state.needs_expiry(1, cluster::run_command{{"DBSIZE"}}, later));
-  CHECK(fixture.state.read(0, cluster::watch_keys{{"k"}}, later, {}).reply == "*1\r\n:0\r\n");
+  CHECK(fixture.state.read(0, cluster::by_node(cluster::watch_keys{{"k"}}), later, {}).reply ==
+        "*1\r\n:0\r\n");
   fixture.check_transcript("wait 150");
   CHECK(fixture.state.next_expiry() == wall_time{later.ms + 50});
   CHECK(!fixture.state.needs_expiry(0, cluster::run_command{{"GET", "k"}}, later));
@@ -93,7 +94,7 @@ TEST_CASE("databases are isolated from each other") {
 TEST_CASE("a transaction executes only if no watched key has changed") {
   keyspace_fixture fixture;
   fixture.run("SET k 1");
-  CHECK(fixture.run(cluster::watch_keys{{"k", "none"}}) == "[1 0]");
+  CHECK(fixture.run(cluster::by_node(cluster::watch_keys{{"k", "none"}})) == "[1 0]");
   auto transaction = test::multi({"INCR k", "SET l v", "INCR l"});
   transaction.commands.push_back({3, {"GET", "k"}});
   transaction.watched = {{0, "k", 1}, {0, "none", 0}};

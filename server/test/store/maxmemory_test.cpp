@@ -111,15 +111,15 @@ TEST_CASE("a write reports the copy of a string that a snapshot holds") {
 }
 
 TEST_CASE_FIXTURE(limited_store, "--maxmemory applies only if the limit has never been set") {
-  run(cluster::change_settings{{{"maxmemory", "5000"}}, true});
-  run(cluster::change_settings{{{"maxmemory", "6000"}}, true});
+  run(cluster::by_node(cluster::change_settings{{{"maxmemory", "5000"}}, true}));
+  run(cluster::by_node(cluster::change_settings{{{"maxmemory", "6000"}}, true}));
   CHECK(maxmemory() == 5'000);
   set_maxmemory(0);
   limited_store restored;
   const auto reader = restored.state.make_snapshot_reader();
   REQUIRE(!reader->read(snapshot(), true));
   restored.state.load_snapshot(*reader);
-  restored.run(cluster::change_settings{{{"maxmemory", "5000"}}, true});
+  restored.run(cluster::by_node(cluster::change_settings{{{"maxmemory", "5000"}}, true}));
   CHECK(restored.maxmemory() == 0);
 }
 

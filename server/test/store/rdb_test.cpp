@@ -107,7 +107,7 @@ TEST_SUITE_BEGIN("keyspace");
 TEST_CASE("RDB: RESTORE reproduces what DUMP saw, in every dialect") {
   for (const std::string dialect : {"portable", "redis", "valkey"}) {
     dump_fixture keys;
-    keys.run(cluster::change_settings{{{"rdb-dialect", dialect}}});
+    keys.run(cluster::by_node(cluster::change_settings{{{"rdb-dialect", dialect}}}));
     keys.state.set_unix_offset(std::chrono::hours(1));
     keys.fill();
     keys.check_transcript(R"(
@@ -167,7 +167,7 @@ TEST_CASE("RDB: the dialect selects the listpack layout for an entry of 16383 by
   for (const auto& [dialect, size_hex] :
        {std::pair{"portable", "71 00ffff 0401"}, {"valkey", "71 7fff 0401"}}) {
     dump_fixture keys;
-    keys.run(cluster::change_settings{{{"rdb-dialect", dialect}}});
+    keys.run(cluster::by_node(cluster::change_settings{{{"rdb-dialect", dialect}}}));
     keys.run("XADD x 1-1 a " + std::string(16'378, 'q'));
     const auto payload = keys.bulk("DUMP x");
     CHECK(payload.find(from_hex(size_hex)) != payload.npos);

@@ -99,7 +99,7 @@ class differential_fixture {
       : dialect_(redis), redis_(redis), watcher_(redis), subscriber_(redis) {
     redis_.execute({"FLUSHALL"});
     if (!redis.is_valkey() && redis.version() >= test::redis_version{7, 4}) // for DUMP with field TTLs
-      ours_.run(cluster::change_settings{{{"rdb-dialect", "redis"}}});
+      ours_.run(cluster::by_node(cluster::change_settings{{{"rdb-dialect", "redis"}}}));
     redis_.execute({"CONFIG", "SET", "notify-keyspace-events", "EA"});
     subscriber_.execute({"HELLO", "2"});
     subscriber_.execute({"PSUBSCRIBE", "__keyevent@*"});
@@ -171,13 +171,13 @@ class differential_fixture {
 
   /// Also checks that both agree on whether the command invalidates a WATCH on `key`.
   std::string run_with_watch(const command_info& info, const arg_list& command, const std::string& key) {
-    const auto before = ours_.submit(cluster::watch_keys{{key}}).reply;
+    const auto before = ours_.submit(cluster::by_node(cluster::watch_keys{{key}})).reply;
     watcher_.execute({"WATCH", key});
     if (auto mismatch = run(info, command); !mismatch.empty())
       return mismatch;
     watcher_.execute({"MULTI"});
     const bool is_changed = first_token(watcher_.execute({"EXEC"})).is_null();
-    const auto after = ours_.submit(cluster::watch_keys{{key}}).reply;
+    const auto after = ours_.submit(cluster::by_node(cluster::watch_keys{{key}})).reply;
     // A read of the version cannot detect a key that was created and deleted in between.
     const bool stayed_absent = format_reply(before) == "[0]" && format_reply(after) == "[0]";
     return stayed_absent || is_changed == (before != after)

@@ -336,10 +336,11 @@ TEST_CASE("limits survive a snapshot, and ignore expired keys that only some nod
   for (int n = 0; n < 4'500; ++n) // more than one entry reclaims
     original.run(fmt::format("SET {} v PX 1", n));
   original.run("SET k " + repeat("v", 20'000) + " PX 2");
-  CHECK(original.run(cluster::change_settings{{{"maxmemory", "1"}, {"max-request-memory", "0"}}}) ==
+  CHECK(original.run(
+            cluster::by_node(cluster::change_settings{{{"maxmemory", "1"}, {"max-request-memory", "0"}}})) ==
         "ERR invalid value for the setting 'max-request-memory'");
   CHECK(original.run(set_limit("max-request-memory", 1'024)) == "OK");
-  CHECK(original.run(cluster::get_settings{}) == R"({"max-request-memory" "1024"})");
+  CHECK(original.run(cluster::by_node(cluster::get_settings{})) == R"({"max-request-memory" "1024"})");
   original.check_transcript("wait 2");
   restore(restored, original);
   for (auto* replica : {&original, &restored})
@@ -349,7 +350,7 @@ TEST_CASE("limits survive a snapshot, and ignore expired keys that only some nod
 TEST_CASE("a snapshot holds limits together with WATCH versions") {
   keyspace_fixture original, restored;
   const cluster::operation writes[] = {set_limit("max-request-memory", 1'024),
-                                       cluster::watch_keys{{"absent"}, true},
+                                       cluster::by_node(cluster::watch_keys{{"absent"}, true}),
                                        cluster::run_command{{"SWAPDB", "0", "1"}}};
   for (const auto& write : writes) {
     original.submit(write);

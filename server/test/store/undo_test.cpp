@@ -48,7 +48,7 @@ class random_writes {
             {"FUNCTION", "LOAD", "REPLACE", "#!lua name=a\nredis.register_function('" + key + "', type)"}},
         cluster::run_command{
             {"EVAL", "redis.call('append', KEYS[1], 1) return '" + key + "'", "1", other_key}},
-        cluster::watch_keys{{key, "absent"}, true},
+        cluster::by_node(cluster::watch_keys{{key, "absent"}, true}),
         set_limit("max-script-time-ms", 1'000 + rng.below(2))};
     if (rng.bernoulli(0.3))
       return {{}, random_database(), rng.pick(favourites)};

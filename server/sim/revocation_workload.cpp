@@ -1,0 +1,141 @@
+// The workload for revoked credentials. It revokes its own user, preferably while a node is cut off or down,
+// and then uses that user through every node.
+
+#include "server/actors/router/server_state_machine.hpp"
+#include "server/sim/workloads.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace troupe::testkit::chaos {
+
+namespace revoked_users {
+namespace {
+
+using namespace std::chrono_literals;
+
+/// No other workload uses these, so an effect stays visible although its reply is lost.
+constexpr std::string_view marker = "revoked", marked_setting = "tracking-table-max-keys";
+constexpr std::string_view guarantee = "revoked credentials have no effect";
+
+std::vector<command> random_attack(random_source& rng) {
+  const command change_setting{"CONFIG", "SET", marked_setting, "424242"};
+  const command freeze{"CLIENT", "PAUSE", "600000"};
+  const std::vector<std::vector<command>> attacks{
+      {change_setting},
+      {change_setting},
+      {command{"MULTI"}, change_setting, command{"EXEC"}},
+      {command{"CONFIG", "GET", "maxmemory"}},
+      {command{"TROUPE", "REMOVE", marker}},
+      {command{"TROUPE", "TRANSFER-LEADER", marker}},
+      {command{"TROUPE", "CHECKSUM"}},
+      {command{"TROUPE", "BACKUP"}},
+      {command{"ACL", "SETUSER", marker}},
+      {command{"ACL", "LOG", "RESET"}},
+      {freeze},
+      {command{"MULTI"}, freeze, command{"EXEC"}},
+      {command{"CLIENT", "KILL", "TYPE", "pubsub"}},
+      {command{"SUBSCRIBE", marker}},
+      {command{"WATCH", marker}},
+      {command{"GET", marker}},
+      {command{"SET", marker, "1"}},
+      {command{"EVAL", "return redis.call('set', ARGV[1], 1)", "0", marker}},
+      {command{"PUBLISH", marker, "1"}},
+  };
+  return rng.pick(attacks);
+}
+
+/// A missing member is reported only to a caller that may change the members.
+bool is_accepted(std::string_view reply) {
+  return !reply.empty() && (!reply.starts_with('-') || reply.starts_with("-ERR no such member"));
+}
+
+/// Keeps a request pending on the node until it knows of the revocation, or for a limited time.
+task attack_node(conversation self, std::string name) {
+  auto& cluster = self.context.cluster;
+  const auto deadline = cluster.now() + 6s;
+  for (; cluster.now() < deadline; co_await delay(cluster, 200ms)) {
+    redis_client client(cluster, self.node);
+    client.send({"AUTH", name, "secret"});
+    const auto login = co_await client.replies();
+    if (login[0].empty()) // the node is down
+      continue;
+    if (login[0] != "+OK\r\n")
+      co_return;
+    const auto commands = random_attack(self.rng);
+    for (const auto& next : commands)
+      client.send(next);
+    const auto replies = co_await client.replies();
+    if (is_accepted(replies.back()))
+      co_return cluster.add_violation(fmt::format(
+          "{}: {} got {} for {} from {}", guarantee, name, to_string(command{replies.back().substr(0, 100)}),
+          to_string(commands[commands.size() / 2]), to_string(self.node)));
+    if (replies.back().starts_with("-NOPERM") && replies.back().find("outdated") == std::string::npos)
+      co_return;
+  }
+}
+
+bool has_node_behind(const server_cluster& cluster, log_index index) {
+  return std::ranges::any_of(cluster.ids(), [&](replica_id id) {
+    return !cluster.running(id) || cluster.state(id).applied() < index;
+  });
+}
+
+} // namespace
+} // namespace revoked_users
+
+task run_revocation(conversation self) {
+  using namespace revoked_users;
+  auto& cluster = self.context.cluster;
+  const auto name = fmt::format("revoked{}", self.request.number);
+  redis_client creator(cluster, self.node);
+  creator.send({"ACL", "SETUSER", name, "on", ">secret", "+@all", "~*", "&*"});
+  if (const auto created = co_await creator.replies(); created[0] != "+OK\r\n")
+    co_return;
+  for (int polls = 0; polls < 20; ++polls) {
+    const log_index committed{cluster.committed().size()};
+    co_await delay(cluster, std::chrono::milliseconds(150));
+    if (has_node_behind(cluster, committed))
+      break;
+  }
+  const std::vector<command> revocations{
+      command{"ACL", "SETUSER", name, "resetpass", ">other"}, command{"ACL", "SETUSER", name, "off"},
+      command{"ACL", "SETUSER", name, "-@all"}, command{"ACL", "DELUSER", name}};
+  redis_client admin(cluster, cluster.established_leader().value_or(self.node));
+  admin.send(self.rng.pick(revocations));
+  if (const auto revoked = co_await admin.replies(); !is_accepted(revoked[0]))
+    co_return;
+  std::vector<task> attacks;
+  for (const auto node : cluster.ids())
+    for (std::uint64_t stream = 0; stream < 2; ++stream) {
+      const random_source rng(self.rng.below(UINT64_MAX), stream);
+      attacks.push_back(attack_node({self.context, self.request, node, rng}, name));
+    }
+  while (!std::ranges::all_of(attacks, &task::is_done))
+    co_await delay(cluster, std::chrono::milliseconds(100));
+}
+
+void check_revocations(workload_context& context,
+                       const std::vector<server_history::logged_publication>& log) {
+  using namespace revoked_users;
+  auto& cluster = context.cluster;
+  const auto report = [&](std::string_view effect) {
+    cluster.add_violation(fmt::format("{}: they have {}", guarantee, effect));
+  };
+  if (std::ranges::count(log, marker, &server_history::logged_publication::channel) > 0)
+    return report("published a message");
+  for (const auto id : cluster.ids()) {
+    if (!cluster.running(id))
+      continue;
+    const auto& keys = cluster.state(id).keyspace();
+    if (keys.state().settings->values().contains(marked_setting))
+      return report("changed a setting");
+    if (keys.state().users->find(marker))
+      return report("created a user");
+    if (!keys.peek(0, marker).type.empty())
+      return report("written a key");
+  }
+}
+
+} // namespace troupe::testkit::chaos
