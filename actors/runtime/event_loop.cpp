@@ -16,6 +16,8 @@ namespace {
 /// starving sockets, timers and signals.
 constexpr int max_rounds_without_poll = 4;
 constexpr std::size_t max_messages_per_round = 64;
+/// Events and messages differ in cost by orders of magnitude, so a batch of either also ends after this time.
+constexpr duration max_batch_time = std::chrono::milliseconds(2);
 
 } // namespace
 
@@ -39,10 +41,11 @@ instant event_loop::run_actors() {
   actors_.fire_due_timers();
   auto next = never;
   int rounds = 0;
+  const auto batch_end = actors_.now() + max_batch_time;
   do { // before_sleep may submit new work to the actors
     actors_.run_jobs(max_messages_per_round);
     next = before_sleep_();
-  } while (actors_.runnable() > 0 && ++rounds < max_rounds_without_poll);
+  } while (actors_.runnable() > 0 && ++rounds < max_rounds_without_poll && actors_.now() < batch_end);
   return next;
 }
 
@@ -59,13 +62,14 @@ bool event_loop::run_nested() {
 }
 
 /// Blocks until the next event or the deadline, then handles the other ready events. The batch is bounded so
-/// that I/O cannot starve the actors' timers.
+/// that I/O delays neither the actors' timers nor the requests that have already been read.
 void event_loop::wait(instant deadline) {
   const std::chrono::steady_clock::time_point end(deadline.since_start);
   auto events = deadline == never          ? io_.run_one()
                 : actors_.now() < deadline ? io_.run_one_until(end)
                                            : io_.poll_one();
-  while (events > 0 && events < max_events_ && io_.poll_one() > 0)
+  const auto batch_end = actors_.now() + max_batch_time;
+  while (events > 0 && events < max_events_ && actors_.now() < batch_end && io_.poll_one() > 0)
     ++events;
 }
 

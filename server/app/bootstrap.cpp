@@ -96,8 +96,10 @@ class bootstrap_runner {
     auto& exchange = calls_[position].pending;
     const auto& [name, address] = protocol_.contacts()[position].member;
     exchange = node_.transport().make_exchange({parse_host_port(address).value_or(host_port{}), name});
+    auto greeting = node_.transport().make_hello();
+    greeting.receiver_name = name;
     exchange->start<cluster::bootstrap_response>(
-        network::bootstrap_hello{node_.transport().make_hello(), protocol_.request_for(position)},
+        network::bootstrap_hello{greeting, protocol_.request_for(position)},
         std::bind_front(&bootstrap_runner::on_result, this, position));
   }
 

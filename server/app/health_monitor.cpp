@@ -82,11 +82,14 @@ void health_monitor::check_replication(const redis::cluster_status& status) {
     warn("sync", 1min,
          fmt::format("slow disk: a sync of the log took more than a second ({} since the start)", total));
   for (const auto& member : status.members)
-    if (member.is_reachable && (member.is_stalled || member.lag > redis::max_healthy_lag))
-      warn("lag of " + member.id, 1min,
-           member.is_stalled
-               ? fmt::format("replication lag: {} has stopped storing or applying entries", member.name)
-               : fmt::format("replication lag: {} is {} entries behind", member.name, member.lag));
+    if (const auto text = redis::lag_warning(status, member); !text.empty())
+      warn("lag of " + member.id, 1min, text);
+  for (const auto& [from, to] : status.broken_links) {
+    const auto text = fmt::format("broken link: {1} receives nothing from {0}, although both are running. "
+                                  "Check the log of {0}, DNS and the firewall",
+                                  from, to);
+    warn(text, 1min, text);
+  }
 }
 
 void health_monitor::check_agreement(const redis::cluster_status& status) {

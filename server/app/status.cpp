@@ -99,6 +99,9 @@ void examine(const migration::endpoint& node, cluster_report& report) {
   report.applied_index = store::parse_integer(fields["raft_applied_index"]).value_or(0);
   for (std::size_t n = 0; fields.contains(fmt::format("raft_member{}", n)); ++n)
     judge_member(report.members.emplace_back(parse_member(fields[fmt::format("raft_member{}", n)])), report);
+  for (const auto& [name, link] : fields)
+    if (name.starts_with("raft_broken_link"))
+      report.add_problem(verdict::degraded, fmt::format("the link {} is broken", link));
   if (const auto& reason = fields["raft_unready_reason"]; !reason.empty())
     report.add_problem(report.leader.empty() ? verdict::unavailable : verdict::degraded, reason);
   if (const auto& reason = fields["raft_write_limit_reason"]; !reason.empty())

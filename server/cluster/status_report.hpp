@@ -9,6 +9,7 @@
 #include <string_view>
 #include <tuple>
 #include <variant>
+#include <vector>
 
 namespace troupe::cluster {
 
@@ -36,6 +37,7 @@ struct status_report {
   std::uint64_t memory_limit = 0;                ///< the bytes that its process may use; 0: unknown
   std::uint64_t disk_available = UINT64_MAX;     ///< bytes; see `actors::disk_space`. The default: no limit
   encoding::added<1, std::string> topology = {}; ///< its `--topology`; empty: unknown
+  encoding::added<2, std::vector<replica_id>> heard_peers = {}; ///< those whose reports currently reach it
   static constexpr auto fields() {
     return std::tuple{field{"client_port", &status_report::client_port},
                       field{"sentinel_port", &status_report::sentinel_port},
@@ -53,7 +55,8 @@ struct status_report {
                       field{"is_snapshotting", &status_report::is_snapshotting},
                       field{"memory_limit", &status_report::memory_limit},
                       field{"disk_available", &status_report::disk_available},
-                      field{"topology", &status_report::topology}};
+                      field{"topology", &status_report::topology},
+                      field{"heard_peers", &status_report::heard_peers}};
   }
 };
 

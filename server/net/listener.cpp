@@ -1,5 +1,7 @@
 #include "server/net/listener.hpp"
 
+#include "server/net/paced_executor.hpp"
+
 #include <boost/asio/ip/address.hpp>
 
 #include <utility>
@@ -11,6 +13,9 @@ listener::listener(asio::io_context& io, const std::string& address, std::uint16
                    std::function<void(boost::system::error_code)> on_error)
     : acceptor_(io, {asio::ip::make_address(address), port}), retry_timer_(io),
       on_accept_(std::move(on_accept)), on_error_(std::move(on_error)) {
+  // With either default, a synchronous accept could block.
+  acceptor_.non_blocking(true);
+  acceptor_.set_option(asio::socket_base::enable_connection_aborted(true));
   accept();
 }
 
@@ -20,16 +25,32 @@ void listener::accept() {
       [this, alive = std::weak_ptr(alive_)](boost::system::error_code error, asio::ip::tcp::socket socket) {
         if (alive.expired())
           return;
-        if (error) {
-          if (on_error_)
-            on_error_(error);
-          return accept_later();
-        }
-        boost::system::error_code ignored;
-        socket.set_option(asio::ip::tcp::no_delay(true), ignored);
-        on_accept_(std::move(socket));
-        accept();
+        if (!error)
+          return on_accepted(std::move(socket));
+        if (error == asio::error::connection_aborted)
+          return accept();
+        if (on_error_)
+          on_error_(error);
+        accept_later();
       });
+}
+
+/// An asynchronous accept would take only one connection for each round of all busy clients.
+void listener::accept_backlog() {
+  boost::system::error_code error;
+  asio::ip::tcp::socket socket(acceptor_.get_executor());
+  acceptor_.accept(socket, error);
+  error ? accept() : on_accepted(std::move(socket));
+}
+
+void listener::on_accepted(asio::ip::tcp::socket socket) {
+  paced_executor(acceptor_.get_executor()).execute([this, alive = std::weak_ptr(alive_)] {
+    if (!alive.expired())
+      accept_backlog();
+  });
+  boost::system::error_code ignored;
+  socket.set_option(asio::ip::tcp::no_delay(true), ignored);
+  on_accept_(std::move(socket));
 }
 
 /// Backs off after a failed accept (EMFILE); an immediate retry would spin.

@@ -22,9 +22,12 @@ class listener {
            std::function<void(boost::system::error_code)> on_error = nullptr);
 
   std::uint16_t port() const { return acceptor_.local_endpoint().port(); }
+  asio::ip::address address() const { return acceptor_.local_endpoint().address(); }
 
  private:
   void accept();
+  void accept_backlog();
+  void on_accepted(asio::ip::tcp::socket socket);
   void accept_later();
 
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true); ///< lifetime token for handlers

@@ -1,5 +1,8 @@
 #include "server/net/stream.hpp"
 
+#include "server/net/paced_executor.hpp"
+
+#include <boost/asio/bind_executor.hpp>
 #include <boost/asio/post.hpp>
 #include <boost/asio/ssl/stream.hpp>
 #include <boost/asio/steady_timer.hpp>
@@ -133,14 +136,16 @@ void start_handshake(const std::shared_ptr<tls_stream>& socket, tls_stream::hand
     if (!cancelled)
       socket->next_layer().close(ignored);
   });
+  auto on_finished = [socket, timeout, done = std::move(on_done)](boost::system::error_code error) {
+    timeout->cancel();
+    if (!error)
+      return done(std::make_unique<socket_stream<tls_stream>>(std::move(*socket)), error);
+    const auto result = SSL_get_verify_result(socket->native_handle());
+    done(nullptr, result == X509_V_OK ? error : verify_error(result));
+  };
+  // The intermediate steps, which do the expensive work, inherit the handler's executor.
   socket->async_handshake(
-      side, [socket, timeout, done = std::move(on_done)](boost::system::error_code error) {
-        timeout->cancel();
-        if (!error)
-          return done(std::make_unique<socket_stream<tls_stream>>(std::move(*socket)), error);
-        const auto result = SSL_get_verify_result(socket->native_handle());
-        done(nullptr, result == X509_V_OK ? error : verify_error(result));
-      });
+      side, asio::bind_executor(paced_executor(socket->get_executor()), std::move(on_finished)));
 }
 
 } // namespace
@@ -176,14 +181,8 @@ void connect_tls_to_host(asio::ip::tcp::socket socket, asio::ssl::context& tls, 
 
 void connect_tls_to_member(asio::ip::tcp::socket socket, asio::ssl::context& tls,
                            const std::string& member_name, handshake_handler on_done) {
-  auto check_name = [member_name, done = std::move(on_done)](std::unique_ptr<stream> peer,
-                                                             boost::system::error_code error) {
-    if (peer && !member_name.empty() && peer->peer_common_name() != member_name)
-      return done(nullptr, verify_error(X509_V_ERR_HOSTNAME_MISMATCH));
-    done(std::move(peer), error);
-  };
   start_handshake(make_tls_client(std::move(socket), tls, member_name), tls_stream::client,
-                  std::move(check_name));
+                  std::move(on_done));
 }
 
 void replace_tls_context(asio::ssl::context& tls, asio::ssl::context replacement) {

@@ -49,8 +49,9 @@ std::weak_ptr<asio::ip::tcp::socket> accept_tls(asio::ip::tcp::socket tcp_socket
 void connect_tls_to_host(asio::ip::tcp::socket socket, asio::ssl::context& tls, std::string host,
                          handshake_handler on_done);
 
-/// Performs the client side of a TLS handshake. The certificate's common name must equal `member_name`.
-/// @param member_name  also sent as SNI; empty if unknown, which accepts any certificate of the CA
+/// Performs the client side of a TLS handshake. It accepts any certificate of the CA, so the caller must
+/// check `peer_common_name` before it sends anything.
+/// @param member_name  sent as SNI; empty if unknown
 void connect_tls_to_member(asio::ip::tcp::socket socket, asio::ssl::context& tls,
                            const std::string& member_name, handshake_handler on_done);
 

@@ -53,6 +53,7 @@ void dialer::connect_next() {
 void dialer::handshake() {
   boost::system::error_code ignored;
   socket_.set_option(asio::ip::tcp::no_delay(true), ignored);
+  enable_keepalive(socket_, target_.timeout);
   if (tls_ == nullptr)
     return finish(make_plain_stream(std::move(socket_)), {});
   is_handshaking_ = true;
@@ -60,9 +61,18 @@ void dialer::handshake() {
       std::move(socket_), *tls_, target_.name,
       [self = shared_from_this()](std::unique_ptr<stream> established, boost::system::error_code error) {
         self->is_handshaking_ = false;
-        established ? self->finish(std::move(established), {})
+        established ? self->check_name(std::move(established))
                     : self->on_failure("TLS handshake failed: " + error.message());
       });
+}
+
+void dialer::check_name(std::unique_ptr<stream> established) {
+  const auto name = established->peer_common_name().value_or("");
+  if (target_.name.empty() || name == target_.name)
+    return finish(std::move(established), {});
+  if (on_done_ && target_.on_other_member)
+    target_.on_other_member(name, format_endpoint({addresses_[position_], target_.address.port}));
+  on_failure(fmt::format("wrong node: the certificate there is issued to {}, not {}", name, target_.name));
 }
 
 void dialer::on_failure(const std::string& reason) {

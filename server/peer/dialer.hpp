@@ -17,6 +17,8 @@ class dialer : public std::enable_shared_from_this<dialer> {
     std::string name{}; ///< with TLS, the name that its certificate must have; empty accepts any member
     std::chrono::seconds timeout{3}; ///< for each IP address
     std::size_t skip = 0;            ///< moves this many of the IP addresses to the end
+    /// Receives the name and HOST:PORT of another holder of a peer certificate that has answered instead.
+    std::function<void(const std::string& name, const std::string& endpoint)> on_other_member{};
   };
   /// Receives the stream, or null and a description of the failure.
   using handler = std::function<void(std::unique_ptr<stream>, const std::string& error)>;
@@ -35,6 +37,7 @@ class dialer : public std::enable_shared_from_this<dialer> {
   void on_resolved(const resolver::result& found);
   void connect_next();
   void handshake();
+  void check_name(std::unique_ptr<stream> established);
   void on_failure(const std::string& reason);
   void finish(std::unique_ptr<stream> established, const std::string& error);
 

@@ -2,7 +2,7 @@
 
 namespace troupe::network {
 
-void peer_exchange::connect(const frame& request, std::function<void(result<frame>)> on_done) {
+void peer_exchange::send(const frame& request, std::function<void(result<frame>)> on_done) {
   on_done_ = std::move(on_done);
   append_frame(request_, request);
   deadline_timer_.async_wait([self = shared_from_this()](boost::system::error_code cancelled) {
@@ -11,11 +11,11 @@ void peer_exchange::connect(const frame& request, std::function<void(result<fram
   });
   dialer_->start(names_,
                  [self = shared_from_this()](std::unique_ptr<stream> established, const std::string& error) {
-                   established ? self->send(std::move(established)) : self->finish(error);
+                   established ? self->write(std::move(established)) : self->finish(error);
                  });
 }
 
-void peer_exchange::send(std::unique_ptr<stream> established) {
+void peer_exchange::write(std::unique_ptr<stream> established) {
   stream_ = std::move(established);
   stream_->write_all(asio::buffer(request_),
                      [self = shared_from_this()](boost::system::error_code error, std::size_t) {
@@ -28,8 +28,6 @@ void peer_exchange::read() {
       response_.prepare(), [self = shared_from_this()](boost::system::error_code error, std::size_t bytes) {
         self->response_.commit(bytes);
         auto reply = self->response_.next(frame_buffer_bytes);
-        if (const auto* const rejected = reply ? std::get_if<rejection>(&*reply) : nullptr)
-          return self->finish("rejected: " + rejected->reason);
         if (reply)
           return self->finish(std::move(*reply));
         if (!self->response_.error().empty())
@@ -43,10 +41,9 @@ void peer_exchange::read() {
 }
 
 void peer_exchange::finish(result<frame> outcome) {
-  const auto on_done = std::exchange(on_done_, nullptr);
-  cancel();
-  if (on_done)
+  if (const auto on_done = std::exchange(on_done_, nullptr))
     on_done(std::move(outcome));
+  cancel();
 }
 
 void peer_exchange::cancel() {

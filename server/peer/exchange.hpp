@@ -17,20 +17,26 @@ class peer_exchange : public std::enable_shared_from_this<peer_exchange> {
       : names_(names), dialer_(std::move(connector)), deadline_timer_(io, timeout) {}
 
   /// @param on_done  called once, from the io_context, unless `cancel` comes first
+  void send(const frame& request, std::function<void(result<frame>)> on_done);
+  /// Like `send`, but any other reply than a `Response` is a failure.
   template <class Response>
   void start(const frame& request, std::function<void(result<Response>)> on_done) {
-    connect(request, [done = std::move(on_done)](result<frame> outcome) {
+    send(request, [done = std::move(on_done)](result<frame> outcome) {
       auto* const reply = std::get_if<frame>(&outcome);
       if (auto* const response = reply ? std::get_if<Response>(reply) : nullptr)
         return done(std::move(*response));
+      if (const auto* const rejected = reply ? std::get_if<rejection>(reply) : nullptr)
+        return done("rejected: " + rejected->reason);
       done(reply ? std::string("unexpected response") : std::get<std::string>(std::move(outcome)));
     });
   }
   void cancel();
+  bool has_reached_listener() const { return stream_ || dialer_->is_handshaking(); }
+  /// Keeps the connection open. Only for `on_done`, after a reply that nothing follows.
+  std::unique_ptr<stream> release_stream() { return std::move(stream_); }
 
  private:
-  void connect(const frame& request, std::function<void(result<frame>)> on_done);
-  void send(std::unique_ptr<stream> established);
+  void write(std::unique_ptr<stream> established);
   void read();
   void finish(result<frame> outcome);
 

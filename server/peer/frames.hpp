@@ -1,6 +1,7 @@
 #pragma once
 // The wire format between nodes: a 4-byte length, then a `frame` in the binary encoding that the log uses. A
-// connection starts with `hello`. The golden bytes are in server/test/net/frames_test.cpp.
+// connection starts with `hello` and an `acceptance` in each direction. The golden bytes are in
+// server/test/net/frames_test.cpp.
 
 #include "protocol/added_field.hpp"
 #include "protocol/messages.hpp"
@@ -30,15 +31,24 @@ struct hello {
   std::string cluster;
   replica_id id;
   std::string name;
-  std::uint16_t port = 0;  ///< of the sender's advertised peer address
-  std::string host = {};   ///< likewise; empty: the address that the connection comes from
-  std::uint32_t group = 0; ///< reserved for several Raft groups in one cluster; other values are rejected
+  std::uint16_t port = 0;      ///< of the sender's advertised peer address
+  std::string host = {};       ///< likewise; empty: the address that the connection comes from
+  std::uint32_t group = 0;     ///< reserved for several Raft groups in one cluster; other values are rejected
+  std::string bound_host = {}; ///< the IP address that the sender listens on; empty for a wildcard
+  replica_id receiver = no_replica; ///< any other node rejects the hello; `no_replica`: any member may accept
+  std::string receiver_name = {};   ///< decides instead for a sender that knows no ids yet; may be empty
   bool operator==(const hello&) const = default;
   static constexpr auto fields() {
-    return std::tuple{field{"version", &hello::version}, field{"cluster", &hello::cluster},
-                      field{"id", &hello::id},           field{"name", &hello::name},
-                      field{"port", &hello::port},       field{"host", &hello::host},
-                      field{"group", &hello::group}};
+    return std::tuple{field{"version", &hello::version},
+                      field{"cluster", &hello::cluster},
+                      field{"id", &hello::id},
+                      field{"name", &hello::name},
+                      field{"port", &hello::port},
+                      field{"host", &hello::host},
+                      field{"group", &hello::group},
+                      field{"bound_host", &hello::bound_host},
+                      field{"receiver", &hello::receiver},
+                      field{"receiver_name", &hello::receiver_name}};
   }
 };
 struct raft_frame {
@@ -53,6 +63,13 @@ struct router_frame {
   cluster::message message;
   static constexpr auto fields() { return std::tuple{field{"message", &router_frame::message}}; }
 };
+/// Accepts a `hello`. Its sender may have dialed several addresses at once, so it replies in kind on the one
+/// connection that it keeps. Only then does that connection replace the previous one.
+struct acceptance {
+  static constexpr std::string_view type_name = "acceptance";
+  static constexpr std::uint8_t code = 14;
+  static constexpr auto fields() { return std::tuple{}; }
+};
 /// Rejects a `hello`. It is the last frame on the connection.
 struct rejection {
   static constexpr std::string_view type_name = "rejection";
@@ -63,11 +80,22 @@ struct rejection {
     return std::tuple{field{"reason", &rejection::reason}, field{"is_final", &rejection::is_final}};
   }
 };
-/// Gossips the last known peer addresses. Without it, two nodes that both moved might never reconnect.
+/// Where the sender is connected to a third node. Both addresses are HOST:PORT, or empty if unknown.
+struct peer_location {
+  static constexpr std::string_view type_name = "peer_location";
+  replica_id id;
+  std::string address; ///< the one that the node advertises
+  std::string hint;    ///< the IP address at which it has accepted the sender's connection
+  static constexpr auto fields() {
+    return std::tuple{field{"id", &peer_location::id}, field{"address", &peer_location::address},
+                      field{"hint", &peer_location::hint}};
+  }
+};
+/// Sent every second. Without it, two nodes that have both moved might never reconnect.
 struct peer_addresses {
   static constexpr std::string_view type_name = "peer_addresses";
   static constexpr std::uint8_t code = 6;
-  std::vector<cluster::peer_info> peers;
+  std::vector<peer_location> peers;
   static constexpr auto fields() { return std::tuple{field{"peers", &peer_addresses::peers}}; }
 };
 /// Measures the round-trip time. The receiver sends it back unchanged on the same connection.
@@ -128,10 +156,10 @@ struct identify_request {
   static constexpr auto fields() { return std::tuple{field{"sender", &identify_request::sender}}; }
 };
 using frame =
-    std::variant<hello, raft_frame, router_frame, rejection, cluster::status_report, cluster::record_request,
-                 cluster::record_response, peer_addresses, echo, state_checksum, rejoin_request,
-                 cluster::rejoin_response, superseded, bootstrap_hello, cluster::bootstrap_response,
-                 connect_back_request, connect_back_response, identify_request>;
+    std::variant<hello, raft_frame, router_frame, acceptance, rejection, cluster::status_report,
+                 cluster::record_request, cluster::record_response, peer_addresses, echo, state_checksum,
+                 rejoin_request, cluster::rejoin_response, superseded, bootstrap_hello,
+                 cluster::bootstrap_response, connect_back_request, connect_back_response, identify_request>;
 
 using frame_length = std::uint32_t;
 /// Large enough for a log entry with the largest command.

@@ -56,8 +56,7 @@ class tcp_transport::inbound_connection : public std::enable_shared_from_this<in
           if (auto* const outbound = self->transport_.find_outbound(self->peer_id_))
             outbound->record_received(messages, bytes);
           if (!self->frames_.error().empty() && !self->is_closed_) {
-            self->transport_.callbacks_.log(
-                fmt::format("closed connection from {}: {}", self->describe_peer(), self->frames_.error()));
+            self->log("closed", self->frames_.error());
             self->close();
           }
           if (!error && !self->is_closed_)
@@ -65,12 +64,17 @@ class tcp_transport::inbound_connection : public std::enable_shared_from_this<in
           self->on_closed();
         });
   }
-  std::string describe_peer() const {
+  /// The IP address that the connection comes from; empty if it has closed.
+  std::string source_host() const {
     boost::system::error_code error;
-    const auto endpoint = stream_->socket().remote_endpoint(error);
-    return is_unauthenticated()
-               ? format_endpoint(endpoint)
-               : fmt::format("node {} at {}", to_string(peer_id_), format_endpoint(endpoint));
+    const auto source = stream_->socket().remote_endpoint(error);
+    return error ? std::string() : host_part(format_endpoint(source));
+  }
+  /// The sender retries every second, so the same line appears only once in a while.
+  void log(std::string_view action, const std::string& reason) {
+    const auto sender = sender_ ? describe_node(sender_->id, sender_->name) + " at " : "";
+    const auto line = fmt::format("{} connection from {}{}: {}", action, sender, source_host(), reason);
+    transport_.log_rarely(line, line);
   }
 
   /// Closes the connection and returns false unless the sender speaks this protocol and owns its name.
@@ -93,13 +97,23 @@ class tcp_transport::inbound_connection : public std::enable_shared_from_this<in
       return false;
     if (transport_.on_member_seen_)
       report_member(sender);
-    else if (sender.id == transport_.self_.id) // the seed address points to this node
-      close();
     else if (sender.cluster != transport_.self_.cluster)
       reject(fmt::format("cluster name mismatch: expected {}, got {}", transport_.self_.cluster,
                          sender.cluster));
+    else if (sender.id == transport_.self_.id)
+      reject(fmt::format("wrong node: the address leads back to {} itself", describe_self()));
     return !is_closed_;
   }
+  /// Closes the connection and returns false if the sender wants another node.
+  bool verify_receiver(const hello& sender) {
+    const auto& self = transport_.self_;
+    if (sender.receiver != no_replica ? sender.receiver != self.id
+                                      : !sender.receiver_name.empty() && sender.receiver_name != self.name)
+      reject(fmt::format("wrong node: this is {}, not {}", describe_self(),
+                         describe_node(sender.receiver, sender.receiver_name)));
+    return !is_closed_;
+  }
+  std::string describe_self() const { return describe_node(transport_.self_.id, transport_.self_.name); }
   /// After this reply, unlike after a rejection, the sender retries soon. It then also finds a restarted
   /// node.
   void report_member(const hello& sender) {
@@ -109,30 +123,59 @@ class tcp_transport::inbound_connection : public std::enable_shared_from_this<in
   }
   /// The address that the sender advertises; empty if the connection has closed.
   std::string peer_address(const hello& sender) const {
-    boost::system::error_code error;
-    const auto source = host_part(format_endpoint(stream_->socket().remote_endpoint(error)));
-    return error ? std::string() : to_string(host_port{sender.host, sender.port}.with_defaults({source}));
+    const auto source = source_host();
+    return source.empty() ? source : to_string(host_port{sender.host, sender.port}.with_defaults({source}));
   }
-  /// Checks that the sender answers at `address_`.
+  /// Where the sender probably listens, whatever DNS says. Empty unless it advertises a name.
+  std::string address_hint(const hello& sender) const {
+    if (sender.host.empty() || is_ip_address(sender.host))
+      return {};
+    const auto host = sender.bound_host.empty() ? source_host() : host_part(sender.bound_host);
+    return host.empty() ? host : to_string(host_port{host, sender.port});
+  }
+  /// Checks that the sender answers at `address_`. A member that has lost its directory has passed that check
+  /// before, and need not wait for DNS again.
   /// @param on_done  receives an error message for the sender's operator, or an empty string
-  void connect_back(const hello& sender, std::function<void(std::string)> on_done) {
-    constexpr auto timeout = 8s; // within this connection's deadline
+  void connect_back(const hello& sender, const std::function<void(std::string)>& on_done) {
+    // Both timeouts together are within this connection's deadline.
+    static constexpr auto hint_timeout = 1s, timeout = 8s;
     const auto address = parse_host_port(address_);
     if (!address)
       return reject("invalid advertised address");
-    probe_ = transport_.make_exchange({*address, sender.name}, timeout);
+    const auto check_address = [this, sender, address, on_done] {
+      probe(sender, *address, timeout, [this, on_done](const std::string& error) {
+        on_done(
+            error.empty()
+                ? error
+                : fmt::format("{} cannot connect back to the peer address {} ({}): check --advertise-peer, "
+                              "--bind and the firewall",
+                              transport_.self_.name, address_, error));
+      });
+    };
+    const auto hint = parse_host_port(address_hint(sender));
+    if (!hint || std::ranges::none_of(transport_.members_, [&](const auto& member) {
+          return member.name == sender.name && member.address == address_;
+        }))
+      return check_address();
+    probe(sender, *hint, hint_timeout, [on_done, check_address](const std::string& error) {
+      error.empty() ? on_done({}) : check_address();
+    });
+  }
+  /// @param on_done  receives why the sender does not answer at `address`, or an empty string
+  void probe(hello sender, const host_port& address, std::chrono::seconds timeout,
+             std::function<void(const std::string&)> on_done) {
+    sender.receiver_name.clear(); // as in its reply
+    probe_ = transport_.make_exchange({address, sender.name}, timeout);
     probe_->start<hello>(
         identify_request{transport_.make_hello()},
         [self = shared_from_this(), sender, done = std::move(on_done)](peer_exchange::result<hello> result) {
-          const auto* const found = std::get_if<hello>(&result);
-          if (found && *found == sender)
-            return done({});
-          done(fmt::format("{} cannot connect back to the peer address {} ({}): check --advertise-peer, "
-                           "--bind and the firewall",
-                           self->transport_.self_.name, self->address_,
-                           found ? fmt::format("another node, {}, answers there", found->name)
-                                 : std::get<std::string>(result)));
+          if (const auto* const found = std::get_if<hello>(&result))
+            return done(*found == sender ? "" : fmt::format("another node, {}, answers there", found->name));
+          done(std::get<std::string>(result));
         });
+  }
+  bool is_former_member(replica_id id) const {
+    return id <= transport_.last_id_ && !transport_.find_member(id);
   }
   /// If a current member has the sender's name and address, the sender is that member, restarted from a stale
   /// data directory.
@@ -167,6 +210,8 @@ class tcp_transport::inbound_connection : public std::enable_shared_from_this<in
     transport_.bootstrapping_[received.request.directory] = weak_from_this();
     if (transport_.on_member_seen_ || transport_.on_rejoin_response_) // this node admits no members
       return void(events_.emplace_back(std::move(event)));
+    if (!verify_receiver(received.sender)) // or it could join a cluster that it has not listed
+      return;
     connect_back(received.sender, [this, event](std::string error) {
       if (error.empty())
         return transport_.report(event);
@@ -198,31 +243,41 @@ class tcp_transport::inbound_connection : public std::enable_shared_from_this<in
   void on_frame(const cluster::rejoin_response&) { close(); }
   void on_frame(const superseded&) { close(); }
   void on_frame(const hello& sender) {
-    if (!is_unauthenticated() || probe_ || !authenticate(sender))
+    if (!is_unauthenticated() || !address_.empty()) // only valid as the first frame
+      return close();
+    address_ = peer_address(sender);
+    if (address_.empty() || sender.id == no_replica)
+      return close();
+    sender_ = sender;
+    if (!authenticate(sender))
       return;
-    const bool is_member = std::any_of(transport_.members_.begin(), transport_.members_.end(),
-                                       [&](const auto& member) { return member.id == sender.id; });
-    if (!is_member && sender.id <= transport_.last_id_)
+    if (is_former_member(sender.id))
       return reject_former_member(sender);
-    peer_id_ = sender.id;
+    // Also if it wants another node: this may be the only way to learn where the sender has moved.
+    transport_.outbound_to(sender.id).on_hello(sender.name, address_, address_hint(sender));
+    if (verify_receiver(sender))
+      send(acceptance{});
+  }
+  void on_frame(const acceptance&) {
+    if (!is_unauthenticated() || !sender_)
+      return close();
+    if (is_former_member(sender_->id))
+      return reject_former_member(*sender_);
+    peer_id_ = sender_->id;
     transport_.close_seed_connections();
     deadline_timer_.cancel();
-    if (const auto previous = transport_.inbound_.find(sender.id); previous != transport_.inbound_.end())
-      previous->second->close(); // any frames left on the old connection are stale
-    transport_.inbound_[sender.id] = shared_from_this();
-    address_ = peer_address(sender);
-    if (!address_.empty()) {
-      transport_.add_peer_address(sender.id, address_, true);
-      transport_.find_outbound(sender.id)->set_announced_name(sender.name);
-      transport_.gossip_address({sender.id, sender.name, address_});
-    }
+    if (const auto previous = std::exchange(transport_.inbound_[peer_id_], shared_from_this()))
+      previous->close(); // any frames left on the old connection are stale
+    transport_.outbound_to(peer_id_).retry_now();
   }
   void on_frame(const peer_addresses& gossip) {
     if (is_unauthenticated())
       return close();
     for (const auto& peer : gossip.peers)
-      if (transport_.find_outbound(peer.id) != nullptr)
-        transport_.add_peer_address(peer.id, peer.address, false);
+      if (auto* const outbound = transport_.find_outbound(peer.id)) {
+        outbound->add_address(peer.address, address_kind::advertised);
+        outbound->add_address(peer.hint, address_kind::hint);
+      }
   }
   void on_frame(raft_frame& received) {
     if (is_unauthenticated())
@@ -253,8 +308,7 @@ class tcp_transport::inbound_connection : public std::enable_shared_from_this<in
   }
 
   void reject(std::string reason, bool is_final = false) {
-    transport_.callbacks_.log(fmt::format("rejected connection from {}: {}", describe_peer(),
-                                          is_final ? "it was removed from the cluster" : reason));
+    log("rejected", is_final ? "it was removed from the cluster" : reason);
     reply_and_close(rejection{std::move(reason), is_final});
   }
   void send(const frame& message) {
@@ -287,7 +341,8 @@ class tcp_transport::inbound_connection : public std::enable_shared_from_this<in
 
   tcp_transport& transport_;
   std::unique_ptr<stream> stream_;
-  replica_id peer_id_ = no_replica;
+  std::optional<hello> sender_;          ///< the hello; verified unless the connection is closed
+  replica_id peer_id_ = no_replica;      ///< set once the sender has chosen this connection
   std::string address_;                  ///< the peer's advertised address
   std::shared_ptr<peer_exchange> probe_; ///< null unless this node has connected back
   frame_reader frames_;

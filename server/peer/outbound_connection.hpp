@@ -1,7 +1,8 @@
 #pragma once
-// The connection on which this node sends to a peer. It reconnects with exponential backoff.
+// The connection on which this node sends to a peer. It reconnects by itself.
 
 #include "actors/runtime/asio.hpp"
+#include "server/peer/connector.hpp"
 #include "server/peer/frame_reader.hpp"
 #include "server/peer/tcp_transport.hpp"
 
@@ -16,41 +17,37 @@ using namespace std::chrono_literals;
 /// The send queue limit. One frame may exceed it; further frames are dropped.
 inline constexpr std::size_t max_send_queue_bytes = 64 << 20;
 
-class tcp_transport::outbound_connection : public std::enable_shared_from_this<outbound_connection> {
+class tcp_transport::outbound_connection final : public std::enable_shared_from_this<outbound_connection>,
+                                                 private connector::owner {
  public:
+  /// @param to  `no_replica` for a contact, where any member may answer
   outbound_connection(tcp_transport& transport, replica_id to)
-      : transport_(transport), peer_id_(to), retry_timer_(transport.io_) {}
+      : transport_(transport), peer_id_(to), connector_(transport.io_, *this) {}
 
   /// Adds a candidate address, and connects if necessary.
-  /// @param is_confirmed  the address comes from the peer itself, so it is tried first
-  void add_address(const std::string& address, bool is_confirmed) {
-    constexpr std::size_t max_addresses = 4;
-    const auto known = std::find(addresses_.begin(), addresses_.end(), address);
-    if (known != addresses_.end() && !is_confirmed)
-      return;
-    if (known != addresses_.end())
-      addresses_.erase(known);
-    addresses_.resize(std::min(addresses_.size(), max_addresses - 1));
-    addresses_.insert(is_confirmed ? addresses_.begin() : addresses_.end(), address);
-    if (is_confirmed) {
-      // A peer that has restarted must wait neither for the backoff nor for an attempt at its old address.
-      attempts_ = 0;
-      if (dialer_ && !dialer_->is_handshaking())
-        cancel_dial();
-    }
-    connect();
+  void add_address(const std::string& address, address_kind kind) { connector_.add(address, kind); }
+  /// Records what the peer's hello says, which is newer than the log if the peer was renamed or has moved.
+  /// @param hint  may be empty
+  void on_hello(const std::string& name, const std::string& address, const std::string& hint) {
+    announced_name_ = name;
+    announced_address_ = address;
+    connector_.add(address, address_kind::advertised);
+    connector_.add(hint, address_kind::hint);
   }
-  /// Records the name from the peer's hello, which is newer than the log's if the peer was renamed.
-  void set_announced_name(std::string name) { announced_name_ = std::move(name); }
-  /// The connected address, or the next one to try.
-  const std::string& address() const { return addresses_[attempts_ % addresses_.size()]; }
+  /// A peer that has restarted must wait neither for the backoff nor for an attempt at its old address.
+  void retry_now() { connector_.retry_now(); }
+  /// Empty until the peer has connected to this node.
+  const std::string& announced_address() const { return announced_address_; }
+  /// The IP address and port at which the peer has accepted this connection; empty while it is closed.
+  const std::string& endpoint() const { return endpoint_; }
 
   void send(const frame& message) {
-    if (!is_open_ || transport_.on_rejoin_response_ || send_queue_.size() > max_send_queue_bytes) {
+    if (!is_open_ || send_queue_.size() > max_send_queue_bytes) {
       ++traffic_.dropped_messages;
       return;
     }
-    enqueue(message);
+    append_frame(send_queue_, message);
+    ++queued_messages_;
     write();
   }
   /// Measures the round-trip time.
@@ -64,119 +61,109 @@ class tcp_transport::outbound_connection : public std::enable_shared_from_this<o
   }
   void close() {
     is_closed_ = true;
-    retry_timer_.cancel();
-    cancel_dial();
+    connector_.stop();
     disconnect();
   }
 
  private:
   static instant now() { return {std::chrono::steady_clock::now().time_since_epoch()}; }
-  void enqueue(const frame& message) {
-    append_frame(send_queue_, message);
-    ++queued_messages_;
+
+  std::shared_ptr<peer_exchange> make_exchange(const host_port& address, std::size_t attempt) override {
+    const auto timeout = transport_.peer_timeout_;
+    return transport_.make_exchange({address, expected_name(), timeout - 1s, attempt,
+                                     std::bind_front(&tcp_transport::on_member_found, &transport_)},
+                                    timeout + 15s);
   }
-  void connect() {
-    // `add_address` may have connected before the retry timer fired.
-    if (dialer_ || is_open_ || is_closed_)
-      return;
-    const auto target = parse_host_port(address());
-    if (!target)
-      return fail(address(), "invalid address");
-    dialer_ = std::make_shared<dialer>(transport_.io_, transport_.tls_,
-                                       dialer::target{*target, expected_name(), transport_.peer_timeout_ - 1s,
-                                                      attempts_ / addresses_.size()});
-    dialer_->start(transport_.resolver_, [self = shared_from_this(), dialed = address()](
-                                             std::unique_ptr<stream> established, const std::string& error) {
-      self->dialer_ = nullptr;
-      established ? self->open(std::move(established)) : self->fail(dialed, error);
+  frame make_request() const override {
+    auto self = transport_.make_hello();
+    self.receiver = peer_id_;
+    self.receiver_name = expected_name();
+    return transport_.on_rejoin_response_ ? frame(rejoin_request{self}) : frame(self);
+  }
+  void on_connected(const candidate& reached, std::unique_ptr<stream> established) override {
+    boost::system::error_code ignored; // the first read reports it
+    endpoint_ = format_endpoint(established->socket().remote_endpoint(ignored));
+    if (reached.kind == address_kind::hint)
+      log_hint(reached.address);
+    connector_.forget_unless([&](const std::string& address) {
+      return address == reached.address || address == announced_address_ ||
+             transport_.is_listed_address(address);
     });
-  }
-  void cancel_dial() {
-    if (const auto attempt = std::exchange(dialer_, nullptr))
-      attempt->cancel();
-  }
-  /// The name that the peer's certificate must have; empty for a seed address, where any member may listen.
-  std::string expected_name() const {
-    const auto member = std::find_if(transport_.members_.begin(), transport_.members_.end(),
-                                     [this](const auto& peer) { return peer.id == peer_id_; });
-    return announced_name_.empty() && member != transport_.members_.end() ? member->name : announced_name_;
-  }
-  void open(std::unique_ptr<stream> established) {
     stream_ = std::move(established);
     enable_keepalive(stream_->socket(), transport_.peer_timeout_);
     responses_ = {}; // not in disconnect(): a pending read still uses the buffer then
     is_open_ = true;
     logged_errors_.clear();
-    backoff_ = min_backoff;
-    const auto self = transport_.make_hello();
-    enqueue(transport_.on_rejoin_response_ ? frame(rejoin_request{self}) : frame(self));
-    send(peer_addresses{transport_.known_addresses(peer_id_)});
+    send(acceptance{});
+    transport_.gossip_addresses();
     read();
-    write();
+  }
+  void on_declined(const candidate& reached, const frame& reply) override {
+    if (const auto* const rejected = std::get_if<rejection>(&reply))
+      rejected->is_final ? report_removal(*rejected) : on_failure(reached, "rejected: " + rejected->reason);
+    else if (const auto* const notice = std::get_if<superseded>(&reply))
+      transport_.report(cluster::id_superseded{notice->current_id});
+    else if (const auto* const response = std::get_if<cluster::rejoin_response>(&reply);
+             response && transport_.on_rejoin_response_)
+      transport_.on_rejoin_response_(*response);
+  }
+  /// Hints are expected to go out of date, so only the failures of advertised addresses are logged.
+  void on_failure(const candidate& tried, const std::string& error) override {
+    constexpr std::size_t max_logged_errors = 16;
+    if (tried.kind == address_kind::hint)
+      return;
+    const auto line = fmt::format("failed to connect to {} at {}: {}", describe_peer(), tried.address, error);
+    if (logged_errors_.contains(line))
+      return;
+    if (logged_errors_.size() == max_logged_errors)
+      return transport_.log_rarely(describe_peer(), line);
+    logged_errors_.insert(line);
+    transport_.callbacks_.log(line);
+  }
+
+  void log_hint(const std::string& hint) {
+    const auto* const member = transport_.find_member(peer_id_);
+    const auto& advertised = announced_address_.empty() && member ? member->address : announced_address_;
+    const auto line = fmt::format("connected to {} at {}, because its address {} has not led to it: DNS may "
+                                  "be out of date",
+                                  describe_peer(), hint, advertised);
+    if (hint != advertised && !is_ip_address(host_part(advertised)))
+      transport_.log_rarely(line, line);
+  }
+  /// The name that the peer's certificate must have; empty for a contact.
+  std::string expected_name() const {
+    const auto* const member = transport_.find_member(peer_id_);
+    return announced_name_.empty() && member ? member->name : announced_name_;
   }
   std::string describe_peer() const {
-    return peer_id_ == no_replica ? "a contact" : "node " + to_string(peer_id_);
+    return peer_id_ == no_replica ? "a contact" : describe_node(peer_id_, expected_name());
   }
-  void fail(const std::string& dialed, const std::string& error) {
-    constexpr std::size_t max_remembered_errors = 16;
-    if (logged_errors_.size() == max_remembered_errors)
-      logged_errors_.clear();
-    const auto line = fmt::format("failed to connect to {} at {}: {}", describe_peer(), dialed, error);
-    if (logged_errors_.insert(line).second)
-      transport_.callbacks_.log(line);
-    schedule_reconnect();
+  void report_removal(const rejection& rejected) {
+    transport_.report(cluster::from_peer{peer_id_, cluster::removed_notice{rejected.reason}});
   }
-  void schedule_reconnect() {
-    if (is_closed_)
-      return;
-    ++attempts_;
-    retry_timer_.expires_after(backoff_);
-    backoff_ = std::min<duration>(backoff_ * 2, 1s);
-    retry_timer_.async_wait([self = shared_from_this()](boost::system::error_code cancelled) {
-      if (!cancelled)
-        self->connect();
-    });
-  }
-  /// The peer sends only `echo`, `rejection`, `rejoin_response` and `superseded` frames on this connection.
+
+  /// The peer sends only `echo` frames on an open connection, and a `rejection` once this node is removed.
   void read() {
     stream_->read_some(responses_.prepare(),
                        [self = shared_from_this()](boost::system::error_code error, std::size_t bytes) {
-                         self->responses_.commit(bytes);
-                         bool is_rejected = false;
-                         while (const auto response = self->responses_.next(max_handshake_frame_bytes))
-                           if (const auto* const echoed = std::get_if<echo>(&*response)) {
-                             self->traffic_.round_trip = now() - echoed->sent_at;
-                             self->last_rejection_.clear();
-                           } else if (const auto* const rejected = std::get_if<rejection>(&*response)) {
-                             is_rejected = true;
-                             if (!self->is_closed_)
-                               self->on_rejection(*rejected);
-                           } else if (!self->is_closed_) {
-                             self->handle_rejoin_frame(*response);
-                           }
-                         if (!error && !is_rejected && self->responses_.error().empty())
-                           return self->read();
-                         self->disconnect();
-                         self->schedule_reconnect();
+                         self->on_read(error.failed(), bytes);
                        });
   }
-  void handle_rejoin_frame(const frame& reply) {
-    constexpr auto retry_interval = 200ms;
-    backoff_ = retry_interval;
-    if (const auto* const response = std::get_if<cluster::rejoin_response>(&reply);
-        response && transport_.on_rejoin_response_)
-      transport_.on_rejoin_response_(*response);
-    else if (const auto* const notice = std::get_if<superseded>(&reply))
-      transport_.report(cluster::id_superseded{notice->current_id});
-  }
-  void on_rejection(const rejection& rejected) {
-    if (rejected.is_final)
-      return transport_.report(cluster::from_peer{peer_id_, cluster::removed_notice{rejected.reason}});
-    // A different node may be running at this address. Retry slowly: the peer connects when it returns.
-    backoff_ = 10s;
-    if (std::exchange(last_rejection_, rejected.reason) != rejected.reason)
-      transport_.callbacks_.log(
-          fmt::format("{} at {} rejected the connection: {}", describe_peer(), address(), rejected.reason));
+  void on_read(bool has_failed, std::size_t bytes) {
+    if (is_closed_)
+      return;
+    responses_.commit(bytes);
+    while (const auto response = responses_.next(max_handshake_frame_bytes))
+      if (const auto* const echoed = std::get_if<echo>(&*response))
+        traffic_.round_trip = now() - echoed->sent_at;
+      else if (const auto* const rejected = std::get_if<rejection>(&*response);
+               rejected && rejected->is_final)
+        report_removal(*rejected);
+    if (!has_failed && responses_.error().empty())
+      return read();
+    disconnect();
+    if (!is_closed_)
+      connector_.reconnect();
   }
   void write() {
     if (is_writing_ || send_queue_.empty() || !is_open_)
@@ -208,30 +195,25 @@ class tcp_transport::outbound_connection : public std::enable_shared_from_this<o
   void disconnect() {
     if (std::exchange(is_open_, false))
       stream_->close();
+    endpoint_.clear();
     send_queue_.clear();
     traffic_.dropped_messages += std::exchange(queued_messages_, 0);
   }
 
-  static constexpr duration min_backoff = 50ms;
-
   tcp_transport& transport_;
   replica_id peer_id_;
-  std::string announced_name_;
-  std::vector<std::string> addresses_; ///< confirmed addresses first
-  std::size_t attempts_ = 0;
+  std::string announced_name_, announced_address_;
+  connector connector_;
   std::unique_ptr<stream> stream_;
+  std::string endpoint_;
   frame_reader responses_;
   std::string send_queue_, write_buffer_;
   std::uint64_t queued_messages_ = 0;
   cluster::traffic_stats traffic_;
-  std::shared_ptr<dialer> dialer_; ///< null unless it is connecting
   bool is_open_ = false;
   bool is_writing_ = false;
   bool is_closed_ = false;
-  duration backoff_ = min_backoff;
   std::set<std::string> logged_errors_; ///< since the last success
-  std::string last_rejection_;          ///< suppresses repeated log lines
-  asio::steady_timer retry_timer_;
 };
 
 } // namespace troupe::network

@@ -16,9 +16,10 @@ constexpr duration first_seed_delay = 500ms; // gives the peers time to connect 
 
 } // namespace
 
-tcp_transport::tcp_transport(asio::io_context& io, asio::ssl::context* tls, callbacks handlers)
-    : io_(io), tls_(tls), callbacks_(std::move(handlers)), resolver_(io), seed_queries_(io), seed_timer_(io) {
-}
+tcp_transport::tcp_transport(asio::io_context& io, asio::ssl::context* tls, callbacks handlers,
+                             resolver::lookup_function lookup)
+    : io_(io), tls_(tls), callbacks_(std::move(handlers)), resolver_(io, std::move(lookup)),
+      seed_queries_(io), seed_timer_(io) {}
 
 tcp_transport::~tcp_transport() {
   listeners_.clear();
@@ -87,20 +88,49 @@ tcp_transport::outbound_connection* tcp_transport::find_outbound(replica_id id) 
   return found == outbound_.end() ? nullptr : found->second.get();
 }
 
-void tcp_transport::add_peer_address(replica_id id, const std::string& address, bool is_confirmed) {
-  if (id == self_.id || address.empty())
-    return;
+tcp_transport::outbound_connection& tcp_transport::outbound_to(replica_id id) {
   auto& outbound = outbound_[id];
   if (!outbound)
     outbound = std::make_shared<outbound_connection>(*this, id);
-  outbound->add_address(address, is_confirmed);
+  return *outbound;
+}
+
+const cluster::peer_info* tcp_transport::find_member(replica_id id) const {
+  const auto found = std::ranges::find(members_, id, &cluster::peer_info::id);
+  return found == members_.end() ? nullptr : &*found;
+}
+
+bool tcp_transport::is_listed_address(const std::string& address) const {
+  return std::ranges::count(members_, address, &cluster::peer_info::address) > 0 ||
+         std::ranges::count(contacts_, address, &cluster::listed_member::address) > 0;
+}
+
+/// Nodes that have swapped their addresses find each other in this way.
+void tcp_transport::on_member_found(const std::string& name, const std::string& endpoint) {
+  for (const auto& member : members_)
+    if (auto* const outbound = member.name == name ? find_outbound(member.id) : nullptr)
+      outbound->add_address(endpoint, address_kind::hint);
+}
+
+void tcp_transport::log_rarely(const std::string& topic, const std::string& line) {
+  if (log_limiter_.admit(topic, std::chrono::steady_clock::now()))
+    callbacks_.log(line);
+}
+
+std::string tcp_transport::describe_node(replica_id id, const std::string& name) {
+  if (id == no_replica)
+    return name;
+  return name.empty() ? "node " + to_string(id) : fmt::format("{} (id {})", name, to_string(id));
 }
 
 void tcp_transport::add_member_addresses(const cluster::peer_info& member) {
-  add_peer_address(member.id, member.address, false);
+  if (member.id == self_.id)
+    return;
+  if (!member.address.empty())
+    outbound_to(member.id).add_address(member.address, address_kind::advertised);
   for (const auto& contact : contacts_)
     if (contact.name == member.name)
-      add_peer_address(member.id, contact.address, false);
+      outbound_to(member.id).add_address(contact.address, address_kind::advertised);
 }
 
 void tcp_transport::use_seed(std::function<seed_query()> make_query) {
@@ -138,7 +168,7 @@ void tcp_transport::connect_to_contacts() {
 
 void tcp_transport::add_seed_connection(const std::string& address) {
   seed_connections_.push_back(std::make_shared<outbound_connection>(*this, no_replica));
-  seed_connections_.back()->add_address(address, true);
+  seed_connections_.back()->add_address(address, address_kind::advertised);
 }
 
 void tcp_transport::query_seed() {
@@ -174,18 +204,14 @@ void tcp_transport::close_seed_connections() {
     seed->close();
 }
 
-std::vector<cluster::peer_info> tcp_transport::known_addresses(replica_id except) const {
-  std::vector<cluster::peer_info> result;
+void tcp_transport::gossip_addresses() {
+  peer_addresses gossip;
   for (const auto& [id, outbound] : outbound_)
-    if (id != except)
-      result.push_back({id, {}, outbound->address()});
-  return result;
-}
-
-void tcp_transport::gossip_address(const cluster::peer_info& peer) {
+    gossip.peers.push_back(
+        {id, inbound_.contains(id) ? outbound->announced_address() : "", outbound->endpoint()});
   for (const auto& [id, outbound] : outbound_)
-    if (id != peer.id)
-      outbound->send(peer_addresses{{peer}});
+    if (!outbound->endpoint().empty())
+      outbound->send(gossip);
 }
 
 void tcp_transport::send(replica_id to, peer_message message) {
@@ -205,6 +231,7 @@ void tcp_transport::broadcast(const cluster::status_report& status, const state_
       outbound->send(checksum);
     outbound->send_echo();
   }
+  gossip_addresses();
 }
 
 void tcp_transport::send(replica_id to, cluster::notice notice) {
@@ -226,7 +253,13 @@ void tcp_transport::respond_to_bootstrap(const cluster::bootstrap_response& resp
 
 hello tcp_transport::make_hello() const {
   const auto address = advertised_.with_defaults({.port = port()});
-  return {peer_protocol_version, self_.cluster, self_.id, self_.name, address.port, address.host};
+  hello self{peer_protocol_version, self_.cluster, self_.id, self_.name, address.port, address.host};
+  // Of several addresses, the first that is not loopback counts.
+  const auto bound = std::ranges::min_element(listeners_, {},
+                                              [](const auto& open) { return open->address().is_loopback(); });
+  if (bound != listeners_.end() && !(*bound)->address().is_unspecified())
+    self.bound_host = (*bound)->address().to_string();
+  return self;
 }
 
 std::shared_ptr<peer_exchange> tcp_transport::make_exchange(dialer::target peer,

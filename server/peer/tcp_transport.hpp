@@ -9,6 +9,7 @@
 #include "server/net/listener.hpp"
 #include "server/net/pending_handshakes.hpp"
 #include "server/peer/dialer.hpp"
+#include "server/peer/log_limiter.hpp"
 
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/steady_timer.hpp>
@@ -47,7 +48,8 @@ class tcp_transport : public cluster::cluster_link {
   };
 
   /// @param tls  used for both directions; if null, connections are plaintext and restricted to loopback
-  tcp_transport(asio::io_context& io, asio::ssl::context* tls, callbacks handlers);
+  tcp_transport(asio::io_context& io, asio::ssl::context* tls, callbacks handlers,
+                resolver::lookup_function lookup = resolver::system_lookup);
   ~tcp_transport() override;
 
   /// @throws boost::system::system_error if the address cannot be bound
@@ -99,7 +101,12 @@ class tcp_transport : public cluster::cluster_link {
   class inbound_connection;
 
   outbound_connection* find_outbound(replica_id id);
-  void add_peer_address(replica_id id, const std::string& address, bool is_confirmed);
+  outbound_connection& outbound_to(replica_id id);
+  const cluster::peer_info* find_member(replica_id id) const;
+  bool is_listed_address(const std::string& address) const;
+  void on_member_found(const std::string& name, const std::string& endpoint);
+  void log_rarely(const std::string& topic, const std::string& line);
+  static std::string describe_node(replica_id id, const std::string& name);
   void add_member_addresses(const cluster::peer_info& member);
   void report(cluster::link_event event) { callbacks_.on_events({std::move(event)}); }
   void schedule_seed_query(duration delay);
@@ -107,8 +114,7 @@ class tcp_transport : public cluster::cluster_link {
   void connect_to_contacts();
   void add_seed_connection(const std::string& address);
   void close_seed_connections();
-  std::vector<cluster::peer_info> known_addresses(replica_id except) const;
-  void gossip_address(const cluster::peer_info& peer);
+  void gossip_addresses();
   void on_accept(asio::ip::tcp::socket socket);
   void add_inbound(std::unique_ptr<stream> accepted);
 
@@ -117,6 +123,7 @@ class tcp_transport : public cluster::cluster_link {
   host_port advertised_;
   asio::ssl::context* tls_;
   callbacks callbacks_;
+  log_limiter log_limiter_;
   std::chrono::seconds peer_timeout_{4}; ///< each peer sends a report every second
   rejoin_handler on_rejoin_response_;    ///< null unless this node is rejoining
   std::vector<std::unique_ptr<listener>> listeners_;
@@ -135,7 +142,7 @@ class tcp_transport : public cluster::cluster_link {
   std::vector<cluster::peer_info> members_;
   std::vector<cluster::listed_member> contacts_;
   replica_id last_id_{0}; ///< the highest member id ever seen
-  /// Connections that have not sent `hello` yet, oldest first.
+  /// Connections that have not completed the `hello` exchange, oldest first.
   std::list<std::weak_ptr<inbound_connection>> unauthenticated_;
 };
 

@@ -100,6 +100,13 @@ struct cluster_status {
   bool is_out_of_memory = false;                      ///< the data exceeds `maxmemory`
   bool has_caught_up = false; ///< this node has applied all entries that were committed before it started
   bool is_forming = false;    ///< this node refuses writes until the nodes in `--initial-cluster` have joined
+  /// This node has not been ready yet, and cannot exchange messages with a voter that the leader reaches.
+  bool is_awaiting_links = false;
+  /// The names of two running members, of which `to` receives nothing from `from`.
+  struct link {
+    std::string from, to;
+  };
+  std::vector<link> broken_links{};
 };
 
 /// The progress of loading a large snapshot or log.

@@ -10,6 +10,7 @@ troupe_test(test_cluster UNIT
   SOURCES
     cluster/bootstrap_test.cpp
     cluster/cluster_clock_test.cpp
+    cluster/link_monitor_test.cpp
     cluster/log_payload_test.cpp
     cluster/members_test.cpp
     cluster/sessions_test.cpp
@@ -79,7 +80,7 @@ troupe_test(test_resources UNIT
   LIBRARIES troupe_resources)
 
 troupe_test(test_net UNIT
-  SOURCES net/http_server_test.cpp net/frames_test.cpp
+  SOURCES net/http_server_test.cpp net/frames_test.cpp net/connection_burst_test.cpp net/stale_dns_test.cpp
   NO_UNITY net/tcp_transport_test.cpp
   LIBRARIES troupe_peer troupe_test_property)
 

@@ -266,6 +266,9 @@ void raft_section(const info_source& source, section_writer add) {
                     : *member.checksum_matches ? "ok"
                                                : "mismatch"));
   }
+  for (std::size_t n = 0; n < status.broken_links.size(); ++n)
+    add(fmt::format("raft_broken_link{}", n),
+        fmt::format("{} -> {}", status.broken_links[n].from, status.broken_links[n].to));
 }
 
 void keyspace_section(const info_source& source, section_writer add) {

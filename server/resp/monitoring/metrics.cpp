@@ -158,6 +158,8 @@ void add_peers(metrics_writer& out, const cluster_status& status) {
            [](const auto& traffic) { return traffic.received_messages; });
   per_node(out.counter("peer_received_bytes_total", "Total bytes received from the peer."),
            [](const auto& traffic) { return traffic.received_bytes; });
+  out.gauge("broken_links",
+            "Directions between two running nodes in which no message arrives.")(status.broken_links.size());
   const auto round_trip =
       out.gauge("peer_round_trip_seconds", "Latest round-trip time to the peer, including queueing.");
   for (const auto& member : status.members)

@@ -18,6 +18,18 @@ bool is_promotion_due(const cluster_status& status) {
          });
 }
 
+bool hears(const cluster_status::member& receiver, const cluster_status::member& sender) {
+  return std::ranges::any_of(receiver.last_report.heard_peers.value,
+                             [&](replica_id id) { return to_string(id) == sender.id; });
+}
+
+bool is_cut_off_from_leader(const cluster_status& status, const cluster_status::member& member) {
+  const auto leader = std::ranges::find(status.members, true, &cluster_status::member::is_leader);
+  if (leader == status.members.end())
+    return true;
+  return !member.is_leader && (!hears(member, *leader) || (leader->is_reachable && !hears(*leader, member)));
+}
+
 } // namespace
 
 std::string unready_reason(const cluster_status& status, bool is_loading) {
@@ -42,7 +54,19 @@ std::string unready_reason(const cluster_status& status, bool is_loading) {
   // A rolling restart must not stop the next voter before this node can stand in for it.
   if (self->role == "learner" && is_promotion_due(status))
     return "the node is about to become a voter";
+  if (status.is_awaiting_links)
+    return "the node cannot yet exchange messages with every voter that the leader reaches";
   return {};
+}
+
+std::string lag_warning(const cluster_status& status, const cluster_status::member& member) {
+  if (!member.is_reachable || (!member.is_stalled && member.lag <= max_healthy_lag))
+    return {};
+  if (is_cut_off_from_leader(status, member))
+    return fmt::format("replication lag: {} cannot exchange messages with a leader", member.name);
+  return member.is_stalled
+             ? fmt::format("replication lag: {} has stopped storing or applying entries", member.name)
+             : fmt::format("replication lag: {} is {} entries behind", member.name, member.lag);
 }
 
 std::string write_limit_reason(const cluster_status& status) {

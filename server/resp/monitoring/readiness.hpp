@@ -12,6 +12,9 @@ inline constexpr std::uint64_t max_healthy_lag = 10'000;
 /// /readyz needs no authentication.
 std::string unready_reason(const cluster_status& status, bool is_loading);
 
+/// The warning for a member that is stalled or lags, with the likely cause; empty if it is current.
+std::string lag_warning(const cluster_status& status, const cluster_status::member& member);
+
 /// The number of log syncs since startup that took 2^20 µs, about a second, or more.
 inline std::uint64_t slow_syncs(const cluster_status& status) {
   constexpr unsigned exponent = 20;

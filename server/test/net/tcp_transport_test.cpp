@@ -32,6 +32,10 @@ struct transport_fixture {
     listener.async_accept(socket, [&](boost::system::error_code) { accepted = true; });
     run_until(accepted);
     REQUIRE(std::holds_alternative<network::hello>(next_frame()));
+    std::string bytes;
+    network::append_frame(bytes, network::acceptance{});
+    socket.send(asio::buffer(bytes));
+    REQUIRE(std::holds_alternative<network::acceptance>(next_frame()));
     REQUIRE(std::holds_alternative<network::peer_addresses>(next_frame()));
   }
   network::frame next_frame() {
@@ -139,6 +143,20 @@ TEST_CASE_FIXTURE(transport_fixture, "tcp transport: a hello for another Raft gr
                         network::hello{network::peer_protocol_version, "cluster", peer, "beta", 1, "", 7});
   socket.send(asio::buffer(bytes));
   CHECK(std::get<network::rejection>(next_frame()).reason == "unknown Raft group 7");
+}
+
+TEST_CASE_FIXTURE(transport_fixture,
+                  "tcp transport: a member does not admit a node that has listed another") {
+  transport.listen("127.0.0.1", 0);
+  socket.connect({asio::ip::address_v4::loopback(), transport.port()});
+  network::bootstrap_hello request{{network::peer_protocol_version, "", no_replica, "delta", 1}, {}};
+  request.sender.receiver_name = "gamma";
+  request.request.directory = 1;
+  std::string bytes;
+  network::append_frame(bytes, request);
+  socket.send(asio::buffer(bytes));
+  CHECK(std::get<network::rejection>(next_frame()).reason ==
+        "wrong node: this is alpha (id 0001), not gamma");
 }
 
 TEST_CASE_FIXTURE(transport_fixture,

@@ -37,11 +37,33 @@ TEST_CASE("a node is ready only if it is loaded, a member, led and current") {
   status.has_caught_up = true;
   self.lag = redis::max_healthy_lag;
   CHECK(reason() == "");
+  status.is_awaiting_links = true;
+  CHECK(reason().starts_with("the node cannot yet exchange messages with every voter"));
   CHECK(redis::unready_reason(status, true) == "the node is loading its data");
   ++self.lag;
   CHECK(reason() == "the node lags by 10001 entries");
   self.is_stalled = true;
   CHECK(reason().starts_with("the node is stalled"));
+}
+
+TEST_CASE("the warning about a stalled member tells a missing link from a slow node") {
+  redis::cluster_status status;
+  status.members.resize(2);
+  auto &leader = status.members[0], &follower = status.members[1];
+  leader.id = to_string(replica_id{1});
+  leader.is_leader = leader.is_reachable = follower.is_reachable = true;
+  follower.id = to_string(replica_id{2});
+  follower.name = "beta";
+  CHECK(redis::lag_warning(status, follower) == "");
+  follower.is_stalled = true;
+  leader.last_report.heard_peers.value = {replica_id{2}};
+  CHECK(redis::lag_warning(status, follower) ==
+        "replication lag: beta cannot exchange messages with a leader");
+  follower.last_report.heard_peers.value = {replica_id{1}};
+  CHECK(redis::lag_warning(status, follower) ==
+        "replication lag: beta has stopped storing or applying entries");
+  leader.last_report.heard_peers.value.clear();
+  CHECK(redis::lag_warning(status, follower).ends_with("with a leader"));
 }
 
 TEST_CASE("a learner is ready only if it stays a learner") {

@@ -3,6 +3,8 @@
 #include <boost/asio/post.hpp>
 #include <doctest/doctest.h>
 
+#include <thread>
+
 TEST_CASE("busy actors do not starve I/O in the event loop") {
   troupe::actors::loop_system runtime(troupe::actors::time_source::real);
   troupe::network::event_loop loop(runtime.scheduler());
@@ -20,6 +22,25 @@ TEST_CASE("busy actors do not starve I/O in the event loop") {
   });
   CHECK(polled_at > 0);
   CHECK(polled_at < 10);
+}
+
+TEST_CASE("slow I/O handlers do not starve the actors in the event loop") {
+  constexpr int total = 100;
+  troupe::actors::loop_system runtime(troupe::actors::time_source::real);
+  troupe::network::event_loop loop(runtime.scheduler());
+  int handled = 0;
+  int longest_batch = 0;
+  for (int n = 0; n < total; ++n)
+    boost::asio::post(loop.io(), [&] {
+      std::this_thread::sleep_for(std::chrono::milliseconds(1));
+      if (++handled == total)
+        loop.stop();
+    });
+  loop.run([&, seen = 0]() mutable {
+    longest_batch = std::max(longest_batch, handled - std::exchange(seen, handled));
+    return troupe::never;
+  });
+  CHECK(longest_batch < 10);
 }
 
 TEST_CASE("actors that keep each other busy do not starve I/O in the event loop") {
