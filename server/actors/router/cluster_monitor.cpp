@@ -1,5 +1,6 @@
 #include "server/actors/router/cluster_monitor.hpp"
 
+#include "server/resp/monitoring/readiness.hpp"
 #include "server/store/numbers.hpp"
 
 #include <fmt/format.h>
@@ -32,7 +33,10 @@ cluster_monitor::cluster_monitor(const router_context& context) : context_(conte
 
 redis::node_status cluster_monitor::status() {
   peak_memory_ = std::max<std::uint64_t>(peak_memory_, context_.state.keyspace().used_bytes());
-  return current_status();
+  auto current = current_status();
+  has_been_ready_ =
+      has_been_ready_ || redis::unready_reason(current.cluster, local_report_.is_loading).empty();
+  return current;
 }
 
 redis::node_status cluster_monitor::current_status() const {
@@ -51,7 +55,37 @@ redis::node_status cluster_monitor::current_status() const {
   cluster.has_caught_up = context_.has_session();
   cluster.is_forming = context_.is_forming();
   cluster.topology = context_.setup.topology;
+  describe_links(cluster);
   return {node_stats(), std::move(cluster), context_.request_timeout()};
+}
+
+void cluster_monitor::describe_links(redis::cluster_status& status) const {
+  status.is_awaiting_links = !has_been_ready_ && !cluster::is_linked_like_leader(
+                                                     reception(), context_.self(), context_.soft_state.leader,
+                                                     context_.state.configuration().voters);
+  for (const auto& link : links_.broken_links()) {
+    const auto* const from = context_.state.cluster().find(link.from);
+    const auto* const to = context_.state.cluster().find(link.to);
+    if (from && to)
+      status.broken_links.push_back({from->name, to->name});
+  }
+}
+
+std::vector<replica_id> cluster_monitor::heard_peers() const {
+  std::vector<replica_id> heard;
+  for (const auto& [id, peer] : peers_)
+    if (is_reachable(peer))
+      heard.push_back(id);
+  return heard;
+}
+
+cluster::reception_map cluster_monitor::reception() const {
+  cluster::reception_map heard;
+  heard.emplace(context_.self(), heard_peers());
+  for (const auto& [id, peer] : peers_)
+    if (is_reachable(peer))
+      heard.emplace(id, peer.report.heard_peers.value);
+  return heard;
 }
 
 /// Built from the reports, because the members are unknown until the data is loaded.
@@ -145,8 +179,7 @@ void cluster_monitor::describe_self(redis::cluster_status::member& status) const
     status.checksum_matches = true;
   status.host = client_host(local_report_, status.address);
   status.lag = static_cast<std::uint64_t>(local_lag());
-  status.last_report = local_report_;
-  status.last_report.applied = context_.state.applied();
+  status.last_report = current_report();
 }
 
 void cluster_monitor::describe_peer(const peer_status& peer, redis::cluster_status::member& status) const {
@@ -179,11 +212,11 @@ void cluster_monitor::check() {
   request_checksum_if_due();
   compare_checksums();
   std::erase_if(peers_, [&](const auto& peer) { return context_.state.cluster().was_removed(peer.first); });
-  local_report_.term = context_.soft_state.term;
   local_report_.applied = context_.state.applied();
   local_report_.memory = context_.state.keyspace().used_bytes();
   detect_stalls();
-  output.push(broadcast_status{local_report_, context_.state.last_checksum()});
+  links_.observe(reception(), context_.now());
+  output.push(broadcast_status{current_report(), context_.state.last_checksum()});
 }
 
 void cluster_monitor::report_now() {
@@ -210,6 +243,7 @@ cluster::status_report cluster_monitor::current_report() const {
   auto report = local_report_;
   report.term = context_.soft_state.term;
   report.applied = context_.state.applied();
+  report.heard_peers.value = heard_peers();
   return report;
 }
 
@@ -232,13 +266,14 @@ void cluster_monitor::detect_stalls() {
 
 void cluster_monitor::on_report(replica_id from, const std::string& address,
                                 const cluster::status_report& report) {
-  if (!is_reachable(from)) {
-    introduce_to(from);
-    output.push(status_changed{});
-  }
+  const bool is_new = !is_reachable(from);
   const auto entries_ahead = static_cast<std::int64_t>(report.applied.value - context_.state.applied().value);
   peers_.insert_or_assign(from,
                           peer_status{address, report, context_.now() + reachability_timeout, entries_ahead});
+  if (is_new) { // the reply also tells the peer that it is heard
+    introduce_to(from);
+    output.push(status_changed{});
+  }
 }
 
 bool cluster_monitor::is_reachable(replica_id id) const {

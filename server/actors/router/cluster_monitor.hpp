@@ -2,6 +2,7 @@
 // The status of this node and its peers, for INFO, TROUPE MEMBERS and the metrics.
 
 #include "server/actors/router/router_context.hpp"
+#include "server/cluster/link_monitor.hpp"
 #include "server/cluster/stall_detector.hpp"
 
 #include <map>
@@ -14,7 +15,8 @@ class cluster_monitor {
 
   /// The caller fills in the write and apply latencies.
   redis::node_status status();
-  /// Like `status`, but records no memory peak. A script may call it on speculative state.
+  /// Like `status`, but records neither a memory peak nor readiness. A script may call it on speculative
+  /// state.
   redis::node_status current_status() const;
   /// Reports to all peers, and checks their addresses and checksums. Call once per second.
   void check();
@@ -58,13 +60,16 @@ class cluster_monitor {
   void describe_self(redis::cluster_status::member& status) const;
   void describe_peer(const peer_status& peer, redis::cluster_status::member& status) const;
   std::vector<redis::node_endpoint> endpoints() const;
-  /// The last report, with the current term and applied index.
+  /// The last report, with the current term, applied index and heard peers.
   cluster::status_report current_report() const;
   void introduce_to(replica_id peer);
   void update_addresses();
   void request_checksum_if_due();
   void compare_checksums();
   void detect_stalls();
+  std::vector<replica_id> heard_peers() const;
+  cluster::reception_map reception() const;
+  void describe_links(redis::cluster_status& status) const;
   std::int64_t local_lag() const;
 
   const router_context& context_;
@@ -72,6 +77,8 @@ class cluster_monitor {
   std::map<replica_id, cluster::traffic_stats> traffic_;
   std::map<replica_id, state_checksum> checksums_;       ///< the latest from each peer
   std::map<replica_id, cluster::stall_detector> stalls_; ///< of this node and the reachable ones
+  cluster::link_monitor links_;
+  bool has_been_ready_ = false;
   cluster::status_report local_report_;
   replica_id last_leader_ = no_replica; ///< the current leader, or else the previous one
   log_index timed_checksum_;            ///< the checksum that `checksum_at_` refers to
