@@ -16,18 +16,22 @@ inline bool file_exists(file_system& files, std::string_view name) {
 
 /// Replaces the file atomically and durably.
 /// @throws disk_error
+inline void replace_file(file_system& files, const std::string& name, std::string_view bytes) {
+  const auto temporary = name + std::string(temporary_suffix);
+  files.create(temporary, 0);
+  files.write(temporary, 0, bytes);
+  files.sync(temporary);
+  files.rename(temporary, name);
+  files.sync_directory();
+}
+
+/// See `replace_file`.
 template <class Metadata>
 void write_metadata(file_system& files, const Metadata& value) {
   std::string body, header;
   encoding::write(body, value);
   encoding::write(header, checksum(body));
-  const std::string name(Metadata::type_name);
-  const auto temporary = name + std::string(temporary_suffix);
-  files.create(temporary, 0);
-  files.write(temporary, 0, header + body);
-  files.sync(temporary);
-  files.rename(temporary, name);
-  files.sync_directory();
+  replace_file(files, std::string(Metadata::type_name), header + body);
 }
 
 /// Returns nothing if the file does not exist.

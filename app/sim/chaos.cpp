@@ -99,7 +99,7 @@ void add_chaos_options(CLI::App& app, chaos_options& options) {
          "Inject only these faults: crash, pause, partition, one-way, loss, duplicate, delay, "
          "throttle, transfer, slow-disk, "
          "membership, with --durable disk-error and small-disk, and with --server also stall, reconnect, "
-         "clock-jump, startup-clock, slow-fsync, corruption, rollback, upgrade")
+         "clock-jump, startup-clock, slow-fsync, corruption, rollback, upgrade, unmount")
       ->delimiter(',');
   app.add_flag("--server", options.server,
                "Run troupe-server nodes and Redis clients instead of course replicas. Implies --durable");

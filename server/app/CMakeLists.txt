@@ -29,7 +29,7 @@ troupe_embed_text(${PROJECT_SOURCE_DIR}/app/web/live.html live_page.cpp
   HEADER server/app/live_page.hpp NAMESPACE troupe::app FUNCTION live_page)
 add_executable(troupe-server  addresses.cpp
   arguments.cpp
-  bootstrap.cpp
+  lifecycle_driver.cpp
   waiting_node.cpp
   certificates.cpp
   certificate_checks.cpp
@@ -44,14 +44,11 @@ add_executable(troupe-server  addresses.cpp
   backup_directory.cpp
   backup_download.cpp
   login_options.cpp
-  identity.cpp
   main.cpp
-  init.cpp
   recording.cpp
   serve.cpp
   tls.cpp
   listeners.cpp
-  rejoin.cpp
   saved_users.cpp
   recover.cpp
   entry_summary.cpp

@@ -1,6 +1,7 @@
 #include "server/app/addresses.hpp"
 
 #include "server/app/listeners.hpp"
+#include "server/cluster/bootstrap.hpp"
 
 #include <fmt/format.h>
 
@@ -33,6 +34,23 @@ void add_address_option(CLI::App& app, const std::string& name, const std::strin
   app.add_option_function<std::string>(name, parse, description)->type_name("HOST[:PORT]")->envname(variable);
 }
 
+cluster::listed_member parse_listed_member(std::string_view entry) {
+  const auto invalid = [entry](std::string_view reason) {
+    return usage_error(fmt::format("--initial-cluster {}: {}", entry, reason));
+  };
+  const auto equals = entry.find('=');
+  if (equals == entry.npos || entry.find('/') != entry.npos)
+    throw invalid("expected NAME=HOST:PEERPORT, such as alpha=alpha.example.com:16379");
+  const auto name = entry.substr(0, equals);
+  if (!cluster::is_valid_member_name(name))
+    throw invalid("a name has 1 to 255 characters and no spaces");
+  const auto address =
+      parse_reachable_address(fmt::format("--initial-cluster {}", entry), entry.substr(equals + 1));
+  if (address.port == 0)
+    throw invalid(fmt::format("expected {}", host_port_syntax));
+  return {std::string(name), to_string(address)};
+}
+
 } // namespace
 
 host_port parse_reachable_address(std::string_view source, std::string_view text) {
@@ -43,6 +61,28 @@ host_port parse_reachable_address(std::string_view source, std::string_view text
     throw usage_error(fmt::format(
         "{}: a wildcard is only for --bind; expected an address that others can connect to", source));
   return *address;
+}
+
+std::vector<cluster::listed_member> parse_initial_cluster(const std::vector<std::string>& entries) {
+  constexpr std::size_t max_members = 64;
+  std::vector<cluster::listed_member> list;
+  for (const std::string_view entry : entries) {
+    const auto begin = entry.find_first_not_of(" \t\n");
+    if (begin == entry.npos)
+      continue;
+    auto member = parse_listed_member(entry.substr(begin, entry.find_last_not_of(" \t\n") + 1 - begin));
+    for (const auto& [name, address] : list)
+      if (name == member.name || address == member.address)
+        throw usage_error(
+            fmt::format("--initial-cluster lists {} twice", name == member.name ? name : address));
+    if (list.size() == max_members)
+      throw usage_error(fmt::format("--initial-cluster lists more than {} members", max_members));
+    list.push_back(std::move(member));
+  }
+  // A node that is listed alone would found a second cluster whenever it lost its disk.
+  if (!entries.empty() && list.size() < 2)
+    throw usage_error("--initial-cluster needs at least two nodes. For a lone node, omit it");
+  return list;
 }
 
 void add_advertise_options(CLI::App& app, server_arguments& args) {

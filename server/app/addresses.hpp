@@ -10,6 +10,10 @@ namespace troupe::app {
 /// @throws usage_error
 host_port parse_reachable_address(std::string_view source, std::string_view text);
 
+/// Parses the `NAME=HOST:PEERPORT` entries of `--initial-cluster`. Ignores empty ones and surrounding spaces.
+/// @throws usage_error
+std::vector<cluster::listed_member> parse_initial_cluster(const std::vector<std::string>& entries);
+
 /// Adds --advertise and its relatives.
 void add_advertise_options(CLI::App& app, server_arguments& args);
 

@@ -2,11 +2,11 @@
 
 #include "app/command_line.hpp"
 #include "server/app/addresses.hpp"
-#include "server/app/bootstrap.hpp"
 #include "server/app/certificates.hpp"
 #include "server/app/parameter_options.hpp"
 #include "server/app/redis_conf.hpp"
 #include "server/app/resources.hpp"
+#include "server/cluster/bootstrap.hpp"
 
 #include <fmt/format.h>
 #include <unistd.h>
@@ -94,20 +94,34 @@ void validate_timeouts(const actors::server_timeouts& timeouts) {
 }
 
 void add_startup_options(CLI::App& app, server_arguments& args, std::vector<std::string>& initial_cluster) {
-  app.add_option("--data", args.data_dir, "data directory")->envname("TROUPE_DATA");
+  app.add_option("--data", args.data_dir, "data directory; created if necessary")->envname("TROUPE_DATA");
   app.add_option(
          "--initial-cluster", initial_cluster,
          "the members that found the cluster together; afterwards the contacts through which a node with "
-         "an empty directory joins. Give all nodes the same list, at every start")
+         "an empty directory joins. Give all nodes the same list, at every start. Without it, the node "
+         "is alone and accepts no peers")
       ->envname("TROUPE_INITIAL_CLUSTER")
       ->type_name("NAME=HOST:PEERPORT,...")
       ->delimiter(',');
-  app.add_flag("--bootstrap", args.bootstrap, "create a new cluster; the data directory must be empty");
-  app.add_option("--join", args.join,
-                 "HOST:PORT of a cluster member to join; with existing data, only used for peer discovery")
-      ->envname("TROUPE_JOIN");
-  app.add_option("--join-user", args.join_user, "ACL user for --join, whose password is in --password-file")
-      ->envname("TROUPE_JOIN_USER");
+}
+
+usage_error removed_error(std::string_view name) {
+  return usage_error(
+      fmt::format("{} has been removed. For a lone node, --data DIR creates or reopens the directory. To "
+                  "found or join a cluster, add --initial-cluster NAME=HOST:PEERPORT,... on every node",
+                  name));
+}
+
+/// These are hidden options, so that the error also covers the configuration file and the environment.
+void reject_removed_options(CLI::App& app) {
+  const auto reject = [&app](const std::string& name, const std::string& variable) {
+    app.add_flag(name)->envname(variable)->group("")->each([name, variable](const std::string&) {
+      throw removed_error(fmt::format("{} ({})", name, variable));
+    });
+  };
+  reject("--bootstrap", "TROUPE_BOOTSTRAP");
+  reject("--join", "TROUPE_JOIN");
+  reject("--join-user", "TROUPE_JOIN_USER");
 }
 
 void add_tls_options(CLI::App& app, tls_files& tls) {
@@ -143,14 +157,11 @@ void add_port_options(CLI::App& app, server_arguments& args, std::string& topolo
 void validate_startup_options(const server_arguments& args) {
   if (!args.initial_cluster.empty() && args.data_dir.empty())
     throw usage_error("--initial-cluster requires --data");
-  if (!args.initial_cluster.empty() && (args.bootstrap || !args.join.empty()))
-    throw usage_error("--initial-cluster excludes --bootstrap and --join");
-  if (args.bootstrap && args.data_dir.empty())
-    throw usage_error("--bootstrap requires --data");
-  if (!args.join.empty() && args.data_dir.empty())
-    throw usage_error("--join requires --data");
-  if (args.bootstrap && !args.join.empty())
-    throw usage_error("--bootstrap and --join are mutually exclusive");
+  if (!args.initial_cluster.empty() && !cluster::is_valid_member_name(args.clients.name))
+    throw usage_error("--name: a name has 1 to 255 characters and no spaces");
+  // Otherwise a member that has lost its list and its disk would come back as a second cluster.
+  if (args.initial_cluster.empty() && args.peer_tls)
+    throw usage_error("--peer-certs requires --initial-cluster: without it, a node accepts no peers");
 }
 
 /// For a service named `troupe` or `troupe-http`, Kubernetes and Docker links set variables such as
@@ -196,11 +207,10 @@ std::optional<server_arguments> parse_server_arguments(CLI::App& app, int argc, 
 
   app.footer("Without a subcommand, runs the server:\n"
              "  troupe-server                              keeps all data in memory\n"
+             "  troupe-server --data DIR                   a lone node; creates or reopens DIR\n"
              "  troupe-server --data DIR --name NAME --initial-cluster NAME=HOST:PEERPORT,...\n"
-             "                                             founds, joins or reopens, as needed\n"
-             "  troupe-server --data DIR --bootstrap       creates a new cluster\n"
-             "  troupe-server --data DIR --join HOST:PORT  joins an existing cluster\n"
-             "  troupe-server --data DIR                   reopens an existing data directory");
+             "                                             founds, joins or reopens, as needed");
+  reject_removed_options(app);
   add_startup_options(app, args, initial_cluster);
   app.add_option("--port", args.clients.port, "client port; 0: any free port")
       ->envname("TROUPE_PORT")
@@ -243,6 +253,8 @@ std::optional<server_arguments> parse_server_arguments(CLI::App& app, int argc, 
       ->type_name("SECONDS")
       ->capture_default_str();
   const parameter_options parameters(app);
+  if (argc > 1 && std::string_view(argv[1]) == "init")
+    throw removed_error("init");
   reject_redis_conf(app, argc > 1 ? argv[1] : "");
   // CLI11 reads the environment only after the configuration file.
   const char* config_env = std::getenv("TROUPE_CONFIG");

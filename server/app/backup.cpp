@@ -33,7 +33,7 @@ backup_manifest back_up_node(const backup_arguments& arguments) {
 
 backup_manifest back_up_directory(const backup_arguments& arguments) {
   disk::posix_file_system files(arguments.from.name, disk::posix_file_system::access::unlocked);
-  is_backup(files); // rejects an incomplete one
+  disk::read_manifest(files); // rejects an incomplete one
   const auto owner = disk::salvage_identity(files);
   const auto stored = arguments.force ? disk::salvage(files) : read_intact_log(files, owner.self);
   replayed_state state(arguments.from.name, owner, stored.snapshot);
@@ -160,8 +160,8 @@ store::backup_view replayed_state::take_backup() {
 }
 
 void print_start_advice(const std::string& directory) {
-  fmt::print("To use it: troupe-server --data {}\nStart it on one node only. Start the others with empty "
-             "directories, and --initial-cluster or --join.\n",
+  fmt::print("To use it: troupe-server --data {}\nFor a cluster, add --initial-cluster, and start the "
+             "other nodes with empty directories.\n",
              directory);
 }
 

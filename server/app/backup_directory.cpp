@@ -6,7 +6,6 @@
 #include "actors/disk/posix_file_system.hpp"
 #include "protocol/stable_hasher.hpp"
 #include "server/app/entry_summary.hpp"
-#include "server/app/identity.hpp"
 #include "server/app/import/progress.hpp"
 #include "server/store/replicated_store.hpp"
 
@@ -16,7 +15,6 @@ namespace troupe::app {
 
 namespace {
 
-constexpr auto restored_marker_name = "restored";
 constexpr std::size_t backup_chunk_bytes = 256 << 10;
 /// The log of a backup is empty, so it does not need the space of a whole segment.
 constexpr disk::log_options backup_log_options{.segment_bytes = 4 << 10};
@@ -39,7 +37,8 @@ class stored_snapshot_writer final : public snapshot_writer {
 /// Returns the checksum of the data.
 std::uint64_t write_backup_log(disk::file_system& files, const cluster::backup_header& header,
                                snapshot_writer& data) {
-  disk::disk_log log(files, {header.member, {header.member}, new_cluster_name()}, backup_log_options);
+  disk::disk_log log(files, {header.member, {header.member}, disk::new_cluster_name(files)},
+                     backup_log_options);
   raft::snapshot snapshot{header.index, header.term, {{header.member}, {}}, nullptr, header.time};
   stable_hasher hasher;
   migration::progress writing;
@@ -82,23 +81,6 @@ raft::snapshot_data_ptr verify_backup_log(disk::file_system& files, const backup
   return snapshot->data;
 }
 
-/// The advice of a `log_damaged` is meant for a node, not for a backup.
-template <class Read>
-auto without_advice(Read read) {
-  try {
-    return read();
-  } catch (const disk::log_damaged& damage) {
-    throw disk::disk_error(damage.evidence());
-  }
-}
-
-std::optional<backup_manifest> read_manifest(disk::file_system& files) {
-  const auto manifest = without_advice([&] { return disk::read_metadata<backup_manifest>(files); });
-  if (manifest && !manifest->is_complete)
-    throw disk::disk_error(files.path_of("") + ": is an incomplete backup");
-  return manifest;
-}
-
 } // namespace
 
 std::string describe_end(const cluster::backup_header& header) {
@@ -121,7 +103,7 @@ backup_manifest write_backup(const cluster::backup_header& header, snapshot_writ
     disk::posix_file_system files(staging_dir, disk::posix_file_system::access::exclusive);
     disk::write_metadata(files, manifest);
     manifest.checksum = write_backup_log(files, header, data);
-    without_advice([&] { return verify_backup_log(files, manifest); });
+    disk::without_advice([&] { return verify_backup_log(files, manifest); });
     manifest.is_complete = true;
     disk::write_metadata(files, manifest);
   });
@@ -130,42 +112,14 @@ backup_manifest write_backup(const cluster::backup_header& header, snapshot_writ
 
 verified_backup verify_backup(const std::string& directory) {
   disk::posix_file_system files(directory, disk::posix_file_system::access::unlocked);
-  const auto manifest = read_manifest(files);
+  const auto manifest = disk::read_manifest(files);
   if (!manifest)
     throw disk::disk_error(directory +
                            (disk::file_exists(files, disk::identity_name)
                                 ? ": is not a backup, or a server has used it as its data directory"
                                 : ": is not a backup, or an incomplete one"));
-  auto data = without_advice([&] { return verify_backup_log(files, *manifest); });
+  auto data = disk::without_advice([&] { return verify_backup_log(files, *manifest); });
   return {*manifest, std::make_unique<stored_snapshot_writer>(std::move(data))};
-}
-
-bool is_backup(disk::file_system& files) { return read_manifest(files).has_value(); }
-
-bool adopt_backup(const std::string& directory) {
-  const std::string manifest_name(backup_manifest::type_name);
-  if (std::error_code ignored; !std::filesystem::is_regular_file(directory + '/' + manifest_name, ignored))
-    return false;
-  disk::posix_file_system files(directory, disk::posix_file_system::access::exclusive);
-  if (!is_backup(files))
-    return false;
-  auto identity = without_advice([&] { return disk::read_identity(files); });
-  identity.cluster_name = new_cluster_name();
-  disk::write_private_file(files.path_of(disk::identity_name), disk::format_identity(identity));
-  disk::write_private_file(files.path_of(restored_marker_name), "");
-  files.remove(manifest_name);
-  files.sync_directory();
-  return true;
-}
-
-bool has_restored_marker(const std::string& directory) {
-  std::error_code ignored;
-  return !directory.empty() && std::filesystem::exists(directory + '/' + restored_marker_name, ignored);
-}
-
-void clear_restored_marker(const std::string& directory) {
-  std::error_code ignored;
-  std::filesystem::remove(directory + '/' + restored_marker_name, ignored);
 }
 
 } // namespace troupe::app

@@ -2,8 +2,6 @@
 
 #include "app/command_line.hpp"
 #include "server/app/addresses.hpp"
-#include "server/app/tls.hpp"
-#include "server/peer/join.hpp"
 
 #include <boost/asio/ip/address.hpp>
 #include <fmt/format.h>
@@ -48,8 +46,13 @@ std::uint16_t listen_for_clients(network::tcp_sockets& sockets, const server_arg
   });
 }
 
+std::chrono::seconds peer_timeout(const server_arguments& arguments) {
+  return std::max(network::tcp_transport::min_peer_timeout,
+                  std::chrono::ceil<std::chrono::seconds>(4 * arguments.timeouts.election));
+}
+
 void listen_for_peers(network::tcp_transport& transport, const server_arguments& arguments) {
-  transport.raise_peer_timeout(std::chrono::ceil<std::chrono::seconds>(4 * arguments.timeouts.election));
+  transport.raise_peer_timeout(peer_timeout(arguments));
   transport.advertise(arguments.clients.advertised_peer);
   const auto client_port = arguments.clients.port;
   const bool has_default = client_port != 0 && client_port <= UINT16_MAX - peer_port_offset;
@@ -59,19 +62,6 @@ void listen_for_peers(network::tcp_transport& transport, const server_arguments&
               transport.listen(address, port);
               return transport.port();
             });
-}
-
-void add_contacts(network::tcp_transport& transport, const server_arguments& arguments,
-                  std::function<std::string()> current_password) {
-  transport.use_contacts(arguments.initial_cluster);
-  if (arguments.join.empty())
-    return;
-  transport.use_seed([arguments, get_password = std::move(current_password)] {
-    return [arguments, password = get_password()] {
-      auto tls = join_tls(arguments.tls);
-      return network::query_peer_address(arguments.join, {arguments.join_user, password, pointer_to(tls)});
-    };
-  });
 }
 
 } // namespace troupe::app

@@ -24,13 +24,10 @@ std::uint16_t listen_on(const std::vector<std::string>& addresses, std::uint16_t
 std::uint16_t listen_for_clients(network::tcp_sockets& sockets, const server_arguments& arguments,
                                  redis::service service, asio::ssl::context* tls);
 
+/// The time after which an unresponsive peer connection is dropped.
+std::chrono::seconds peer_timeout(const server_arguments& arguments);
+
 /// Without peer certificates, listens on loopback only.
 void listen_for_peers(network::tcp_transport& transport, const server_arguments& arguments);
-
-/// Adds the addresses of `--initial-cluster`, or the `--join` member as a seed, which is asked for its peer
-/// address while no peer is connected.
-/// @param current_password  called on the transport's thread before each query
-void add_contacts(network::tcp_transport& transport, const server_arguments& arguments,
-                  std::function<std::string()> current_password);
 
 } // namespace troupe::app

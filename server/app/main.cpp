@@ -3,7 +3,6 @@
 #include "server/app/backup.hpp"
 #include "server/app/certificates.hpp"
 #include "server/app/import/import.hpp"
-#include "server/app/init.hpp"
 #include "server/app/logging.hpp"
 #include "server/app/memory_limit.hpp"
 #include "server/app/recover.hpp"
@@ -68,7 +67,6 @@ int run(int argc, char** argv) {
   using namespace troupe::app;
   CLI::App app("A Raft-replicated, Redis-compatible key-value store.", "troupe-server");
   int status = 0;
-  add_init_command(app, status);
   add_status_command(app, status);
   add_backup_commands(app, status);
   add_recover_command(app, status);

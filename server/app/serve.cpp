@@ -1,21 +1,18 @@
 #include "server/app/serve.hpp"
 
-#include "actors/disk/recover.hpp"
+#include "actors/disk/posix_file_system.hpp"
 #include "app/any_storage.hpp"
 #include "app/command_line.hpp"
 #include "app/version.hpp"
 #include "server/actors/server.hpp"
-#include "server/app/backup_directory.hpp"
-#include "server/app/bootstrap.hpp"
 #include "server/app/crash_report.hpp"
 #include "server/app/history_pruner.hpp"
-#include "server/app/identity.hpp"
+#include "server/app/lifecycle_driver.hpp"
 #include "server/app/listeners.hpp"
 #include "server/app/logging.hpp"
 #include "server/app/process_services.hpp"
 #include "server/app/process_stats.hpp"
 #include "server/app/recording.hpp"
-#include "server/app/rejoin.hpp"
 #include "server/app/resources.hpp"
 #include "server/app/saved_users.hpp"
 #include "server/app/script_stall_guard.hpp"
@@ -32,7 +29,6 @@
 #include <sys/resource.h>
 
 #include <cstdlib>
-#include <filesystem>
 #include <random>
 
 namespace troupe::app {
@@ -70,7 +66,8 @@ std::string new_session() {
   return session;
 }
 
-actors::server_router_options router_options(const server_arguments& arguments) {
+actors::server_router_options router_options(const server_arguments& arguments,
+                                             const cluster::forming_gate& gate) {
   const auto& timeouts = arguments.timeouts;
   // Without a disk, the whole log is in memory, and compacting it is free.
   const bool has_disk = !arguments.data_dir.empty();
@@ -86,8 +83,7 @@ actors::server_router_options router_options(const server_arguments& arguments) 
           .max_client_reply_batch_bytes = redis::output_hard_limit,
           .max_reply_batch_bytes = arguments.clients.max_client_memory,
           .initial_settings = arguments.initial_settings,
-          .listed_members = arguments.initial_cluster.size(),
-          .is_restored = has_restored_marker(arguments.data_dir),
+          .gate = gate,
           .checksum_interval = std::chrono::seconds(arguments.checksum_interval_s),
           .gauges = process_gauges(),
           .memory_limit = memory_limit};
@@ -116,13 +112,11 @@ bool is_protected(const server_arguments& args) {
   return !args.clients.password.empty() || (args.tls && !args.tls->ca.empty());
 }
 
-/// Whether the cluster is new, or admits this new node without credentials, so that `default` has no
-/// password.
-bool starts_with_initial_users(const server_arguments& args) {
-  std::error_code error;
-  const bool is_new = !std::filesystem::exists(args.data_dir + '/' + disk::identity_name, error) && !error;
-  return args.data_dir.empty() ||
-         (is_new && (args.bootstrap || (args.clients.password.empty() && !args.tls)));
+/// A node without a disk is a new lone node at every start.
+disk::serving_node in_memory_node() {
+  std::random_device random;
+  constexpr auto self = cluster::first_member_id;
+  return {{self, {self}, fmt::format("{:08x}{:08x}", random(), random())}, {}, true};
 }
 
 /// All components of a node, declared in dependency order. The calling thread runs the client sockets, the
@@ -130,14 +124,17 @@ bool starts_with_initial_users(const server_arguments& args) {
 /// command does not delay heartbeats.
 class running_server {
  public:
-  running_server(server_arguments args, process_services& services);
+  running_server(server_arguments args, disk::serving_node node, process_services& services);
   /// Runs until shutdown. Returns true if the node stopped because it detected data loss.
   bool run();
   /// The arguments that reopen the same directory on the same client and peer ports.
   server_arguments restart_arguments() const;
 
  private:
-  disk::log_identity init_identity();
+  /// Runs `record` on the data directory, if there is one. Returns the text of a disk error, if any.
+  template <class Record>
+  std::optional<std::string> update_directory(const Record& record);
+  void listen_for_peers();
   void listen_for_clients();
   actors::server_setup setup();
   actors::server_hooks hooks();
@@ -145,7 +142,8 @@ class running_server {
   void record_trace(duration length, std::vector<replica_id> members,
                     const recording::done_callback& on_done);
   void on_status(redis::server_state& clients);
-  void warn_if_alone(const redis::cluster_status& status);
+  void on_members_changed(const std::vector<cluster::peer_info>& members);
+  void on_data_loss(replica_id member, const std::string& evidence);
   void on_script_stall();
   void on_users_changed(const redis::user_directory& users);
   void log_startup();
@@ -162,10 +160,8 @@ class running_server {
   bool is_running_ = false;    ///< destructors still run queued handlers, which must not use the actors
   bool has_lost_data_ = false; ///< belongs to the consensus thread
   network::tcp_transport transport_;
-  bool has_initial_users_ = starts_with_initial_users(arguments_); ///< before the directory is created
-  bool has_caught_up_ = false;
-  bool has_restored_marker_ = has_restored_marker(arguments_.data_dir);
-  disk::log_identity identity_;
+  disk::serving_node node_;
+  const disk::log_identity& identity_ = node_.identity();
   any_storage storage_;
   history_pruner pruner_{arguments_.data_dir, arguments_.retention, host_};
   store::user_table_ptr saved_users_ =
@@ -181,15 +177,16 @@ class running_server {
   asio::signal_set signals_{loop_.io(), SIGTERM, SIGINT};
 };
 
-running_server::running_server(server_arguments args, process_services& services)
+running_server::running_server(server_arguments args, disk::serving_node node, process_services& services)
     : arguments_(std::move(args)), services_(services),
       transport_(consensus_.io(), services_.peer_tls(),
                  {std::bind_front(&running_server::on_peer_events, this),
                   std::bind_front(host_.log, log_level::info)}),
-      identity_(init_identity()), storage_(arguments_.data_dir, identity_, host_,
-                                           disk::background_storage::sync_mode::caller, arguments_.retention),
+      node_(std::move(node)), storage_(arguments_.data_dir, identity_, host_,
+                                       disk::background_storage::sync_mode::caller, arguments_.retention),
       sockets_(loop_.io(), identity_.self, arguments_.clients.max_clients,
                std::bind_front(host_.log, log_level::warning)) {
+  listen_for_peers();
   listen_for_clients();
   transport_.set_identity({identity_.cluster_name, identity_.self, arguments_.clients.name});
   auto& clients = client_actors_.system();
@@ -197,7 +194,7 @@ running_server::running_server(server_arguments args, process_services& services
   auto& consensus = arguments_.data_dir.empty() ? clients : consensus_.actors().system();
   server_.emplace(actors::server_systems{clients, clients, consensus}, setup());
   is_running_ = true;
-  add_contacts(transport_, arguments_, [&services] { return services.password(); });
+  transport_.use_contacts(arguments_.initial_cluster);
   log_startup();
 }
 
@@ -208,18 +205,14 @@ void running_server::on_peer_events(std::vector<cluster::link_event> events) {
 
 server_arguments running_server::restart_arguments() const {
   auto arguments = arguments_;
-  arguments.bootstrap = false;
   arguments.peer_port = transport_.port();
   return arguments;
 }
 
-/// Listens for peers first, because they connect to a joining node before its JOIN returns.
-disk::log_identity running_server::init_identity() {
-  adjust_open_files_limit(arguments_.clients, arguments_.sentinel_port ? 2 : 1, host_);
-  if (!arguments_.data_dir.empty()) // a node without a disk cannot be a member
-    listen_for_peers(transport_, arguments_);
+void running_server::listen_for_peers() {
+  if (!arguments_.initial_cluster.empty())
+    app::listen_for_peers(transport_, arguments_);
   arguments_.clients.peer_port = transport_.port();
-  return resolve_identity(arguments_, transport_);
 }
 
 actors::server_setup running_server::setup() {
@@ -244,32 +237,47 @@ actors::server_setup running_server::setup() {
               peers_reach_http ? arguments_.advertised_http_port.value_or(http_->port()) : std::uint16_t{0},
           .cluster_name = identity_.cluster_name,
           .raft = actors::server_raft_options(arguments_.timeouts),
-          .router = router_options(arguments_)};
+          .router = router_options(arguments_, node_.gate())};
 }
 
 actors::server_hooks running_server::hooks() {
   return {.on_status = std::bind_front(&running_server::on_status, this),
-          .load_users = [this] { return has_initial_users_ ? store::user_table::initial() : saved_users_; },
+          .load_users = [this] { return node_.is_new() ? store::user_table::initial() : saved_users_; },
           .on_users_changed = std::bind_front(&running_server::on_users_changed, this),
           .on_drained = [this] { loop_.stop(); },
-          .on_data_loss =
-              [this](replica_id member, const std::string& evidence) {
-                disk::rejoin_marker marker{identity_, evidence};
-                marker.identity.self = member;
-                mark_rolled_back(arguments_.data_dir, marker, host_);
-                has_lost_data_ = true;
-                loop_.stop();
-              },
+          .on_data_loss = std::bind_front(&running_server::on_data_loss, this),
           .on_applying = set_applying_entry,
-          .on_members_changed =
-              [this](const std::vector<cluster::peer_info>& members) {
-                if (members.size() > 1 || members.front().id != identity_.self)
-                  storage_.use_worker_thread(); // a sync must not block peer traffic
-                save_peers(arguments_.data_dir, identity_, members, host_);
-              },
+          .on_members_changed = std::bind_front(&running_server::on_members_changed, this),
           .run_other_actors = [this] { return loop_.run_nested(); },
           .read_process_stats = read_process_stats,
           .record_trace = std::bind_front(&running_server::record_trace, this)};
+}
+
+template <class Record>
+std::optional<std::string> running_server::update_directory(const Record& record) {
+  if (arguments_.data_dir.empty())
+    return std::nullopt;
+  try {
+    disk::posix_file_system files(arguments_.data_dir, disk::posix_file_system::access::unlocked);
+    record(files);
+    return std::nullopt;
+  } catch (const disk::disk_error& error) {
+    return error.what();
+  }
+}
+
+void running_server::on_members_changed(const std::vector<cluster::peer_info>& members) {
+  if (members.size() > 1 || members.front().id != identity_.self)
+    storage_.use_worker_thread(); // a sync must not block peer traffic
+  if (const auto error = update_directory([&](auto& files) { node_.on_members_changed(files, members); }))
+    host_.log(log_level::warning, "cannot save the peer list: " + *error);
+}
+
+void running_server::on_data_loss(replica_id member, const std::string& evidence) {
+  if (const auto error = update_directory([&](auto& files) { node_.on_data_loss(files, member, evidence); }))
+    host_.fatal(fmt::format("this node has lost data ({}) and cannot record it: {}", evidence, *error));
+  has_lost_data_ = true;
+  loop_.stop();
 }
 
 void running_server::on_users_changed(const redis::user_directory& users) {
@@ -328,27 +336,12 @@ void running_server::log_startup() {
 void running_server::on_status(redis::server_state& clients) {
   services_.health().on_status(clients);
   const auto& status = clients.node().get_cluster_status();
-  if (status.has_caught_up && !status.is_forming && std::exchange(has_restored_marker_, false))
-    clear_restored_marker(arguments_.data_dir);
-  if (status.has_caught_up && !std::exchange(has_caught_up_, true))
-    warn_if_alone(status);
+  if (node_.must_record_open_gate(status.has_caught_up, status.is_forming))
+    update_directory([this](auto& files) { node_.record_open_gate(files); }); // the next start tries again
   if (!http_)
     return;
   history_.record(status, host_.wall_clock());
   http_->publish("/live.json", "application/json", history_.json());
-}
-
-/// The Debian package initializes the directory, and such a node would silently stay a cluster of its own.
-void running_server::warn_if_alone(const redis::cluster_status& status) {
-  const bool lists_others = std::ranges::any_of(arguments_.initial_cluster, [this](const auto& member) {
-    return member.name != arguments_.clients.name;
-  });
-  if (status.members.size() > 1 || status.is_forming || (!lists_others && arguments_.join.empty()))
-    return;
-  host_.log(log_level::warning,
-            fmt::format("this node is the only member of its cluster, despite {}. If it was meant to join "
-                        "another cluster, stop it and empty {}, which deletes its data",
-                        lists_others ? "--initial-cluster" : "--join", arguments_.data_dir));
 }
 
 bool running_server::run() {
@@ -396,33 +389,23 @@ void running_server::shut_down() {
 
 void run_node(server_arguments args, const actors::host& host) {
   process_services services(args, host);
-  if (!args.data_dir.empty() && !args.bootstrap && adopt_backup(args.data_dir))
-    host.log(log_level::info,
-             "starting a new cluster from a backup; the other nodes must join it with empty directories");
+  adjust_open_files_limit(args.clients, args.sentinel_port ? 2 : 1, host);
   shutdown_latch shutdown;
   while (!shutdown.is_set()) {
     services.health().set_waiting("the node is starting");
+    auto node = args.data_dir.empty() ? in_memory_node() : open_data_directory(args, services, shutdown);
+    if (!node)
+      break;
     args.clients.password = services.password();
     try {
-      if (must_bootstrap(args)) {
-        shutdown.arm();
-        if (!bootstrap(args, services))
-          break;
-        continue;
-      }
-      if (!args.bootstrap && must_rejoin(args.data_dir)) {
-        shutdown.arm();
-        if (!rejoin(args, services))
-          break;
-        continue;
-      }
-      running_server server(args, services);
+      running_server server(args, std::move(*node), services);
       args = server.restart_arguments();
       shutdown.arm();
       if (!server.run())
         break;
     } catch (const disk::log_damaged& damage) {
-      mark_damaged(args.data_dir, damage.evidence());
+      disk::posix_file_system files(args.data_dir, disk::posix_file_system::access::exclusive);
+      disk::lifecycle::on_log_damaged(files, damage);
     }
   }
 }

@@ -67,19 +67,6 @@ std::optional<asio::ssl::context> outbound_tls(const tls_files& files) {
   return make_tls_context(files, asio::ssl::verify_peer, TLS1_2_VERSION);
 }
 
-std::optional<asio::ssl::context> join_tls(const std::optional<tls_files>& files) {
-  if (!files)
-    return std::nullopt;
-  auto context = make_tls_context(*files, asio::ssl::verify_peer, TLS1_2_VERSION);
-  if (files->ca.empty()) {
-    context.set_default_verify_paths();
-    context.load_verify_file(files->certificate);
-    X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context.native_handle()), X509_V_FLAG_PARTIAL_CHAIN);
-    context.set_verify_mode(asio::ssl::verify_peer);
-  }
-  return context;
-}
-
 std::optional<asio::ssl::context> peer_tls_context(const std::optional<tls_files>& files) {
   if (!files)
     return std::nullopt;

@@ -13,9 +13,6 @@ namespace troupe::app {
 std::optional<asio::ssl::context> client_listener_tls(const std::optional<tls_files>& files);
 /// For outbound connections: verifies the server against the CA. Returns nullopt without a CA.
 std::optional<asio::ssl::context> outbound_tls(const tls_files& files);
-/// For --join, which sends the password. Verifies the server against the CA or, without one, against this
-/// node's own certificate and the system trust store. Returns nullopt without files.
-std::optional<asio::ssl::context> join_tls(const std::optional<tls_files>& files);
 /// For peer connections: mutual TLS 1.3, verified against the CA. Returns nullopt without files.
 std::optional<asio::ssl::context> peer_tls_context(const std::optional<tls_files>& files);
 

@@ -3,6 +3,7 @@
 #include "protocol/stable_hasher.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 
@@ -32,6 +33,9 @@ std::string join_refusal(const bootstrap_requested& requested, const cluster_sta
     return "this troupe-server is older than the cluster version: upgrade it first";
   if (context.is_name_running)
     return fmt::format("a node named {} is already running", requested.sender.name);
+  if (!context.awaited.empty())
+    return fmt::format("it is a lone node, and grows once these have started with empty directories too: {}",
+                       fmt::join(context.awaited, ", "));
   return {};
 }
 
@@ -251,6 +255,8 @@ admission answer_bootstrap(const bootstrap_requested& requested, const cluster_s
     proposal.version = request.version;
     proposal.last_id = request.last_id;
     proposal.directory = request.directory;
+    if (const auto* const namesake = cluster.find(sender.name))
+      proposal.replaces = namesake->session;
   }
   return result;
 }

@@ -120,6 +120,8 @@ struct admission_context {
   std::string cluster_name;
   bool has_leader = false;
   bool is_name_running = false; ///< a member with the requester's name is reachable
+  /// The nodes that must show first that they are empty; see `forming_gate::awaits_empty_nodes`.
+  std::vector<std::string> awaited = {};
 };
 
 struct admission {

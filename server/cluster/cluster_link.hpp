@@ -29,6 +29,14 @@ struct peer_info {
   }
 };
 
+/// The member that has taken the place of a former one, with its name and address; null if there is none.
+inline const peer_info* find_successor(const std::vector<peer_info>& members, const peer_info& former) {
+  for (const auto& member : members)
+    if (member.id > former.id && member.name == former.name && member.address == former.address)
+      return &member;
+  return nullptr;
+}
+
 /// A message from a peer's router or client network actor.
 struct from_peer {
   static constexpr std::string_view type_name = "from_peer";
@@ -87,7 +95,7 @@ class cluster_link : public peer_link {
   /// Answers the pending request of `response.requester`, if there is one.
   virtual void respond_to_bootstrap(const bootstrap_response& response) = 0;
   /// Replaces the member list, which includes this node. A former member that connects must be sent a
-  /// `removed_notice`, or `id_superseded` if a member has its name and address.
+  /// `removed_notice`, or `id_superseded` if it has a successor; see `find_successor`.
   virtual void set_peers(const std::vector<peer_info>& peers) = 0;
   virtual std::map<replica_id, traffic_stats> traffic() const = 0;
 };

@@ -144,23 +144,21 @@ admin_result cluster_state::execute(const found_cluster& op) {
 }
 
 admin_result cluster_state::execute(const add_member& op) {
-  // A join can be retried. Compare last_id so that a delayed duplicate cannot replace the member that the
-  // retry created.
-  if (op.last_id != last_id_)
+  const auto* const namesake = find(op.name);
+  if (op.last_id != last_id_ || (namesake != nullptr && namesake->session != op.replaces))
     return error("another node joined concurrently", "TRYAGAIN");
   if (last_id_.value + std::uint64_t{1} >= max_members)
     return error("member ids exhausted");
   if (op.version < version_)
     return error("this troupe-server is older than the cluster version: upgrade it first");
-  if (auto* const seed = find_mutable(op.seed); seed != nullptr && seed->address.empty())
-    seed->address = op.seed_address;
   // A node that lost its disk also lost its votes and acknowledged entries, so it must get a new id.
   std::erase_if(members_, [&](const auto& node) { return node.name == op.name; });
   ++last_id_.value;
-  members_.push_back(
-      {.id = last_id_, .name = op.name, .address = op.address, .session = {}, .version = op.version});
-  if (op.directory != 0)
-    members_.back().session = joiner_session(op.directory);
+  members_.push_back({.id = last_id_,
+                      .name = op.name,
+                      .address = op.address,
+                      .session = joiner_session(op.directory),
+                      .version = op.version});
   ++membership_revision_;
   raise_version();
   return {fmt::format(":{}\r\n", last_id_.value)};

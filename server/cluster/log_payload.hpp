@@ -145,25 +145,21 @@ struct open_session {
   }
 };
 
-/// Adds a member, and replies with its id. Fails with TRYAGAIN unless `last_id` is the last assigned id.
+/// Adds a member, which replaces any member of the same name. It fails unless `last_id` and `replaces` are
+/// still current, so a delayed request evicts no node that has joined or restarted meanwhile.
 struct add_member {
   static constexpr std::string_view type_name = "add_member";
   static constexpr std::uint8_t code = 17;
   std::string name;
   std::string address;
   std::uint32_t version = 0;
-  replica_id seed;          ///< the member that the new node contacted
-  std::string seed_address; ///< where it reached that member
-  replica_id last_id;
-  std::uint64_t directory = 0; ///< the `directory_id` of a node that joins on the peer port; otherwise 0
+  replica_id last_id;          ///< the last assigned id
+  std::uint64_t directory = 0; ///< the `directory_id` of the node that joins
+  std::string replaces = {};   ///< the session of the member with this name; empty if there is none
   static constexpr auto fields() {
-    return std::tuple{field{"name", &add_member::name},
-                      field{"address", &add_member::address},
-                      field{"version", &add_member::version},
-                      field{"seed", &add_member::seed},
-                      field{"seed_address", &add_member::seed_address},
-                      field{"last_id", &add_member::last_id},
-                      field{"directory", &add_member::directory}};
+    return std::tuple{field{"name", &add_member::name},           field{"address", &add_member::address},
+                      field{"version", &add_member::version},     field{"last_id", &add_member::last_id},
+                      field{"directory", &add_member::directory}, field{"replaces", &add_member::replaces}};
   }
 };
 

@@ -11,12 +11,6 @@ bool belongs_to_log(std::string_view name) {
          segment_number(name) || snapshot_position(name);
 }
 
-/// Without a peer list, a node that once joined still knows that it has peers: they will connect to it.
-bool has_peers(file_system& files, const log_identity& identity) {
-  const auto list = read_peer_list(files);
-  return list ? !list->peers.empty() : identity.cluster != std::vector{identity.self};
-}
-
 } // namespace
 
 std::optional<peer_list> read_peer_list(file_system& files) {
@@ -25,6 +19,11 @@ std::optional<peer_list> read_peer_list(file_system& files) {
   } catch (const log_damaged&) {
     return std::nullopt;
   }
+}
+
+bool has_peers(file_system& files, const log_identity& identity) {
+  const auto list = read_peer_list(files);
+  return list ? !list->peers.empty() : identity.cluster != std::vector{identity.self};
 }
 
 log_identity salvage_identity(file_system& files) {

@@ -19,6 +19,9 @@ struct peer_list {
 /// Returns nothing if the list is missing or corrupt: a node with an intact log rewrites it.
 std::optional<peer_list> read_peer_list(file_system& files);
 
+/// Whether the cluster has other members. Without a peer list, a node that once joined still knows that.
+bool has_peers(file_system& files, const log_identity& identity);
+
 /// Reads the identity file, or its copy in the peer list if the file is missing or corrupt.
 /// @throws disk_error if neither is readable
 log_identity salvage_identity(file_system& files);

@@ -130,24 +130,6 @@ struct bootstrap_hello {
     return std::tuple{field{"sender", &bootstrap_hello::sender}, field{"request", &bootstrap_hello::request}};
   }
 };
-/// Sent instead of `hello` by a node that is about to join. The receiver sends an `identify_request` to the
-/// sender's address, then sends one `connect_back_response` and closes.
-struct connect_back_request {
-  static constexpr std::string_view type_name = "connect_back_request";
-  static constexpr std::uint8_t code = 24;
-  hello sender; ///< without a cluster and an id
-  static constexpr auto fields() { return std::tuple{field{"sender", &connect_back_request::sender}}; }
-};
-struct connect_back_response {
-  static constexpr std::string_view type_name = "connect_back_response";
-  static constexpr std::uint8_t code = 25;
-  std::string address; ///< the one that was tried
-  std::string error;   ///< empty if the requester answered there
-  static constexpr auto fields() {
-    return std::tuple{field{"address", &connect_back_response::address},
-                      field{"error", &connect_back_response::error}};
-  }
-};
 /// Sent instead of `hello` to learn who listens at an address. The receiver sends its `hello` and closes.
 struct identify_request {
   static constexpr std::string_view type_name = "identify_request";
@@ -155,11 +137,10 @@ struct identify_request {
   hello sender;
   static constexpr auto fields() { return std::tuple{field{"sender", &identify_request::sender}}; }
 };
-using frame =
-    std::variant<hello, raft_frame, router_frame, acceptance, rejection, cluster::status_report,
-                 cluster::record_request, cluster::record_response, peer_addresses, echo, state_checksum,
-                 rejoin_request, cluster::rejoin_response, superseded, bootstrap_hello,
-                 cluster::bootstrap_response, connect_back_request, connect_back_response, identify_request>;
+using frame = std::variant<hello, raft_frame, router_frame, acceptance, rejection, cluster::status_report,
+                           cluster::record_request, cluster::record_response, peer_addresses, echo,
+                           state_checksum, rejoin_request, cluster::rejoin_response, superseded,
+                           bootstrap_hello, cluster::bootstrap_response, identify_request>;
 
 using frame_length = std::uint32_t;
 /// Large enough for a log entry with the largest command.

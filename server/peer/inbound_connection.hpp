@@ -30,8 +30,6 @@ class tcp_transport::inbound_connection : public std::enable_shared_from_this<in
       probe_->cancel();
   }
   bool is_unauthenticated() const { return peer_id_ == no_replica; }
-  /// Tells the peer that it was removed from the cluster, and closes the connection.
-  void notify_removed() { reject("this node was removed from the cluster", true); }
 
   void reply_and_close(const frame& reply) {
     is_closed_ = true;
@@ -177,14 +175,13 @@ class tcp_transport::inbound_connection : public std::enable_shared_from_this<in
   bool is_former_member(replica_id id) const {
     return id <= transport_.last_id_ && !transport_.find_member(id);
   }
-  /// If a current member has the sender's name and address, the sender is that member, restarted from a stale
-  /// data directory.
+  /// A sender that has a successor was restarted from a stale data directory, or replaced by a join request
+  /// from a time when its volume was missing.
   void reject_former_member(const hello& sender) {
-    const auto address = peer_address(sender);
-    for (const auto& member : transport_.members_)
-      if (member.id > sender.id && member.name == sender.name && member.address == address)
-        return reply_and_close(superseded{member.id});
-    notify_removed();
+    if (const auto* const successor =
+            cluster::find_successor(transport_.members_, {sender.id, sender.name, peer_address(sender)}))
+      return reply_and_close(superseded{successor->id});
+    reject("this node was removed from the cluster", true);
   }
 
   void on_frame(const rejoin_request& request) {
@@ -221,16 +218,6 @@ class tcp_transport::inbound_connection : public std::enable_shared_from_this<in
     });
   }
 
-  void on_frame(const connect_back_request& request) {
-    if (!is_unauthenticated() || !address_.empty()) // only valid as the first frame
-      return close();
-    address_ = peer_address(request.sender);
-    if (verify_sender(request.sender))
-      connect_back(request.sender, [this](std::string error) {
-        reply_and_close(connect_back_response{address_, std::move(error)});
-      });
-  }
-
   void on_frame(const identify_request& request) {
     if (!is_unauthenticated())
       return close();
@@ -238,7 +225,6 @@ class tcp_transport::inbound_connection : public std::enable_shared_from_this<in
       reply_and_close(transport_.make_hello());
   }
 
-  void on_frame(const connect_back_response&) { close(); }
   void on_frame(const cluster::bootstrap_response&) { close(); }
   void on_frame(const cluster::rejoin_response&) { close(); }
   void on_frame(const superseded&) { close(); }

@@ -18,14 +18,12 @@ constexpr duration first_seed_delay = 500ms; // gives the peers time to connect 
 
 tcp_transport::tcp_transport(asio::io_context& io, asio::ssl::context* tls, callbacks handlers,
                              resolver::lookup_function lookup)
-    : io_(io), tls_(tls), callbacks_(std::move(handlers)), resolver_(io, std::move(lookup)),
-      seed_queries_(io), seed_timer_(io) {}
+    : io_(io), tls_(tls), callbacks_(std::move(handlers)), resolver_(io, std::move(lookup)), seed_timer_(io) {
+}
 
 tcp_transport::~tcp_transport() {
   listeners_.clear();
-  make_seed_query_ = nullptr;
   contacts_.clear();
-  seed_queries_.abandon();
   seed_timer_.cancel();
   close_seed_connections();
   for (const auto& [id, outbound] : outbound_)
@@ -52,8 +50,8 @@ std::uint16_t tcp_transport::port() const {
 
 /// The peer's connection or attempt at the old address must time out first, except on loopback, where it
 /// fails at once. Its backoff of up to a second follows.
-std::chrono::seconds tcp_transport::max_reconnect_time() const {
-  return (tls_ == nullptr ? 0s : peer_timeout_) + 2s;
+std::chrono::seconds tcp_transport::max_reconnect_time(std::chrono::seconds peer_timeout, bool has_tls) {
+  return (has_tls ? peer_timeout : 0s) + 2s;
 }
 
 void tcp_transport::on_accept(asio::ip::tcp::socket socket) {
@@ -133,11 +131,6 @@ void tcp_transport::add_member_addresses(const cluster::peer_info& member) {
       outbound_to(member.id).add_address(contact.address, address_kind::advertised);
 }
 
-void tcp_transport::use_seed(std::function<seed_query()> make_query) {
-  make_seed_query_ = std::move(make_query);
-  schedule_seed_query(first_seed_delay);
-}
-
 void tcp_transport::use_contacts(std::vector<cluster::listed_member> contacts) {
   contacts_ = std::move(contacts);
   if (!contacts_.empty())
@@ -147,10 +140,8 @@ void tcp_transport::use_contacts(std::vector<cluster::listed_member> contacts) {
 void tcp_transport::schedule_seed_query(duration delay) {
   seed_timer_.expires_after(delay);
   seed_timer_.async_wait([this](boost::system::error_code cancelled) {
-    if (cancelled || (!make_seed_query_ && contacts_.empty()))
+    if (cancelled || contacts_.empty())
       return;
-    if (inbound_.empty() && make_seed_query_)
-      return query_seed();
     if (inbound_.empty() && seed_connections_.empty())
       connect_to_contacts();
     schedule_seed_query(seed_interval);
@@ -169,27 +160,6 @@ void tcp_transport::connect_to_contacts() {
 void tcp_transport::add_seed_connection(const std::string& address) {
   seed_connections_.push_back(std::make_shared<outbound_connection>(*this, no_replica));
   seed_connections_.back()->add_address(address, address_kind::advertised);
-}
-
-void tcp_transport::query_seed() {
-  const auto query = [this, find_seed = make_seed_query_()]() -> background_calls::completion {
-    try {
-      return [this, address = to_string(find_seed())] {
-        schedule_seed_query(seed_interval);
-        close_seed_connections();
-        if (inbound_.empty())
-          add_seed_connection(address);
-      };
-    } catch (const std::exception& failure) {
-      return [this, error = std::string(failure.what())] {
-        schedule_seed_query(seed_interval);
-        if (std::exchange(last_seed_error_, error) != error)
-          callbacks_.log("cannot find the peers through --join " + error);
-      };
-    }
-  };
-  if (!seed_queries_.start(query))
-    schedule_seed_query(seed_interval);
 }
 
 void tcp_transport::request_rejoin(const std::vector<cluster::peer_info>& peers, rejoin_handler on_response) {
@@ -285,7 +255,7 @@ void tcp_transport::set_peers(const std::vector<cluster::peer_info>& members) {
       outbound->close();
     outbound_.erase(previous.id);
     if (const auto inbound = inbound_.find(previous.id); inbound != inbound_.end())
-      inbound->second->notify_removed();
+      inbound->second->close(); // it connects again, and learns whether it was removed or superseded
   }
   members_ = members;
   if (!contacts_.empty()) // two connections to one member would keep replacing each other

@@ -38,14 +38,13 @@ class tcp_transport : public cluster::cluster_link {
     std::string name; ///< with TLS, must match the certificate's common name
   };
   using rejoin_handler = std::function<void(const cluster::rejoin_response&)>;
-  /// Returns the peer address of a member, or throws. It runs on another thread, and may outlive the
-  /// transport.
-  using seed_query = std::function<host_port()>;
   struct callbacks {
     /// Receives the frames of one read, or one change of a connection's state.
     std::function<void(std::vector<cluster::link_event>)> on_events;
     std::function<void(const std::string&)> log;
   };
+
+  static constexpr std::chrono::seconds min_peer_timeout{4}; ///< each peer sends a report every second
 
   /// @param tls  used for both directions; if null, connections are plaintext and restricted to loopback
   tcp_transport(asio::io_context& io, asio::ssl::context* tls, callbacks handlers,
@@ -62,7 +61,7 @@ class tcp_transport : public cluster::cluster_link {
   /// Raises the time after which an unresponsive TCP connection is dropped. Call before connections are made.
   void raise_peer_timeout(std::chrono::seconds timeout) { peer_timeout_ = std::max(peer_timeout_, timeout); }
   /// How long a peer with the same settings may need to connect once its name for this node resolves.
-  std::chrono::seconds max_reconnect_time() const;
+  static std::chrono::seconds max_reconnect_time(std::chrono::seconds peer_timeout, bool has_tls);
   /// The port of the first listener; 0 if there is none.
   std::uint16_t port() const;
 
@@ -74,9 +73,6 @@ class tcp_transport : public cluster::cluster_link {
   void respond_to_bootstrap(const cluster::bootstrap_response& response) override;
   void set_peers(const std::vector<cluster::peer_info>& members) override;
   std::map<replica_id, cluster::traffic_stats> traffic() const override;
-  /// Lets a node find the cluster when the addresses in its log are stale. While no peer is connected, the
-  /// transport periodically makes a query, runs it, and connects to the result.
-  void use_seed(std::function<seed_query()> make_query);
   /// Sets further addresses to try for the members with these names. They also serve as seeds while this node
   /// has not learned of its own join. Call before the peers are known.
   void use_contacts(std::vector<cluster::listed_member> contacts);
@@ -110,7 +106,6 @@ class tcp_transport : public cluster::cluster_link {
   void add_member_addresses(const cluster::peer_info& member);
   void report(cluster::link_event event) { callbacks_.on_events({std::move(event)}); }
   void schedule_seed_query(duration delay);
-  void query_seed();
   void connect_to_contacts();
   void add_seed_connection(const std::string& address);
   void close_seed_connections();
@@ -124,15 +119,12 @@ class tcp_transport : public cluster::cluster_link {
   asio::ssl::context* tls_;
   callbacks callbacks_;
   log_limiter log_limiter_;
-  std::chrono::seconds peer_timeout_{4}; ///< each peer sends a report every second
-  rejoin_handler on_rejoin_response_;    ///< null unless this node is rejoining
+  std::chrono::seconds peer_timeout_ = min_peer_timeout;
+  rejoin_handler on_rejoin_response_; ///< null unless this node is rejoining
   std::vector<std::unique_ptr<listener>> listeners_;
   std::map<replica_id, std::shared_ptr<outbound_connection>> outbound_; ///< one per peer with a known address
   std::vector<std::shared_ptr<outbound_connection>> seed_connections_;
   resolver resolver_;
-  std::function<seed_query()> make_seed_query_;
-  background_calls seed_queries_;
-  std::string last_seed_error_; ///< suppresses repeated log lines
   asio::steady_timer seed_timer_;
   std::map<replica_id, std::shared_ptr<inbound_connection>> inbound_;
   std::map<replica_id, std::weak_ptr<inbound_connection>> rejoining_; ///< awaiting `respond_to_rejoin`

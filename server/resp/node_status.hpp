@@ -80,9 +80,8 @@ struct cluster_status {
     cluster::traffic_stats traffic;
     cluster::disk_level disk = cluster::disk_level::ok;
   };
-  std::string name;    ///< the unique cluster name
-  std::string id;      ///< this node's id
-  std::string last_id; ///< the highest node id assigned so far
+  std::string name; ///< the unique cluster name
+  std::string id;   ///< this node's id
   std::vector<member> members;
   std::uint64_t term = 0;
   std::uint64_t applied_index = 0;  ///< on this node

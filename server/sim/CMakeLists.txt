@@ -19,7 +19,7 @@ troupe_library(troupe_server_sim INSTALL PRECOMPILE caf
     server_driver.cpp
     server_history.cpp
     server_process.cpp
-    server_process_bootstrap.cpp
+    server_process_lifecycle.cpp
     server_target.cpp
     stream_network.cpp
     trace_replay.cpp

@@ -32,16 +32,18 @@ bool is_detectable(const server_cluster& cluster, replica_id leader, const direc
 
 member_faults::member_faults(workload_context& context, random_source rng, note_logger log)
     : context_(context), cluster_(context.cluster), rng_(std::move(rng)), log_(std::move(log)),
-      quiet_since_(cluster_.now()), repair_(await_membership()) {}
+      quiet_since_(cluster_.now()), repair_(form_cluster()) {}
 
 bool member_faults::is_done() const {
-  return !is_repairing() && std::ranges::all_of(rollbacks_, &task::is_done);
+  return !is_repairing() && std::ranges::all_of(quiet_faults_, &task::is_done);
 }
 
 void member_faults::inject(const fault& spec, replica_id target) {
   const bool has_peers = cluster_.ids().size() >= 3;
   if (spec.kind == fault_kind::rollback && has_peers)
-    return rollbacks_.push_back(roll_back(spec));
+    return quiet_faults_.push_back(roll_back(spec));
+  if (spec.kind == fault_kind::unmount && has_peers)
+    return quiet_faults_.push_back(unmount_majority(spec));
   const bool is_disk_loss = spec.kind == fault_kind::membership && spec.role != member_role::none;
   if (is_disk_loss && has_peers && is_founding()) {
     has_lost_disk_ = true;
@@ -60,8 +62,17 @@ void member_faults::inject(const fault& spec, replica_id target) {
 
 /// Whether the nodes are still waiting to found their cluster, and have all their disks.
 bool member_faults::is_founding() const {
-  return !has_lost_disk_ && is_repairing() && cluster_.settings().listed_nodes > 0 &&
-         cluster_.election_count() == 0;
+  return !has_lost_disk_ && is_repairing() && cluster_.is_founding();
+}
+
+task member_faults::form_cluster() {
+  if (cluster_.settings().origin == cluster_origin::growth && cluster_.ids().size() > 1) {
+    co_await delay(cluster_, std::chrono::milliseconds(1 + rng_.below(1'500)));
+    log_("the lone node restarts with --initial-cluster");
+    cluster_.grow();
+  }
+  while (!cluster_.has_full_membership())
+    co_await delay(cluster_, repair_poll_interval);
 }
 
 task member_faults::await_membership() {
@@ -72,7 +83,8 @@ task member_faults::await_membership() {
 void member_faults::lose_disk(replica_id node) {
   cluster_.crash(node);
   cluster_.wipe(node);
-  cluster_.set_version(node, store::latest_command_version); // the cluster may not accept an older one
+  if (!cluster_.is_founding())
+    cluster_.set_version(node, store::latest_command_version); // the cluster may not accept an older one
   cluster_.start(node);
 }
 
@@ -110,7 +122,7 @@ task member_faults::replace(replica_id node) {
 /// Whether earlier faults can no longer depose the leader.
 bool member_faults::is_quiet() const {
   return quiet_since_ <= cluster_.now() - 1s && cluster_.streams().last_arrival() < cluster_.now() + 20ms &&
-         !is_repairing() && cluster_.established_leader() && cluster_.has_converged();
+         !is_repairing() && !needs_quiet_ && cluster_.established_leader() && cluster_.has_converged();
 }
 
 task member_faults::roll_back(const fault& spec) {
@@ -133,14 +145,43 @@ task member_faults::roll_back(const fault& spec) {
   const auto node = copy->node;
   const auto lost_index = cluster_.core(node).log().last_index();
   log_(fmt::format("f{} rolls back {}", spec.number, to_string(node)));
-  is_rolling_back_ = true;
+  needs_quiet_ = true;
   cluster_.crash(node);
   cluster_.restore_disk(node, std::move(copy->files));
   cluster_.start(node);
   // A snapshot from the leader can also repair the node before the loss is noticed.
   while (!cluster_.has_full_membership() || cluster_.core(node).stored_index() < lost_index)
     co_await delay(cluster_, repair_poll_interval);
-  is_rolling_back_ = false;
+  needs_quiet_ = false;
+}
+
+/// The empty nodes must not found a cluster, although they are a majority, or even all listed nodes. The
+/// leader may still log a request to join, which then takes effect after the volumes are back.
+task member_faults::unmount_majority(const fault& spec) {
+  while (!is_quiet() || !cluster_.has_full_membership())
+    co_await delay(cluster_, repair_poll_interval);
+  auto nodes = cluster_.ids();
+  const auto listed = listed_node_count(cluster_.settings(), nodes.size());
+  std::rotate(nodes.begin(), nodes.begin() + static_cast<std::ptrdiff_t>(spec.targets.front().value % listed),
+              nodes.begin() + static_cast<std::ptrdiff_t>(listed));
+  nodes.resize(nodes.size() / 2 + 1);
+  log_(fmt::format("f{} unmounts the volumes of {} nodes", spec.number, nodes.size()));
+  needs_quiet_ = true;
+  for (const auto node : nodes)
+    cluster_.unmount(node);
+  for (const auto node : nodes)
+    cluster_.start(node);
+  co_await delay(cluster_, cluster_.settings().founding_delay / 2 + spec.length + 1s);
+  for (const auto node : nodes)
+    cluster_.remount(node);
+  for (const auto node : nodes)
+    cluster_.start(node);
+  // A new entry commits all earlier ones, so afterwards no request to join is pending.
+  const auto committed = cluster_.committed().size();
+  while (cluster_.committed().size() == committed || !cluster_.has_converged() ||
+         !cluster_.has_full_membership())
+    co_await delay(cluster_, repair_poll_interval);
+  needs_quiet_ = false;
 }
 
 } // namespace troupe::testkit::chaos

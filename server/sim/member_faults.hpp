@@ -1,6 +1,7 @@
 #pragma once
 // The faults after which a server needs a new id: removal, a lost disk, corruption and rollback. One node is
-// affected at a time, which keeps a majority intact. A fault that comes due during a repair is skipped.
+// affected at a time, which keeps a majority intact. A fault that comes due during a repair is skipped. Only
+// unmounted volumes affect a majority, and they come back.
 
 #include "server/sim/workloads.hpp"
 #include "testkit/cluster/chaos/cluster_driver.hpp"
@@ -14,15 +15,18 @@ class member_faults {
   /// @param spec  must outlive this object
   void inject(const fault& spec, replica_id target);
   void on_faults_changed(bool is_any_active) { quiet_since_ = is_any_active ? never : cluster_.now(); }
-  /// A rollback is detected only if the leader survives (decision 19), so no other fault may occur meanwhile.
-  bool is_rolling_back() const { return is_rolling_back_; }
+  /// Whether no other fault may occur now. A rollback is detected only if the leader survives (decision 19),
+  /// and unlisted members prevent a second founding only if they connect in time (decision 32).
+  bool needs_quiet() const { return needs_quiet_; }
   /// Whether all faults have been injected and repaired.
   bool is_done() const;
 
  private:
+  task form_cluster();
   task await_membership();
   task replace(replica_id node);
   task roll_back(const fault& spec);
+  task unmount_majority(const fault& spec);
   void lose_disk(replica_id node);
   void corrupt(replica_id node, std::uint64_t selector);
   bool is_quiet() const;
@@ -34,10 +38,10 @@ class member_faults {
   random_source rng_;
   note_logger log_;
   instant quiet_since_; ///< `never` while a fault is active
-  bool is_rolling_back_ = false;
-  bool has_lost_disk_ = false; ///< while founding
-  task repair_;                ///< the latest; at first, the nodes that have to join
-  std::list<task> rollbacks_;
+  bool needs_quiet_ = false;
+  bool has_lost_disk_ = false;   ///< while founding
+  task repair_;                  ///< the latest; at first, the nodes that have to join
+  std::list<task> quiet_faults_; ///< these wait until no other fault is active
 };
 
 } // namespace troupe::testkit::chaos

@@ -219,7 +219,6 @@ class request_source {
 server_settings random_settings(random_source& rng) {
   server_settings settings;
   settings.timeouts.request = one_of(rng, {1'000ms, 2'000ms, 5'000ms});
-  settings.is_bootstrapped = rng.bernoulli(0.2);
   settings.version = rng.bernoulli(0.85)
                          ? store::latest_command_version
                          : 1 + static_cast<std::uint32_t>(rng.below(store::latest_command_version));
@@ -243,10 +242,12 @@ void set_random_server_setup(random_source& rng, schedule& plan) {
   auto& settings = plan.settings.emplace<server_settings>(random_settings(rng));
   setup.seed = plan.seed;
   setup.replicas = one_of<std::size_t>(rng, {1, 1, 3, 3, 3, 3, 3, 3, 3, 5});
-  constexpr std::uint64_t bootstrap_rng_stream = 306;
-  if (random_source choice(plan.seed, bootstrap_rng_stream);
-      !settings.is_bootstrapped && choice.bernoulli(0.35))
-    settings.listed_nodes = std::min(setup.replicas, one_of<std::size_t>(choice, {3, 5}));
+  using enum cluster_origin;
+  settings.origin = one_of(
+      rng, {members, members, members, members, members, founding, founding, founding, growth, restore});
+  // Members from the start have no replicated addresses at first, so they can find only listed nodes.
+  settings.listed_nodes =
+      settings.origin == members ? 0 : std::min(setup.replicas, one_of<std::size_t>(rng, {3, 5}));
   constexpr std::uint64_t slow_script_rng_stream = 320;
   if (random_source choice(plan.seed, slow_script_rng_stream);
       choice.bernoulli(0.15) && settings.version == store::latest_command_version) {

@@ -1,6 +1,7 @@
 #include "server/sim/server_cluster.hpp"
 
 #include "server/actors/router/server_router.hpp"
+#include "server/disk/backup_manifest.hpp"
 #include "server/sim/resp.hpp"
 #include "server/sim/server_process.hpp"
 #include "testkit/cluster/checkers/agreement_checker.hpp"
@@ -15,20 +16,22 @@ namespace {
 
 constexpr std::uint64_t stream_rng_stream = 301;
 constexpr std::uint64_t socket_rng_stream = 302;
-constexpr std::uint64_t directory_rng_stream = 305;
 
-/// The entries that the founders start with; none without `--initial-cluster`.
-std::vector<raft::entry_ptr> founding_entries(const server_settings& settings) {
+/// Empty unless several nodes found the cluster.
+std::vector<cluster::initial_member> founders_of(const server_settings& settings, std::size_t nodes) {
   std::vector<cluster::initial_member> founders;
-  for (const auto& [name, address] : initial_cluster(settings.listed_nodes))
-    founders.push_back({{static_cast<std::uint16_t>(founders.size())}, name, address, settings.version});
-  return founders.empty() ? std::vector<raft::entry_ptr>() : cluster::founding_log(founders).entries;
+  if (settings.origin == cluster_origin::founding)
+    for (const auto& [name, address] : initial_cluster(listed_node_count(settings, nodes)))
+      founders.push_back({{static_cast<std::uint16_t>(founders.size())}, name, address, settings.version});
+  return founders;
 }
 
 virtual_cluster_options machine_options(const server_cluster_options& options) {
-  const bool starts_alone = options.server.is_bootstrapped || options.server.listed_nodes > 0;
+  const bool starts_alone = options.server.origin != cluster_origin::members;
+  const auto founders = founders_of(options.server, options.replicas);
   return {.replicas = options.replicas,
-          .committed = founding_entries(options.server),
+          .committed =
+              founders.empty() ? std::vector<raft::entry_ptr>() : cluster::founding_log(founders).entries,
           .members = starts_alone ? std::optional(raft::configuration{{replica_id{0}}, {}}) : std::nullopt,
           .seed = options.seed,
           .raft = actors::server_raft_options(options.server.timeouts),
@@ -46,16 +49,21 @@ virtual_cluster_options machine_options(const server_cluster_options& options) {
 server_cluster::server_cluster(const server_cluster_options& options)
     : virtual_cluster(machine_options(options)), settings_(options.server),
       streams_(*this, {options.seed, stream_rng_stream}, options.recorder),
-      sockets_(*this, streams_, {options.seed, socket_rng_stream}),
-      directory_rng_(options.seed, directory_rng_stream) {
+      sockets_(*this, streams_, {options.seed, socket_rng_stream}) {
   network().set_quality(options.network);
   network().set_client_quality(options.client_network);
   for (const auto id : ids()) {
-    machines_.push_back({fmt::format("server-{}", id.value), settings_.version});
-    if (settings_.listed_nodes > 0)
+    machines_.push_back({.name = fmt::format("server-{}", id.value),
+                         .version = settings_.version,
+                         .volume = ++volume_count_});
+    const bool is_first = id == ids().front();
+    machines_.back().has_list = !(is_first && settings_.origin == cluster_origin::growth);
+    if (is_first && settings_.origin == cluster_origin::restore) {
+      disk::write_metadata(*find(id).storage.disk, disk::backup_manifest{.is_complete = true});
+    } else if (settings_.origin != cluster_origin::members) {
       find(id).member = no_replica; // so that its id does not count as one that has lost data
-    if (!initial_members().is_voter(member_of(id)))
       server_cluster::wipe(id);
+    }
   }
   start_all();
 }
@@ -86,26 +94,63 @@ bool server_cluster::on_fatal(virtual_node& node, const std::string& reason) {
   return machines_[node.id.value].was_removed = true;
 }
 
-void server_cluster::check_bootstrap(const virtual_node& node, const cluster::bootstrap_state& state) {
-  const auto& outcome = *state.outcome;
-  if (std::ranges::all_of(machines_, [](const machine& any) { return any.cluster_name.empty(); }))
-    directories_.clear(); // an earlier founder has lost its disk before another one knew
+void server_cluster::on_serving(virtual_node& node, const disk::log_identity& identity) {
+  if (identity.self != node.member) {
+    change_member(node, identity.self);
+    if (const auto founders = founders_of(settings_, ids().size()); identity.self.value < founders.size())
+      node.storage.durable.apply(cluster::founding_log(founders));
+  }
+  if (!node.is_alive) // a power loss has kept the identity from reaching the disk
+    return;
+  auto& self = machines_.at(node.id.value);
+  if (std::ranges::none_of(machines_, [](const machine& any) { return any.cluster_name.has_value(); }))
+    volumes_.clear(); // an earlier founder has lost its disk before another one knew
   for (const auto& other : machines_)
-    if (!other.cluster_name.empty() && other.cluster_name != outcome.cluster_name)
-      add_violation(fmt::format("one cluster is founded: {} belongs to {}, but {} to {}", name_of(node.id),
-                                outcome.cluster_name, other.name, other.cluster_name));
-  machines_.at(node.id.value).cluster_name = outcome.cluster_name;
-  if (directories_.try_emplace(outcome.self, state.directory).first->second != state.directory)
-    add_violation(fmt::format("ids are never reused: {} has a new directory and the old id {}",
-                              name_of(node.id), to_string(outcome.self)));
+    if (&other != &self && other.cluster_name && other.cluster_name != identity.cluster_name)
+      add_violation(fmt::format("one cluster is founded: {} belongs to \"{}\", but {} to \"{}\"", self.name,
+                                identity.cluster_name, other.name, *other.cluster_name));
+  self.cluster_name = identity.cluster_name;
+  if (volumes_.try_emplace(identity.self, self.volume).first->second != self.volume)
+    add_violation(fmt::format("ids are never reused: {} has a new directory and the old id {}", self.name,
+                              to_string(identity.self)));
 }
 
 void server_cluster::wipe(replica_id id) {
-  machines_.at(id.value).cluster_name.clear();
+  auto& wiped = machines_.at(id.value);
+  wiped.cluster_name.reset();
+  wiped.volume = ++volume_count_;
+  wiped.was_removed = false;
+  wiped.saved_users = nullptr;
   change_member(find(id), no_replica);
-  machines_.at(id.value).was_removed = false;
-  machines_.at(id.value).saved_users = nullptr;
   virtual_cluster::wipe(id);
+}
+
+void server_cluster::unmount(replica_id id) {
+  crash(id);
+  auto& owner = machines_.at(id.value);
+  unmounted_.emplace(id, unmounted_volume{copy_disk(id), member_of(id), owner.volume, owner.saved_users});
+  auto cluster_name = owner.cluster_name; // the cluster still exists
+  wipe(id);
+  owner.cluster_name = std::move(cluster_name);
+}
+
+void server_cluster::remount(replica_id id) {
+  crash(id);
+  auto& stored = unmounted_.at(id);
+  change_member(find(id), stored.member);
+  restore_disk(id, std::move(stored.files));
+  machines_.at(id.value).volume = stored.volume;
+  machines_.at(id.value).saved_users = stored.saved_users;
+  unmounted_.erase(id);
+}
+
+void server_cluster::grow() {
+  const auto first = ids().front();
+  machines_.front().has_list = true;
+  if (!is_alive(first))
+    return;
+  shut_down(first);
+  start(first);
 }
 
 void server_cluster::reset_peer_connections(replica_id id) {
@@ -169,6 +214,18 @@ bool server_cluster::has_full_membership() const {
   return std::ranges::all_of(ids(), [&](replica_id id) { return running(id) && knows_all(id); });
 }
 
+bool server_cluster::is_founding() const {
+  return settings_.origin == cluster_origin::founding && election_count() == 0;
+}
+
+bool server_cluster::has_quorum_without(const std::set<replica_id>& faulty) const {
+  const auto is_forming = [this](replica_id id) {
+    return running(id) && state(id).configuration().voters.size() == 1;
+  };
+  return virtual_cluster::has_quorum_without(faulty) &&
+         (ids().size() == 1 || std::ranges::none_of(ids(), is_forming));
+}
+
 bool server_cluster::may_have_skipped(replica_id id, log_index index) const {
   return std::ranges::any_of(machines_.at(id.value).skipped,
                              [&](const auto& range) { return range.first < index && index <= range.second; });
@@ -176,7 +233,22 @@ bool server_cluster::may_have_skipped(replica_id id, log_index index) const {
 
 // ---- verification
 
+void server_cluster::check_restored_gate() {
+  if (settings_.origin != cluster_origin::restore || listed_node_count(settings_, ids().size()) < 3)
+    return;
+  for (const auto& entry : committed()) {
+    const auto* const configuration = entry ? std::get_if<raft::configuration>(&entry->payload) : nullptr;
+    if (!entry || (configuration && configuration->voters.size() > 1))
+      return;
+    if (const auto payload = cluster::decode_payload(*entry);
+        payload && std::holds_alternative<cluster::run_command>(payload->operation))
+      return add_violation(
+          fmt::format("a restored node accepts no write alone: entry {}", entry->index.value));
+  }
+}
+
 server_history::outcome server_cluster::replay() {
+  check_restored_gate();
   std::vector<replica_state> logs;
   for (const auto id : ids())
     if (running(id)) {

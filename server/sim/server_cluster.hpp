@@ -7,10 +7,10 @@
 //   assert(cluster.execute({"STRLEN", "colour"}) == ":4\r\n");
 //   assert(cluster.verify().empty());
 //
-// The actors, the log format, the peer encoding and the recovery from data loss are those of troupe-server.
+// The actors, the log format, the peer encoding and the lifecycle are those of troupe-server.
 // Sockets, disks and clocks are simulated, and the seed decides how the threads interleave.
 
-#include "server/cluster/bootstrap.hpp"
+#include "actors/disk/recover.hpp"
 #include "server/sim/server_history.hpp"
 #include "server/sim/settings.hpp"
 #include "server/sim/virtual_link.hpp"
@@ -58,6 +58,12 @@ class server_cluster : public virtual_cluster {
   void power_off(replica_id id);
   /// Empties the directory. At its next start, the node joins the cluster under its name.
   void wipe(replica_id id) override;
+  /// Stops the node and gives it an empty directory, as if its volume were not mounted.
+  void unmount(replica_id id);
+  /// Stops the node and gives it back the directory from before `unmount`.
+  void remount(replica_id id);
+  /// Gives the lone node of `cluster_origin::growth` its list, and restarts it unless it is down.
+  void grow();
   /// These two apply from the node's next start.
   void set_name(replica_id id, std::string name) { machines_.at(id.value).name = std::move(name); }
   void set_version(replica_id id, std::uint32_t version) { machines_.at(id.value).version = version; }
@@ -84,6 +90,10 @@ class server_cluster : public virtual_cluster {
   const actors::server_state_machine& state(replica_id id) const;
   /// Whether all nodes are running, and each knows all of them, and no others, as voters.
   bool has_full_membership() const;
+  /// Whether empty nodes are to found the cluster, and it has not had a leader yet.
+  bool is_founding() const;
+  /// Also false while a node knows only one voter of several nodes, and so may refuse writes.
+  bool has_quorum_without(const std::set<replica_id>& faulty) const override;
   /// Whether the node may have passed this index by installing a snapshot.
   bool may_have_skipped(replica_id id, log_index index) const;
   const server_settings& settings() const { return settings_; }
@@ -105,13 +115,23 @@ class server_cluster : public virtual_cluster {
     bool was_removed = false;
     store::user_table_ptr saved_users{};                    ///< stands for the file that troupe-server keeps
     std::vector<std::pair<log_index, log_index>> skipped{}; ///< ranges that exclude their first index
-    std::string cluster_name{}; ///< set once `--initial-cluster` has given the directory an id
+    bool has_list = true;
+    std::uint64_t volume = 0;                  ///< identifies the directory among those of all machines
+    std::optional<std::string> cluster_name{}; ///< set once the node has served from this directory
+  };
+
+  struct unmounted_volume {
+    virtual_disk files;
+    replica_id member;
+    std::uint64_t volume = 0;
+    store::user_table_ptr saved_users;
   };
 
   std::unique_ptr<node_process> make_process(virtual_node& node) override;
   bool on_fatal(virtual_node& node, const std::string& reason) override;
-  /// Checks the invariants of decision 32 when a directory gets its id.
-  void check_bootstrap(const virtual_node& node, const cluster::bootstrap_state& state);
+  /// Called before a node opens its log. Checks the invariants of decision 32, and tells the checkers the id.
+  void on_serving(virtual_node& node, const disk::log_identity& identity);
+  void check_restored_gate();
 
   server_settings settings_;
   std::vector<machine> machines_;
@@ -119,8 +139,9 @@ class server_cluster : public virtual_cluster {
   virtual_sockets sockets_;
   peer_connections peers_{*this, streams_};
   server_history history_;
-  random_source directory_rng_;
-  std::map<replica_id, cluster::directory_id> directories_; ///< by the id that they got
+  std::uint64_t volume_count_ = 0;
+  std::map<replica_id, std::uint64_t> volumes_;      ///< by the id under which they have served
+  std::map<replica_id, unmounted_volume> unmounted_; ///< by node
 };
 
 } // namespace troupe::testkit

@@ -108,7 +108,7 @@ class server_driver final : public cluster_driver {
       members_.inject(spec, targets.front());
   }
   void on_faults_changed(bool is_any_active) override { members_.on_faults_changed(is_any_active); }
-  bool accepts_faults() const override { return !members_.is_rolling_back(); }
+  bool accepts_faults() const override { return !members_.needs_quiet(); }
 
   /// Ordinary requests do not prove availability, because an error completes them.
   void submit_probes(const std::set<replica_id>& faulty) override {
@@ -144,6 +144,8 @@ class server_driver final : public cluster_driver {
  private:
   /// Upgrades the first node from `target` on that needs it.
   void upgrade_from(replica_id target) {
+    if (cluster_.is_founding()) // the checkers know the first entries in advance, and those hold the versions
+      return;
     auto nodes = cluster_.ids();
     std::ranges::rotate(nodes, nodes.begin() + target.value);
     const auto node = std::ranges::find_if(

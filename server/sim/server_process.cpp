@@ -1,9 +1,7 @@
 #include "server/sim/server_process.hpp"
 
 #include "server/actors/router/server_state_machine.hpp"
-#include "server/disk/bootstrap.hpp"
 #include "server/resp/access/user_directory.hpp"
-#include "server/sim/resp.hpp"
 #include "server/store/counted_heap.hpp"
 
 #include <fmt/format.h>
@@ -14,7 +12,6 @@ namespace troupe::testkit {
 
 namespace {
 
-constexpr duration poll_interval = std::chrono::milliseconds(200);
 /// In entries. A divergence usually lasts, so a sample need not follow each entry.
 constexpr std::uint64_t checksum_interval = 24;
 
@@ -23,28 +20,20 @@ constexpr std::uint64_t checksum_interval = 24;
 server_process::server_process(server_cluster& cluster, virtual_node& node)
     : cluster_(cluster), node_(node), machine_(cluster.machines_.at(node.id.value)),
       session_(fmt::format("{}.{}", node.id.value, node.incarnation)),
-      link_(cluster.peers_, node.id,
+      link_(cluster.peers_, node.id, machine_.name,
             {.on_event = std::bind_front(&server_process::on_link_event, this),
-             .on_rejoin_response = std::bind_front(&server_process::finish_rejoin, this),
+             .on_rejoin_response =
+                 [this](const cluster::rejoin_response& response) {
+                   drive([&] { lifecycle_->on_rejoin_response(response); });
+                 },
              .on_send = [this](replica_id to,
                                const peer_message& message) { cluster_.check_message(node_, to, message); },
-             .on_bootstrap_response = std::bind_front(&server_process::on_bootstrap_response, this)}) {
-  if (cluster_.settings_.listed_nodes > 0 && disk::must_bootstrap(disk())) {
-    begin_bootstrap();
-    return;
-  }
-  if (node_.member == no_replica) {
-    cluster_.schedule_for(node_.id, cluster_.now(), [this] { poll_join(0, {}); });
-    return;
-  }
-  try {
-    open_directory();
-  } catch (const disk::log_damaged& damage) {
-    // Without injected damage, a crash must never cost a node its id.
-    if (!node_.storage.undo_damage || !disk::mark_damaged(disk(), damage.evidence()))
-      throw;
-    open_directory();
-  }
+             .on_bootstrap_response = std::bind_front(&server_process::on_bootstrap_response, this),
+             .on_member_seen =
+                 [this](const cluster::listed_member& member) {
+                   drive([&] { lifecycle_->on_member_seen(member); });
+                 }}) {
+  open_directory();
 }
 
 server_process::~server_process() {
@@ -53,16 +42,10 @@ server_process::~server_process() {
     link_.lose_power();
 }
 
-void server_process::open_directory() {
-  if (disk::must_rejoin(disk())) {
-    rejoin_ = disk::read_metadata<disk::rejoin_marker>(disk());
-    cluster_.emit_log(node_.id, actors::log_level::warning, "has lost data: " + rejoin_->evidence);
-    return cluster_.schedule_for(node_.id, cluster_.now(), [this] { poll_rejoin(); });
-  }
-  const auto identity = disk::read_identity(disk());
-  if (identity.self != node_.member)
-    cluster_.change_member(node_, identity.self);
-  auto setup = make_setup(identity);
+void server_process::serve() {
+  serving_ = lifecycle_->node();
+  cluster_.on_serving(node_, serving_->identity());
+  auto setup = make_setup();
   auto& system = cluster_.actor_system();
   try {
     server_.emplace(actors::server_systems{system, system, system}, std::move(setup));
@@ -72,7 +55,8 @@ void server_process::open_directory() {
   }
 }
 
-actors::server_setup server_process::make_setup(const disk::log_identity& identity) {
+actors::server_setup server_process::make_setup() {
+  const auto& identity = serving_->identity();
   const auto& settings = cluster_.settings_;
   const auto on_socket_event = [this](redis::socket_event event) {
     server_->receive(std::vector<redis::socket_event>{std::move(event)});
@@ -82,9 +66,9 @@ actors::server_setup server_process::make_setup(const disk::log_identity& identi
                              .session = session_,
                              .sockets = &cluster_.sockets_.listen(node_.id, on_socket_event),
                              .link = &link_,
-                             .disk = &cluster_.open_log(node_),
+                             .disk = &cluster_.open_log(node_, identity.cluster_name),
                              .host = cluster_.make_host(node_),
-                             .hooks = make_hooks(identity),
+                             .hooks = make_hooks(),
                              .clients = {.name = machine_.name, .peer_port = 16'379, .is_durable = true},
                              .raft = cluster_.next_raft_options(),
                              .commit_window_bytes = settings.commit_window_bytes,
@@ -104,7 +88,8 @@ actors::server_setup server_process::make_setup(const disk::log_identity& identi
   setup.router.gauges = {store::counted_heap::bytes};
   setup.router.min_view_allowance = settings.min_view_allowance;
   setup.router.checksum_interval = settings.checksum_interval;
-  setup.cluster_name = machine_.cluster_name;
+  setup.cluster_name = identity.cluster_name;
+  setup.router.gate = serving_->gate();
   setup.router.script_step_time = simulated_step_time;
   if (settings.scripts_take_time)
     setup.hooks.run_other_actors = [this] {
@@ -118,7 +103,7 @@ actors::server_setup server_process::make_setup(const disk::log_identity& identi
   return setup;
 }
 
-actors::server_hooks server_process::make_hooks(const disk::log_identity& identity) {
+actors::server_hooks server_process::make_hooks() {
   actors::server_hooks hooks;
   hooks.on_requests = [this](const redis::request_batch& batch) {
     ++router_inputs_;
@@ -131,110 +116,22 @@ actors::server_hooks server_process::make_hooks(const disk::log_identity& identi
     if (auto violation = cluster_.history_.on_responses(session_, batch); !violation.empty())
       cluster_.add_violation(std::move(violation));
   };
-  if (node_.incarnation > 1)
+  if (node_.incarnation > 1 && !serving_->is_new())
     hooks.load_users = [this] { return machine_.saved_users; };
   hooks.on_users_changed = [this](const redis::user_directory& users) {
     if (node_.is_alive)
       machine_.saved_users = users.replicated();
   };
-  hooks.on_data_loss = [this, identity](replica_id member, const std::string& evidence) {
-    on_data_loss({member, identity.cluster, identity.cluster_name}, evidence);
-  };
-  hooks.on_members_changed = [this, identity](const std::vector<cluster::peer_info>& members) {
-    try {
-      if (node_.is_alive)
-        disk::save_peer_list(disk(), identity, members);
-    } catch (const disk::disk_error& error) {
-      cluster_.emit_log(node_.id, actors::log_level::warning, error.what());
-    }
-  };
+  add_lifecycle_hooks(hooks);
   return hooks;
-}
-
-void server_process::restart() {
-  if (!std::exchange(node_.is_alive, false))
-    return;
-  cluster_.schedule_for(node_.id, cluster_.now(), [&cluster = cluster_, id = node_.id] {
-    cluster.crash(id);
-    cluster.start(id);
-  });
-}
-
-// ---- joining and rejoining
-
-/// Sends TROUPE JOIN to the other nodes in turn, until one of them succeeds.
-/// @param client  the connection with the pending request; 0 if there is none
-void server_process::poll_join(client_id client, std::string input) {
-  auto& sockets = cluster_.sockets_;
-  constexpr std::string_view success = "*2\r\n:";
-  const bool has_reply = client != 0 && resp::reply_length(input += sockets.receive(client));
-  if (has_reply && input.starts_with(success)) {
-    sockets.disconnect(client);
-    cluster_.change_member(node_,
-                           {static_cast<std::uint16_t>(resp::leading_number(input.substr(success.size())))});
-    cluster_.create_disk(node_);
-    return restart();
-  }
-  if (has_reply && input.find("upgrade it first") != std::string::npos) // as an operator would
-    machine_.version = store::latest_command_version;
-  if (client == 0 || has_reply || !sockets.is_connected(client)) {
-    if (client != 0)
-      sockets.disconnect(client);
-    input.clear();
-    client = sockets.connect(cluster_.ids()[join_attempts_++ % cluster_.ids().size()], host_of(node_.id));
-    sockets.send(client, resp::encode({"TROUPE", "JOIN", machine_.name, host_of(node_.id) + ":16379",
-                                       std::to_string(machine_.version)}));
-  }
-  cluster_.schedule_for(node_.id, cluster_.now() + poll_interval,
-                        [this, client, input] { poll_join(client, input); });
-}
-
-void server_process::poll_rejoin() {
-  if (!rejoin_)
-    return;
-  if (rejoin_->new_id != no_replica) // the last incarnation crashed while it moved its files
-    return finish_rejoin({.new_id = rejoin_->new_id});
-  link_.request_rejoin(rejoin_->identity.self, machine_.name);
-  cluster_.schedule_for(node_.id, cluster_.now() + poll_interval, [this] { poll_rejoin(); });
-}
-
-void server_process::finish_rejoin(const cluster::rejoin_response& response) {
-  if (!rejoin_ || !node_.is_alive || (response.new_id == no_replica && !response.was_removed))
-    return;
-  auto marker = *std::exchange(rejoin_, std::nullopt);
-  const auto stop = cluster_.make_host(node_).fatal;
-  if (response.was_removed)
-    return stop("this node was removed from its cluster");
-  marker.new_id = response.new_id;
-  try {
-    disk::complete_rejoin(disk(), marker, small_segments);
-    restart();
-  } catch (const disk::disk_error& error) {
-    stop(error.what());
-  }
-}
-
-void server_process::on_data_loss(disk::log_identity identity, const std::string& evidence) {
-  if (!node_.is_alive)
-    return;
-  if (!cluster_.has_lost_storage(node_.member))
-    cluster_.add_violation(
-        fmt::format("no false report of data loss: {}: {}", to_string(node_.id), evidence));
-  try {
-    disk::write_metadata(disk(), disk::rejoin_marker{std::move(identity), evidence});
-    restart();
-  } catch (const disk::disk_error& error) {
-    cluster_.make_host(node_).fatal(error.what());
-  }
 }
 
 // ---- input from peers
 
 void server_process::on_link_event(cluster::link_event event) {
-  if (const auto* const requested = std::get_if<cluster::bootstrap_requested>(&event);
-      requested && bootstrap_)
-    return link_.respond_to_bootstrap(bootstrap_->respond(requested->request));
-  if (!server_ || !node_.is_alive)
+  if (!server_)
+    return drive([&] { lifecycle_->on_event(event, link_); });
+  if (!node_.is_alive || !machine_.has_list) // a lone node accepts no peers
     return;
   if (node_.is_suspended(node_thread::raft) || !socket_buffer_.empty()) {
     socket_buffer_.emplace_back(std::move(event), trace::current);

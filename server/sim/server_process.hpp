@@ -1,10 +1,9 @@
 #pragma once
-// One incarnation of a simulated server. Depending on its directory it founds or joins the cluster, rejoins
-// it after a loss of data (decision 19), or runs the server's actors. The first two end with a restart.
+// One incarnation of a simulated server. It drives `disk::lifecycle`, as troupe-server does: it waits for an
+// id and then restarts, or it runs the server's actors.
 
 #include "server/actors/server.hpp"
-#include "server/cluster/bootstrap.hpp"
-#include "server/disk/rejoin.hpp"
+#include "server/disk/lifecycle.hpp"
 #include "server/sim/server_cluster.hpp"
 
 #include <deque>
@@ -26,21 +25,21 @@ class server_process final : public node_process {
   void sample_checksum();
 
  private:
+  void serve();
+  actors::server_setup make_setup();
+  actors::server_hooks make_hooks();
+
+  // ---- in server_process_lifecycle.cpp
+
   void open_directory();
-  actors::server_setup make_setup(const disk::log_identity& identity);
-  actors::server_hooks make_hooks(const disk::log_identity& identity);
+  void start_lifecycle();
+  void drive(const std::function<void()>& input);
   void restart();
-
-  void begin_bootstrap();
   void poll_bootstrap();
+  void send_request(const disk::lifecycle::request& request);
   void on_bootstrap_response(const std::string& address, const cluster::bootstrap_response& response);
-  void advance_bootstrap();
-  void finish_bootstrap(const cluster::bootstrap_state& state);
-
-  void poll_join(client_id client, std::string input);
   void poll_rejoin();
-  void finish_rejoin(const cluster::rejoin_response& response);
-  void on_data_loss(disk::log_identity identity, const std::string& evidence);
+  void add_lifecycle_hooks(actors::server_hooks& hooks);
 
   void on_link_event(cluster::link_event event);
   void deliver(cluster::link_event event);
@@ -55,13 +54,17 @@ class server_process final : public node_process {
   std::string session_;
   virtual_link link_;
   std::optional<actors::server> server_;
-  std::optional<cluster::bootstrapper> bootstrap_; ///< set while the node waits for its first id
-  std::optional<disk::rejoin_marker> rejoin_;      ///< set while the node waits for a new id
+  std::optional<disk::lifecycle> lifecycle_;
+  std::optional<disk::serving_node> serving_;
+  struct bootstrap_contact {
+    std::string address;
+    std::uint64_t responses = 0;
+  };
+  std::map<std::size_t, bootstrap_contact> contacts_; ///< by `lifecycle::request::contact`
   /// What has arrived from peers while the Raft thread was suspended.
   std::deque<std::pair<cluster::link_event, trace::context>> socket_buffer_;
   std::size_t router_inputs_ = 0; ///< messages from clients and peers since the router was last idle
   log_index next_checksum_;       ///< the applied index at which the next sample is due
-  std::size_t join_attempts_ = 0;
 };
 
 } // namespace troupe::testkit

@@ -27,6 +27,8 @@ class redis_server final : public target {
     plan.setup.durable = true;
     plan.request_timeout = settings_of(plan).timeouts.request;
     plan.fault_phase = uniform(rng, 2s, 12s);
+    if (settings_of(plan).origin == cluster_origin::founding)
+      plan.fault_phase += settings_of(plan).founding_delay;
   }
   /// Servers have more kinds of faults than replicas. At the same rates they would rarely be available.
   std::uint64_t choose_fault_limit(random_source& rng, fault_kind kind, const schedule& plan) const override {
@@ -36,6 +38,10 @@ class redis_server final : public target {
     case fault_kind::startup_clock:
     case fault_kind::rollback:
       return one_of<std::uint64_t>(rng, {0, 0, 1});
+    case fault_kind::unmount: // only the founding delay protects a cluster whose listed nodes are all empty
+      if (settings_of(plan).listed_nodes > 0 && settings_of(plan).listed_nodes < plan.setup.replicas)
+        return 1;
+      return one_of<std::uint64_t>(rng, {0, 0, 0, 1});
     case fault_kind::upgrade:
       return settings_of(plan).version == store::latest_command_version ? 0 : 4 * plan.setup.replicas;
     case fault_kind::crash:
@@ -56,9 +62,10 @@ class redis_server final : public target {
   }
   std::string describe(const schedule& plan) const override {
     const auto& server = settings_of(plan);
-    const auto start = server.listed_nodes > 0
-                           ? fmt::format("{} in --initial-cluster", server.listed_nodes)
-                           : fmt::format("{} at first", server.is_bootstrapped ? 1 : plan.setup.replicas);
+    constexpr std::array<std::string_view, 4> origins{"members from the start", "founded",
+                                                      "grown from a lone node", "restored from a backup"};
+    const auto start = fmt::format("{}, {} listed", origins.at(static_cast<std::size_t>(server.origin)),
+                                   listed_node_count(server, plan.setup.replicas));
     return fmt::format(
         "{} servers ({}) of version {}; {} faults and {} requests in {:.3f} s\n"
         "election timeout {:.3f} s, heartbeat {:.3f} s, request timeout {:.3f} s, maxmemory {}\n"

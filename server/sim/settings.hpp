@@ -12,11 +12,18 @@ namespace troupe::testkit {
 /// The time that a step of a script counts for. Slow, so that an endless loop reaches its timeout cheaply.
 inline constexpr duration simulated_step_time = std::chrono::microseconds(50);
 
+/// How a cluster comes to be. In all but the first case, the other nodes start with empty directories.
+enum class cluster_origin {
+  members,  ///< all directories belong to members from the start
+  founding, ///< the first node's directory is empty too
+  growth,   ///< the first node starts empty and without a list, until `server_cluster::grow`
+  restore,  ///< the first node's directory is a backup without keys
+};
+
 /// The configuration of every server in a server_cluster. Sizes are in bytes.
 struct server_settings {
   actors::server_timeouts timeouts{};
-  /// The first node starts alone and the others join it. Otherwise all are members from the start.
-  bool is_bootstrapped = false;
+  cluster_origin origin = cluster_origin::members;
   std::uint32_t version = store::latest_command_version; ///< the command version that nodes support at first
   std::uint64_t max_memory = 0;                          ///< 0: unlimited
   std::uint64_t max_request_memory = 0;                  ///< 0: the default
@@ -31,13 +38,21 @@ struct server_settings {
   std::size_t commit_window_bytes = 64 << 10;
   redis::topology topology = redis::topology::standalone;
   duration checksum_interval{0}; ///< 0: never
-  /// If not 0, all nodes start with empty directories and an `--initial-cluster` that lists this many.
+  /// `--initial-cluster` lists the first so many nodes; 0: all. A cluster of one node has no list.
   std::size_t listed_nodes = 0;
+  duration founding_delay = std::chrono::seconds(2); ///< see lifecycle_options
   /// Each step of a script takes `simulated_step_time`, while everything else goes on. Otherwise a script
   /// runs in an instant.
   bool scripts_take_time = false;
   std::uint64_t max_script_time_ms = 0; ///< 0: the default
   std::uint64_t busy_threshold_ms = redis::settings{}.busy_threshold_ms;
 };
+
+/// The length of `--initial-cluster`.
+constexpr std::size_t listed_node_count(const server_settings& settings, std::size_t nodes) {
+  if (nodes == 1)
+    return 0;
+  return settings.listed_nodes == 0 ? nodes : settings.listed_nodes;
+}
 
 } // namespace troupe::testkit

@@ -42,8 +42,10 @@ std::vector<cluster::listed_member> initial_cluster(std::size_t count) {
   return list;
 }
 
-virtual_link::virtual_link(peer_connections& connections, replica_id node, callbacks handlers)
-    : connections_(connections), cluster_(connections.cluster), node_(node), callbacks_(std::move(handlers)) {
+virtual_link::virtual_link(peer_connections& connections, replica_id node, std::string name,
+                           callbacks handlers)
+    : connections_(connections), cluster_(connections.cluster), node_(node), name_(std::move(name)),
+      callbacks_(std::move(handlers)) {
   connections_.links[node_] = this;
 }
 
@@ -86,11 +88,14 @@ void virtual_link::transmit(replica_id node, Frame message) {
 void virtual_link::send(replica_id to, peer_message message) {
   if (cluster_.is_alive(node_))
     callbacks_.on_send(to, message);
+  if (const auto peer = std::ranges::find(peers_, to, &cluster::peer_info::id); peer != peers_.end())
+    greet_empty_node(*peer);
   transmit(cluster_.node_of(to), network::raft_frame{std::move(message)});
 }
 
 void virtual_link::send(replica_id to, cluster::message message) {
-  transmit(cluster_.node_of(to), network::router_frame{std::move(message)});
+  if (!is_former_member(to)) // a real link has closed that connection
+    transmit(cluster_.node_of(to), network::router_frame{std::move(message)});
 }
 
 void virtual_link::send(replica_id to, cluster::notice notice) {
@@ -99,25 +104,33 @@ void virtual_link::send(replica_id to, cluster::notice notice) {
 
 void virtual_link::broadcast(const cluster::status_report& status, const state_checksum& checksum) {
   for (const auto& peer : peers_) {
+    greet_empty_node(peer);
     send(peer.id, cluster::notice(status));
     if (checksum.index != log_index{})
       send(peer.id, cluster::notice(checksum));
   }
 }
 
-void virtual_link::request_rejoin(replica_id member, const std::string& name) {
+/// A real link keeps trying the peer's address, where a node without an id may be listening.
+void virtual_link::greet_empty_node(const cluster::peer_info& peer) {
   for (const auto node : cluster_.ids())
-    transmit(node, network::rejoin_request{{network::peer_protocol_version, {}, member, name, peer_port}});
+    if (cluster_.member_of(node) == no_replica && peer_address(node) == peer.address)
+      transmit(node, network::hello{network::peer_protocol_version, {}, cluster_.member_of(node_), name_});
+}
+
+void virtual_link::request_rejoin(replica_id member) {
+  for (const auto node : cluster_.ids())
+    transmit(node, network::rejoin_request{{network::peer_protocol_version, {}, member, name_, peer_port}});
 }
 
 void virtual_link::respond_to_rejoin(replica_id requester, const cluster::rejoin_response& response) {
-  transmit(cluster_.node_of(requester), response);
+  if (const auto node = rejoining_.find(requester); node != rejoining_.end())
+    transmit(node->second, response);
 }
 
-void virtual_link::request_bootstrap(const std::string& address, const std::string& name,
-                                     const cluster::bootstrap_request& request) {
+void virtual_link::request_bootstrap(const std::string& address, const cluster::bootstrap_request& request) {
   network::bootstrap_hello message;
-  message.sender.name = name;
+  message.sender.name = name_;
   message.request = request;
   for (const auto node : cluster_.ids())
     if (peer_address(node) == address)
@@ -142,15 +155,31 @@ bool virtual_link::is_former_member(replica_id member) const {
          std::ranges::find(peers_, member, &cluster::peer_info::id) == peers_.end();
 }
 
+void virtual_link::reject_former_member(replica_id node, replica_id member) {
+  const auto sender = connections_.links.find(node);
+  if (sender == connections_.links.end() || cluster_.member_of(node) != member)
+    return;
+  if (const auto* const successor =
+          cluster::find_successor(peers_, {member, sender->second->name_, peer_address(node)}))
+    return transmit(node, network::superseded{successor->id});
+  transmit(node, network::router_frame{cluster::removed_notice{"this node was removed from the cluster"}});
+}
+
 void virtual_link::receive(replica_id node, replica_id member, std::string_view bytes) {
   std::string error;
   auto message = decode(bytes, error);
   if (!message)
     return cluster_.add_violation(
         fmt::format("peer messages are valid: from {}: {}", to_string(member), error));
-  if (const auto* const request = std::get_if<network::rejoin_request>(&*message))
+  if (const auto* const hello = std::get_if<network::hello>(&*message))
+    return callbacks_.on_member_seen({hello->name, peer_address(node)});
+  if (const auto* const notice = std::get_if<network::superseded>(&*message))
+    return callbacks_.on_event(cluster::id_superseded{notice->current_id});
+  if (const auto* const request = std::get_if<network::rejoin_request>(&*message)) {
+    rejoining_[request->sender.id] = node;
     return callbacks_.on_event(
         cluster::rejoin_requested{{request->sender.id, request->sender.name, peer_address(node)}});
+  }
   if (const auto* const response = std::get_if<cluster::rejoin_response>(&*message))
     return callbacks_.on_rejoin_response(*response);
   if (const auto* const hello = std::get_if<network::bootstrap_hello>(&*message)) {
@@ -160,11 +189,8 @@ void virtual_link::receive(replica_id node, replica_id member, std::string_view 
   }
   if (const auto* const response = std::get_if<cluster::bootstrap_response>(&*message))
     return callbacks_.on_bootstrap_response(peer_address(node), *response);
-  if (is_former_member(member) && !is_removed_notice(*message)) {
-    if (cluster_.member_of(node) == member)
-      send(member, cluster::message(cluster::removed_notice{"this node was removed from the cluster"}));
-    return;
-  }
+  if (is_former_member(member) && !is_removed_notice(*message))
+    return reject_former_member(node, member);
   std::visit(
       [&]<class Frame>(Frame& payload) {
         if constexpr (std::is_same_v<Frame, network::raft_frame>)

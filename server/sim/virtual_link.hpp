@@ -37,9 +37,11 @@ class virtual_link final : public cluster::cluster_link {
     std::function<void(const cluster::rejoin_response&)> on_rejoin_response;
     std::function<void(replica_id to, const peer_message&)> on_send;
     std::function<void(const std::string& address, const cluster::bootstrap_response&)> on_bootstrap_response;
+    /// A member has tried to connect to this node, which has no id.
+    std::function<void(const cluster::listed_member&)> on_member_seen;
   };
 
-  virtual_link(peer_connections& connections, replica_id node, callbacks handlers);
+  virtual_link(peer_connections& connections, replica_id node, std::string name, callbacks handlers);
   /// Closes the connections. What was sent still arrives.
   ~virtual_link() override;
   virtual_link(const virtual_link&) = delete;
@@ -55,9 +57,8 @@ class virtual_link final : public cluster::cluster_link {
   std::map<replica_id, cluster::traffic_stats> traffic() const override { return {}; }
 
   /// Asks every other node to replace this member.
-  void request_rejoin(replica_id member, const std::string& name);
-  void request_bootstrap(const std::string& address, const std::string& name,
-                         const cluster::bootstrap_request& request);
+  void request_rejoin(replica_id member);
+  void request_bootstrap(const std::string& address, const cluster::bootstrap_request& request);
   /// Breaks the connection on which this node sends to another, and loses the data in flight.
   void reset_connection(replica_id to);
   /// From now on, the peers notice a closed connection only by a timeout.
@@ -70,6 +71,8 @@ class virtual_link final : public cluster::cluster_link {
   template <class Frame>
   void transmit(replica_id node, Frame message);
   void receive(replica_id node, replica_id member, std::string_view bytes);
+  void reject_former_member(replica_id node, replica_id member);
+  void greet_empty_node(const cluster::peer_info& peer);
   bool is_former_member(replica_id member) const;
   peer_connections::connection& connection(replica_id from, replica_id to) const;
   void disconnect(replica_id to) const;
@@ -77,9 +80,11 @@ class virtual_link final : public cluster::cluster_link {
   peer_connections& connections_;
   virtual_cluster& cluster_;
   replica_id node_;
+  std::string name_;
   callbacks callbacks_;
   std::vector<cluster::peer_info> peers_;
   std::map<cluster::directory_id, replica_id> bootstrapping_; ///< the nodes that have sent requests
+  std::map<replica_id, replica_id> rejoining_;                ///< likewise, by their old ids
   replica_id last_id_{0};                                     ///< the highest id in any list of peers
   bool has_power_ = true;
 };

@@ -16,6 +16,7 @@ troupe_test(test_cluster UNIT
     cluster/sessions_test.cpp
     disk/added_field_test.cpp
     disk/data_loss_test.cpp
+    disk/lifecycle_test.cpp
     actors/server_state_machine_test.cpp
   LIBRARIES troupe_server_actors troupe_server_disk troupe_test_disk troupe_test_support)
 

@@ -193,7 +193,7 @@ class virtual_cluster {
   /// Whether all nodes are running, and have committed their whole logs up to the same index.
   bool has_converged() const;
   /// Whether a majority of voters remains without the `faulty` nodes, in the configuration of every node.
-  bool has_quorum_without(const std::set<replica_id>& faulty) const;
+  virtual bool has_quorum_without(const std::set<replica_id>& faulty) const;
   /// The number of successful elections.
   std::size_t election_count() const { return raft_checker_.leaders().size(); }
   /// The configuration in a replica's log. Precondition: the replica has been started at least once.
@@ -238,7 +238,7 @@ class virtual_cluster {
   /// Replaces the disk by one with a log for `node.member`, or by an empty one if that is `no_replica`.
   void create_disk(virtual_node& node);
   /// Valid until the process ends.
-  actors::storage& open_log(virtual_node& node);
+  actors::storage& open_log(virtual_node& node, const std::string& cluster_name = {});
   actors::host make_host(virtual_node& node);
   /// The Raft options of a new incarnation.
   raft::options next_raft_options();

@@ -38,9 +38,10 @@ void virtual_cluster::create_disk(virtual_node& node) {
     log.write_batch(log.take_batch());
 }
 
-actors::storage& virtual_cluster::open_log(virtual_node& node) {
+actors::storage& virtual_cluster::open_log(virtual_node& node, const std::string& cluster_name) {
   auto& log = logs_[node.id];
-  log = std::make_unique<virtual_log>(*this, node, disk::log_identity{node.member, initial_members().voters},
+  log = std::make_unique<virtual_log>(*this, node,
+                                      disk::log_identity{node.member, initial_members().voters, cluster_name},
                                       options_.syncs_in_background);
   return *log;
 }

@@ -1,11 +1,13 @@
 // A cluster of troupe-server processes for the dashboard tests.
 
 import { spawn, type ChildProcess } from "node:child_process";
+import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
-import { connect } from "node:net";
+import { connect, createServer, type AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { createInterface } from "node:readline";
+import { setTimeout as sleep } from "node:timers/promises";
 
 const program = resolve(process.env.TROUPE_BIN ?? "../../build/release/bin", "troupe-server");
 
@@ -16,14 +18,14 @@ export interface ServerProcess {
   process: ChildProcess;
 }
 
-/** Resolves when clients can connect. */
+/** Resolves when the node serves as a member. */
 async function startServer(directory: string, name: string, args: string[]): Promise<ServerProcess> {
   const options = ["--name", name, "--port", "0", "--http-port", "0", "--data", join(directory, name), ...args];
   const process = spawn(program, options, { stdio: ["ignore", "ignore", "pipe"] });
   const logLines: string[] = [];
   for await (const line of createInterface(process.stderr!)) {
     logLines.push(line);
-    const port = /listening for clients on port (\d+)/.exec(line)?.[1];
+    const port = /listening for clients on port (\d+): redis-cli/.exec(line)?.[1];
     if (!port) continue;
     process.stderr!.resume(); // keep draining, so that the server does not block on a full pipe
     const url = /http:\/\/localhost:\d+/.exec(logLines.join())![0];
@@ -42,18 +44,36 @@ export function sendCommand(server: ServerProcess, command: string): Promise<str
   });
 }
 
+async function freePorts(count: number): Promise<number[]> {
+  const listeners = Array.from({ length: count }, () => createServer().listen(0, "127.0.0.1"));
+  await Promise.all(listeners.map((listener) => once(listener, "listening")));
+  const ports = listeners.map((listener) => (listener.address() as AddressInfo).port);
+  await Promise.all(listeners.map((listener) => once(listener.close(), "close")));
+  return ports;
+}
+
+const names = ["alpha", "beta", "gamma"];
+
 export class Cluster {
   private readonly directory = mkdtempSync(join(tmpdir(), "troupe-live-"));
   readonly servers: ServerProcess[] = [];
+  private peerPorts: number[] = [];
 
-  /** Starts three nodes. */
+  /** Starts three nodes. They grow from alpha, one at a time, so that alpha leads and the ids are in order. */
   static async start(): Promise<Cluster> {
     const cluster = new Cluster();
-    for (const name of ["alpha", "beta", "gamma"]) {
-      const first = cluster.servers[0];
-      cluster.servers.push(await startServer(cluster.directory, name, first ? ["--join", `127.0.0.1:${first.port}`] : ["--bootstrap"]));
-    }
+    cluster.peerPorts = await freePorts(names.length);
+    const lone = (await startServer(cluster.directory, "alpha", [])).process;
+    lone.kill("SIGKILL");
+    await once(lone, "exit");
+    for (let n = 0; n < names.length; n++) cluster.servers.push(await cluster.startMember(n, Math.max(n + 1, 2)));
+    while (!/(voter[^]*){3}/.test(await sendCommand(cluster.servers[2], "TROUPE MEMBERS"))) await sleep(20);
     return cluster;
+  }
+
+  private startMember(n: number, listed: number): Promise<ServerProcess> {
+    const list = names.slice(0, listed).map((name, i) => `${name}=127.0.0.1:${this.peerPorts[i]}`);
+    return startServer(this.directory, names[n], ["--peer-port", String(this.peerPorts[n]), "--initial-cluster", list.join()]);
   }
 
   kill(name: string): void {
@@ -63,7 +83,7 @@ export class Cluster {
   /** Restarts a node with its existing data directory. */
   async restart(name: string): Promise<void> {
     const n = this.servers.findIndex((s) => s.name === name);
-    this.servers[n] = await startServer(this.directory, name, []);
+    this.servers[n] = await this.startMember(n, names.length);
   }
 
   stop(): void {

@@ -43,7 +43,6 @@ redis::node_status cluster_monitor::current_status() const {
   const auto& state = context_.state;
   redis::cluster_status cluster{.name = context_.setup.cluster_name,
                                 .id = to_string(context_.self()),
-                                .last_id = to_string(state.cluster().last_id()),
                                 .members = {},
                                 .term = context_.soft_state.term.value,
                                 .applied_index = state.applied().value,
@@ -356,7 +355,7 @@ void cluster_monitor::compare_checksums() {
     return;
   auto reason =
       fmt::format("checksum mismatch at index {}: this node's data differs from the majority's, and its "
-                  "memory or disk may be faulty. Restart it with an empty directory and --join",
+                  "memory or disk may be faulty. Restart it with an empty directory",
                   local_checksum.index.value);
   output.push(stop_node{std::move(reason), true});
 }

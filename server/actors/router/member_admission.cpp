@@ -8,13 +8,15 @@ namespace troupe::actors {
 
 void member_admission::on_request(const cluster::bootstrap_requested& request) {
   const auto& cluster = context_.state.cluster();
+  const auto& gate = context_.gate;
   const auto* const namesake = cluster.find(request.sender.name);
-  auto [response, proposal] =
-      cluster::answer_bootstrap(request, cluster,
-                                {.cluster_name = context_.setup.cluster_name,
-                                 .has_leader = context_.has_leader(),
-                                 .is_name_running = namesake && (namesake->id == context_.self() ||
-                                                                 monitor_.is_reachable(namesake->id))});
+  auto [response, proposal] = cluster::answer_bootstrap(
+      request, cluster,
+      {.cluster_name = context_.setup.cluster_name,
+       .has_leader = context_.has_leader(),
+       .is_name_running =
+           namesake && (namesake->id == context_.self() || monitor_.is_reachable(namesake->id)),
+       .awaited = gate.awaits_empty_nodes(cluster) ? gate.unseen : std::vector<std::string>()});
   output.push(std::move(response));
   if (proposal)
     output.push(own_write{std::move(*proposal)});

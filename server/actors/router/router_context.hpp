@@ -48,7 +48,8 @@ struct router_context {
   /// Whether this node has applied the entry that opens its session, and so all that preceded its start.
   bool has_session() const { return state.cluster().find_by_session(setup.session) != nullptr; }
   /// Whether this node refuses writes, because the cluster has a single voter and is waiting for the listed
-  /// members (decision 32). False until the node has a session, because it may be replaying old entries.
+  /// members (see `forming_gate`). False until the node has a session, because it may be replaying old
+  /// entries.
   bool is_forming() const;
   /// How long a command waits while nothing commits, including the extension for high latency.
   duration request_timeout() const { return setup.options.request_timeout + timeout_extension; }
@@ -63,18 +64,12 @@ struct router_context {
   const std::function<instant()> now;
   server_state_machine state;
   raft::soft_state soft_state;
-  bool is_restored = setup.options.is_restored; ///< until the cluster has a second voter
+  cluster::forming_gate gate = setup.options.gate;
   duration timeout_extension{0};
 };
 
 inline bool router_context::is_forming() const {
-  const auto& voters = state.configuration().voters;
-  // A sole voter that was not restored is growing or has shrunk, and stays available.
-  if (voters.size() != 1 || (voters.front() == self() && !is_restored))
-    return false;
-  // The second of two members stays a learner.
-  const auto listed = setup.options.listed_members;
-  return (listed > 2 || state.cluster().members().size() < listed) && has_session();
+  return gate.is_closed(self(), state.configuration(), state.cluster()) && has_session();
 }
 
 inline std::vector<cluster::peer_info> router_context::members() const {

@@ -285,8 +285,7 @@ void server_router::apply_backlog() {
   }
   if (max_pause() != reported_max_pause_) // before a script makes use of a longer timeout
     report_progress();
-  if (context_.state.configuration().voters.size() > 1)
-    context_.is_restored = false;
+  context_.gate.on_configuration(context_.state.configuration());
 }
 
 void server_router::arm_timers() {

@@ -62,7 +62,10 @@ class server_router : public actor_base<server_router_actor, server_handles> {
   void on_message(cluster::from_peer& message) { on_peer_message(message.from, message.message); }
   void on_message(const cluster::notice_received& received);
   void on_message(const cluster::rejoin_requested& request) { admission_.on_request(request); }
-  void on_message(const cluster::bootstrap_requested& request) { admission_.on_request(request); }
+  void on_message(const cluster::bootstrap_requested& request) {
+    context_.gate.on_empty_node(request.sender.name);
+    admission_.on_request(request);
+  }
   void on_peer_message(replica_id from, cluster::message& message);
   void on_leader_busy(const cluster::leader_busy& busy);
   // from the log store

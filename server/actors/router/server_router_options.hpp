@@ -2,6 +2,7 @@
 
 #include "actors/state/replicated_state.hpp"
 #include "server/actors/server_timeouts.hpp"
+#include "server/cluster/forming_gate.hpp"
 #include "server/cluster/outbox.hpp"
 #include "server/store/command_info.hpp"
 #include "server/store/meter.hpp"
@@ -25,10 +26,8 @@ struct server_router_options {
   std::size_t max_reply_batch_bytes = SIZE_MAX;
   /// Cluster-wide parameters from the command line. Each is proposed if the cluster has never had it.
   std::vector<cluster::setting> initial_settings = {};
-  /// The length of `--initial-cluster`; see `router_context::is_forming`.
-  std::size_t listed_members = 0;
-  /// This node was restored from a backup, and has not accepted writes yet.
-  bool is_restored = false;
+  /// Its state at startup.
+  cluster::forming_gate gate = {};
   /// How often the leader makes all nodes compare their checksums. 0: never.
   duration checksum_interval{0};
   /// If set, scripts are timed by their steps instead of the clock, which stands still in a simulation.

@@ -19,6 +19,11 @@ void reject_replication(local_context& ctx) {
   ctx.reply.error("ERR Redis replication is not supported: Troupe replicates with Raft.");
 }
 
+void reject_join(local_context& ctx) {
+  ctx.reply.error("ERR TROUPE JOIN has been removed. Start the new node with an empty directory and "
+                  "--initial-cluster.");
+}
+
 constexpr std::string_view replication_summary = "Not supported: Troupe replicates with Raft.";
 
 using enum store::command_flag;
@@ -35,6 +40,8 @@ constexpr store::command_info table[] = {
      "host port", replication_summary},
     {"SLAVEOF", 3, reject_replication, admin | noscript | stale | no_async_loading, no_keys, "server",
      "host port", replication_summary},
+    {"TROUPE JOIN", -2, reject_join, admin | noscript | loading | stale, no_keys, "cluster", "",
+     "Not supported: start the new node with --initial-cluster instead."},
 };
 
 } // namespace

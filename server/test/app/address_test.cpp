@@ -3,8 +3,6 @@
 #include "server/test/app/process_cluster.hpp"
 #include "server/test/app/server_support.hpp"
 
-#include <fstream>
-
 namespace troupe::test::address_test {
 namespace {
 
@@ -30,26 +28,28 @@ std::string reply_of(std::uint16_t port, const std::string& command) {
 
 } // namespace
 
-TEST_CASE("addresses: a node advertises its bound address, and a name replaces it after a restart") {
-  server_process first, second;
-  first.start({"--name", "alpha", "--bind", "127.0.0.3,127.0.0.1"});
-  second.start({"--name", "beta", "--bind", "127.0.0.4", "--join", join_address(first)});
+TEST_CASE(
+    "addresses: an unlisted node advertises its bound address, and a name replaces it after a restart") {
+  server_process first, second, third;
+  form_cluster({{first, "alpha", {"--bind", "127.0.0.3,127.0.0.1"}, "127.0.0.3"}, {second, "beta"}});
+  third.initial_cluster = first.initial_cluster;
+  third.start({"--name", "gamma", "--bind", "127.0.0.4"});
   await_listed(first, fmt::format("alpha  127.0.0.3:{}  ", first.peer_port()));
-  await_listed(first, fmt::format("beta  127.0.0.4:{}  learner", second.peer_port()));
-  second.kill();
-  // It may not have stored alpha's address yet, so it stays reachable at its old one.
-  second.start({"--name", "beta", "--bind", "127.0.0.1,127.0.0.4", "--advertise-peer", "localhost",
-                "--peer-port", std::to_string(second.peer_port())});
-  await_listed(second, fmt::format("beta  localhost:{}  ", second.peer_port()));
-  CHECK(redis_client(second.port()).call("INCR n") == ":1");
+  await_listed(first, fmt::format("gamma  127.0.0.4:{}  ", third.peer_port()));
+  await([&] { return voters(first) == 3; });
+  third.kill();
+  third.start({"--name", "gamma", "--advertise-peer", "localhost"});
+  await_listed(third, fmt::format("gamma  localhost:{}  ", third.peer_port()));
 }
 
 TEST_CASE("addresses: every node gives clients the advertised addresses") {
   server_process first, second;
-  first.start({"--name", "alpha", "--topology", "cluster", "--advertise", "alpha.example.com:7001",
-               "--advertise-peer", "localhost"});
-  second.start({"--name", "beta", "--topology", "cluster", "--advertise", "[2001:db8::2]:7002", "--http-port",
-                "0", "--advertise-http-port", "8002", "--join", join_address(first)});
+  form_cluster(
+      {{first, "alpha", {"--topology", "cluster", "--advertise", "alpha.example.com:7001"}, "localhost"},
+       {second,
+        "beta",
+        {"--topology", "cluster", "--advertise", "[2001:db8::2]:7002", "--http-port", "0",
+         "--advertise-http-port", "8002"}}});
   for (const auto* const node : {&first, &second})
     for (const auto* const address : {" alpha.example.com :7001 ", " 2001:db8::2 :7002 "})
       await([&] { return reply_of(node->port(), "CLUSTER SLOTS").find(address) != std::string::npos; });
@@ -63,57 +63,21 @@ TEST_CASE("addresses: every node gives clients the advertised addresses") {
 
 TEST_CASE("addresses: a join that the cluster cannot connect back to changes nothing") {
   server_process first, second;
-  first.start({"--name", "alpha"});
-  second.start({"--name", "beta", "--join", join_address(first)});
+  form_cluster({{first, "alpha"}, {second, "beta"}});
   await_listed(first, "beta  ");
   second.kill();
   const auto old_member = fmt::format("beta  127.0.0.1:{}  ", second.peer_port());
-  const temp_directory directory;
+  std::filesystem::remove_all(second.data_dir());
   for (const auto& [address, reason] :
        {std::pair<std::string, std::string>("127.0.0.9:1", "refused"),
         {fmt::format("127.0.0.1:{}", first.peer_port()), "another node, alpha, answers there"}}) {
-    const auto result =
-        run_server_command(fmt::format("--port 0 --name beta --data {} --join {} --advertise-peer {}",
-                                       directory / "data", join_address(first), address));
-    INFO(result.output);
-    CHECK(result.status == 2);
-    CHECK(result.contains("alpha cannot connect back to the peer address " + address));
-    CHECK(result.contains(reason));
-    CHECK_FALSE(std::filesystem::exists(directory / "data"));
+    second.start({"--name", "beta", "--advertise-peer", address});
+    second.await_log("alpha cannot connect back to the peer address " + address);
+    second.await_log(reason);
+    second.kill();
   }
   REQUIRE(members(first).size() == 2);
   CHECK(members(first).back().starts_with(old_member));
-}
-
-TEST_CASE("addresses: a node with --initial-cluster waits until the cluster can connect back") {
-  server_process first, second;
-  first.start({"--name", "alpha"});
-  second.reopen({"--name", "beta", "--advertise-peer", "127.0.0.9:1", "--initial-cluster",
-                 fmt::format("alpha=127.0.0.1:{}", first.peer_port())});
-  second.await_log("alpha cannot connect back to the peer address 127.0.0.9:1");
-  CHECK(members(first).size() == 1);
-}
-
-TEST_CASE("addresses: a node that has moved asks --join for its peers with the reloaded password") {
-  const temp_directory home;
-  const auto password_file = home / "password";
-  std::ofstream(password_file) << "old\n";
-  server_process first, second;
-  first.start({"--name", "alpha"});
-  second.start({"--name", "beta", "--join", join_address(first)});
-  await_listed(second, "beta  ");
-  second.kill();
-  REQUIRE(redis_client(first.port()).call("CONFIG SET requirepass new") == "+OK");
-  first.kill();
-  first.start({"--name", "alpha"});
-  second.start({"--name", "beta", "--join", join_address(first), "--password-file", password_file});
-  second.await_log("cannot find the peers through --join");
-  std::ofstream(password_file) << "new\n";
-  second.signal(SIGHUP);
-  await([&] {
-    redis_client client(second.port());
-    return client.call("AUTH new") == "+OK" && client.call("SET key 1") == "+OK";
-  });
 }
 
 TEST_CASE("addresses: an unusable address is rejected at startup") {

@@ -72,8 +72,7 @@ TEST_CASE("backup: a follower's backup restores the data, users, settings and fu
 
   server_process restored, joiner;
   require_success(run("restore", home / "backup", restored.data_dir()));
-  restored.reopen({"--name", "gamma"});
-  joiner.start({"--name", "alpha", "--join", join_address(restored)});
+  form_cluster({{restored, "gamma"}, {joiner, "alpha"}});
   redis_client reader(joiner.port());
   CHECK(reader.get("last") == "acknowledged");
   CHECK(reader.call("STRLEN large") == ":1000000");
@@ -90,8 +89,8 @@ TEST_CASE("backup: copies of one backup start different clusters, which keep the
   node.start();
   require_success(run("backup", join_address(node), first.data_dir()));
   std::filesystem::copy(first.data_dir(), second.data_dir());
-  first.reopen({});
-  second.reopen({});
+  first.start();
+  second.start();
   const auto identity = contents_of(first.data_dir() + "/identity");
   CHECK(identity != contents_of(second.data_dir() + "/identity"));
   first.kill();
@@ -186,7 +185,7 @@ TEST_CASE("recover: a FLUSHALL can be undone after compaction, by index and by t
   require_success(
       run("recover", node.data_dir(), fmt::format("{} --before-time '{}'", by_time.data_dir(), time)));
   for (auto* const restored : {&by_index, &by_time}) {
-    restored->reopen({});
+    restored->start();
     CHECK(redis_client(restored->port()).call("EXISTS early late") == ":2");
     CHECK(redis_client(restored->port()).call("EXISTS after") == ":0");
   }
@@ -237,7 +236,7 @@ TEST_CASE("golden: the data directory and the backup of every release are still 
       CAPTURE(name);
       server_process node;
       std::filesystem::copy(home / name, node.data_dir(), std::filesystem::copy_options::recursive);
-      node.reopen({"--name", "alpha"});
+      node.start({"--name", "alpha"});
       REQUIRE_MESSAGE(node.port() != 0, node.lines.back());
       await([&] { return redis_client(node.port()).call("DBSIZE").starts_with(':'); });
       redis_client client(node.port());

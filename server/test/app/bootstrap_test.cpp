@@ -1,7 +1,9 @@
-// End-to-end tests of --initial-cluster.
+// End-to-end tests of the ways to start a node.
 
 #include "server/test/app/process_cluster.hpp"
 #include "server/test/app/server_support.hpp"
+
+#include <fstream>
 
 namespace troupe::test::bootstrap_test {
 namespace {
@@ -9,10 +11,10 @@ namespace {
 /// Nodes 0 to 2 are listed, and node 3 is not.
 struct listed_cluster {
   void start(std::size_t index) {
-    const auto list =
-        fmt::format("n0=127.0.0.1:{},n1=localhost:{},n2=127.0.0.1:{}", ports[0], ports[1], ports[2]);
-    nodes.at(index).reopen({"--name", fmt::format("n{}", index), "--initial-cluster", list, "--peer-port",
-                            std::to_string(ports.at(index))});
+    nodes.at(index).initial_cluster =
+        fmt::format("{},{},{}", nodes[0].list_entry("n0"), nodes[1].list_entry("n1", "localhost"),
+                    nodes[2].list_entry("n2"));
+    nodes.at(index).start({"--name", fmt::format("n{}", index)});
     REQUIRE(nodes.at(index).port() != 0);
   }
   void start_listed() {
@@ -28,18 +30,13 @@ struct listed_cluster {
   /// The node reopens its ports once it has an id.
   void await_member(std::size_t index, std::string_view how) {
     nodes.at(index).await_log(how);
-    nodes.at(index).await_log("redis-cli -p");
+    nodes.at(index).await_serving();
     await([&] { return call(index, "EXISTS key").starts_with(':'); });
   }
   std::string call(std::size_t index, std::string_view command) {
     return redis_client(nodes.at(index).port()).call(command);
   }
 
-  static std::array<std::uint16_t, 4> free_ports() {
-    const std::array<tcp_listener, 4> listeners;
-    return {listeners[0].port(), listeners[1].port(), listeners[2].port(), listeners[3].port()};
-  }
-  std::array<std::uint16_t, 4> ports = free_ports();
   std::array<server_process, 4> nodes;
 };
 
@@ -114,10 +111,61 @@ TEST_CASE_FIXTURE(listed_cluster, "initial cluster: a restored node acknowledges
   await([&] { return !std::filesystem::exists(nodes[0].data_dir() + "/restored"); });
 }
 
-TEST_CASE_FIXTURE(listed_cluster, "initial cluster: a node that is already a cluster of its own warns") {
-  REQUIRE(run_server_command("init " + nodes[0].data_dir()).status == 0);
-  start(0);
-  nodes[0].await_log("the only member of its cluster, despite --initial-cluster");
+TEST_CASE_FIXTURE(listed_cluster,
+                  "growing: a lone node accepts writes again once all others have started empty") {
+  for (const std::size_t index : {0U, 2U}) { // as after installing the package on two machines
+    nodes.at(index).start();
+    CHECK(nodes.at(index).peer_port() == 0);
+    REQUIRE(call(index, "INCR key") == ":1");
+    nodes.at(index).kill();
+    start(index);
+  }
+  start(1);
+  nodes[1].await_log("grows once these have started with empty directories too: n2");
+  for (const std::size_t index : {0U, 2U}) {
+    CHECK(call(index, "INCR key").starts_with("-CLUSTERDOWN The nodes in --initial-cluster"));
+    CHECK(call(index, "STRLEN key") == ":1");
+  }
+  wipe(2);
+  start(2);
+  await([&] { return voters(nodes[0]) == 3; });
+  CHECK(call(0, "INCR key") == ":2");
+
+  nodes[0].kill();
+  const auto result = run_server_command("--port 0 --data " + nodes[0].data_dir(), "timeout 60");
+  CHECK(result.status == 2);
+  CHECK_MESSAGE(result.contains("several nodes: give --initial-cluster"), result.output);
+}
+
+TEST_CASE("starting: a removed option names its replacement, wherever it is given") {
+  const temp_directory home;
+  std::ofstream(home / "join.conf") << "join = 127.0.0.1:6379\n";
+  std::ofstream(home / "bootstrap.conf") << "bootstrap = true\n";
+  const auto data = "--port 0 --data " + home / "data";
+  for (const auto& [arguments, variable] : {std::pair<std::string, std::string>(data + " --bootstrap", ""),
+                                            {data + " --join 127.0.0.1:6379", ""},
+                                            {data + " --join=127.0.0.1:6379", ""},
+                                            {data + " --join-user admin", ""},
+                                            {data + " --config " + home / "join.conf", ""},
+                                            {data + " --config " + home / "bootstrap.conf", ""},
+                                            {data, "TROUPE_JOIN=127.0.0.1:6379"},
+                                            {"init " + home / "data", ""}}) {
+    const auto result = run_server_command(arguments, variable + " timeout 60");
+    INFO(result.output);
+    CHECK(result.status == 2);
+    CHECK(result.contains("has been removed"));
+    CHECK(result.contains("--initial-cluster"));
+    CHECK(std::ranges::count(result.output, '\n') == 1);
+    CHECK_FALSE(std::filesystem::exists(home / "data"));
+  }
+}
+
+TEST_CASE("starting: peer certificates without a list create no lone node") {
+  const temp_directory home;
+  const auto result = run_server_command(
+      fmt::format("--port 0 --data {} --peer-certs {}", home / "data", home.path()), "timeout 60");
+  CHECK_MESSAGE(result.contains("--peer-certs requires --initial-cluster"), result.output);
+  CHECK_FALSE(std::filesystem::exists(home / "data"));
 }
 
 TEST_CASE("initial cluster: an invalid list is rejected") {
@@ -128,7 +176,7 @@ TEST_CASE("initial cluster: an invalid list is rejected") {
                                     {"a=::1:1", "in brackets"},
                                     {"a=h:1,a=h:2", "lists a twice"},
                                     {"a=h:1,b=h:1", "lists h:1 twice"},
-                                    {"a=h:1 --bootstrap", "excludes"}}) {
+                                    {"a=h:1", "at least two nodes"}}) {
     const auto result =
         run_server_command(fmt::format("--data {} --initial-cluster {}", directory.path(), list));
     CHECK_MESSAGE(result.contains(error), result.output);

@@ -39,6 +39,14 @@ class certificates {
   std::string directory_ = "/tmp/troupe-certificates-XXXXXX";
 };
 
+/// With the nodes' current addresses.
+std::string list_of(const three_node_cluster& servers) {
+  std::string list;
+  for (std::size_t n = 0; n < 3; ++n)
+    list += (n == 0 ? "" : ",") + servers.nodes.at(n).list_entry(servers.names.at(n));
+  return list;
+}
+
 } // namespace
 
 TEST_CASE("cluster: a leader crash only delays the followers' clients, and each INCR applies once") {
@@ -74,7 +82,8 @@ TEST_CASE("cluster: a wiped node rejoins under its name, and a removed node exit
   redis_client(first.port()).call("SET a 1");
   third.kill();
   std::filesystem::remove_all(third.data_dir());
-  third.start({"--name", "gamma", "--join", join_address(second)});
+  third.start({"--name", "gamma"});
+  third.await_serving();
   await([&] { return voters(first) == 3; });
   CHECK(members(first).size() == 3);
   CHECK(redis_client(third.port()).call("TROUPE CHECKSUM") == "+OK");
@@ -92,17 +101,19 @@ TEST_CASE("cluster: a wiped node rejoins under its name, and a removed node exit
 }
 
 TEST_CASE("cluster: a running node's name cannot be reused, and a node with data joins no other cluster") {
-  server_process first, other, third;
-  first.start({"--name", "alpha"});
-  other.start({"--name", "alpha", "--join", join_address(first)});
-  CHECK(other.wait() == "exited with status 2");
-  CHECK(other.lines.back().find("choose another --name") != std::string::npos);
+  server_process first, second, other, third;
+  form_cluster({{first, "alpha"}, {second, "beta"}});
+  other.initial_cluster = first.initial_cluster;
+  other.start({"--name", "alpha", "--advertise-peer", "127.0.0.1"});
+  other.await_log("a node named alpha is already running");
   third.start({"--name", "alone"});
   redis_client(third.port()).call("SET a 1");
   third.kill();
-  third.start({"--name", "alone", "--join", join_address(first)}); // stays in its own cluster
+  third.initial_cluster = first.initial_cluster + ',' + third.list_entry("alone");
+  third.start({"--name", "alone"}); // stays in its own cluster
   CHECK(redis_client(third.port()).get("a") == "1");
-  CHECK(members(first).size() == 1);
+  CHECK(redis_client(third.port()).call("SET a 2").starts_with("-CLUSTERDOWN"));
+  CHECK(members(first).size() == 2);
 }
 
 TEST_CASE("cluster: peers with a certificate from another CA are rejected") {
@@ -118,10 +129,9 @@ TEST_CASE("cluster: peers with a certificate from another CA are rejected") {
     CHECK(redis_client(servers.nodes[1].port()).call("SET a 1") == "+OK");
     CHECK(redis_client(servers.nodes[2].port()).get("a") == "1");
     server_process untrusted;
-    untrusted.start({"--name", "delta", "--join", join_address(servers.nodes[0]), "--peer-certs",
-                     std::string(temp_dir) + "/theirs"});
-    CHECK(untrusted.wait() == "exited with status 2");
-    CHECK(untrusted.lines.back().find("TLS handshake failed") != std::string::npos);
+    untrusted.initial_cluster = servers.nodes[0].initial_cluster;
+    untrusted.start({"--name", "delta", "--peer-certs", std::string(temp_dir) + "/theirs"});
+    untrusted.await_log("TLS handshake failed");
     CHECK(members(servers.nodes[0]).size() == 3);
     CHECK(redis_client(servers.nodes[1].port()).call("INCR a") == ":2");
   }
@@ -131,34 +141,24 @@ TEST_CASE("cluster: peers with a certificate from another CA are rejected") {
 TEST_CASE("cluster: a node of another cluster at a dead member's address is harmless") {
   three_node_cluster servers;
   server_process &first = servers.nodes[0], &second = servers.nodes[1], &third = servers.nodes[2];
-  const auto port = std::to_string(first.peer_port());
   REQUIRE(redis_client(second.port()).call("SET a 1") == "+OK");
   first.kill();
   std::filesystem::remove_all(first.data_dir());
-  first.start({"--name", "alpha", "--peer-port", port, "--bootstrap"});
+  const auto list = std::exchange(first.initial_cluster, {});
+  first.start({"--name", "alpha"}); // a lone node, and so another cluster
+  first.kill();
+  first.initial_cluster = list;
+  first.start({"--name", "alpha"});
   REQUIRE(first.port() != 0);
   first.await_log("cluster name mismatch");
+  CHECK(redis_client(first.port()).call("INCR a").starts_with("-CLUSTERDOWN"));
   CHECK(redis_client(second.port()).call("INCR a") == ":2");
   CHECK(redis_client(third.port()).get("a") == "2");
 }
 
-TEST_CASE("cluster: a joining node does not send its password to an untrusted server") {
-  const certificates trusted_certs, foreign_certs;
-  server_process first, second, untrusted;
-  first.start(trusted_certs.client_tls_args());
-  auto args = trusted_certs.client_tls_args();
-  args.insert(args.end(), {"--name", "joiner", "--join", join_address(first)});
-  second.start(args);
-  CHECK(second.port() != 0);
-  args = foreign_certs.client_tls_args();
-  args.insert(args.end(), {"--name", "joiner", "--join", join_address(first)});
-  untrusted.start(args);
-  CHECK(untrusted.port() == 0);
-}
-
 TEST_CASE("cluster: idle connections to the peer port do not lock out peers") {
   server_process server;
-  server.start({});
+  start_without_peers(server);
   std::list<redis_client> idle;
   for (int n = 0; n < 100; ++n)
     idle.emplace_back(server.peer_port());
@@ -173,9 +173,9 @@ TEST_CASE("cluster: idle connections to the peer port do not lock out peers") {
 TEST_CASE("cluster: stalled TLS handshakes are evicted before file descriptors run out") {
   const certificates trusted_certs;
   auto args = trusted_certs.client_tls_args();
-  args.insert(args.end(), {"--name", "alpha", "--peer-certs", trusted_certs.directory()});
+  args.insert(args.end(), {"--peer-certs", trusted_certs.directory()});
   server_process server;
-  server.start(args, {"/bin/sh", "-c", "ulimit -n 400; exec \"$0\" \"$@\""});
+  start_without_peers(server, args, {"/bin/sh", "-c", "ulimit -n 400; exec \"$0\" \"$@\""});
   for (const auto port : {server.peer_port(), server.port()}) {
     REQUIRE(port != 0);
     std::vector<std::unique_ptr<redis_client>> idle;
@@ -213,13 +213,12 @@ TEST_CASE("cluster: a backup of a running node starts a new cluster that others 
     first.kill();
     second.kill();
     redis_client(third.port()).call("SET k1 other"); // no quorum
-    restored.reopen({"--name", "beta"});
+    restored.start({"--name", "beta"});
     CHECK(redis_client(restored.port()).get("k100") == "100");
     REQUIRE(members(restored).size() == 1);
-    CHECK(members(restored)[0].find(fmt::format("  127.0.0.1:{}  ", restored.peer_port())) !=
-          std::string::npos);
     CHECK(redis_client(restored.port()).call("SET k1 new") == "+OK");
-    joiner.start({"--name", "delta", "--join", join_address(restored)});
+    restored.kill();
+    form_cluster({{restored, "beta"}, {joiner, "delta"}});
     await([&] { return members(joiner).size() == 2; });
     CHECK(redis_client(joiner.port()).get("k1") == "new");
   }
@@ -250,6 +249,8 @@ TEST_CASE("cluster: a rolling restart causes no errors and no lost or duplicate 
     auto& node = servers.nodes[n];
     node.signal(SIGTERM);
     CHECK(node.wait() == "exited with status 0");
+    node.move();
+    node.initial_cluster = list_of(servers);
     node.start({"--name", servers.names[n]});
     ports[n] = node.port();
     const auto has_rejoined = [&, address = fmt::format(":{}  voter", node.peer_port())](const auto& other) {
@@ -264,15 +265,17 @@ TEST_CASE("cluster: a rolling restart causes no errors and no lost or duplicate 
   CHECK(acknowledged > 100);
   CHECK(redis_client(servers.nodes[0].port()).get("n") == std::to_string(acknowledged));
 }
-TEST_CASE("cluster: nodes find each other through --join after all addresses change") {
+TEST_CASE("cluster: nodes find each other through the list after all addresses change") {
   three_node_cluster servers;
   redis_client(servers.nodes[0].port()).call("SET a 1");
-  for (auto& node : servers.nodes)
+  for (auto& node : servers.nodes) {
     node.kill();
-  servers.nodes[0].start({"--name", "alpha"}); // its peer port is unrelated to its client port
-  const auto join = fmt::format("localhost:{}", servers.nodes[0].port());
-  servers.nodes[1].start({"--name", "beta", "--join", join});
-  servers.nodes[2].start({"--name", "gamma", "--join", join});
+    node.move();
+  }
+  for (std::size_t n = 0; n < 3; ++n) {
+    servers.nodes[n].initial_cluster = list_of(servers);
+    servers.nodes[n].start({"--name", servers.names[n]});
+  }
   await([&] { return redis_client(servers.nodes[2].port()).call("EXISTS a").starts_with(':'); });
   CHECK(redis_client(servers.nodes[2].port()).get("a") == "1");
   // Every node learns every new address, including the leader's.

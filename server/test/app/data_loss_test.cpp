@@ -1,6 +1,6 @@
 // End-to-end tests of nodes whose data directories are damaged or rolled back.
 
-#include "server/test/app/server_process.hpp"
+#include "server/test/app/process_cluster.hpp"
 
 #include <fmt/format.h>
 
@@ -45,10 +45,9 @@ void stop_cleanly(server_process& node) {
   REQUIRE(node.wait() == "exited with status 0");
 }
 
-/// Zeroes 4 KiB of the first segment, starting at `text`.
+/// Zeroes 4 KiB of the log, starting at `text`.
 void zero_page_at(const server_process& node, std::string_view text) {
-  std::fstream segment(node.data_dir() + "/log-0000000000000001",
-                       std::ios::in | std::ios::out | std::ios::binary);
+  std::fstream segment(find_segment(node, text), std::ios::in | std::ios::out | std::ios::binary);
   std::string bytes(1 << 20, '\0');
   segment.read(bytes.data(), std::ssize(bytes));
   REQUIRE(bytes.find(text) != bytes.npos);
@@ -64,15 +63,13 @@ void corrupt_snapshot(const std::string& path) {
 
 struct named_node : server_process {
   explicit named_node(std::string node_name) : name(std::move(node_name)) {}
-  void restart() { start({"--name", name, "--peer-port", std::to_string(peer_port())}); }
+  void restart() { start({"--name", name}); }
   std::string name;
 };
 
 struct loss_cluster {
   loss_cluster() {
-    alpha.start({"--name", alpha.name});
-    for (auto* node : {&beta, &gamma})
-      node->start({"--name", node->name, "--join", fmt::format("127.0.0.1:{}", alpha.port())});
+    form_cluster({{alpha, alpha.name}, {beta, beta.name}, {gamma, gamma.name}});
     for (const auto* node : {&alpha, &beta, &gamma})
       await_three_voters(*node);
   }
@@ -82,7 +79,7 @@ struct loss_cluster {
 } // namespace
 
 TEST_CASE_FIXTURE(loss_cluster,
-                  "data loss: a bootstrap node that lost its log's tail waits for an intact majority") {
+                  "data loss: a first node that lost its log's tail waits for an intact majority") {
   gamma.kill();
   push_elements(alpha, 30);
   beta.kill();
@@ -139,7 +136,7 @@ TEST_CASE("data loss: a damaged node without peers refuses to start, and recover
       fmt::format("{} backup {} {} > /dev/null 2>&1", TROUPE_SERVER, node.data_dir(), recovered.data_dir());
   CHECK(std::system(copy.c_str()) != 0);
   REQUIRE(std::system((copy + " --force").c_str()) == 0);
-  recovered.reopen({});
+  recovered.start();
   CHECK(redis_client(recovered.port()).call("LLEN list") == ":26");
 }
 

@@ -32,10 +32,10 @@ std::string config_value(const server_process& node, const std::string& name) {
   return client.read_line();
 }
 
-/// Changes a value in the first segment so that its record keeps its checksum. Returns whether it was there.
+/// Changes a value in the log so that its record keeps its checksum. Returns whether it was there.
 bool corrupt_undetectably(const server_process& node, const std::string& value) {
   constexpr std::string_view crc32c_polynomial = "\xf1\x76\xec\x05\x01";
-  std::fstream segment(node.data_dir() + "/log-0000000000000001");
+  std::fstream segment(find_segment(node, value));
   std::ostringstream bytes;
   bytes << segment.rdbuf();
   const auto offset = bytes.str().find(value);
@@ -54,8 +54,12 @@ struct rotation_fixture {
       REQUIRE(run_server_command(fmt::format("certificates {} alpha beta 127.0.0.1", files / ca)).status ==
               0);
     shell("cp -r old live && echo first > password");
-    node.start({"--name", "alpha", "--peer-certs", files / "live", "--password-file", files / "password",
-                "--tls-cert", files / "live/127.0.0.1.pem", "--tls-key", files / "live/127.0.0.1.key"});
+    const std::vector<std::string> peer_args{"--peer-certs", files / "old"};
+    form_cluster({{node,
+                   "alpha",
+                   {"--peer-certs", files / "live", "--password-file", files / "password", "--tls-cert",
+                    files / "live/127.0.0.1.pem", "--tls-key", files / "live/127.0.0.1.key"}},
+                  {peer, "beta", peer_args}});
   }
   void shell(const std::string& command) const {
     REQUIRE(run_shell_command(fmt::format("cd {} && {}", files.path(), command)).status == 0);
@@ -87,7 +91,7 @@ struct rotation_fixture {
   }
 
   temp_directory files;
-  server_process node;
+  server_process node, peer;
 };
 
 } // namespace
@@ -152,8 +156,8 @@ TEST_CASE("health: status survives a malformed reply, and its JSON stays valid")
 
 TEST_CASE("health: a node that waits to found a cluster is live, but not ready") {
   server_process node;
-  node.reopen({"--name", "n0", "--initial-cluster", "n0=127.0.0.1:1,n1=127.0.0.1:2,n2=127.0.0.1:3",
-               "--peer-port", "0", "--http-port", "0"});
+  node.start({"--name", "n0", "--initial-cluster", "n0=127.0.0.1:1,n1=127.0.0.1:2,n2=127.0.0.1:3",
+              "--peer-port", "0", "--http-port", "0"});
   await([&] { return probe(node, "/readyz") == "503 This node is not a member of a cluster yet\n"; });
   CHECK(probe(node, "/livez") == "200 ok\n");
   CHECK(status_of(node).status == 2);
@@ -222,7 +226,7 @@ TEST_CASE("health: sizes in options have the units of CONFIG SET") {
 
 TEST_CASE("health: errors in the options follow --log-format") {
   for (const auto& result : {run_server_command("--name n --log-format json --unknown"),
-                             run_server_command("--name n --bootstrap", "TROUPE_LOG_FORMAT=json")}) {
+                             run_server_command("--name n --peer-certs certs", "TROUPE_LOG_FORMAT=json")}) {
     CHECK(result.status == 2);
     CHECK_MESSAGE(result.contains(R"(Z","level":"error","node":"n","message":")"), result.output);
   }

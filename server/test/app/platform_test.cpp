@@ -1,5 +1,6 @@
 // troupe-server and its environment: volumes, service variables, signals, durability and permissions.
 
+#include "server/test/app/process_cluster.hpp"
 #include "server/test/app/server_support.hpp"
 
 #include <fstream>
@@ -30,19 +31,15 @@ TEST_CASE("platform: a volume with lost+found counts as empty") {
   make_fresh_volume(second.data_dir());
   first.start();
   REQUIRE(redis_client(first.port()).call("SET k v") == "+OK");
-  SUBCASE("--join") {
-    second.start({"--name", "second", "--join", fmt::format("127.0.0.1:{}", first.port())});
+  SUBCASE("joining") {
+    first.kill();
+    form_cluster({{first, "first"}, {second, "second"}});
     CHECK(redis_client(second.port()).get("k") == "v");
   }
   SUBCASE("backup") {
     CHECK(run_server_command(fmt::format("backup {} {}", first.data_dir(), second.data_dir())).status == 0);
-    second.reopen({});
+    second.start();
     CHECK(redis_client(second.port()).get("k") == "v");
-  }
-  SUBCASE("init") {
-    CHECK(run_server_command("--port 0 --data " + second.data_dir()).contains("is empty: add --bootstrap"));
-    CHECK(run_server_command("init " + second.data_dir()).status == 0);
-    CHECK(run_server_command("init " + second.data_dir()).contains("is not empty"));
   }
 }
 
@@ -54,9 +51,10 @@ TEST_CASE("platform: service link variables and empty variables are ignored") {
   CHECK(server.port() != 0);
   for (const auto& line : server.lines)
     CHECK(line.find("/web/troupe") == line.npos);
-  // --bootstrap without --data is rejected after all options have been parsed.
-  CHECK(run_server_command("--bootstrap", "TROUPE_PORT=tcp://10.0.0.1:6379").contains("--data"));
-  CHECK(run_server_command("--bootstrap", "TROUPE_PORT=63x9").contains("--port"));
+  // A list without --data is rejected after all options have been parsed.
+  CHECK(run_server_command("--initial-cluster a=a:1,b=b:1", "TROUPE_PORT=tcp://10.0.0.1:6379")
+            .contains("--data"));
+  CHECK(run_server_command("--initial-cluster a=a:1,b=b:1", "TROUPE_PORT=63x9").contains("--port"));
 }
 
 TEST_CASE("platform: hangup and user signals do not stop a server") {
@@ -67,13 +65,14 @@ TEST_CASE("platform: hangup and user signals do not stop a server") {
   CHECK(redis_client(server.port()).call("SET k v") == "+OK");
 }
 
-TEST_CASE("platform: during startup, SIGHUP is ignored and SIGTERM exits with status 0") {
+TEST_CASE("platform: while a node waits for its cluster, SIGHUP is ignored and SIGTERM exits with status 0") {
   const temp_directory home;
   const tcp_listener unresponsive_member;
   const troupe::sim::watchdog guard;
-  const troupe::sim::child_process server({TROUPE_SERVER, "--port", "0", "--data", home / "data", "--join",
-                                           fmt::format("127.0.0.1:{}", unresponsive_member.port())},
-                                          guard);
+  const troupe::sim::child_process server(
+      {TROUPE_SERVER, "--port", "0", "--data", home / "data", "--initial-cluster",
+       fmt::format("a=127.0.0.1:{},b=127.0.0.1:1", unresponsive_member.port())},
+      guard);
   const int connection = unresponsive_member.accept();
   server.signal(SIGHUP);
   server.signal(SIGTERM);
@@ -97,7 +96,10 @@ TEST_CASE("platform: a server keeps running when standard error is unwritable") 
 
 TEST_CASE("platform: backup syncs the parent directory last, and leaves its other entries alone") {
   const temp_directory home;
-  REQUIRE(run_server_command("init " + home / "store.new").status == 0);
+  server_process node;
+  node.start();
+  node.kill();
+  std::filesystem::copy(node.data_dir(), home / "store.new");
   const auto result = run_logging_syncs(fmt::format("backup {0}/store.new {0}/store", home.path()));
   INFO(result.output);
   CHECK(was_synced_last(result, home.path()));

@@ -141,7 +141,7 @@ TEST_CASE("recover: the logged command rescues a server that an entry crashes at
   REQUIRE_MESSAGE(result.status == 0, result.output);
   CHECK(result.contains("db 0  SETRANGE big\n"));
   CHECK_FALSE(result.contains("Warning"));
-  recovered.reopen({});
+  recovered.start();
   CHECK(redis_client(recovered.port()).get("kept") == "yes");
   CHECK(redis_client(recovered.port()).call("EXISTS big") == ":0");
 }
@@ -177,7 +177,7 @@ TEST_CASE("recover: later entries are left out and listed, and the source is unc
   CHECK(files_after == files);
   CHECK(hash_files(recovered.data_dir()).at("identity") != files.at("identity"));
 
-  recovered.reopen({});
+  recovered.start();
   redis_client survivor(recovered.port());
   CHECK(survivor.get("kept") == "yes");
   CHECK(survivor.call("DBSIZE") == ":1");
@@ -209,12 +209,12 @@ TEST_CASE("recover: only an entry after the snapshot can be left out") {
   stop(node);
   const auto backup = run_server_command(fmt::format("backup {} {}", node.data_dir(), recovered.data_dir()));
   const auto snapshot = std::stoull(backup.output.substr(backup.output.find("index ") + 6));
-  recovered.reopen({});
+  recovered.start();
   REQUIRE(redis_client(recovered.port()).call("SET kept no") == "+OK");
   stop(recovered);
   check_rejected(recover(recovered, fmt::format("{} --before {}", again.data_dir(), snapshot)),
                  "already covered by the snapshot");
   REQUIRE(recover(recovered, fmt::format("{} --before {}", again.data_dir(), snapshot + 1)).status == 0);
-  again.reopen({});
+  again.start();
   CHECK(redis_client(again.port()).get("kept") == "yes");
 }

@@ -15,6 +15,7 @@
 #include <csignal>
 #include <cstring>
 #include <filesystem>
+#include <fstream>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -100,6 +101,28 @@ inline std::unique_ptr<redis_client> try_to_connect(std::uint16_t port) {
   return client;
 }
 
+/// A port that the system gives to no other program, but on which a server can listen.
+class reserved_port {
+ public:
+  reserved_port() {
+    const int is_shared = 1;
+    ::setsockopt(socket_, SOL_SOCKET, SO_REUSEADDR, &is_shared, sizeof is_shared);
+    address_.sin_family = AF_INET;
+    socklen_t size = sizeof address_;
+    REQUIRE(::bind(socket_, reinterpret_cast<sockaddr*>(&address_), size) == 0);
+    REQUIRE(::getsockname(socket_, reinterpret_cast<sockaddr*>(&address_), &size) == 0);
+  }
+  ~reserved_port() { ::close(socket_); }
+  reserved_port(const reserved_port&) = delete;
+  reserved_port& operator=(const reserved_port&) = delete;
+
+  std::string text() const { return std::to_string(ntohs(address_.sin_port)); }
+
+ private:
+  int socket_ = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  sockaddr_in address_{};
+};
+
 /// A server on a free port that can be restarted on the same data directory.
 class server_process {
  public:
@@ -130,9 +153,8 @@ class server_process {
   void start(const std::vector<std::string>& extra_args = {}, const std::vector<std::string>& wrapper = {}) {
     auto args = wrapper;
     args.insert(args.end(), {TROUPE_SERVER, "--port", "0", "--data", data_dir()});
-    const bool joins = std::find(extra_args.begin(), extra_args.end(), "--join") != extra_args.end();
-    if (!std::exchange(was_started_, true) && !joins)
-      args.emplace_back("--bootstrap");
+    if (!initial_cluster.empty())
+      args.insert(args.end(), {"--initial-cluster", initial_cluster, "--peer-port", listed_port_->text()});
     args.insert(args.end(), extra_args.begin(), extra_args.end());
     child_ = std::make_unique<sim::child_process>(args, watchdog_);
     lines.clear();
@@ -140,11 +162,14 @@ class server_process {
     while (port_ == 0 && read_output()) {
     }
   }
-  /// Starts on a data directory that was created externally, without --bootstrap.
-  void reopen(const std::vector<std::string>& extra_args) {
-    was_started_ = true;
-    start(extra_args);
+  /// The server's entry in an `--initial-cluster`.
+  std::string list_entry(const std::string& name, const std::string& host = "127.0.0.1") const {
+    return name + '=' + host + ':' + listed_port_->text();
   }
+  /// Changes the port in `list_entry`.
+  void move() { listed_port_ = std::make_unique<reserved_port>(); }
+  /// Waits until the server has an id, and runs with it.
+  void await_serving() { await_log(": redis-cli"); }
   std::uint16_t port() const { return port_; }
   std::uint16_t peer_port() const { return peer_port_; }
   std::uint16_t http_port() const { return http_port_; }
@@ -172,6 +197,7 @@ class server_process {
       REQUIRE(read_output());
   }
 
+  std::string initial_cluster;    ///< for each start; empty: a lone node
   std::vector<std::string> lines; ///< output of the current incarnation
 
  private:
@@ -202,7 +228,29 @@ class server_process {
   std::uint16_t port_ = 0;
   std::uint16_t peer_port_ = 0;
   std::uint16_t http_port_ = 0;
-  bool was_started_ = false;
+  std::unique_ptr<reserved_port> listed_port_ = std::make_unique<reserved_port>();
 };
+
+/// Starts a node named alpha that listens for peers. It serves reads, but its only peer never starts.
+inline void start_without_peers(server_process& node, std::vector<std::string> args = {},
+                                const std::vector<std::string>& wrapper = {}) {
+  node.start({"--name", "alpha"});
+  node.kill();
+  node.initial_cluster = node.list_entry("alpha") + ",beta=127.0.0.1:1";
+  args.insert(args.end(), {"--name", "alpha"});
+  node.start(args, wrapper);
+}
+
+/// The segment that contains `text`; empty if there is none.
+inline std::string find_segment(const server_process& node, std::string_view text) {
+  for (const auto& file : std::filesystem::directory_iterator(node.data_dir())) {
+    std::string bytes(1 << 20, '\0');
+    if (file.path().filename().string().starts_with("log-"))
+      std::ifstream(file.path(), std::ios::binary).read(bytes.data(), std::ssize(bytes));
+    if (bytes.find(text) != bytes.npos)
+      return file.path();
+  }
+  return {};
+}
 
 } // namespace troupe::test

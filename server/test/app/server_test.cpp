@@ -198,14 +198,6 @@ TEST_CASE("server: a pipeline overruns maxmemory by at most one write, also afte
   server.await_log("ignoring --maxmemory 1073741824: the cluster uses 11534336");
 }
 
-TEST_CASE("server: a directory created by init needs no --bootstrap") {
-  server_process server;
-  const auto init_command = fmt::format("{} init {} >/dev/null", TROUPE_SERVER, server.data_dir());
-  REQUIRE(std::system(init_command.c_str()) == 0);
-  server.reopen({});
-  CHECK(redis_client(server.port()).call("SET colour blue") == "+OK");
-}
-
 TEST_CASE("server: troupe-check live reports a missing password at once") {
   server_process server;
   server.start();
@@ -229,17 +221,6 @@ TEST_CASE("server: timeout options are validated") {
   for (const auto* value : {"0", "50s", "99999999999999999999"})
     CHECK(error_for({"--request-timeout", value}).find("milliseconds from 10 to") != std::string::npos);
   CHECK(error_for({"--heartbeat-interval", "900"}).find("at least three times") != std::string::npos);
-}
-
-TEST_CASE("server: --bootstrap on a non-empty directory fails with a one-line error") {
-  server_process server;
-  server.start();
-  const std::vector<std::string> bootstrap_args{"--bootstrap"};
-  server.kill();
-  server.start(bootstrap_args);
-  CHECK(server.wait() == "exited with status 2");
-  REQUIRE(server.lines.size() == 1);
-  CHECK(server.lines.front().find("is not empty: omit --bootstrap") != std::string::npos);
 }
 
 TEST_CASE("server: reads --config or TROUPE_CONFIG, and rejects unknown settings") {

@@ -1,7 +1,7 @@
 // Name verification on outbound TLS connections, and session resumption on listeners.
 
 #include "server/peer/frames.hpp"
-#include "server/store/command_info.hpp"
+#include "server/test/app/process_cluster.hpp"
 #include "server/test/app/server_support.hpp"
 
 #include <openssl/pem.h>
@@ -94,14 +94,6 @@ void check_resumption(const context_ptr& tls, std::uint16_t port, const std::str
 
 } // namespace
 
-TEST_CASE("tls: --join sends the password only to the host that the certificate names") {
-  const credentials files;
-  check_host_verification(files,
-                          fmt::format("--port 0 --data {0}/data --password-file {0}/password --tls-cert "
-                                      "{0}/beta.pem --tls-key {0}/beta.key --tls-ca {0}/ca.pem --join",
-                                      files.path()));
-}
-
 TEST_CASE("tls: generated certificates pass strict verification") {
   const credentials files;
   const auto tls = files.context("localhost");
@@ -141,12 +133,14 @@ TEST_CASE("tls: import verifies the host names of source and target") {
 
 TEST_CASE("tls: messages for a member go only to the holder of that member's certificate") {
   const credentials files;
-  server_process server;
-  server.start({"--name", "alpha", "--peer-certs", files.path()});
+  server_process server, peer;
+  const std::vector<std::string> args{"--peer-certs", files.path()};
+  form_cluster({{server, "alpha", args}, {peer, "beta", args}});
+  peer.kill();
+  server.kill();
   const tcp_listener listener;
-  REQUIRE(redis_client(server.port())
-              .call(fmt::format("TROUPE JOIN beta 127.0.0.1:{} {}", listener.port(),
-                                troupe::store::latest_command_version)) == "*2");
+  server.initial_cluster = fmt::format("{},beta=127.0.0.1:{}", server.list_entry("alpha"), listener.port());
+  server.start({"--name", "alpha", "--peer-certs", files.path()});
   CHECK(intercept(listener, files.context("localhost")).first_record.empty());
   const auto seen = intercept(listener, files.context("beta"));
   CHECK_FALSE(seen.first_record.empty());
@@ -156,10 +150,13 @@ TEST_CASE("tls: messages for a member go only to the holder of that member's cer
 TEST_CASE("tls: every listener resumes sessions, and the client certificate still authenticates") {
   const credentials files;
   const auto sentinel_port = tcp_listener().port();
-  server_process server;
-  server.start({"--name", "alpha", "--peer-certs", files.path(), "--password-file", files / "password",
-                "--tls-cert", files / "alpha.pem", "--tls-key", files / "alpha.key", "--tls-ca",
-                files / "ca.pem", "--http-port", "0", "--sentinel-port", std::to_string(sentinel_port)});
+  server_process server, peer;
+  form_cluster({{server,
+                 "alpha",
+                 {"--peer-certs", files.path(), "--password-file", files / "password", "--tls-cert",
+                  files / "alpha.pem", "--tls-key", files / "alpha.key", "--tls-ca", files / "ca.pem",
+                  "--http-port", "0", "--sentinel-port", std::to_string(sentinel_port)}},
+                {peer, "beta", {"--peer-certs", files.path()}}});
   for (const auto options :
        std::initializer_list<std::uint64_t>{0, SSL_OP_NO_TLSv1_3, SSL_OP_NO_TLSv1_3 | SSL_OP_NO_TICKET}) {
     CAPTURE(options);

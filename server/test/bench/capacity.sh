@@ -26,11 +26,11 @@ now() { date +%s.%N; }
 report() { printf '%-58s %s\n' "$1" "$2"; }
 report_time() { report "$1" "$(echo "$(now) $2" | awk '{ printf "%.1f s", $1 - $2 }')"; }
 
-# run_node NUMBER ARGUMENT...
+# run_node NUMBER [LIST]: an empty list starts a lone node
 run_node() {
   node=$1
-  shift
-  prlimit --data=$data_limit "$server" --name "node$node" --port $((port + node)) --data "$work_dir/$node" "$@" \
+  TROUPE_INITIAL_CLUSTER=${2-$members} prlimit --data=$data_limit "$server" --name "node$node" \
+    --port $((port + node)) --data "$work_dir/$node" \
     >>"$work_dir/log$node" 2>&1 &
   echo $! >"$work_dir/pid$node"
   server_pids="$server_pids $!"
@@ -63,22 +63,25 @@ has_members() { [ "$(cli "$1" troupe members | grep -c "$2")" = 3 ]; }
 is_snapshotting() { [ "$(info "$1" rdb_bgsave_in_progress)" = "$2" ]; }
 leader() { cli "$1" troupe members | grep leader | sed 's/.*node\([0-9]\).*/\1/'; }
 
+# Turns the lone node 0 into the leader of three.
+grow_cluster() {
+  kill_node 0
+  for n in 0 1 2; do run_node $n; done
+  for n in 0 1 2; do await serves $n; done
+  for n in 0 1 2; do await has_members $n voter; done
+}
 start_cluster() {
-  run_node 0 --bootstrap
+  run_node 0 ""
   await serves 0
-  for n in 1 2; do
-    run_node $n --join 127.0.0.1:$port
-    await serves $n
-  done
-  await has_members 0 voter
+  grow_cluster
 }
 
-# replace_node NUMBER SEED
+# replace_node NUMBER OBSERVER
 replace_node() {
   kill_node "$1"
   rm -r "${work_dir:?}/$1"
   began=$(now)
-  run_node "$1" --join 127.0.0.1:$((port + $2))
+  run_node "$1"
   await serves "$1"
   report_time "node replacement, until it serves reads" "$began"
   await has_members "$2" voter
@@ -252,16 +255,12 @@ compare_latencies() {
 
 run_snapshot() {
   keys=$1
-  run_node 0 --bootstrap
+  run_node 0 ""
   await serves 0
   write_keys
   await is_snapshotting 0 0
   compare_latencies "one node" 0
-  for n in 1 2; do
-    run_node $n --join 127.0.0.1:$port
-    await serves $n
-  done
-  await has_members 0 voter
+  grow_cluster
   for n in 0 1 2; do await is_snapshotting $n 0; done
   first=$(leader 0)
   compare_latencies "three nodes, client and snapshot on the leader" "$first"

@@ -42,14 +42,13 @@ start_sentinels() {
 }
 
 start_troupe() {
-  local cluster_option=--bootstrap
   clear_data
   for n in 0 1 2; do
-    launch $((port + n)) "$server" --name node$n --data "$work_dir/data/$n" --sentinel-port $((sentinel_port + n)) \
-      "$cluster_option"
-    cluster_option=--join=127.0.0.1:$port
+    restart Troupe $n
+    server_pids="$server_pids $!"
   done
   retry has_lines 3 voter $port troupe members
+  for n in 0 1 2; do retry has_lines 1 leader $((port + n)) troupe members; done
 }
 
 start_system() {
@@ -65,7 +64,10 @@ start_system() {
 restart() {
   local data=$work_dir/data/$2
   case $1 in
-    Troupe) "$server" --name "node$2" --data "$data" --port $((port + $2)) --sentinel-port $((sentinel_port + $2)) & ;;
+    Troupe)
+      "$server" --name "node$2" --data "$data" --port $((port + $2)) --sentinel-port $((sentinel_port + $2)) \
+        --initial-cluster "$members" &
+      ;;
     *) "$redis_server" "$data/redis.conf" --port $((port + $2)) & ;;
   esac >>"$work_dir/log" 2>&1
 }

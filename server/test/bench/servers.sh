@@ -2,6 +2,7 @@
 port=$((${BENCH_PORT:-17379})) # the peer ports, 10000 higher, stay below the ephemeral range
 redis_server=${REDIS_SERVER:-redis-server}
 work_dir=$(mktemp -d "$PWD/build/bench-XXXXXX")
+members=node0=127.0.0.1:$((port + 10000)),node1=127.0.0.1:$((port + 10001)),node2=127.0.0.1:$((port + 10002))
 server_pids=
 stop() {
   # shellcheck disable=SC2086  # word splitting is intended
@@ -27,6 +28,11 @@ launch() {
     fi
     sleep 0.1
   done
+}
+
+kill_last() {
+  { kill -KILL "${server_pids##* }" && wait "${server_pids##* }" || true; } 2>/dev/null
+  server_pids=${server_pids% *}
 }
 
 # retry COMMAND...: retries for 30 seconds
@@ -72,11 +78,14 @@ start() {
     redis-memory) launch $port "$redis_server" --save "" --appendonly no ;;
     redis-disk) launch $port "$redis_server" --save "" --appendonly yes --appendfsync always --dir "$work_dir/data" ;;
     troupe-memory) launch $port "$server" ;;
-    *) launch $port "$server" --name node0 --bootstrap --data "$work_dir/data/0" ;;
+    *) launch $port "$server" --name node0 --data "$work_dir/data/0" ;;
   esac
   [ "$1" = cluster ] || return 0
-  for n in 1 2; do
-    launch $((port + n)) "$server" --name node$n --join 127.0.0.1:$port --data "$work_dir/data/$n"
+  kill_last # the lone node grows, and stays the leader
+  for n in 0 1 2; do
+    "$server" --name node$n --port $((port + n)) --data "$work_dir/data/$n" --initial-cluster "$members" \
+      >>"$work_dir/log" 2>&1 &
+    server_pids="$server_pids $!"
   done
   retry has_lines 3 voter $port troupe members
 }

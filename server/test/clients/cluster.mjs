@@ -1,7 +1,9 @@
 // Runs a three-node cluster. The first argument of the program is the path of troupe-server.
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
+import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
@@ -16,25 +18,29 @@ export class Cluster {
   static async create(...options) {
     const cluster = Object.assign(new Cluster(), { options });
     process.on("exit", () => cluster.stop());
-    await cluster.start("alpha", "--bootstrap");
-    for (const name of ["beta", "gamma"])
-      await cluster.start(name, "--join", `127.0.0.1:${cluster.nodes.get("alpha").port}`);
+    const names = ["alpha", "beta", "gamma"];
+    const listeners = names.map(() => createServer().listen(0, "127.0.0.1"));
+    await Promise.all(listeners.map((listener) => once(listener, "listening")));
+    names.forEach((name, n) => cluster.nodes.set(name, { peer: listeners[n].address().port }));
+    await Promise.all(listeners.map((listener) => once(listener.close(), "close")));
+    await Promise.all(names.map((name) => cluster.start(name)));
+    await cluster.leader();
     return cluster;
   }
 
-  /** Resolves when clients can connect. A restarted node reuses its ports. */
-  async start(name, ...options) {
-    const { port = 0, sentinel = 0, peer = 0 } = this.nodes.get(name) ?? {};
+  /** Resolves when the node serves as a member. A restarted node reuses its ports. */
+  async start(name) {
+    const { port = 0, sentinel = 0, peer } = this.nodes.get(name);
+    const members = [...this.nodes].map(([member, node]) => `${member}=127.0.0.1:${node.peer}`).join();
     const child = spawn(process.argv[2], ["--name", name, "--port", port, "--sentinel-port", sentinel,
-      "--peer-port", peer, "--data", join(this.directory, name), ...this.options, ...options],
+      "--peer-port", peer, "--data", join(this.directory, name), "--initial-cluster", members, ...this.options],
       { stdio: ["ignore", "ignore", "pipe"] });
-    const server = { process: child };
+    const server = { process: child, peer };
     this.nodes.set(name, server);
     for await (const line of createInterface(child.stderr)) {
-      server.peer = Number(/listening for peers on port (\d+)/.exec(line)?.[1] ?? server.peer);
       server.sentinel = Number(/sentinel.* port (\d+)/i.exec(line)?.[1] ?? server.sentinel);
-      server.port = Number(/listening for clients on port (\d+)/.exec(line)?.[1] ?? server.port);
-      if (server.port && server.sentinel && server.peer)
+      server.port = Number(/listening for clients on port (\d+): redis-cli/.exec(line)?.[1] ?? server.port);
+      if (server.port)
         break;
     }
     assert.ok(server.port, `${name} failed to start`);
@@ -65,7 +71,7 @@ export class Cluster {
 
   stop() {
     for (const [, { process }] of this.nodes)
-      process.kill("SIGKILL");
+      process?.kill("SIGKILL");
     rmSync(this.directory, { recursive: true, force: true, maxRetries: 3 });
   }
 }

@@ -31,7 +31,7 @@ const std::vector<operation> all_operations{
                     access_denied{denial_reason::key, denial_context::lua, "k", "user"}},
                    ":1\r\n"},
     open_session{{1}, "alpha", "old", 3},
-    add_member{"beta", "host:2", 3, {1}, "host:1", {4}},
+    add_member{"beta", "host:2", 3, {4}, 5, "session"},
     replace_member{{2}, "host:2"},
     update_address{{2}, "host:3"},
     remove_member{"beta", client_origin{{4, 5}, "TROUPE REMOVE", 6}},

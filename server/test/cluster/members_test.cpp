@@ -17,8 +17,11 @@ cluster::admin_result administer(cluster::cluster_state& state, const cluster::o
   return state.apply({{"s", 0}, 0, op}).value();
 }
 
-cluster::add_member join_request(const std::string& name, replica_id last_id, std::uint32_t version = 1) {
-  return {name, "10.0.0.2:16379", version, {1}, "10.0.0.1:16379", last_id};
+/// The request that a member with this state would propose.
+cluster::add_member join_request(const cluster::cluster_state& state, const std::string& name,
+                                 std::uint32_t version = 1) {
+  const auto* const namesake = state.find(name);
+  return {name, "10.0.0.2:16379", version, state.last_id(), 7, namesake ? namesake->session : ""};
 }
 
 std::vector<replica_id> ids(std::initializer_list<std::uint16_t> list) {
@@ -67,9 +70,8 @@ class planner_fixture {
 
 TEST_CASE("members: ids are never reused, and joining replaces a member of the same name") {
   cluster::cluster_state state(ids({1}));
-  const auto join = [&] { return administer(state, join_request("beta", state.last_id())).reply; };
+  const auto join = [&] { return administer(state, join_request(state, "beta")).reply; };
   CHECK(join() == ":2\r\n");
-  CHECK(state.find(replica_id{1})->address == "10.0.0.1:16379");
   CHECK(join() == ":3\r\n"); // with an empty disk
   CHECK(state.was_removed({2}));
   CHECK_FALSE(state.was_removed({4})); // not assigned yet
@@ -80,10 +82,21 @@ TEST_CASE("members: ids are never reused, and joining replaces a member of the s
 
 TEST_CASE("members: a duplicate join does not replace the new member") {
   cluster::cluster_state state(ids({1}));
-  const auto join = join_request("beta", {1});
+  const auto join = join_request(state, "beta");
   CHECK(administer(state, join).reply == ":2\r\n");
   CHECK(administer(state, join).reply.starts_with("-TRYAGAIN"));
   CHECK(state.find("beta")->id == replica_id{2});
+}
+
+TEST_CASE("members: a delayed join does not replace a member that has restarted since") {
+  cluster::cluster_state state(ids({1, 2}));
+  state.apply({{"first", 0}, 0, cluster::open_session{{2}, "beta", "", 1}});
+  const auto delayed = join_request(state, "beta");
+  state.apply({{"second", 0}, 0, cluster::open_session{{2}, "beta", "first", 1}});
+  administer(state, delayed);
+  CHECK(state.find("beta")->id == replica_id{2});
+  administer(state, join_request(state, "beta"));
+  CHECK(state.find("beta")->id == replica_id{3});
 }
 
 TEST_CASE("members: the cluster version rises once all support it, and older nodes cannot join") {
@@ -97,7 +110,7 @@ TEST_CASE("members: the cluster version rises once all support it, and older nod
   open({2}, 2);
   CHECK(state.version() == 2);
   const auto join = [&](std::uint32_t version) {
-    return administer(state, join_request("c", state.last_id(), version)).reply;
+    return administer(state, join_request(state, "c", version)).reply;
   };
   CHECK(join(1).starts_with("-ERR this troupe-server is older"));
   CHECK(join(3) == ":3\r\n");

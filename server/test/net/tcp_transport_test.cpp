@@ -77,7 +77,7 @@ TEST_CASE("tcp transport: the reconnect time outlasts an attempt at a remote add
   asio::ssl::context tls(asio::ssl::context::tls);
   network::tcp_transport transport(io, &tls, {});
   transport.raise_peer_timeout(20s);
-  CHECK(transport.max_reconnect_time().count() > 21);
+  CHECK(network::tcp_transport::max_reconnect_time(std::chrono::seconds(20), true).count() > 21);
 }
 
 TEST_CASE("addresses: valid ones become canonical, and others are rejected") {

@@ -298,15 +298,17 @@ TEST_CASE_FIXTURE(redis_fixture, "the last voter cannot be removed") {
   CHECK(pending_count() == 1);
 }
 
-TEST_CASE_FIXTURE(redis_fixture, "long names are counted as client memory, truncated or rejected") {
+TEST_CASE_FIXTURE(redis_fixture, "long names are counted as client memory, or truncated") {
   const std::string name(5'000, 'x');
   send("CLIENT SETNAME " + name + "\r\n");
   CHECK(client.memory_usage() >= name.size());
   send("GET k\r\n");
   reply('-' + name + "\r\n");
   CHECK(send("INFO errorstats\r\n").size() < name.size());
-  CHECK(send("TROUPE JOIN " + name + " 1 3\r\n") == "-ERR node name exceeds 255 bytes\r\n");
-  CHECK(send("TROUPE JOIN beta b:1 3\r\n").starts_with("-ERR this node has no data directory"));
+}
+
+TEST_CASE_FIXTURE(redis_fixture, "TROUPE JOIN names its replacement") {
+  CHECK(send("TROUPE JOIN beta b:1 3\r\n").find("--initial-cluster") != std::string::npos);
 }
 
 TEST_CASE_FIXTURE(redis_fixture, "COMMAND INFO and DOCS accept at most 1000 names") {

@@ -1,4 +1,4 @@
-// Servers that start with --initial-cluster and empty directories.
+// Servers that found, join, grow and restore a cluster.
 
 #include "server/test/sim/server_fixture.hpp"
 
@@ -7,10 +7,27 @@ namespace {
 
 using namespace std::chrono_literals;
 
-testkit::server_cluster_options listed(std::size_t replicas, std::uint64_t seed = 1) {
+using testkit::cluster_origin;
+
+constexpr std::string_view forming_error = "-CLUSTERDOWN The nodes in --initial-cluster";
+
+testkit::server_cluster_options listed(std::size_t replicas, std::uint64_t seed = 1,
+                                       cluster_origin origin = cluster_origin::founding) {
   testkit::server_cluster_options options{.replicas = replicas, .seed = seed};
+  options.server.origin = origin;
   options.server.listed_nodes = 3;
   return options;
+}
+
+/// For tests that found many clusters.
+testkit::server_cluster_options without_delay(testkit::server_cluster_options options) {
+  options.server.founding_delay = {};
+  return options;
+}
+
+void restart(server_fixture& cluster, replica_id node) {
+  cluster.crash(node);
+  cluster.start(node);
 }
 
 void require_service(server_fixture& cluster) {
@@ -29,7 +46,7 @@ void lose_disk(server_fixture& cluster, replica_id node) {
 TEST_CASE("initial cluster: founding survives a power loss at every disk operation") {
   for (std::size_t operation = 1;; ++operation) {
     CAPTURE(operation);
-    server_fixture cluster(listed(3, operation));
+    server_fixture cluster(without_delay(listed(3, operation)));
     cluster.crash_in_write(node_a, operation);
     REQUIRE(cluster.run_until([&] { return cluster.running(node_a) || !cluster.is_alive(node_a); },
                               cluster.now() + 10s));
@@ -46,7 +63,7 @@ TEST_CASE("initial cluster: founding survives a power loss at every disk operati
 TEST_CASE("initial cluster: founding survives a lost disk after every step") {
   for (std::size_t steps = 0;; ++steps) {
     CAPTURE(steps);
-    server_fixture cluster(listed(3));
+    server_fixture cluster(without_delay(listed(3)));
     for (std::size_t step = 0; step < steps; ++step)
       cluster.step();
     const bool is_founded = cluster.running_nodes().size() == 3;
@@ -73,6 +90,93 @@ TEST_CASE("initial cluster: a removed node with the highest id is stopped whenev
   cluster.run_for(5s);
   cluster.start(last);
   CHECK(cluster.run_until([&] { return cluster.was_removed(last); }, cluster.now() + 10s));
+}
+
+TEST_CASE("initial cluster: empty nodes found a cluster only after the founding delay") {
+  server_fixture cluster(listed(3));
+  cluster.run_for(cluster.settings().founding_delay - 1ms);
+  CHECK(cluster.running_nodes().empty());
+  require_service(cluster);
+}
+
+TEST_CASE("initial cluster: unlisted members keep the listed nodes from founding a second cluster") {
+  server_fixture cluster(listed(5));
+  require_service(cluster);
+  for (const auto node : {node_a, node_b, node_c})
+    cluster.unmount(node);
+  cluster.start_all();
+  cluster.run_for(10s);
+  CHECK(cluster.running_nodes().size() == 2);
+  for (const auto node : {node_a, node_b, node_c})
+    cluster.remount(node);
+  cluster.start_all();
+  require_service(cluster);
+}
+
+TEST_CASE("initial cluster: a member that a late join request has replaced rejoins by itself") {
+  server_fixture cluster(listed(3));
+  require_service(cluster);
+  const auto followers = cluster.followers();
+  const auto victim = followers.front();
+  const auto old_id = cluster.member_of(victim);
+  cluster.crash(followers.back()); // so the request is logged, but not committed
+  cluster.unmount(victim);
+  cluster.start(victim);
+  cluster.run_for(600ms);
+  cluster.remount(victim);
+  cluster.start(victim);
+  cluster.run_for(5s);
+  cluster.start(followers.back());
+  CHECK(
+      cluster.run_until([&] { return cluster.member_of(victim) != old_id && cluster.has_full_membership(); },
+                        cluster.now() + 30s));
+  CHECK(cluster.call(victim, "GET key") == "$5\r\nvalue\r\n");
+}
+
+TEST_CASE("growing: a lone node refuses writes and members until all listed nodes were seen empty") {
+  server_fixture cluster(listed(3, 1, cluster_origin::growth));
+  cluster.crash(node_c);
+  CHECK(cluster.call(node_a, "INCR n") == ":1\r\n");
+  cluster.run_for(5s);
+  CHECK_FALSE(cluster.running(node_b)); // a lone node accepts no peers
+  cluster.grow();
+  for (int start = 0; start < 2; ++start) {
+    cluster.run_for(5s);
+    CHECK(cluster.call(node_a, "INCR n").starts_with(forming_error));
+    CHECK(cluster.call(node_a, "GET n") == "$1\r\n1\r\n");
+    CHECK_FALSE(cluster.running(node_b));
+    restart(cluster, node_a);
+    CHECK(cluster.call(node_a, "INCR n").starts_with(forming_error));
+  }
+  cluster.start(node_c);
+  require_service(cluster);
+  CHECK(cluster.call(node_c, "INCR n") == ":2\r\n");
+}
+
+TEST_CASE("growing: a cluster that has shrunk to one node stays available after a restart") {
+  server_fixture cluster(listed(3, 1, cluster_origin::growth));
+  cluster.grow();
+  require_service(cluster);
+  cluster.run_for(2s);
+  for (const auto node : {node_b, node_c}) {
+    REQUIRE(cluster.execute({"TROUPE", "REMOVE", cluster.name_of(node)}, node_a) == "+OK\r\n");
+    REQUIRE(cluster.run_until([&] { return cluster.was_removed(node); }, cluster.now() + 10s));
+  }
+  restart(cluster, node_a);
+  CHECK(cluster.call(node_a, "INCR n") == ":1\r\n");
+}
+
+TEST_CASE("restoring: no write is accepted until a second node votes, also after a restart") {
+  server_fixture cluster(listed(3, 1, cluster_origin::restore));
+  cluster.crash(node_c);
+  cluster.run_for(5s);
+  REQUIRE(cluster.running(node_b));
+  restart(cluster, node_a);
+  for (const auto node : {node_a, node_b})
+    CHECK(cluster.call(node, "INCR n").starts_with(forming_error));
+  cluster.start(node_c);
+  require_service(cluster);
+  CHECK(cluster.call(node_b, "INCR n") == ":1\r\n");
 }
 
 } // namespace troupe::test::initial_cluster_test

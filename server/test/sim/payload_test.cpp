@@ -46,7 +46,7 @@ TEST_CASE("trace: an operation can be read back") {
   const cluster::operation operations[] = {
       cluster::run_command{{"BLPOP", "l", "0"}, cluster::blocking_phase::retry},
       cluster::run_transaction{{{15, "k", UINT64_MAX}}, {{1, {"SET", "k", ""}}}},
-      cluster::add_member{"beta", "host:2", 3, {1}, "host:1", {0xA4}}, cluster::set_clock_offset{-5},
+      cluster::add_member{"beta", "host:2", 3, {0xA4}, 5, "session"}, cluster::set_clock_offset{-5},
       cluster::remove_member{"beta", cluster::client_origin{{4, 5}, "TROUPE REMOVE", 6}}};
   for (const auto& op : operations) {
     const auto parsed = trace::read_operation(trace::parse(entry_json(op))["write"]["operation"]);

@@ -64,7 +64,7 @@ TEST_CASE("sessions: sequence numbers, members and the clock offset survive a sn
   applied_log log;
   log.open("s", "");
   log.write({"s", 1}, run_command{{"SET", "a", "1", "PX", "10"}});
-  log.write({"s", 2}, add_member{"beta", "10.0.0.2:16379", 1, {1}, "10.0.0.1:16379", {2}});
+  log.write({"s", 2}, add_member{"beta", "10.0.0.2:16379", 1, {2}, 7});
   log.write({}, set_clock_offset{500});
   const auto snapshot = log.state.take_snapshot();
   const run_command overwrite{{"SET", "a", "2"}};

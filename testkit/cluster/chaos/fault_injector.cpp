@@ -30,7 +30,7 @@ void degrade(link_quality& params, const fault& spec) {
 bool is_event(fault_kind kind) {
   using enum fault_kind;
   return kind == transfer || kind == membership || kind == reconnect || kind == corruption ||
-         kind == rollback || kind == upgrade;
+         kind == rollback || kind == upgrade || kind == unmount;
 }
 
 } // namespace

@@ -59,6 +59,7 @@ void set_server_fault_parameters(random_source& rng, fault& spec, const schedule
         uniform(rng, plan.setup.raft.election_timeout_min / 2, 2 * plan.setup.raft.election_timeout_min);
     break;
   case fault_kind::rollback:
+  case fault_kind::unmount:
     spec.targets_leader = false;
     break;
   default:

@@ -1,0 +1,156 @@
+#include "server/app/lifecycle_driver.hpp"
+
+#include "actors/disk/posix_file_system.hpp"
+#include "server/app/saved_users.hpp"
+#include "server/app/shutdown_latch.hpp"
+#include "server/app/waiting_node.hpp"
+#include "server/peer/exchange.hpp"
+#include "server/store/command_info.hpp"
+
+namespace troupe::app {
+
+namespace {
+
+using lifecycle_phase = disk::lifecycle::phase;
+
+instant lifecycle_time() { return {std::chrono::steady_clock::now().time_since_epoch()}; }
+
+disk::lifecycle_options make_lifecycle_options(const server_arguments& arguments) {
+  return {.name = arguments.clients.name,
+          .list = arguments.initial_cluster,
+          .version = store::latest_command_version,
+          .founding_delay = network::tcp_transport::max_reconnect_time(peer_timeout(arguments),
+                                                                       arguments.peer_tls.has_value())};
+}
+
+disk::lifecycle::logger make_lifecycle_logger(const actors::host& host) {
+  return [&host](disk::lifecycle::severity level, const std::string& text) {
+    using enum actors::log_level;
+    using severity = disk::lifecycle::severity;
+    host.log(level == severity::error ? error : level == severity::warning ? warning : info, text);
+  };
+}
+
+/// Carries the messages of a node that bootstraps or rejoins, until it has an id or a signal arrives.
+class id_waiter {
+ public:
+  id_waiter(disk::lifecycle& lifecycle, server_arguments& arguments, process_services& services)
+      : lifecycle_(lifecycle), phase_(lifecycle.current()),
+        // An empty node has no data to protect yet, so its own password is enough.
+        node_(arguments, is_rejoining() ? lifecycle.known_peers().identity : disk::log_identity{},
+              is_rejoining() ? load_users(arguments.data_dir) : store::user_table::initial(), services,
+              [this](const cluster::link_event& event) {
+                step([&] { lifecycle_.on_event(event, node_.transport()); });
+              }) {
+    if (is_rejoining())
+      node_.transport().use_contacts(arguments.initial_cluster);
+  }
+  ~id_waiter() {
+    is_stopped_ = true;
+    for (const auto& [contact, exchange] : exchanges_)
+      exchange->cancel();
+  }
+  id_waiter(const id_waiter&) = delete;
+  id_waiter& operator=(const id_waiter&) = delete;
+
+  void run() {
+    is_rejoining() ? request_rejoin() : begin_bootstrap();
+    node_.run();
+    if (failure_)
+      std::rethrow_exception(failure_);
+  }
+
+ private:
+  bool is_rejoining() const { return phase_ == lifecycle_phase::rejoining; }
+
+  /// Passes an input to the lifecycle. An exception must not unwind the transport's handlers.
+  template <class Input>
+  void step(const Input& input) {
+    if (is_stopped_)
+      return;
+    try {
+      input();
+    } catch (const disk::disk_error&) {
+      failure_ = std::current_exception();
+      is_stopped_ = true;
+    }
+    if (failure_ || lifecycle_.current() != phase_)
+      node_.begin_drain();
+  }
+
+  void request_rejoin() {
+    node_.set_reason("This node has lost data and is waiting for a majority of intact nodes to readmit it");
+    node_.transport().request_rejoin(lifecycle_.known_peers().peers,
+                                     [this](const cluster::rejoin_response& response) {
+                                       step([&] { lifecycle_.on_rejoin_response(response); });
+                                     });
+  }
+
+  void begin_bootstrap() {
+    node_.transport().await_bootstrap(
+        [this](const cluster::listed_member& member) { step([&] { lifecycle_.on_member_seen(member); }); });
+    step([this] { on_tick(); });
+  }
+
+  void on_tick() {
+    for (const auto& request : lifecycle_.on_tick(lifecycle_time()))
+      send(request);
+    node_.set_reason("This node is not a member of a cluster yet", lifecycle_.describe_wait());
+    timer_.expires_after(std::chrono::milliseconds(50));
+    timer_.async_wait([this](boost::system::error_code cancelled) {
+      if (!cancelled)
+        step([this] { on_tick(); });
+    });
+  }
+
+  void send(const disk::lifecycle::request& request) {
+    auto& transport = node_.transport();
+    auto& exchange = exchanges_[request.contact];
+    exchange =
+        transport.make_exchange({parse_host_port(request.to.address).value_or(host_port{}), request.to.name});
+    auto greeting = transport.make_hello();
+    greeting.receiver_name = request.to.name;
+    exchange->start<cluster::bootstrap_response>(
+        network::bootstrap_hello{greeting, request.message},
+        [this,
+         contact = request.contact](network::peer_exchange::result<cluster::bootstrap_response> result) {
+          step([&] {
+            if (auto* const response = std::get_if<cluster::bootstrap_response>(&result))
+              return lifecycle_.on_response(contact, std::move(*response), lifecycle_time());
+            lifecycle_.on_failure(contact, std::get<std::string>(std::move(result)), lifecycle_time());
+          });
+        });
+  }
+
+  disk::lifecycle& lifecycle_;
+  const lifecycle_phase phase_; ///< the one that this object was made for
+  bool is_stopped_ = false;     ///< the node's destructor still runs queued handlers
+  std::exception_ptr failure_;
+  waiting_node node_;
+  asio::steady_timer timer_{node_.io()};
+  std::map<std::size_t, std::shared_ptr<network::peer_exchange>> exchanges_; ///< the latest, by contact
+};
+
+} // namespace
+
+std::optional<disk::serving_node> open_data_directory(server_arguments& arguments, process_services& services,
+                                                      shutdown_latch& shutdown) {
+  while (!shutdown.is_set()) {
+    disk::posix_file_system files(arguments.data_dir, disk::posix_file_system::access::exclusive);
+    disk::lifecycle lifecycle(files, make_lifecycle_options(arguments), lifecycle_time(),
+                              make_lifecycle_logger(services.host()));
+    if (lifecycle.current() == lifecycle_phase::serving)
+      return lifecycle.node();
+    shutdown.arm();
+    if (lifecycle.current() != lifecycle_phase::has_new_id)
+      id_waiter(lifecycle, arguments, services).run();
+    if (lifecycle.current() != lifecycle_phase::has_new_id)
+      break;
+    if (lifecycle.has_founded())
+      save_users(arguments.data_dir, *store::user_table::initial(), services.host());
+    services.health().set_waiting("the node is starting");
+  }
+  return std::nullopt;
+}
+
+} // namespace troupe::app

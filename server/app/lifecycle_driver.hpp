@@ -1,0 +1,19 @@
+#pragma once
+// Connects `disk::lifecycle` to the data directory, the clock and the sockets.
+
+#include "server/app/arguments.hpp"
+#include "server/disk/lifecycle.hpp"
+
+namespace troupe::app {
+
+class process_services;
+class shutdown_latch;
+
+/// Runs the lifecycle until the node may serve. While it waits for an id, commands that need data get
+/// `-CLUSTERDOWN`. Returns nullopt if SIGTERM or SIGINT came first.
+/// @param arguments  ports that were 0 are set to those that the system chose, if the node had to wait
+/// @throws usage_error, disk_error
+std::optional<disk::serving_node> open_data_directory(server_arguments& arguments, process_services& services,
+                                                      shutdown_latch& shutdown);
+
+} // namespace troupe::app

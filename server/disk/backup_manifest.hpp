@@ -1,0 +1,41 @@
+#pragma once
+// The file that makes a data directory a backup (decision 34).
+
+#include "actors/disk/recover.hpp"
+#include "server/cluster/backup_stream.hpp"
+
+#include <optional>
+
+namespace troupe::disk {
+
+/// Exists from before the log is created until a server first opens the directory.
+struct backup_manifest {
+  static constexpr std::string_view type_name = "backup";
+  bool is_complete = false;
+  cluster::backup_header header{};
+  std::uint64_t checksum = 0; ///< of the snapshot's data, by `stable_hasher`
+  static constexpr auto fields() {
+    return std::tuple{field{"is_complete", &backup_manifest::is_complete},
+                      field{"header", &backup_manifest::header},
+                      field{"checksum", &backup_manifest::checksum}};
+  }
+};
+
+/// Returns nullopt if the directory is not a backup.
+/// @throws disk_error if the backup is incomplete, or its manifest is damaged
+std::optional<backup_manifest> read_manifest(file_system& files);
+
+/// Calls `read`, and turns a `log_damaged` into a plain disk_error, because its advice is meant for a node.
+template <class Read>
+auto without_advice(Read read) {
+  try {
+    return read();
+  } catch (const log_damaged& damage) {
+    throw disk_error(damage.evidence());
+  }
+}
+
+/// Returns 16 random hex digits.
+std::string new_cluster_name(file_system& files);
+
+} // namespace troupe::disk
