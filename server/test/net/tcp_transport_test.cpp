@@ -73,11 +73,7 @@ TEST_CASE_FIXTURE(transport_fixture,
 }
 
 TEST_CASE("tcp transport: the reconnect time outlasts an attempt at a remote address that does not respond") {
-  asio::io_context io;
-  asio::ssl::context tls(asio::ssl::context::tls);
-  network::tcp_transport transport(io, &tls, {});
-  transport.raise_peer_timeout(20s);
-  CHECK(network::tcp_transport::max_reconnect_time(std::chrono::seconds(20), true).count() > 21);
+  CHECK(network::tcp_transport::max_reconnect_time(20s, true).count() > 21);
 }
 
 TEST_CASE("addresses: valid ones become canonical, and others are rejected") {
