@@ -110,6 +110,7 @@ void server_router::on_message(const role_changed& change) {
   time_.on_leader_changed();
   clients_.on_leader_changed();
   monitor_.on_leader_changed();
+  clients_.responses().add_remote_script({});
 }
 
 void server_router::on_message(const proposal_outcomes& outcomes) {
@@ -147,8 +148,15 @@ void server_router::on_peer_message(replica_id from, cluster::message& message) 
       [&](const cluster::clock_request& request) { time_.on_message(from, request); },
       [&](const cluster::clock_response& response) { time_.on_message(from, response); },
       [&](const cluster::removed_notice& notice) { admission_.on_removed(notice); },
-      [&](const cluster::leader_busy& busy) { on_leader_busy(busy); },
-      [&](const cluster::leader_idle&) { clients_.responses().add_remote_script({}); },
+      // A router cannot learn during a script that it has been deposed. Its script then delays nobody else.
+      [&](const cluster::leader_busy& busy) {
+        if (from == context_.soft_state.leader)
+          on_leader_busy(busy);
+      },
+      [&](const cluster::leader_idle&) {
+        if (from == context_.soft_state.leader)
+          clients_.responses().add_remote_script({});
+      },
       [&](const cluster::kill_response& response) { kills_.on_response(response); },
       // The peer network actor handles these.
       [](const cluster::loss_notice&) {},
