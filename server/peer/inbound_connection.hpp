@@ -245,10 +245,8 @@ class tcp_transport::inbound_connection : public std::enable_shared_from_this<in
       send(acceptance{});
   }
   void on_frame(const acceptance&) {
-    if (!is_unauthenticated() || !sender_)
+    if (!is_unauthenticated() || !sender_ || is_former_member(sender_->id))
       return close();
-    if (is_former_member(sender_->id))
-      return reject_former_member(*sender_);
     peer_id_ = sender_->id;
     transport_.close_seed_connections();
     deadline_timer_.cancel();

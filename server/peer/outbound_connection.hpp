@@ -99,8 +99,11 @@ class tcp_transport::outbound_connection final : public std::enable_shared_from_
     read();
   }
   void on_declined(const candidate& reached, const frame& reply) override {
-    if (const auto* const rejected = std::get_if<rejection>(&reply))
-      rejected->is_final ? report_removal(*rejected) : on_failure(reached, "rejected: " + rejected->reason);
+    const auto* const rejected = std::get_if<rejection>(&reply);
+    if (rejected && rejected->is_final)
+      transport_.report(cluster::from_peer{peer_id_, cluster::removed_notice{rejected->reason}});
+    else if (rejected)
+      on_failure(reached, "rejected: " + rejected->reason);
     else if (const auto* const notice = std::get_if<superseded>(&reply))
       transport_.report(cluster::id_superseded{notice->current_id});
     else if (const auto* const response = std::get_if<cluster::rejoin_response>(&reply);
@@ -138,11 +141,8 @@ class tcp_transport::outbound_connection final : public std::enable_shared_from_
   std::string describe_peer() const {
     return peer_id_ == no_replica ? "a contact" : describe_node(peer_id_, expected_name());
   }
-  void report_removal(const rejection& rejected) {
-    transport_.report(cluster::from_peer{peer_id_, cluster::removed_notice{rejected.reason}});
-  }
 
-  /// The peer sends only `echo` frames on an open connection, and a `rejection` once this node is removed.
+  /// The peer sends only `echo` frames on an open connection.
   void read() {
     stream_->read_some(responses_.prepare(),
                        [self = shared_from_this()](boost::system::error_code error, std::size_t bytes) {
@@ -156,14 +156,10 @@ class tcp_transport::outbound_connection final : public std::enable_shared_from_
     while (const auto response = responses_.next(max_handshake_frame_bytes))
       if (const auto* const echoed = std::get_if<echo>(&*response))
         traffic_.round_trip = now() - echoed->sent_at;
-      else if (const auto* const rejected = std::get_if<rejection>(&*response);
-               rejected && rejected->is_final)
-        report_removal(*rejected);
     if (!has_failed && responses_.error().empty())
       return read();
     disconnect();
-    if (!is_closed_)
-      connector_.reconnect();
+    connector_.reconnect();
   }
   void write() {
     if (is_writing_ || send_queue_.empty() || !is_open_)

@@ -92,6 +92,7 @@ troupe_test(test_server_sim PRECOMPILE caf
     sim/bootstrap_test.cpp
     sim/failover_test.cpp
     sim/limits_test.cpp
+    sim/links_test.cpp
     sim/listeners_test.cpp
     sim/payload_test.cpp
     sim/peer_clients_test.cpp

@@ -42,6 +42,20 @@ TEST_CASE(
   await_listed(third, fmt::format("gamma  localhost:{}  ", third.peer_port()));
 }
 
+TEST_CASE("addresses: a node that has moved is ready although its name does not resolve") {
+  three_node_cluster servers({"--http-port", "0"});
+  server_process &first = servers.nodes[0], &moved = servers.nodes[2];
+  moved.kill();
+  moved.move();
+  const auto address = moved.list_entry("", "gamma.invalid").substr(1);
+  moved.start({"--name", "gamma", "--http-port", "0", "--advertise-peer", address});
+  await([&] { return moved.http_get("/readyz").ends_with("ok\n"); });
+  await_listed(first, "gamma  " + address);
+  first.await_log("DNS may be out of date");
+  first.kill();
+  await([&] { return redis_client(moved.port()).call("SET key 1") == "+OK"; });
+}
+
 TEST_CASE("addresses: every node gives clients the advertised addresses") {
   server_process first, second;
   form_cluster(
