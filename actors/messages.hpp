@@ -86,7 +86,7 @@ struct follower_lost_entries {
 /// Asks the leader to append writes to the log. The response is `proposal_outcomes`.
 struct propose {
   static constexpr std::string_view type_name = "propose";
-  std::vector<client_request> requests;
+  std::vector<raft::entry_data> requests;
   std::optional<raft::proposal_base> base = std::nullopt; ///< see `raft::propose`
   static constexpr auto fields() {
     return std::tuple{field{"requests", &propose::requests}, field{"base", &propose::base}};

@@ -160,8 +160,7 @@ void raft_runner::apply_effects(raft::effects& output) {
   const bool any_rejected =
       std::any_of(output.outcomes.begin(), output.outcomes.end(),
                   [](const auto& outcome) { return outcome.reason != raft::reject_reason::none; });
-  outcomes_.insert(outcomes_.end(), std::make_move_iterator(output.outcomes.begin()),
-                   std::make_move_iterator(output.outcomes.end()));
+  outcomes_.insert(outcomes_.end(), output.outcomes.begin(), output.outcomes.end());
   if (any_rejected || !router_on_other_thread_)
     flush_outcomes();
   if (!output.ready_reads.empty()) {

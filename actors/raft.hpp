@@ -90,7 +90,7 @@ class raft_runner : public actor_base<raft_actor, consensus_handles> {
   duration timeout_extension_{0};                                ///< as last sent to the router
   std::optional<std::chrono::microseconds> log_origin_; ///< see set_log_clock; empty: log time stands still
   bool router_on_other_thread_;
-  std::vector<client_request> batch_;
+  std::vector<raft::entry_data> batch_;
   std::vector<raft::proposal_outcome> outcomes_; ///< not yet sent to the router
   commit_queue commits_;
   transfer_reporter transfers_;

@@ -2,6 +2,7 @@
 
 #include "actors/raft.hpp"
 #include "actors/state/key_value_store.hpp"
+#include "actors/trace/traced_request.hpp"
 
 namespace troupe::actors {
 
@@ -21,12 +22,18 @@ raft_setup make_raft_setup(const replica_setup& setup) {
   return raft;
 }
 
+host& with_traced_requests(host& node_host) {
+  node_host.pack_entry = trace::pack_request;
+  return node_host;
+}
+
 } // namespace
 
 std::unique_ptr<state_machine> make_key_value_store() { return std::make_unique<key_value_store>(); }
 
 replica::replica(caf::actor_system& system, replica_setup& setup, std::shared_ptr<replica_handles> handles)
-    : node(system, handles, make_raft_setup(setup), *setup.disk, setup.host), handles_(std::move(handles)) {
+    : node(system, handles, make_raft_setup(setup), *setup.disk, with_traced_requests(setup.host)),
+      handles_(std::move(handles)) {
   handles_->router = spawn<actors::router>(system, actor_kind::router, handles_, setup.self,
                                            setup.make_state(), setup.router, setup.host);
   handles_->network =

@@ -1,5 +1,7 @@
 #include "actors/router.hpp"
 
+#include "protocol/request_entry.hpp"
+
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -160,7 +162,8 @@ void router::submit(client_request request) {
     return read_requests_.ids.push_back(read_id);
   }
   pending_[request.id] = pending_write{{}, {}, state_.applied(), request.command};
-  proposals_.requests.push_back(std::move(request));
+  proposals_.requests.push_back(encode_request(request));
+  proposed_.push_back(std::move(request.id));
 }
 
 void router::flush_to_raft() {
@@ -204,16 +207,18 @@ void router::drain_parked(replica_id leader) {
 // ---- writes
 
 void router::on_proposal_outcome(const raft::proposal_outcome& outcome) {
-  auto* write = find_write(outcome.id);
+  auto id = std::move(proposed_.front());
+  proposed_.pop_front();
+  auto* write = find_write(id);
   if (!write)
     return;
   if (outcome.reason == raft::reject_reason::none) {
     (*write)->index = outcome.index;
     (*write)->term = outcome.term;
-    by_index_.emplace_hint(by_index_.end(), outcome.index, outcome.id);
+    by_index_.emplace_hint(by_index_.end(), outcome.index, std::move(id));
     return;
   }
-  client_request request{outcome.id, std::move((*write)->command)};
+  client_request request{std::move(id), std::move((*write)->command)};
   write->reset();
   switch (outcome.reason) {
   case raft::reject_reason::none:
@@ -231,7 +236,7 @@ void router::on_proposal_outcome(const raft::proposal_outcome& outcome) {
 
 void router::apply(const committed& commit) {
   for (const auto& entry : commit.entries) {
-    const auto* request = std::get_if<client_request>(&entry->payload);
+    const auto request = decode_request(*entry);
     // The leader also replies for entries of earlier leaders, whose clients are still waiting. A duplicate
     // entry gets no reply unless the client retried on this replica.
     const bool should_reply =

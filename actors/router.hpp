@@ -100,7 +100,8 @@ class router : public actor_base<router_actor, replica_handles> {
   boost::container::flat_multimap<log_index, request_id, std::less<>,
                                   boost::container::deque<std::pair<log_index, request_id>>>
       by_index_;
-  term_number min_pending_term_; ///< no pending write in the log has an earlier term
+  std::deque<request_id> proposed_; ///< the writes that await an outcome from Raft, in order
+  term_number min_pending_term_;    ///< no pending write in the log has an earlier term
   std::map<std::uint64_t, client_request> reads_;
   std::optional<instant> lease_until_; ///< on this replica's clock
   std::uint64_t next_read_id_ = 1;

@@ -1,6 +1,7 @@
 # Messages and the Raft core. No CAF, socket, clock, thread or random device.
 troupe_library(troupe_protocol INSTALL
   SOURCES
+    base64.cpp
     command.cpp
     host_port.cpp
     validation.cpp
@@ -21,6 +22,7 @@ troupe_library(troupe_protocol INSTALL
     raft/snapshots.cpp
     raft/stall_detector.cpp
     raft/timeout_backoff.cpp
+    request_entry.cpp
     snapshot_format.cpp
     state_machine.cpp
     types.cpp

@@ -14,10 +14,9 @@
 
 namespace troupe {
 
-/// A read or a write. The router tells them apart, and a write is appended to the log unchanged.
+/// A read or a write. The router tells them apart. See request_entry.hpp for how a write enters the log.
 struct client_request {
   static constexpr std::string_view type_name = "client_request";
-  static constexpr std::uint8_t code = 2;
   request_id id;
   troupe::command command;
   bool operator==(const client_request&) const = default;

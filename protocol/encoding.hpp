@@ -3,7 +3,7 @@
 // list (protocol/fields.hpp) and type code. test/protocol/encoding_test.cpp pins the format.
 //
 //   integer, term, index, time   fixed width, little-endian
-//   string                       4-byte length, then the bytes
+//   string, entry data           4-byte length, then the bytes
 //   command                      4-byte argument count, then each argument as a string
 //   vector                       4-byte count, then the items
 //   optional, shared_ptr         0, or 1 followed by the value
@@ -11,8 +11,10 @@
 
 #include "protocol/command.hpp"
 #include "protocol/fields.hpp"
+#include "protocol/raft/entry_data.hpp"
 #include "protocol/types.hpp"
 
+#include <algorithm>
 #include <array>
 #include <bit>
 #include <cstring>
@@ -47,6 +49,38 @@ class writer {
 
  private:
   std::string& out_;
+};
+
+/// Writes encoded values to memory that is large enough; see `encoded_size`.
+class buffer_writer {
+ public:
+  explicit buffer_writer(char* out) : out_(out) {}
+  template <class T>
+  void raw(const T& value) {
+    static_assert(std::is_trivially_copyable_v<T>);
+    std::memcpy(out_, &value, sizeof value);
+    out_ += sizeof value;
+  }
+  void count(std::size_t size) { raw(static_cast<std::uint32_t>(size)); }
+  void text(std::string_view text) {
+    count(text.size());
+    out_ = std::copy(text.begin(), text.end(), out_);
+  }
+
+ private:
+  char* out_;
+};
+
+/// Counts the bytes that a `writer` would append.
+struct size_counter {
+  std::size_t bytes = 0;
+
+  template <class T>
+  void raw(const T&) {
+    bytes += sizeof(T);
+  }
+  void count(std::size_t) { bytes += sizeof(std::uint32_t); }
+  void text(std::string_view value) { bytes += sizeof(std::uint32_t) + value.size(); }
 };
 
 /// Decodes values. Errors are sticky: after a failure, all reads return empty values.
@@ -122,6 +156,18 @@ struct serializer<std::string> {
     out.text(text);
   }
   static void read(reader& in, std::string& text) { text = in.text(); }
+};
+
+template <>
+struct serializer<raft::entry_data> {
+  template <class Out>
+  static void write(Out& out, const raft::entry_data& data) {
+    if constexpr (requires { out.custom(data); })
+      out.custom(data);
+    else
+      out.text(data.view());
+  }
+  static void read(reader& in, raft::entry_data& data) { data = raft::entry_data(in.text()); }
 };
 
 template <>
@@ -227,6 +273,22 @@ template <class T>
 void write(std::string& out, const T& value) {
   writer encoder(out);
   serializer<T>::write(encoder, value);
+}
+
+template <class T>
+std::size_t encoded_size(const T& value) {
+  size_counter counter;
+  serializer<T>::write(counter, value);
+  return counter.bytes;
+}
+
+/// Encodes a value as the data of a log entry, with one allocation.
+template <class T>
+raft::entry_data to_entry_data(const T& value) {
+  return raft::entry_data::build(encoded_size(value), [&](char* bytes) {
+    buffer_writer out(bytes);
+    serializer<T>::write(out, value);
+  });
 }
 
 } // namespace troupe::encoding

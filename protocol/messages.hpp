@@ -153,8 +153,8 @@ struct snapshot_chunk {
   std::vector<replica_id> voters; ///< the configuration as of last_index
   std::vector<replica_id> learners;
   std::uint64_t offset = 0; ///< byte offset of `data` in the snapshot
-  std::string data;         ///< valid UTF-8 if options::snapshots_are_text
-  bool done = false;        ///< true for the last chunk
+  std::string data;
+  bool done = false; ///< true for the last chunk
   static constexpr auto fields() {
     return std::tuple{field{"term", &snapshot_chunk::term},
                       field{"sequence", &snapshot_chunk::sequence},

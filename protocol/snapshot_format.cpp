@@ -2,19 +2,26 @@
 
 #include <fmt/format.h>
 
-#include <charconv>
 #include <utility>
 
 namespace troupe {
 
+namespace {
+
+constexpr unsigned varint_bits = 7;
+constexpr std::uint64_t varint_continues = 0x80;
+
+} // namespace
+
 void write_number(std::string& out, std::uint64_t value) {
-  const fmt::format_int digits(value);
-  out.append(digits.data(), digits.size()) += '\n';
+  for (; value >= varint_continues; value >>= varint_bits)
+    out += static_cast<char>(value | varint_continues);
+  out += static_cast<char>(value);
 }
 
 void write_text(std::string& out, std::string_view text) {
-  const fmt::format_int digits(text.size());
-  (((out.append(digits.data(), digits.size()) += ' ') += text) += '\n');
+  write_number(out, text.size());
+  out += text;
 }
 
 void snapshot_parser::feed(std::string_view chunk, bool is_last) {
@@ -56,28 +63,27 @@ void snapshot_parser::expect(std::string_view literal) {
     fail("unexpected data");
 }
 
-/// Parses a number and its terminator.
-std::uint64_t snapshot_parser::digits(char terminator) {
-  if (stopped())
-    return 0;
+std::uint64_t snapshot_parser::varint() {
+  constexpr unsigned last_shift = 63; // the tenth byte has room for one bit
   std::uint64_t value = 0;
-  const char* from = text_.data() + offset_;
-  const char* last = text_.data() + text_.size();
-  const auto [to, status] = std::from_chars(from, last, value);
-  if (to == last && status != std::errc::result_out_of_range && (to - from < 2 || *from != '0')) {
+  unsigned shift = 0;
+  for (auto next = offset_; next < text_.size() && !stopped(); ++next, shift += varint_bits) {
+    const std::uint64_t byte = static_cast<unsigned char>(text_[next]);
+    value |= (byte & ~varint_continues) << shift;
+    if ((shift == last_shift && byte > 1) || (shift > 0 && byte == 0)) {
+      fail("invalid number");
+    } else if (byte < varint_continues) {
+      offset_ = next + 1;
+      return value;
+    }
+  }
+  if (!stopped())
     on_end_of_input("unexpected end of input in a number");
-    return 0;
-  }
-  if (to == last || status != std::errc{} || (*from == '0' && to - from > 1) || *to != terminator) {
-    fail("invalid number");
-    return 0;
-  }
-  offset_ += static_cast<std::size_t>(to - from) + 1;
-  return value;
+  return 0;
 }
 
 std::uint64_t snapshot_parser::number(std::uint64_t max, const char* message) {
-  const auto value = digits('\n');
+  const auto value = varint();
   if (value <= max)
     return value;
   fail(message);
@@ -85,17 +91,16 @@ std::uint64_t snapshot_parser::number(std::uint64_t max, const char* message) {
 }
 
 std::string_view snapshot_parser::text() {
-  const auto bytes = digits(' ');
+  const auto bytes = varint();
   if (stopped())
     return {};
-  if (bytes >= text_.size() - offset_) {
+  if (bytes > text_.size() - offset_) {
     on_end_of_input("truncated string");
     return {};
   }
   const auto found = std::string_view(text_).substr(offset_, bytes);
   offset_ += bytes;
-  expect("\n");
-  return stopped() ? std::string_view() : found;
+  return found;
 }
 
 std::string_view snapshot_parser::text_part(std::uint64_t max_bytes) {

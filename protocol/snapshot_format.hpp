@@ -1,6 +1,7 @@
 #pragma once
-// The snapshot format: a sequence of numbers and strings. A number is decimal without leading zeros, followed
-// by a newline. A string is its length in bytes, a space, the bytes and a newline.
+// The snapshot format: a sequence of numbers and strings. A number is an unsigned LEB128 varint: seven bits
+// per byte, lowest first, with the top bit set in all bytes but the last. Only the shortest form is valid, so
+// that equal states have equal snapshots. A string is its length as a number, followed by its bytes.
 
 #include <cstddef>
 #include <cstdint>
@@ -40,12 +41,10 @@ class snapshot_parser {
   std::uint64_t number(std::uint64_t max = UINT64_MAX, const char* message = "number too large");
   /// Valid until the next `feed`.
   std::string_view text();
-  /// For a string that should not be buffered whole: returns its length. The caller then calls `text_part`
-  /// until it has all bytes, and `end_text`.
-  std::uint64_t begin_text() { return digits(' '); }
-  /// Returns the available bytes, at least one. Precondition: max_bytes > 0.
+  /// For a string that should not be buffered whole: the caller reads its length with `number`, and then
+  /// calls this until it has all bytes. Returns the available bytes, at least one. Precondition: max_bytes >
+  /// 0.
   std::string_view text_part(std::uint64_t max_bytes);
-  void end_text() { expect("\n"); }
   /// Only the first error is kept.
   void fail(const char* message) {
     if (!stopped())
@@ -61,7 +60,7 @@ class snapshot_parser {
 
  private:
   void on_end_of_input(const char* message);
-  std::uint64_t digits(char terminator);
+  std::uint64_t varint();
 
   std::string text_;
   std::size_t offset_ = 0;      ///< in `text_`

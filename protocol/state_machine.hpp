@@ -14,7 +14,7 @@
 namespace troupe {
 
 /// Serializes a point-in-time view of a state in chunks, to avoid long pauses. Equal states must produce
-/// identical chunks. Together they are valid UTF-8 if all commands were.
+/// identical chunks. The bytes may be arbitrary.
 class snapshot_writer {
  public:
   virtual ~snapshot_writer() = default;

@@ -21,6 +21,7 @@ troupe_test(test_protocol UNIT OPTIMIZE
     protocol/raft/election_test.cpp
     protocol/raft/eviction_test.cpp
     protocol/raft/failover_test.cpp
+    protocol/base64_test.cpp
     protocol/encoding_test.cpp
     protocol/raft/log_property_test.cpp
     protocol/raft/progress_property_test.cpp

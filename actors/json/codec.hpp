@@ -8,6 +8,9 @@
 // Entries are arrays, because keys would dominate their size: the term, then the entry type or the
 // client id and MID (message id), then the payload. The index is not sent: it follows from
 // `previous_index` and the entry's position.
+//
+// Raft's entries and snapshots are binary. An entry is sent as above if it holds a request whose strings are
+// UTF-8, and otherwise as `[7,"data",BASE64]`. The `data` of a snapshot chunk is always base64.
 
 #include "actors/json/directory.hpp"
 #include "protocol/client_messages.hpp"
@@ -106,12 +109,13 @@ class codec {
   decode_result decode(std::string_view bytes);
 
   /// All encoders overwrite `out` with compact JSON, without a newline. `leader` is the current leader hint
-  /// or `no_replica`. Strings must be valid UTF-8; decoded strings always are.
+  /// or `no_replica`.
   ///
   /// A message to `no_replica` is a broadcast. The caller must bound its size; see `wire_bytes`.
   void encode(const peer_message& message, replica_id to, replica_id leader, std::string& out) const;
 
-  /// A redirect carries its own leader hint. An oversized reply is sent without its value or reason.
+  /// A redirect carries its own leader hint. A reply that is oversized or not UTF-8 is sent without its
+  /// value or reason.
   void encode(const client_reply& reply, replica_id leader, std::string& out) const;
 
   void encode_hello(replica_id leader, std::string& out) const;
@@ -129,13 +133,14 @@ class codec {
 std::size_t wire_bytes(const raft::payload& payload);
 std::size_t wire_bytes(const client_request& request);
 
-/// Adjusts the Raft options so that every append_request fits into one message of the transport.
+/// Adjusts the Raft options so that every append_request and snapshot chunk fits into one message of the
+/// transport.
 raft::options fit_to_transport(raft::options options, const limits& transport);
 
 /// Size of `text` as a JSON string, including the quotes.
 std::size_t json_bytes(std::string_view text);
 
-/// An encoded snapshot chunk never exceeds this overhead, plus `json_bytes` of its data, plus `voter_bytes`
+/// An encoded snapshot chunk never exceeds this overhead, plus `base64_size` of its data, plus `voter_bytes`
 /// per voter and learner.
 inline constexpr std::size_t snapshot_overhead_bytes = 512;
 inline constexpr std::size_t voter_bytes = 7;

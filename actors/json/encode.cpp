@@ -2,7 +2,9 @@
 
 #include "actors/json/codec.hpp"
 #include "actors/json/keys.hpp"
+#include "actors/json/text_request.hpp"
 #include "actors/json/writer.hpp"
+#include "protocol/base64.hpp"
 
 namespace troupe::json {
 namespace {
@@ -17,7 +19,8 @@ struct value_writer {
   }
   void operator()(std::uint64_t value) { json.number(value); }
   void operator()(bool value) { json.boolean(value); }
-  void operator()(const std::string& text) { json.string(text); }
+  // The only string in a peer message is the data of a snapshot chunk.
+  void operator()(const std::string& bytes) { json.string(to_base64(bytes)); }
   // Bypasses the directory, because a configuration may contain replicas that are not in it.
   void operator()(replica_id id) { json.string(to_string(id)); }
 
@@ -43,6 +46,13 @@ struct value_writer {
     json.string(entry_names::configuration);
     (*this)(config.voters);
     (*this)(config.learners);
+  }
+
+  void operator()(const raft::entry_data& data) {
+    if (const auto request = as_text_request(data))
+      return (*this)(*request);
+    json.string(entry_names::data);
+    json.string(to_base64(data.view()));
   }
 
   void operator()(const client_request& request) {
@@ -105,9 +115,12 @@ struct reply_writer {
   }
 };
 
-/// Replaces an oversized reply with one that has no value or reason.
+/// Replaces a reply that cannot be sent with one that has no value or reason.
 struct strip_payload {
-  client_reply operator()(const client_ok& ok) const { return client_ok{ok.id, std::nullopt}; }
+  // The id of this reply comes from the log, which may hold any bytes.
+  client_reply operator()(const client_ok& ok) const {
+    return client_ok{{to_utf8(ok.id.client), to_utf8(ok.id.mid)}, std::nullopt};
+  }
   client_reply operator()(const client_redirect& redirect) const { return redirect; }
   client_reply operator()(const client_fail& fail) const { return client_fail{fail.id, ""}; }
 };
@@ -134,7 +147,7 @@ void codec::encode(const peer_message& message, replica_id to, replica_id leader
 void codec::encode(const client_reply& reply, replica_id leader, std::string& out) const {
   reply_writer write{replicas_, leader, out};
   std::visit(write, reply);
-  if (out.size() > limits_.max_datagram_bytes) {
+  if (out.size() > limits_.max_datagram_bytes || !is_utf8(out)) {
     std::visit(write, std::visit(strip_payload{}, reply));
   }
 }

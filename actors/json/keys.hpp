@@ -29,9 +29,10 @@ inline constexpr std::string_view redirect = "redirect";
 inline constexpr std::string_view fail = "fail";
 } // namespace types
 
-/// Tags of internal log entries. A client entry has its request id in this position.
+/// Tags of log entries. A client's request has its id in this position.
 namespace entry_names {
 inline constexpr std::string_view no_op = "no_op";
+inline constexpr std::string_view data = "data";
 inline constexpr std::string_view configuration = "configuration";
 } // namespace entry_names
 

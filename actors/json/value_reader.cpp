@@ -1,6 +1,8 @@
 #include "actors/json/value_reader.hpp"
 
 #include "actors/json/keys.hpp"
+#include "protocol/base64.hpp"
+#include "protocol/request_entry.hpp"
 
 #include <fmt/format.h>
 
@@ -51,8 +53,13 @@ void value_reader::read(const json_value& value, std::string_view name, bool& ou
 }
 
 void value_reader::read(const json_value& value, std::string_view name, std::string& out) {
-  if (expect(value.IsString(), name, "string")) {
-    out = text_of(value);
+  if (!expect(value.IsString(), name, "string")) {
+    return;
+  }
+  if (auto bytes = parse_base64(text_of(value))) {
+    out = std::move(*bytes);
+  } else {
+    fail(decode_error_kind::out_of_range, fmt::format("{} is not base64", quote_name(name)));
   }
 }
 
@@ -110,7 +117,7 @@ raft::entry_ptr value_reader::read_entry(const json_value& value, log_index inde
   }
   read(value[0], "entry term", entry->term);
   if (value[1].IsArray()) {
-    entry->payload = read_request(value);
+    entry->payload = encode_request(read_request(value));
   } else if (expect(value[1].IsString(), "entry type", "string")) {
     entry->payload = read_payload(value, text_of(value[1]));
   }
@@ -121,6 +128,12 @@ raft::payload value_reader::read_payload(const json_value& items, std::string_vi
   if (name == entry_names::no_op) {
     expect(items.Size() == 2, name, "entry");
     return raft::no_op{};
+  }
+  if (name == entry_names::data) {
+    std::string bytes;
+    if (expect(items.Size() == 3, name, "entry"))
+      read(items[2], name, bytes);
+    return raft::entry_data(bytes);
   }
   if (name != entry_names::configuration) {
     fail(decode_error_kind::unknown_type, fmt::format("unknown entry type {}", quote_name(name)));
@@ -142,8 +155,8 @@ client_request value_reader::read_request(const json_value& items) {
       !expect(items.Size() > first_arg, "request", "argument list")) {
     return request;
   }
-  read(id[0], keys::from, request.id.client);
-  read(id[1], keys::mid, request.id.mid);
+  if (expect(id[0].IsString(), keys::from, "string") && expect(id[1].IsString(), keys::mid, "string"))
+    request.id = {std::string(text_of(id[0])), std::string(text_of(id[1]))};
   request.command = read_args(items, first_arg);
   return request;
 }

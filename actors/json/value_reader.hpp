@@ -60,6 +60,7 @@ class value_reader {
   }
   void read(const json_value& value, std::string_view name, std::uint64_t& out);
   void read(const json_value& value, std::string_view name, bool& out);
+  /// Reads binary data, which is sent as base64.
   void read(const json_value& value, std::string_view name, std::string& out);
   void read(const json_value& value, std::string_view name, replica_id& out);
   void read(const json_value& value, std::string_view name, std::vector<replica_id>& out);

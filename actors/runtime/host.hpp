@@ -33,8 +33,8 @@ struct host {
   replica_id self{}; ///< labels trace records; set by the replica
   /// This machine's wall clock. Only a server reads it.
   std::function<wall_time()> wall_clock = [] { return wall_time{}; };
-  /// Decodes commands for traces. Null if they are readable as they are.
-  trace::command_packer pack_command = nullptr;
+  /// Decodes the data of log entries for traces; set by the replica or server.
+  trace::entry_packer pack_entry = nullptr;
 };
 
 } // namespace troupe::actors

@@ -26,7 +26,7 @@ class instrumented : public Base {
  public:
   instrumented(caf::actor_config& config, std::shared_ptr<mailbox_gauge> gauge, const host& node_host)
       : Base(config), gauge_(std::move(gauge)), recorder_(node_host.recorder), self_(node_host.self),
-        record_(node_host.pack_command) {}
+        record_(node_host.pack_entry) {}
 
   using Base::enqueue;
   /// Runs on the sender's thread.

@@ -1,12 +1,10 @@
-// Snapshot format of the sessions, which precede the inner state machine's snapshot:
+// Snapshot format of the sessions, which precede the inner state machine's snapshot. The numbers and strings
+// are those of protocol/snapshot_format.hpp.
 //
-//   troupe-requests 2
-//   clients <count>
-//   <client><request count>\n    per client, least recently used first, followed by:
-//   <MID>1\n<reply> or <MID>0\n  per request, oldest first; 0 if the reply was too large to cache
-//   state
-//
-// A string is encoded as its length in bytes, a space, its bytes, and a newline. Numbers are decimal.
+//   header, client count
+//   client, request count       per client, least recently used first, followed by:
+//   MID, 1, reply  or  MID, 0   per request, oldest first; 0 if the reply was too large to cache
+//   footer
 
 #include "actors/state/exactly_once.hpp"
 

@@ -33,29 +33,24 @@ std::string truncate_text(std::string_view text) {
 
 } // namespace
 
-void packer::custom(const client_request& request) {
-  encoding::serializer<request_id>::write(*this, request.id);
+void packer::custom(const raft::entry_data& data) {
   const auto printer_offset = size_;
   raw(member_printer{});
-  if (const auto print = pack_command_ ? pack_command_(*this, request.command) : nullptr)
+  if (const auto print = pack_entry_ ? pack_entry_(*this, data) : nullptr)
     patch(printer_offset, print);
   else
-    encoding::serializer<command>::write(*this, request.command);
+    text(data.view());
 }
 
-void printer<client_request>::print(unpacker& in, json_writer& writer) {
-  writer.start_object();
-  print_members(in, writer);
-  writer.end_object();
+void printer<raft::entry_data>::print(unpacker& in, json_writer& writer) {
+  writer.object([&] { print_members(in, writer); });
 }
 
-void printer<client_request>::print_members(unpacker& in, json_writer& writer) {
-  writer.key("id");
-  printer<request_id>::print(in, writer);
-  if (const auto print_command = in.raw<member_printer>())
-    return print_command(in, writer);
-  writer.key("command");
-  printer<command>::print(in, writer);
+void printer<raft::entry_data>::print_members(unpacker& in, json_writer& writer) {
+  if (const auto print_decoded = in.raw<member_printer>())
+    return print_decoded(in, writer);
+  writer.key("bytes");
+  in.print_text(writer);
 }
 
 void write_text(json_writer& writer, std::string_view text) {

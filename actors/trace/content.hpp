@@ -29,8 +29,8 @@ inline constexpr std::size_t max_hashed_bytes = 1 << 20;
 /// An append-only binary buffer that keeps its capacity between records.
 class packer {
  public:
-  /// @param pack_command  optional; applied to the command of each `client_request`
-  explicit packer(command_packer pack_command = nullptr) : pack_command_(pack_command) {}
+  /// @param pack_entry  optional; applied to the data of each log entry
+  explicit packer(entry_packer pack_entry = nullptr) : pack_entry_(pack_entry) {}
 
   void clear() { size_ = 0; }
   std::string_view bytes() const { return {bytes_.data(), size_}; }
@@ -50,7 +50,7 @@ class packer {
     size_ -= short_text_bytes - text.size();
   }
   void text(std::string_view text) { append_text(text); }
-  void custom(const client_request& request);
+  void custom(const raft::entry_data& data);
   /// Packs an added field like any other, because more data can follow it here.
   template <std::uint8_t Tag, class T>
   void custom(const encoding::added<Tag, T>& member) {
@@ -90,7 +90,7 @@ class packer {
   }
   void grow(std::size_t bytes);
 
-  command_packer pack_command_;
+  entry_packer pack_entry_;
   std::vector<char> bytes_ = std::vector<char>(256);
   std::size_t size_ = 0;
 };
@@ -226,9 +226,9 @@ struct printer<std::vector<T>> {
 template <>
 struct printer<command> : printer<std::vector<std::string>> {};
 
-/// Prints `id` and `command`; see also `command_packer`.
+/// Prints what the `entry_packer` has packed, or else the member `bytes`.
 template <>
-struct printer<client_request> {
+struct printer<raft::entry_data> {
   static void print(unpacker& in, json_writer& writer);
   static void print_members(unpacker& in, json_writer& writer);
   static bool skip_absent(unpacker&) { return false; }

@@ -1,9 +1,9 @@
 #pragma once
 // Declarations for headers that only pass tracing objects on.
 
-namespace troupe {
-class command;
-} // namespace troupe
+namespace troupe::raft {
+class entry_data;
+} // namespace troupe::raft
 
 namespace troupe::json {
 class json_writer;
@@ -18,9 +18,8 @@ class unpacker;
 /// Prints what was packed into a record, as members of the current JSON object.
 using member_printer = void (*)(unpacker&, json::json_writer&);
 
-/// Packs a command that is binary data, such as a server's log payload, in a readable form. Returns the
-/// function that prints it, starting with the member `command`. For any other command, it packs nothing and
-/// returns null.
-using command_packer = member_printer (*)(packer&, const command&);
+/// Packs the data of a log entry in a readable form. Returns the function that prints it, starting with the
+/// members `id` and `command`. If it cannot decode the data, it packs nothing and returns null.
+using entry_packer = member_printer (*)(packer&, const raft::entry_data&);
 
 } // namespace troupe::trace

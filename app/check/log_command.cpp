@@ -3,9 +3,10 @@
 #include "actors/disk/posix_file_system.hpp"
 #include "actors/disk/rejoin_marker.hpp"
 #include "actors/trace/content.hpp"
+#include "actors/trace/traced_request.hpp"
 #include "app/check/command.hpp"
+#include "app/key_value_marker.hpp"
 #include "app/server_tools.hpp"
-#include "protocol/utf8.hpp"
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
@@ -51,14 +52,9 @@ void print_log_summary(const disk::posix_file_system& files, const disk::log_ide
                in_use ? "write in progress" : "torn write from a crash; recovery will truncate it");
 }
 
-bool has_binary_command(const raft::entry_ptr& entry) {
-  const auto* const request = std::get_if<client_request>(&entry->payload);
-  return request && !std::ranges::all_of(request->command.args(), is_utf8);
-}
-
 /// Prints one line of JSON, as in a trace.
-void print_entry(const raft::entry& entry, trace::command_packer pack_command) {
-  trace::packer packed(pack_command);
+void print_entry(const raft::entry& entry, trace::entry_packer pack_entry) {
+  trace::packer packed(pack_entry);
   encoding::serializer<raft::entry>::write(packed, entry);
   trace::unpacker in(packed.bytes());
   std::string line;
@@ -77,7 +73,7 @@ void require_log(disk::posix_file_system& files, const std::string& directory) {
 }
 
 exit_status check_data_directory(const std::string& directory, bool shows_entries,
-                                 trace::command_packer pack_command) {
+                                 trace::entry_packer pack_entry) {
   try {
     disk::posix_file_system files(directory, disk::posix_file_system::access::unlocked);
     if (const auto marker = disk::read_metadata<disk::rejoin_marker>(files)) {
@@ -87,12 +83,14 @@ exit_status check_data_directory(const std::string& directory, bool shows_entrie
     require_log(files, directory);
     const auto identity = disk::read_identity(files);
     const auto recovered = disk::recover_existing(files, identity.self);
-    if (shows_entries && !pack_command && std::ranges::any_of(recovered.state.entries, has_binary_command))
+    if (disk::file_exists(files, app::key_value_marker::type_name))
+      pack_entry = trace::pack_request;
+    if (shows_entries && !pack_entry)
       app::require_server_tools("--entries for a server's log");
     print_log_summary(files, identity, recovered);
     if (shows_entries)
       for (const auto& entry : recovered.state.entries)
-        print_entry(*entry, pack_command);
+        print_entry(*entry, pack_entry);
     return check_passed;
   } catch (const disk::log_damaged& error) {
     fmt::print("{}\n", error.evidence()); // the advice does not apply to a server, which repairs itself
@@ -104,7 +102,7 @@ exit_status check_data_directory(const std::string& directory, bool shows_entrie
 
 } // namespace
 
-void add_log_command(CLI::App& app, exit_status& status, trace::command_packer pack_command) {
+void add_log_command(CLI::App& app, exit_status& status, trace::entry_packer pack_entry) {
   auto directory = std::make_shared<std::string>();
   auto* command = app.add_subcommand("log", "Inspects a data directory and reports corruption");
   command->footer(
@@ -113,8 +111,8 @@ void add_log_command(CLI::App& app, exit_status& status, trace::command_packer p
   command->add_option("directory", *directory, "Data directory (--data) of a server or replica")->required();
   auto shows_entries = std::make_shared<bool>(false);
   command->add_flag("--entries", *shows_entries, "Also print each entry as a line of JSON");
-  command->callback([directory, shows_entries, pack_command, &status] {
-    status = check_data_directory(*directory, *shows_entries, pack_command);
+  command->callback([directory, shows_entries, pack_entry, &status] {
+    status = check_data_directory(*directory, *shows_entries, pack_entry);
   });
 }
 

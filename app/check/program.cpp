@@ -17,7 +17,7 @@ exit_status run(int argc, char** argv, const server_support& server) {
     server.set_up_live_command(*live, status);
   else
     live->preparse_callback([](std::size_t) { app::require_server_tools("live"); });
-  add_log_command(app, status, server.pack_command);
+  add_log_command(app, status, server.pack_entry);
   app::parse_command_line(app, argc, argv);
   return status;
 }

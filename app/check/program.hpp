@@ -10,7 +10,7 @@ namespace troupe::check {
 struct server_support {
   /// Adds the options and the action of `live` to that subcommand.
   void (*set_up_live_command)(CLI::App& command, exit_status& status) = nullptr;
-  trace::command_packer pack_command = nullptr;
+  trace::entry_packer pack_entry = nullptr;
 };
 
 /// The program's main function. Returns its exit status.

@@ -7,6 +7,7 @@
 #include "actors/runtime/event_loop.hpp"
 #include "actors/runtime/loop_scheduler.hpp"
 #include "app/any_storage.hpp"
+#include "app/key_value_marker.hpp"
 #include "app/replica/tracing.hpp"
 #include "app/version.hpp"
 
@@ -87,13 +88,6 @@ actors::replica_setup make_setup(const replica_arguments& args, simulator_transp
           .raft = json::fit_to_transport(args.raft, transport.limits),
           .router = args.router};
 }
-
-/// Marks a directory whose log holds the commands of `key_value_store`.
-struct key_value_marker {
-  static constexpr std::string_view type_name = "key-value-store";
-  std::uint32_t version = 1;
-  static constexpr auto fields() { return std::tuple{field{"version", &key_value_marker::version}}; }
-};
 
 /// Marks a new directory. Refuses a log without the mark, whose Redis commands would silently have no effect.
 /// @throws disk::disk_error

@@ -1,7 +1,8 @@
 #pragma once
 // Log entries and their payloads.
 
-#include "protocol/client_messages.hpp"
+#include "protocol/fields.hpp"
+#include "protocol/raft/entry_data.hpp"
 #include "protocol/types.hpp"
 
 #include <algorithm>
@@ -11,7 +12,7 @@
 
 namespace troupe::raft {
 
-/// An entry without a command. A new leader appends one to commit the entries of earlier terms (sections
+/// An entry without data. A new leader appends one to commit the entries of earlier terms (sections
 /// 5.4.2 and 8); later ones advance log time.
 struct no_op {
   static constexpr std::string_view type_name = "no_op";
@@ -36,8 +37,7 @@ struct configuration {
   }
 };
 
-/// Client requests are opaque to Raft.
-using payload = std::variant<no_op, client_request, configuration>;
+using payload = std::variant<no_op, entry_data, configuration>;
 
 /// A log entry. Immutable once created, so that threads can share it.
 struct entry {
@@ -57,7 +57,7 @@ struct entry {
 /// Returns an upper bound on an entry's size in a message, in bytes. Depends on the transport's encoding.
 using entry_size_fn = std::size_t (*)(const payload&);
 /// The entry_size_fn of the binary encoding.
-std::size_t encoded_bytes(const payload& data);
+std::size_t encoded_bytes(const payload& contents);
 
 /// The memory that an entry takes beyond its encoded size: the struct and its allocations.
 inline constexpr std::size_t entry_overhead_bytes = 256;

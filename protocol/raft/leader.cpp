@@ -84,14 +84,14 @@ bool core::log_ends_at(const proposal_base& base) const {
 void core::handle(propose& in) {
   bool is_stale = in.base && !log_ends_at(*in.base);
   for (auto& request : in.requests) {
-    proposal_outcome outcome{request.id, {}, {}, {}};
+    proposal_outcome outcome;
     payload data = std::move(request);
     const auto bytes = options_.entry_size(data);
     outcome.reason = admit(bytes);
     if (outcome.reason == reject_reason::busy || outcome.reason == reject_reason::transferring)
       leader_state().backpressure_active = true;
     if (outcome.reason == reject_reason::none && is_stale)
-      outcome = {std::move(outcome.id), log_.last_index(), hard_state_.term, reject_reason::stale_base};
+      outcome = {log_.last_index(), hard_state_.term, reject_reason::stale_base};
     if (outcome.reason == reject_reason::none) {
       outcome.index = log_.last_index() + 1;
       outcome.term = hard_state_.term;
@@ -100,7 +100,7 @@ void core::handle(propose& in) {
     } else {
       is_stale = in.base.has_value(); // the later requests would move up by one position
     }
-    effects_.outcomes.push_back(std::move(outcome));
+    effects_.outcomes.push_back(outcome);
   }
 }
 

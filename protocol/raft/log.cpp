@@ -4,13 +4,12 @@
 
 namespace troupe::raft {
 
-std::size_t encoded_bytes(const payload& data) {
-  constexpr std::size_t header_bytes = 32; // term, index, time and payload type
+std::size_t encoded_bytes(const payload& contents) {
+  constexpr std::size_t header_bytes = 32; // term, index, time, payload type and length
   constexpr std::size_t length_bytes = sizeof(std::uint32_t);
-  if (const auto* request = std::get_if<client_request>(&data))
-    return header_bytes + 3 * length_bytes + request->id.client.size() + request->id.mid.size() +
-           request->command.size() * length_bytes + request->command.total_bytes();
-  if (const auto* config = std::get_if<configuration>(&data))
+  if (const auto* data = std::get_if<entry_data>(&contents))
+    return header_bytes + data->size();
+  if (const auto* config = std::get_if<configuration>(&contents))
     return header_bytes + 2 * length_bytes +
            (config->voters.size() + config->learners.size()) * sizeof(replica_id);
   return header_bytes;

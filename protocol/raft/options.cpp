@@ -37,6 +37,8 @@ std::optional<std::string> validate_options(const options& opts) {
     return fmt::format("the largest timeout scale ({}) must be at least 1", opts.max_timeout_scale);
   if (opts.max_append_bytes < 1024)
     return fmt::format("max_append_bytes ({}) must be at least 1024", opts.max_append_bytes);
+  if (opts.max_chunk_bytes == 0)
+    return "max_chunk_bytes must be positive";
   if (opts.max_inflight_messages == 0 || opts.max_inflight_bytes < opts.max_append_bytes)
     return fmt::format("the window ({} messages, {} bytes) must hold at least one append of {} bytes",
                        opts.max_inflight_messages, opts.max_inflight_bytes, opts.max_append_bytes);

@@ -80,8 +80,8 @@ struct options {
 
   // ---- snapshots
 
-  /// Whether snapshots are UTF-8, and must be split at character boundaries.
-  bool snapshots_are_text = true;
+  /// A limit on a snapshot chunk below max_append_bytes, for a transport whose encoding expands it.
+  std::size_t max_chunk_bytes = SIZE_MAX;
   /// The largest snapshot that a follower accepts.
   std::size_t max_snapshot_bytes = std::size_t{1} << 30;
   /// The snapshot rate limit per follower in bytes per second, to protect other traffic; 0: unlimited.
@@ -95,7 +95,8 @@ struct options {
 
   /// In bytes. With a rate limit, a chunk holds about 4 ms of data.
   std::size_t chunk_size_limit() const {
-    return snapshot_rate == 0 ? max_append_bytes : std::min(max_append_bytes, snapshot_rate / 256 + 1);
+    return std::min(
+        {max_append_bytes, max_chunk_bytes, snapshot_rate == 0 ? SIZE_MAX : snapshot_rate / 256 + 1});
   }
   std::size_t entry_size_limit() const { return std::max(max_append_bytes, max_entry_bytes); }
 };

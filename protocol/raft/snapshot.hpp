@@ -34,7 +34,7 @@ struct snapshot {
   log_index last_index;
   term_number last_term;
   raft::configuration configuration;
-  snapshot_data_ptr data; ///< never null; valid UTF-8 if options::snapshots_are_text
+  snapshot_data_ptr data; ///< never null
   wall_time time = {};    ///< the log time of the last entry
   /// The metadata, without `data`.
   static constexpr auto fields() {

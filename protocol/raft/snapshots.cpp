@@ -1,29 +1,11 @@
 // Log compaction and InstallSnapshot (section 7).
 
-#include "protocol/escaped.hpp"
 #include "protocol/invariant.hpp"
 #include "protocol/raft/core.hpp"
 
 #include <utility>
 
 namespace troupe::raft {
-
-namespace {
-
-/// The longest chunk at `offset` that fits in `budget` bytes after JSON escaping, and ends on a UTF-8
-/// character boundary.
-std::string read_text_chunk(const snapshot_data& data, std::uint64_t offset, std::size_t budget) {
-  auto text = data.read(offset, budget + 1);
-  std::size_t end = 0;
-  while (end < text.size() && escaped_bytes(text[end]) <= budget)
-    budget -= escaped_bytes(text[end++]);
-  while (end < text.size() && end > 0 && (static_cast<unsigned char>(text[end]) & 0xC0U) == 0x80U)
-    --end;
-  text.resize(end);
-  return text;
-}
-
-} // namespace
 
 void core::handle(compact& in) {
   const auto term = log_.term_at(in.last_index);
@@ -79,8 +61,7 @@ void core::send_snapshot(progress& peer) {
   // While a chunk is in flight, an empty one serves as the heartbeat: copies would congest a slow link.
   const auto max_bytes =
       options_.reliable_transport && peer.inflight_bytes > 0 ? 0 : options_.chunk_size_limit();
-  auto data = options_.snapshots_are_text ? read_text_chunk(*snap.data, peer.in_transit.offset, max_bytes)
-                                          : snap.data->read(peer.in_transit.offset, max_bytes);
+  auto data = snap.data->read(peer.in_transit.offset, max_bytes);
   const auto size = data.size();
   // Installing the snapshot would hide data loss on the follower, so an empty append first checks the match
   // index. That entry may be compacted, but its term is known if this leader created it.

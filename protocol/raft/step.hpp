@@ -85,7 +85,7 @@ struct proposal_base {
 
 /// Proposes client writes, which are replicated as one batch.
 struct propose {
-  std::vector<client_request> requests;
+  std::vector<entry_data> requests;
   /// If set, each request is appended at exactly its position after the base, or rejected with all later
   /// ones.
   std::optional<proposal_base> base = std::nullopt;
@@ -209,16 +209,15 @@ constexpr std::string_view to_string(reject_reason reason) {
 }
 
 /// The log position of a proposal, or why it was rejected. For `stale_base`, the position is the end of the
-/// log.
+/// log. Outcomes come in the order of the proposals, which is how a caller matches them.
 struct proposal_outcome {
   static constexpr std::string_view type_name = "proposal_outcome";
-  request_id id;
   log_index index;
   term_number term;
   raft::reject_reason reason = reject_reason::none;
   static constexpr auto fields() {
-    return std::tuple{field{"id", &proposal_outcome::id}, field{"index", &proposal_outcome::index},
-                      field{"term", &proposal_outcome::term}, field{"reason", &proposal_outcome::reason}};
+    return std::tuple{field{"index", &proposal_outcome::index}, field{"term", &proposal_outcome::term},
+                      field{"reason", &proposal_outcome::reason}};
   }
 };
 

@@ -33,7 +33,6 @@ raft::options server_raft_options(const server_timeouts& timeouts) {
   options.max_inflight_bytes = 16 * mebibyte;
   options.max_uncommitted_entries = 1 << 17;
   options.max_uncommitted_bytes = 320 * mebibyte;
-  options.snapshots_are_text = false;
   options.max_snapshot_bytes = std::size_t{1} << 40;
   options.snapshot_rate = 128 * mebibyte;
   return options;
@@ -54,7 +53,7 @@ raft_setup make_raft_setup(const server_setup& setup) {
 }
 
 host& with_traced_payloads(host& node_host) {
-  node_host.pack_command = trace::pack_log_payload;
+  node_host.pack_entry = trace::pack_log_payload;
   return node_host;
 }
 

@@ -27,6 +27,8 @@ bool is_plain_command(const cluster::operation& op) {
 }
 
 void print_log_payload(unpacker& in, json_writer& writer) {
+  writer.key("id");
+  printer<request_id>::print(in, writer);
   writer.key("command");
   printer<command>::print(in, writer);
   writer.key("write");
@@ -35,10 +37,11 @@ void print_log_payload(unpacker& in, json_writer& writer) {
 
 } // namespace
 
-member_printer pack_log_payload(packer& out, const command& bytes) {
+member_printer pack_log_payload(packer& out, const raft::entry_data& bytes) {
   auto payload = cluster::decode_payload(bytes);
   if (!payload)
     return nullptr;
+  encoding::serializer<request_id>::write(out, cluster::trace_id(payload->id));
   encoding::serializer<command>::write(out, cluster::to_argv(payload->operation));
   traced_write write{std::move(payload->id.session), payload->id.sequence, payload->database, std::nullopt};
   if (!is_plain_command(payload->operation))

@@ -70,7 +70,7 @@ raft::storage_write founding_log(const std::vector<initial_member>& founders) {
         std::make_shared<const raft::entry>(raft::entry{term, ++write.commit, std::move(payload)}));
   };
   append(std::move(configuration));
-  append(client_request{{"bootstrap/", "found"}, encode_payload({{}, 0, found_cluster{founders}})});
+  append(encode_payload({{}, 0, found_cluster{founders}}));
   return write;
 }
 

@@ -1,5 +1,3 @@
-// A payload is `payload_marker`, followed by a `log_payload` in the encoding of protocol/encoding.hpp.
-
 #include "server/cluster/log_payload.hpp"
 
 #include "protocol/encoding.hpp"
@@ -10,36 +8,6 @@
 namespace troupe::cluster {
 
 namespace {
-
-/// Never occurs in UTF-8, so no command of a course replica is mistaken for a payload.
-constexpr std::uint8_t payload_marker = 0xFF;
-
-/// An encoder that only counts bytes.
-struct size_counter {
-  std::size_t bytes = 0;
-
-  template <class T>
-  void raw(const T&) {
-    bytes += sizeof(T);
-  }
-  void count(std::size_t) { bytes += sizeof(std::uint32_t); }
-  void text(std::string_view value) { bytes += sizeof(std::uint32_t) + value.size(); }
-};
-
-template <class T>
-std::size_t encoded_size(const T& value) {
-  size_counter counter;
-  encoding::serializer<T>::write(counter, value);
-  return counter.bytes;
-}
-
-/// Returns a reader positioned after the marker. It has failed if there is none.
-encoding::reader open_payload(const command& bytes) {
-  encoding::reader in(bytes.size() == 1 ? bytes[0] : std::string_view());
-  if (in.raw<std::uint8_t>() != payload_marker)
-    in.fail();
-  return in;
-}
 
 struct operation_validator {
   bool operator()(const run_command& op) const {
@@ -71,19 +39,11 @@ struct operation_validator {
 
 } // namespace
 
-command encode_payload(const log_payload& payload) {
-  std::string bytes;
-  bytes.reserve(sizeof payload_marker + encoded_size(payload));
-  encoding::write(bytes, payload_marker);
-  encoding::write(bytes, payload);
-  return {bytes};
-}
+raft::entry_data encode_payload(const log_payload& payload) { return encoding::to_entry_data(payload); }
 
-std::optional<log_payload> decode_payload(const command& bytes) {
-  auto in = open_payload(bytes);
+std::optional<log_payload> decode_payload(const raft::entry_data& bytes) {
+  encoding::reader in(bytes.view());
   std::optional<log_payload> payload;
-  if (in.failed())
-    return payload;
   encoding::serializer<log_payload>::read(in, payload.emplace());
   if (!in.is_at_end() || payload->database >= database_count ||
       !std::visit(operation_validator{}, payload->operation))
@@ -92,12 +52,12 @@ std::optional<log_payload> decode_payload(const command& bytes) {
 }
 
 std::optional<log_payload> decode_payload(const raft::entry& entry) {
-  const auto* const request = std::get_if<client_request>(&entry.payload);
-  return request ? decode_payload(request->command) : std::nullopt;
+  const auto* const data = std::get_if<raft::entry_data>(&entry.payload);
+  return data ? decode_payload(*data) : std::nullopt;
 }
 
-std::optional<payload_header> decode_header(const command& bytes) {
-  auto in = open_payload(bytes);
+std::optional<payload_header> decode_header(const raft::entry_data& bytes) {
+  encoding::reader in(bytes.view());
   payload_header header;
   encoding::serializer<payload_header>::read(in, header);
   return in.failed() ? std::nullopt : std::optional(std::move(header));
@@ -114,8 +74,14 @@ const operation_origin* origin_of(const operation& op) {
       op);
 }
 
-std::size_t size_of(const operation& op) { return encoded_size(op); }
-std::size_t size_of(const script_effect& effect) { return encoded_size(effect); }
+std::size_t size_of(const operation& op) { return encoding::encoded_size(op); }
+std::size_t size_of(const script_effect& effect) { return encoding::encoded_size(effect); }
+
+request_id trace_id(const write_id& id) {
+  if (id.sequence == 0) // no client has asked for it
+    return {id.session + '/', "internal"};
+  return {id.session + '/' + std::to_string(id.client), std::to_string(id.ticket)};
+}
 
 command to_argv(const operation& op) {
   if (const auto* const single = std::get_if<run_command>(&op))

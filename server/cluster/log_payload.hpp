@@ -9,6 +9,8 @@
 
 #include "protocol/command.hpp"
 #include "protocol/fields.hpp"
+#include "protocol/raft/entry_data.hpp"
+#include "protocol/request_id.hpp"
 #include "protocol/types.hpp"
 #include "server/cluster/blocking_phase.hpp"
 #include "server/cluster/disk_level.hpp"
@@ -275,8 +277,12 @@ struct write_id {
   static constexpr std::string_view type_name = "write_id";
   std::string session;        ///< identifies one incarnation of the originating node
   std::uint64_t sequence = 0; ///< from 1; 0: the operation is idempotent and is always applied
+  /// The connection and its command on the originating node. They only label the write; see `trace_id`.
+  std::uint64_t client = 0;
+  std::uint64_t ticket = 0;
   static constexpr auto fields() {
-    return std::tuple{field{"session", &write_id::session}, field{"sequence", &write_id::sequence}};
+    return std::tuple{field{"session", &write_id::session}, field{"sequence", &write_id::sequence},
+                      field{"client", &write_id::client}, field{"ticket", &write_id::ticket}};
   }
 };
 
@@ -307,22 +313,24 @@ struct payload_header {
   }
 };
 
-/// The bytes that Raft replicates, as the command of a `client_request`. That request's id only labels the
-/// entry in traces.
-troupe::command encode_payload(const log_payload& payload);
+/// The bytes that Raft replicates: the payload in the encoding of protocol/encoding.hpp.
+raft::entry_data encode_payload(const log_payload& payload);
 
 /// Returns nullopt if `bytes` is not a valid payload.
-std::optional<log_payload> decode_payload(const troupe::command& bytes);
+std::optional<log_payload> decode_payload(const raft::entry_data& bytes);
 
 /// Returns nullopt for Raft's own entries, and for an invalid payload, which every node skips.
 std::optional<log_payload> decode_payload(const raft::entry& entry);
 
 /// Decodes only the start of a payload. Takes constant time.
-std::optional<payload_header> decode_header(const troupe::command& bytes);
+std::optional<payload_header> decode_header(const raft::entry_data& bytes);
 
 /// The approximate encoded size in bytes, for flow control.
 std::size_t size_of(const operation& op);
 std::size_t size_of(const script_effect& effect);
+
+/// The id that connects an entry with its request and reply in traces and histories.
+request_id trace_id(const write_id& id);
 
 /// A summary for traces: the command itself, `EXEC`, `WATCH key...`, or the name of the operation.
 troupe::command to_argv(const operation& op);

@@ -2,8 +2,8 @@
 // Messages between nodes other than Raft's own. Any node serves clients: a follower forwards writes to the
 // leader, and requests a read index for reads.
 
-#include "protocol/client_messages.hpp"
 #include "protocol/fields.hpp"
+#include "protocol/raft/entry_data.hpp"
 #include "protocol/types.hpp"
 #include "server/cluster/client_messages.hpp"
 #include "server/cluster/script_effects.hpp"
@@ -22,7 +22,7 @@ struct forward_request {
   static constexpr std::string_view type_name = "forward_request";
   static constexpr std::uint8_t code = 1;
   std::uint64_t round = 0; ///< incremented each time the sender retransmits its unapplied writes
-  std::vector<client_request> writes;
+  std::vector<raft::entry_data> writes;
   static constexpr auto fields() {
     return std::tuple{field{"round", &forward_request::round}, field{"writes", &forward_request::writes}};
   }

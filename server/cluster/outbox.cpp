@@ -17,20 +17,15 @@ outbox::write* outbox::last_write_of(const requester& from) {
   return found == last_by_client_.end() ? nullptr : &*found->second;
 }
 
-std::vector<client_request> outbox::next_batch(const window& limits) {
-  std::vector<client_request> batch;
+std::vector<raft::entry_data> outbox::next_batch(const window& limits) {
+  std::vector<raft::entry_data> batch;
   while (!waiting_.empty() && in_flight_.size() < limits.entries &&
          (in_flight_.empty() || in_flight_bytes_ + waiting_.front().bytes <= limits.bytes)) {
     auto& next = waiting_.front();
     next.sequence = ++last_sequence_;
-    auto& request = next.request;
-    const auto label = key_of(request.from).value_or(request_key{}); // only for traces
-    next.proposal = {{session_ + '/' + std::to_string(label.client), std::to_string(label.ticket)},
-                     encode_payload({{session_, next.sequence},
-                                     request.database,
-                                     std::exchange(request.operation, {}),
-                                     next.kind.needs_trial,
-                                     next.kind.tolerated})};
+    next.proposal =
+        encode_payload({id_of(next), next.request.database, std::exchange(next.request.operation, {}),
+                        next.kind.needs_trial, next.kind.tolerated});
     in_flight_bytes_ += next.bytes;
     batch.push_back(next.proposal);
     in_flight_.splice(in_flight_.end(), waiting_, waiting_.begin());
@@ -38,8 +33,8 @@ std::vector<client_request> outbox::next_batch(const window& limits) {
   return batch;
 }
 
-std::vector<client_request> outbox::in_flight() const {
-  std::vector<client_request> requests;
+std::vector<raft::entry_data> outbox::in_flight() const {
+  std::vector<raft::entry_data> requests;
   requests.reserve(in_flight_.size());
   for (const auto& pending : in_flight_)
     requests.push_back(pending.proposal);
@@ -52,13 +47,16 @@ std::size_t outbox::on_leader_lost() {
   for (auto& pending : in_flight_)
     if (pending.kind.needs_trial && (++pending.lost_leaders == max_lost_leaders || pending.timed_out)) {
       pending.kind = {};
-      pending.proposal.command =
-          encode_payload({{session_, pending.sequence},
-                          0,
-                          script_effects{{}, std::string(abandoned_script_error), reply_status::failed}});
+      pending.proposal = encode_payload(
+          {id_of(pending), 0, script_effects{{}, std::string(abandoned_script_error), reply_status::failed}});
       ++replaced;
     }
   return replaced;
+}
+
+write_id outbox::id_of(const write& pending) const {
+  const auto key = key_of(pending.request.from).value_or(request_key{});
+  return {session_, pending.sequence, key.client, key.ticket};
 }
 
 outbox::write outbox::take(list& from, list::iterator it) {

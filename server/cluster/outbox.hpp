@@ -1,7 +1,6 @@
 #pragma once
 // Holds the writes of a node's clients from their arrival until the node has applied them.
 
-#include "protocol/client_messages.hpp"
 #include "server/cluster/requester.hpp"
 
 #include <cstddef>
@@ -18,8 +17,8 @@ namespace troupe::cluster {
 class outbox {
  public:
   struct write {
-    pending_request request;      ///< its operation moves into `proposal`
-    client_request proposal = {}; ///< empty until the write has a sequence number
+    pending_request request;        ///< its operation moves into `proposal`
+    raft::entry_data proposal = {}; ///< empty until the write has a sequence number
     std::size_t bytes = 0;
     instant arrived_at;
     std::uint64_t sequence = 0; ///< 0: waiting for a leader or for window space
@@ -41,9 +40,9 @@ class outbox {
   write* last_write_of(const requester& from);
 
   /// Assigns sequence numbers to the waiting writes that fit in the window, and returns them.
-  std::vector<client_request> next_batch(const window& limits);
+  std::vector<raft::entry_data> next_batch(const window& limits);
   /// All forwarded writes in sequence order, for retransmission.
-  std::vector<client_request> in_flight() const;
+  std::vector<raft::entry_data> in_flight() const;
 
   /// Call when the leader that has all forwarded writes is gone. Its trial of a write might have crashed it.
   /// Such a write that has outlived two leaders, or whose client has timed out, is therefore replaced with an
@@ -68,6 +67,7 @@ class outbox {
  private:
   using list = std::list<write>;
 
+  write_id id_of(const write& pending) const;
   write take(list& from, list::iterator it);
   void unindex(list::iterator it);
 

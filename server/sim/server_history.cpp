@@ -51,7 +51,7 @@ certainty certainty_of(const cluster::operation& op) {
 /// RANDOMKEY depends on which expired keys a node has reclaimed.
 bool is_repeatable(const cluster::operation& op) {
   const auto bytes = cluster::encode_payload({{}, 0, op});
-  return bytes[0].find("randomkey") == std::string_view::npos;
+  return bytes.view().find("randomkey") == std::string_view::npos;
 }
 
 /// A replay cannot know when a script was killed. It may be one of several in a transaction.
@@ -122,6 +122,12 @@ class reference_store final : public replay::model {
     return level == certainty::whole_reply ? reply == op.reply : reply.front() == op.reply->front();
   }
 
+  std::optional<request_id> id_of(const raft::entry& entry) const override {
+    const auto* const data = std::get_if<raft::entry_data>(&entry.payload);
+    const auto header = data ? cluster::decode_header(*data) : std::nullopt;
+    return header ? std::optional(cluster::trace_id(header->id)) : std::nullopt;
+  }
+
   std::optional<std::string> apply(const raft::entry& entry, bool is_retry) override {
     const auto payload = cluster::decode_payload(entry);
     if (payload && store_.cluster().is_next_in_session(payload->id) && !is_refused(payload->operation) &&
@@ -170,16 +176,14 @@ class reference_store final : public replay::model {
 
   /// Tries a write again, at the position where its effects were committed.
   void check_effects(const raft::entry& entry, const cluster::write_id& id) {
-    const auto& logged = std::get<client_request>(entry.payload);
-    const auto found = scripts_.find(logged.id);
+    const auto found = scripts_.find(cluster::trace_id(id));
     if (found == scripts_.end())
       return;
     const auto& request = *found->second;
     const auto expected = store::replicated_store::speculation(store_).execute(
         {entry.index, entry.term, entry.time},
-        {logged.id,
-         cluster::encode_payload({id, request_of(request).database, request_of(request).operation, true})});
-    if (expected != logged)
+        cluster::encode_payload({id, request_of(request).database, request_of(request).operation, true}));
+    if (expected != std::get<raft::entry_data>(entry.payload))
       outcome.violations.push_back(
           fmt::format("scripts see the state at their position in the log: entry {} is {}", entry.index.value,
                       to_string(request.command)));

@@ -17,11 +17,11 @@ cluster::database_index database_of(const value& object) {
   return static_cast<cluster::database_index>(object["database"].number() % cluster::database_count);
 }
 
-/// The command of a log entry, as Raft replicated it.
-command logged_command(const value& request) {
-  auto args = read_command(request["command"]);
+/// The data of a log entry, except for the parts that only label it.
+raft::entry_data logged_data(const value& request) {
   if (!request.has("write"))
-    return args;
+    return {};
+  const auto args = read_command(request["command"]);
   const auto& write = request["write"];
   return cluster::encode_payload({{write["session"].text, write["sequence"].number()},
                                   database_of(write),
@@ -54,13 +54,18 @@ std::vector<replica_id> initial_members_of(const std::vector<raft::entry_ptr>& l
 
 /// A server's state, whose sessions detect retries.
 struct server_model final : replay::model {
-  explicit server_model(const std::vector<replica_id>& initial_members) : state(initial_members) {}
+  server_model(const std::vector<replica_id>& initial_members, std::map<log_index, request_id> entry_ids)
+      : state(initial_members), ids(std::move(entry_ids)) {}
 
   bool is_read(const replay::observation& op) const override {
     return store::is_read_only(request_of(op).operation);
   }
   bool matches(const replay::observation& op) override {
     return state.read(request_of(op).database, request_of(op).operation, {}, {}).reply == op.reply;
+  }
+  std::optional<request_id> id_of(const raft::entry& entry) const override {
+    const auto found = ids.find(entry.index);
+    return found == ids.end() ? std::nullopt : std::optional(found->second);
   }
   std::optional<std::string> apply(const raft::entry& entry, bool) override {
     auto outcome = state.apply(entry, cluster::decode_payload(entry), {}).result;
@@ -70,6 +75,7 @@ struct server_model final : replay::model {
   }
 
   store::replicated_store state;
+  std::map<log_index, request_id> ids;
 };
 
 /// Completes a client history with what only a server's records contain: operations, RESP and log payloads.
@@ -95,6 +101,7 @@ class server_records {
 
   std::vector<replay::observation> observations;
   std::vector<raft::entry_ptr> log;
+  std::map<log_index, request_id> entry_ids;
 
  private:
   replay::observation* find(const value& id) {
@@ -117,9 +124,10 @@ class server_records {
       if (next_entry_ == log.size() || item["index"].number() != log[next_entry_]->index.value)
         continue;
       auto entry = *log[next_entry_];
-      if (auto* const logged = std::get_if<client_request>(&entry.payload)) {
+      if (std::holds_alternative<raft::entry_data>(entry.payload)) {
         add_request(request, request["write"]);
-        logged->command = logged_command(request);
+        entry_ids[entry.index] = {request["id"]["client"].text, request["id"]["MID"].text};
+        entry.payload = logged_data(request);
       }
       log[next_entry_++] = std::make_shared<raft::entry>(std::move(entry));
     }
@@ -141,7 +149,7 @@ class server_records {
 
 std::vector<std::string> replay_server_log(const timeline& timeline, const client_history& observed) {
   const server_records records(timeline, observed);
-  server_model model(initial_members_of(records.log));
+  server_model model(initial_members_of(records.log), records.entry_ids);
   return replay::check(records.observations, records.log, model);
 }
 

@@ -52,7 +52,7 @@ applied_entry replicated_store::apply(const raft::entry& entry,
                                       const output_options& options) {
   cluster_.advance_time(entry.time);
   if (!payload || !cluster_.accept(payload->id))
-    return {.is_skipped = std::holds_alternative<client_request>(entry.payload),
+    return {.is_skipped = std::holds_alternative<raft::entry_data>(entry.payload),
             .result = {.events = keyspace_.advance_time(entry.time, options)}};
   const auto old_version = cluster_.version();
   // The keyspace authorizes its own operations, and also replies to the administrative ones that are denied.
@@ -75,9 +75,9 @@ applied_entry replicated_store::apply(const raft::entry& entry,
           .is_checksum_requested = admin->is_checksum_requested};
 }
 
-client_request replicated_store::speculation::execute(const entry_stamp& entry, client_request write,
-                                                      cluster::disk_level disk) {
-  auto payload = cluster::decode_payload(write.command);
+raft::entry_data replicated_store::speculation::execute(const entry_stamp& entry, raft::entry_data write,
+                                                        cluster::disk_level disk) {
+  auto payload = cluster::decode_payload(write);
   const bool has_commands = payload && (std::holds_alternative<cluster::run_command>(payload->operation) ||
                                         std::holds_alternative<cluster::run_transaction>(payload->operation));
   if (!has_commands) {
@@ -103,7 +103,7 @@ client_request replicated_store::speculation::execute(const entry_stamp& entry, 
   if (!std::exchange(payload->needs_trial, false))
     return write;
   payload->tolerated = cluster::disk_level::exhausted;
-  return {std::move(write.id), cluster::encode_payload(*payload)};
+  return cluster::encode_payload(*payload);
 }
 
 backup_view replicated_store::take_backup(log_index index, term_number term) {

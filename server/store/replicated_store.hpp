@@ -86,10 +86,10 @@ class replicated_store::speculation {
   speculation(const speculation&) = delete;
   speculation& operator=(const speculation&) = delete;
 
-  /// Executes a write as the next entry. Returns the request to append at exactly that position, in which
+  /// Executes a write as the next entry. Returns the data to append at exactly that position, in which
   /// scripts are replaced with their effects. A write that fails its trial is replaced with its error.
-  client_request execute(const entry_stamp& entry, client_request write,
-                         cluster::disk_level disk = cluster::disk_level::ok);
+  raft::entry_data execute(const entry_stamp& entry, raft::entry_data write,
+                           cluster::disk_level disk = cluster::disk_level::ok);
 
   /// About how much memory the writes so far hold, their undo log included.
   std::size_t heap_growth() const { return heap_growth_; }

@@ -10,10 +10,7 @@ namespace {
 /// Reads the header of a value. Returns the number of elements that follow. A string is read in parts, so
 /// that a large one is not held twice.
 std::uint64_t begin_value(byte_string&, snapshot_parser& in) {
-  const auto bytes = in.begin_text();
-  if (bytes > max_string_bytes)
-    in.fail("string too long");
-  return bytes + 1;
+  return in.number(max_string_bytes, "string too long");
 }
 std::uint64_t begin_value(stream& target, snapshot_parser& in) {
   target.read_header(in);
@@ -204,12 +201,7 @@ void snapshot_loader::read_member() {
 }
 
 void snapshot_loader::read_string_part(byte_string& target) {
-  if (members_left_ == 1) {
-    in_.end_text();
-    members_left_ = in_.stopped() ? 1 : 0;
-    return;
-  }
-  const auto part = in_.text_part(members_left_ - 1);
+  const auto part = in_.text_part(members_left_);
   if (mode_ == mode::load)
     target.write_at(target.size(), part);
   members_left_ -= part.size();

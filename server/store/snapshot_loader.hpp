@@ -44,7 +44,7 @@ class snapshot_loader final : public raft::snapshot_reader {
   std::size_t database_ = 0; ///< the database of the current or most recent item
   std::optional<hashed_key> key_;
   item item_;
-  std::uint64_t members_left_ = 0; ///< of a string: its bytes and the terminator
+  std::uint64_t members_left_ = 0; ///< of a string: its bytes
 };
 
 } // namespace troupe::store

@@ -3,8 +3,6 @@
 #include "protocol/snapshot_format.hpp"
 #include "server/store/keyspace_state.hpp"
 
-#include <fmt/format.h>
-
 namespace troupe::store {
 
 namespace {
@@ -121,15 +119,12 @@ void snapshot_serializer::begin_item(const item_table::entry& entry, std::string
 
 bool snapshot_serializer::write_chunk(const byte_string& str, std::string& out, std::size_t end) {
   if (offset_ == 0)
-    out += fmt::format("{} ", str.size());
+    write_number(out, str.size());
   const auto available = end - std::min(end, out.size());
   const auto length = std::min(str.size() - offset_, std::max(available, std::size_t{1}));
   out.append(str.data() + offset_, length);
   offset_ += length;
-  if (offset_ < str.size())
-    return false;
-  out += '\n';
-  return true;
+  return offset_ == str.size();
 }
 
 bool snapshot_serializer::write_chunk(const stream& source, std::string& out, std::size_t end) {

@@ -75,7 +75,7 @@ struct raft_fixture : actor_fixture {
     REQUIRE(core().commit_index() == log_index{1});
     take_all();
   }
-  propose proposal(const std::string& mid) { return {{{{"00F1", mid}, {"SET", "k", "v"}}}}; }
+  propose proposal(const std::string& bytes) { return {{raft::entry_data(bytes)}}; }
 };
 
 append_request heartbeat(std::uint64_t sequence) { return {{1}, {sequence}, {}, {}, {}, {}}; }
@@ -238,7 +238,7 @@ TEST_CASE("raft: every proposal gets an outcome, even on a follower") {
   const auto results = fixture.take_one<proposal_outcomes>().list;
   REQUIRE(results.size() == 2);
   CHECK(results[0].reason == raft::reject_reason::not_leader);
-  CHECK(results[1].id.mid == "2");
+  CHECK(results[1].reason == raft::reject_reason::not_leader);
 }
 
 TEST_CASE("raft: a leader hint from a peer is passed to the router") {

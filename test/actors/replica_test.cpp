@@ -1,5 +1,6 @@
 // Client-visible behaviour of complete replicas, in virtual time.
 
+#include "protocol/base64.hpp"
 #include "test/support/actor_fixture.hpp"
 #include "test/support/replica_group.hpp"
 #include "test/support/states.hpp"
@@ -196,17 +197,14 @@ TEST_CASE("replica: rejects a malformed snapshot and accepts the next one") {
   const auto chunk = [](int sequence, std::string_view data) {
     return fmt::format(R"({{"src":"0001","dst":"0000","leader":"0001","type":"snapshot_chunk","term":3,)"
                        R"("sequence":{},"last_index":5,"last_term":2,"voters":["0000","0001"],"learners":[],)"
-                       R"("offset":0,"data":{},"done":true}})",
-                       sequence, data);
+                       R"("offset":0,"data":"{}","done":true}})",
+                       sequence, to_base64(data));
   };
   replica_group group(2);
-  group.send_request(chunk(1, "\"no state\""));
+  group.send_request(chunk(1, "no state"));
   CHECK(group.stop_reasons.empty());
   CHECK(group.peer_message_count == 1); // nothing is acknowledged
-  std::string quoted = "\"";
-  for (const char c : snapshot_after({}))
-    quoted += c == '\n' ? std::string("\\n") : c == '"' ? std::string("\\\"") : std::string(1, c);
-  group.send_request(chunk(2, quoted + "\""));
+  group.send_request(chunk(2, snapshot_after({{{"00F1", "1"}, {"SET", "k", "\xFF"}}})));
   CHECK(group.stop_reasons.empty());
   CHECK(group.peer_message_count == 3);
 }

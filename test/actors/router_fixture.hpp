@@ -2,6 +2,7 @@
 // A fixture that runs the router in isolation.
 
 #include "actors/router.hpp"
+#include "protocol/request_entry.hpp"
 #include "test/support/actor_fixture.hpp"
 #include "test/support/states.hpp"
 
@@ -17,7 +18,7 @@ inline client_request make_put(const std::string& mid, const std::string& value 
 inline client_request make_get(const std::string& mid) { return {{"00F1", mid}, command{"GET", "k"}}; }
 
 inline raft::entry_ptr request_entry(const client_request& request, std::uint64_t index, std::uint64_t term) {
-  return std::make_shared<raft::entry>(raft::entry{{term}, {index}, request});
+  return std::make_shared<raft::entry>(raft::entry{{term}, {index}, encode_request(request)});
 }
 
 /// Formats a reply as `ok m`, `ok m=value`, `redirect m to 0001` or `fail m`.
@@ -50,11 +51,12 @@ struct router_fixture : actor_fixture {
   void commit(std::vector<raft::entry_ptr> entries, bool reply = true) {
     tell(handles().router, committed{std::move(entries), reply});
   }
-  void accept_proposal(const std::string& mid, std::uint64_t index, std::uint64_t term) {
-    tell(handles().router, proposal_outcomes{{{{"00F1", mid}, {index}, {term}, raft::reject_reason::none}}});
+  /// Both report the outcome of the oldest proposal that has none yet.
+  void accept_proposal(std::uint64_t index, std::uint64_t term) {
+    tell(handles().router, proposal_outcomes{{{{index}, {term}, raft::reject_reason::none}}});
   }
-  void reject_proposal(const std::string& mid, raft::reject_reason reason) {
-    tell(handles().router, proposal_outcomes{{{{"00F1", mid}, {}, {}, reason}}});
+  void reject_proposal(raft::reject_reason reason) {
+    tell(handles().router, proposal_outcomes{{{{}, {}, reason}}});
   }
   void report_leader_contact(replica_id leader) { tell(handles().router, leader_contact{leader}); }
   void confirm_read(std::uint64_t id, instant until = never) {
@@ -63,8 +65,8 @@ struct router_fixture : actor_fixture {
   /// Submits a write and reports it as appended at (index, term).
   void submit_and_append(const client_request& request, std::uint64_t index, std::uint64_t term) {
     submit(request);
-    CHECK(take_one<propose>().requests.at(0) == request);
-    accept_proposal(request.id.mid, index, term);
+    CHECK(take_one<propose>().requests.at(0) == encode_request(request));
+    accept_proposal(index, term);
   }
 
   std::string value(std::string_view key) { return value_of(actor.state(), key); }

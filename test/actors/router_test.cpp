@@ -24,7 +24,7 @@ TEST_CASE("router: submits parked requests on becoming leader") {
   fixture.submit(make_put("1"));
   fixture.submit(make_get("2"));
   fixture.set_leader(self);
-  CHECK(fixture.take_one<propose>().requests == std::vector{make_put("1")});
+  CHECK(fixture.take_one<propose>().requests == std::vector{encode_request(make_put("1"))});
   fixture.take_one<read_requests>();
   CHECK(fixture.replies().empty());
 }
@@ -82,11 +82,11 @@ TEST_CASE("router: a rejected write is parked and retried when backpressure is r
     fixture.set_leader(self);
     fixture.submit(make_put("1"));
     fixture.take<propose>();
-    fixture.reject_proposal("1", reason);
+    fixture.reject_proposal(reason);
     CHECK(fixture.take_all().empty());
     CHECK(fixture.actor.parked_count() == 1);
     fixture.tell(fixture.handles().router, backpressure_released{});
-    CHECK(fixture.take_one<propose>().requests.at(0).id.mid == "1");
+    CHECK(fixture.take_one<propose>().requests.at(0) == encode_request(make_put("1")));
     CHECK(fixture.actor.parked_count() == 0);
   }
 }
@@ -95,7 +95,7 @@ TEST_CASE("router: an oversized write fails with a reason") {
   router_fixture fixture;
   fixture.set_leader(self);
   fixture.submit(make_put("1"));
-  fixture.reject_proposal("1", raft::reject_reason::too_large);
+  fixture.reject_proposal(raft::reject_reason::too_large);
   CHECK(std::get<client_fail>(fixture.take_one<send_reply>().reply).reason ==
         "request too large to replicate");
   CHECK(fixture.is_idle());
@@ -106,7 +106,7 @@ TEST_CASE("router: a write rejected after losing leadership waits for the next l
   fixture.set_leader(self);
   fixture.submit(make_put("1"));
   fixture.set_leader(no_replica, 2);
-  fixture.reject_proposal("1", raft::reject_reason::not_leader);
+  fixture.reject_proposal(raft::reject_reason::not_leader);
   CHECK(fixture.replies().empty());
   fixture.set_leader(other, 2);
   CHECK(fixture.replies() == reply_summaries{"redirect 1 to 0001"});
@@ -115,8 +115,8 @@ TEST_CASE("router: a write rejected after losing leadership waits for the next l
 TEST_CASE("router: ignores the outcome of an unknown proposal") {
   router_fixture fixture;
   fixture.set_leader(self);
-  fixture.accept_proposal("1", 1, 1);
-  fixture.reject_proposal("1", raft::reject_reason::busy);
+  fixture.accept_proposal(1, 1);
+  fixture.reject_proposal(raft::reject_reason::busy);
   CHECK(fixture.take_all().empty());
   CHECK(fixture.is_idle());
 }
@@ -287,7 +287,7 @@ TEST_CASE("router: a write that completes while parked is not retried") {
   router_fixture fixture;
   fixture.set_leader(self, 2);
   fixture.submit(make_put("1"));
-  fixture.reject_proposal("1", raft::reject_reason::busy);
+  fixture.reject_proposal(raft::reject_reason::busy);
   fixture.take_all();
   fixture.commit({request_entry(make_put("1"), 1, 1)}); // the client also sent it to the previous leader
   CHECK(fixture.replies() == reply_summaries{"ok 1"});
@@ -395,9 +395,9 @@ TEST_CASE("router: a write whose entry was overwritten is rerouted") {
     fixture.commit({no_op(5, 2), no_op(6, 3)});
     const auto retried = fixture.take_one<propose>().requests;
     REQUIRE(retried.size() == 2);
-    CHECK(retried[0].id.mid == "1");
-    fixture.accept_proposal("1", 7, 3);
-    fixture.accept_proposal("2", 8, 3);
+    CHECK(retried[0] == encode_request(make_put("1")));
+    fixture.accept_proposal(7, 3);
+    fixture.accept_proposal(8, 3);
     fixture.commit({request_entry(make_put("1"), 7, 3), request_entry(make_put("2"), 8, 3)});
     CHECK(fixture.replies() == reply_summaries{"ok 1", "ok 2"});
   }
@@ -421,7 +421,7 @@ TEST_CASE("router: a re-elected leader retries no write before it commits an ent
   SUBCASE("the log contains no duplicate") {
     fixture.commit({no_op(6, 3)});
     CHECK(fixture.take_one<propose>().requests.size() == 1);
-    fixture.accept_proposal("1", 7, 3);
+    fixture.accept_proposal(7, 3);
     fixture.commit({request_entry(make_put("1"), 7, 3)});
     CHECK(fixture.replies() == reply_summaries{"ok 1"});
   }
@@ -470,7 +470,7 @@ TEST_CASE("router: a batch of requests reaches Raft as a batch") {
                client_requests{{make_put("1"), make_get("2"), make_put("1"), make_put("3"), make_get("4")}});
   const auto proposals = fixture.take_one<propose>().requests;
   REQUIRE(proposals.size() == 2); // one request was a duplicate
-  CHECK(proposals[0].id.mid == "1");
-  CHECK(proposals[1].id.mid == "3");
+  CHECK(proposals[0] == encode_request(make_put("1")));
+  CHECK(proposals[1] == encode_request(make_put("3")));
   CHECK(fixture.take_one<read_requests>().ids.size() == 2);
 }

@@ -57,6 +57,9 @@ TEST_CASE("troupe-replica: with --data, acknowledged writes survive repeated SIG
   CHECK(check_log(sim.data, output) == 0);
   CHECK(output.starts_with(
       "log of replica 0000 of 0000\nterm 5, voted for 0000\nentries 1 to 10, terms 1 to 5\n"));
+  process lister({"log", "--entries", sim.data}, "/", -1, TROUPE_CHECK);
+  CHECK(lister.wait() == 0);
+  CHECK(lister.out.find(R"("MID":"p4"},"command":["SET","k","4"])") != std::string::npos);
 }
 
 TEST_CASE("troupe-check log: a partly initialized directory counts as unused, as it does for the replica") {

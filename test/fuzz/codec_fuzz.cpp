@@ -2,6 +2,7 @@
 // message that decodes must survive an encode/decode round trip.
 
 #include "actors/json/codec.hpp"
+#include "protocol/request_entry.hpp"
 #include "test/fuzz/fuzz.hpp"
 #include "test/support/same_message.hpp"
 
@@ -57,7 +58,7 @@ class codec_harness {
         (std::uint64_t{1} << 62) - 1; // the largest term that the codec accepts
     append_request message{{max_term}, {~std::uint64_t{0}}, {max_term - 1},
                            {max_term}, {~std::uint64_t{0}}, {}};
-    const raft::entry entry{{max_term}, {max_term}, request};
+    const raft::entry entry{{max_term}, {max_term}, encode_request(request)};
     message.entries.push_back(std::make_shared<raft::entry>(entry));
     const auto decoded = round_trip(other, message, other);
     require(out_.size() <= max_bytes_, "an accepted write can be sent to the other replicas");

@@ -135,7 +135,7 @@ const std::vector<std::string>& examples() {
       from_peer("timeout_now", R"("term":1)"),
       from_peer("snapshot_chunk",
                 R"("term":1,"sequence":1,"last_index":4,"last_term":1,"voters":["0000","0001"],)"
-                R"("learners":["0002"],"offset":0,"data":"x","done":false)"),
+                R"("learners":["0002"],"offset":0,"data":"eA==","done":false)"),
       from_peer("snapshot_reply", R"("term":1,"sequence":1,"next_offset":1,"match":0)"),
   };
   return list;

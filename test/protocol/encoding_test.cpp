@@ -5,6 +5,7 @@
 #include "protocol/messages.hpp"
 #include "protocol/raft/entry.hpp"
 #include "protocol/raft/step.hpp"
+#include "protocol/request_entry.hpp"
 #include "test/support/generators.hpp"
 #include "test/support/property.hpp"
 #include "test/support/same_message.hpp"
@@ -43,11 +44,12 @@ TEST_CASE("the encoding of entries is stable") {
                       "0300000000000000"
                       "0500000000000000"
                       "01");
-  const raft::entry request{{2}, {3}, client_request{{"C000", "M1"}, {"SET", "k", ""}}};
+  const raft::entry request{{2}, {3}, encode_request({{"C000", "M1"}, {"SET", "k", ""}})};
   CHECK(hex(request) == "0200000000000000"
                         "0300000000000000"
                         "0000000000000000"
                         "02"
+                        "22000000"
                         "0400000043303030"
                         "020000004d31"
                         "03000000"
@@ -62,6 +64,17 @@ TEST_CASE("the encoding of entries is stable") {
                         "02000000"
                         "0100a200"
                         "00000000");
+}
+
+TEST_CASE("a request is decoded only from exactly its own bytes") {
+  const client_request request{{"C000", "M1"}, {"SET", "k", "\xFF"}};
+  const std::string bytes(encode_request(request).view());
+  CHECK(decode_request(raft::entry_data(bytes)) == request);
+  CHECK_FALSE(decode_request(raft::entry_data(bytes + 'x')).has_value());
+  for (std::size_t size = 0; size < bytes.size(); ++size)
+    CHECK_FALSE(decode_request(raft::entry_data(bytes.substr(0, size))).has_value());
+  CHECK_FALSE(decode_request(encode_request({request.id, {}})).has_value());
+  CHECK_FALSE(decode_request(raft::entry{{1}, {1}, raft::no_op{}}).has_value());
 }
 
 TEST_CASE("the encoding of commands is stable") {

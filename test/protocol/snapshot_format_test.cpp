@@ -4,6 +4,38 @@
 
 using namespace troupe;
 
+TEST_CASE("snapshot format: numbers are LEB128, and strings have a length and no terminator") {
+  for (const auto& [number, bytes] : {std::pair<std::uint64_t, std::string>{0, std::string(1, '\0')},
+                                      {127, "\x7F"},
+                                      {128, "\x80\x01"},
+                                      {624'485, "\xE5\x8E\x26"},
+                                      {UINT64_MAX, std::string(9, '\xFF') + '\x01'}}) {
+    std::string out;
+    write_number(out, number);
+    CHECK(out == bytes);
+    write_text(out, "\xFF\n");
+    CHECK(out == bytes + "\x02\xFF\n");
+    snapshot_parser in;
+    in.feed(out, true);
+    CHECK(in.number() == number);
+    CHECK(in.text() == "\xFF\n");
+    CHECK(in.is_at_end());
+  }
+}
+
+TEST_CASE("snapshot parser: overflowing numbers and lengths beyond the input are errors") {
+  const auto error_of = [](const std::string& bytes) {
+    snapshot_parser in;
+    in.feed(bytes, true);
+    in.text();
+    return in.error().value_or("");
+  };
+  CHECK(error_of(std::string(9, '\xFF') + '\x02').ends_with("invalid number"));
+  CHECK(error_of(std::string(9, '\xFF') + '\x01').ends_with("truncated string"));
+  CHECK(error_of("\x02x").ends_with("truncated string"));
+  CHECK(error_of("\x80").ends_with("unexpected end of input in a number"));
+}
+
 TEST_CASE("snapshot parser: a record is parsed once its last byte arrives") {
   std::string text = "header\n";
   write_number(text, UINT64_MAX);
@@ -28,25 +60,24 @@ TEST_CASE("snapshot parser: a record is parsed once its last byte arrives") {
 TEST_CASE("snapshot parser: a string that is read in parts is never buffered") {
   const std::string chunk(1'000, 'x');
   snapshot_parser in;
-  in.feed("100000 ", false);
-  auto remaining = in.begin_text();
+  in.feed("\xA0\x8D\x06", false);
+  auto remaining = in.number();
   REQUIRE(remaining == 100'000);
   for (; remaining > 0; remaining -= chunk.size()) {
     in.feed(chunk, false);
     REQUIRE(in.text_part(remaining) == chunk);
     REQUIRE_FALSE(in.has_input());
   }
-  in.feed("\nrest", true);
-  in.end_text();
+  in.feed("rest", true);
   CHECK(in.take_rest() == "rest");
   CHECK_FALSE(in.error());
 }
 
 TEST_CASE("snapshot parser: an endless number is rejected instead of buffered") {
-  for (const auto* digit : {"0", "9"}) {
+  for (const auto* byte : {"\x80", "\xFF"}) {
     snapshot_parser in;
-    for (int n = 0; n < 21 && !in.error(); ++n) {
-      in.feed(digit, false);
+    for (int n = 0; n < 10 && !in.error(); ++n) {
+      in.feed(byte, false);
       in.try_parse([&] { in.number(); });
     }
     CHECK(in.error() == "byte 0 of the snapshot: invalid number");
@@ -55,9 +86,9 @@ TEST_CASE("snapshot parser: an endless number is rejected instead of buffered") 
 
 TEST_CASE("snapshot parser: the offset of an error includes earlier chunks") {
   snapshot_parser in;
-  in.feed("12\n", false);
-  CHECK(in.number() == 12);
-  in.feed("x\n", true);
+  in.feed("\xA0\x8D\x06", false);
+  CHECK(in.number() == 100'000);
+  in.feed(std::string("\x80\0", 2), true); // a longer form of 0
   in.number();
   CHECK(in.error() == "byte 3 of the snapshot: invalid number");
 }

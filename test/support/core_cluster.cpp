@@ -1,5 +1,7 @@
 #include "test/support/core_cluster.hpp"
 
+#include "protocol/request_entry.hpp"
+
 #include <algorithm>
 #include <utility>
 
@@ -12,12 +14,12 @@ raft::configuration voters(std::size_t size) {
   return config;
 }
 
-client_request make_put(const std::string& value, const std::string& client, std::size_t bytes) {
+raft::entry_data make_put(const std::string& value, const std::string& client, std::size_t bytes) {
   client_request request{{client, value}, {"SET", "k", value}};
-  const auto base_bytes = raft::encoded_bytes(request) + sizeof(std::uint32_t);
+  const auto base_bytes = raft::encoded_bytes(encode_request(request)) + sizeof(std::uint32_t);
   if (base_bytes <= bytes)
     request.command = {"SET", "k", value, std::string(bytes - base_bytes, '.')};
-  return request;
+  return encode_request(request);
 }
 
 raft::entry_ptr make_log_entry(std::uint64_t term, std::uint64_t index, const std::string& value) {

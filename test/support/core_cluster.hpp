@@ -28,7 +28,7 @@ inline replica_id id_of(std::size_t node) { return {static_cast<std::uint16_t>(n
 raft::configuration voters(std::size_t size);
 
 /// `SET k value`, padded to an encoded size of `bytes`.
-client_request make_put(const std::string& value, const std::string& client = "c", std::size_t bytes = 100);
+raft::entry_data make_put(const std::string& value, const std::string& client = "c", std::size_t bytes = 100);
 
 /// A put entry, or a no-op if `value` is empty.
 raft::entry_ptr make_log_entry(std::uint64_t term, std::uint64_t index, const std::string& value = "");

@@ -1,5 +1,7 @@
 #include "test/support/generators.hpp"
 
+#include "protocol/request_entry.hpp"
+
 #include <limits>
 #include <set>
 #include <utility>
@@ -125,8 +127,11 @@ rc::Gen<raft::configuration> configuration() {
 rc::Gen<raft::payload> payload() {
   return rc::gen::weightedOneOf<raft::payload>(
       {{1, rc::gen::just(raft::payload{raft::no_op{}})},
-       {8,
-        rc::gen::map(write(), [](client_request generated) { return raft::payload{std::move(generated)}; })},
+       {8, rc::gen::map(
+               write(),
+               [](const client_request& generated) { return raft::payload{encode_request(generated)}; })},
+       {2,
+        rc::gen::map(bytes(), [](const std::string& data) { return raft::payload{raft::entry_data(data)}; })},
        {1, rc::gen::map(configuration(),
                         [](raft::configuration config) { return raft::payload{std::move(config)}; })}});
 }
@@ -209,7 +214,7 @@ snapshot_chunk make(const snapshot_chunk&) {
   result.last_term = {*between(1, term.value)};
   result.voters = members.voters;
   result.learners = members.learners;
-  result.data = *text();
+  result.data = *bytes();
   result.offset = *between(0, std::numeric_limits<std::uint64_t>::max() - result.data.size());
   result.done = *rc::gen::arbitrary<bool>();
   return result;

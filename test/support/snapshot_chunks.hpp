@@ -1,6 +1,7 @@
 #pragma once
 
 #include "protocol/raft/snapshot_reader.hpp"
+#include "protocol/snapshot_format.hpp"
 
 namespace troupe::test {
 
@@ -12,6 +13,20 @@ inline std::optional<std::string> read_in_chunks(raft::snapshot_reader& reader, 
     if (auto error = reader.read(std::string(text.substr(0, chunk_bytes)), false))
       return error;
   return reader.read(std::string(text), true);
+}
+
+/// Numbers and strings in the snapshot format.
+template <class... Items>
+std::string snapshot_items(const Items&... items) {
+  std::string out;
+  const auto write = [&]<class Item>(const Item& item) {
+    if constexpr (std::is_integral_v<Item>)
+      write_number(out, static_cast<std::uint64_t>(item));
+    else
+      write_text(out, item);
+  };
+  (write(items), ...);
+  return out;
 }
 
 } // namespace troupe::test

@@ -36,19 +36,4 @@ std::string zlib_compress(std::string_view bytes) {
   return out;
 }
 
-std::string base64(std::string_view bytes) {
-  constexpr std::string_view digits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-  constexpr std::size_t group = 3;
-  std::string out;
-  out.reserve((bytes.size() + group - 1) / group * 4);
-  for (std::size_t i = 0; i < bytes.size(); i += group) {
-    std::uint32_t bits = 0;
-    for (std::size_t j = 0; j < group; ++j)
-      bits = bits << 8U | (i + j < bytes.size() ? static_cast<unsigned char>(bytes[i + j]) : 0U);
-    for (std::size_t j = 0; j < 4; ++j)
-      out.push_back(i + j <= bytes.size() ? digits[bits >> (6U * (3 - j)) & 0x3fU] : '=');
-  }
-  return out;
-}
-
 } // namespace troupe::web

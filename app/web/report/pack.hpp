@@ -45,6 +45,5 @@ class string_table {
 
 /// Compresses to the zlib format, which DecompressionStream("deflate") expects.
 std::string zlib_compress(std::string_view bytes);
-std::string base64(std::string_view bytes);
 
 } // namespace troupe::web

@@ -2,6 +2,7 @@
 
 #include "actors/json/writer.hpp"
 #include "app/web/report/tables.hpp"
+#include "protocol/base64.hpp"
 #include "protocol/invariant.hpp"
 #include "testkit/check/history/linearizable.hpp"
 #include "testkit/check/history/witness.hpp"
@@ -146,7 +147,7 @@ std::string format_header(const tables& data, const trace::timeline& timeline, c
 
 /// Embeds data in a script element that browsers do not execute.
 void write_script(std::ostream& out, std::string_view name, std::string_view bytes) {
-  out << "<script type=\"text/plain\" id=\"" << name << "\">" << base64(zlib_compress(bytes))
+  out << "<script type=\"text/plain\" id=\"" << name << "\">" << to_base64(zlib_compress(bytes))
       << "</script>\n";
 }
 

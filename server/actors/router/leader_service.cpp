@@ -60,7 +60,7 @@ void leader_service::on_message(replica_id from, cluster::forward_request messag
     return;
   }
   for (auto& write : message.writes) {
-    auto header = cluster::decode_header(write.command);
+    auto header = cluster::decode_header(write);
     if (!header)
       continue;
     const auto verdict = header->id.sequence == 0 ? cluster::admission_result::admitted
@@ -77,16 +77,16 @@ void leader_service::on_message(replica_id from, cluster::forward_request messag
 
 /// The write has a sequence number, so its error takes its place in the log. Most writes are refused before
 /// they get one, by their own node.
-void leader_service::refuse_without_space(cluster::payload_header& header, client_request& write) const {
-  const auto level = disk_.projected_level(unapplied_bytes_ + write.command.total_bytes());
+void leader_service::refuse_without_space(cluster::payload_header& header, raft::entry_data& write) const {
+  const auto level = disk_.projected_level(unapplied_bytes_ + write.size());
   if (level <= header.tolerated)
     return;
-  write.command = cluster::encode_payload({header.id, 0, store::script_error(no_space_error(level))});
+  write = cluster::encode_payload({header.id, 0, store::script_error(no_space_error(level))});
   header.needs_trial = false;
 }
 
 void leader_service::enqueue(waiting_write write) {
-  unapplied_bytes_ += write.request.command.total_bytes();
+  unapplied_bytes_ += write.request.size();
   if (waiting_.empty() && !write.needs_trial)
     return propose(std::move(write.origin), std::move(write.request));
   waiting_trials_ += write.needs_trial ? 1 : 0;
@@ -118,11 +118,11 @@ void leader_service::evaluate_batch() {
     auto next = take_waiting();
     index = index + 1;
     const auto level = disk_.projected_level(unapplied_bytes_);
-    on_applied(next.request.command.total_bytes());
+    on_applied(next.request.size());
     auto evaluated = speculation.execute({index, base.term, base.time}, std::move(next.request), level);
-    unapplied_bytes_ += evaluated.command.total_bytes();
+    unapplied_bytes_ += evaluated.size();
     busy_.set_time(busy_before + (context_.now() - started_at));
-    bytes += evaluated.command.total_bytes();
+    bytes += evaluated.size();
     propose(std::move(next.origin), std::move(evaluated));
   } while (waiting_trials_ > 0 && bytes + speculation.heap_growth() < max_batch_bytes && !busy_.must_yield());
   while (!waiting_.empty() && !waiting_.front().needs_trial) { // no trial of this batch depends on them
@@ -133,7 +133,7 @@ void leader_service::evaluate_batch() {
     busy_.record_delay(context_.now());
 }
 
-void leader_service::propose(pending_proposal origin, client_request write) {
+void leader_service::propose(pending_proposal origin, raft::entry_data write) {
   pending_proposals_.push_back(std::move(origin));
   proposals_.requests.push_back(std::move(write));
 }

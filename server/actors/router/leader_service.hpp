@@ -61,7 +61,7 @@ class leader_service {
 
   struct waiting_write {
     pending_proposal origin;
-    client_request request;
+    raft::entry_data request;
     bool needs_trial = false;
   };
 
@@ -71,9 +71,9 @@ class leader_service {
   waiting_write take_waiting();
   /// Whether the applied state is the state at the end of the log, as far as this router knows.
   bool is_drained() const;
-  void refuse_without_space(cluster::payload_header& header, client_request& write) const;
+  void refuse_without_space(cluster::payload_header& header, raft::entry_data& write) const;
   void evaluate_batch();
-  void propose(pending_proposal origin, client_request write);
+  void propose(pending_proposal origin, raft::entry_data write);
   void reject(replica_id from, std::uint64_t round);
 
   const router_context& context_;

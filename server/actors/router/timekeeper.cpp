@@ -83,15 +83,14 @@ void timekeeper::adjust_clock() {
                   describe_skew(*adjustment.offset - context_.state.cluster().unix_offset())));
   // Not retransmitted: if the entry is lost, the error persists and causes another proposal.
   const auto& session = context_.setup.session;
-  offset_proposal_ = {
-      {session + "/clock", std::to_string(log_time().ms)},
-      cluster::encode_payload({{session}, 0, cluster::set_clock_offset{adjustment.offset->count()}})};
+  offset_proposal_ =
+      cluster::encode_payload({{session}, 0, cluster::set_clock_offset{adjustment.offset->count()}});
 }
 
-void timekeeper::before_proposal(const client_request& write) {
+void timekeeper::before_proposal(const raft::entry_data& write) {
   if (clock_.is_synchronized())
     return;
-  if (const auto payload = cluster::decode_payload(write.command);
+  if (const auto payload = cluster::decode_payload(write);
       payload && store::may_set_relative_ttl(payload->operation)) {
     clock_.discard_downtime();
     context_.host.log(log_level::warning, "a TTL may be set before a majority of the clocks agrees; "

@@ -35,9 +35,9 @@ class timekeeper {
   /// time well enough to serve clients.
   bool prepare_to_lead();
   /// Call before proposing a write.
-  void before_proposal(const client_request& write);
+  void before_proposal(const raft::entry_data& write);
   /// The entry that corrects cluster time, if one is needed.
-  std::optional<client_request> take_offset_proposal() {
+  std::optional<raft::entry_data> take_offset_proposal() {
     return std::exchange(offset_proposal_, std::nullopt);
   }
   /// Keys have to expire even if no client writes. Returns true if the caller must send `advance_time`, and
@@ -66,7 +66,7 @@ class timekeeper {
   bool is_entry_requested_ = false;
   bool is_expiry_held_ = false;
   std::optional<std::chrono::microseconds> published_origin_;
-  std::optional<client_request> offset_proposal_;
+  std::optional<raft::entry_data> offset_proposal_;
   std::set<replica_id> skewed_; ///< nodes whose clocks have been warned about
 };
 

@@ -43,7 +43,7 @@ void write_forwarder::forward() {
   const auto& session = context_.setup.session;
   const cluster::open_session open{context_.self(), context_.setup.self.name, member->session,
                                    context_.state.supported_version()};
-  send_to_leader({{{session + '/', "open"}, cluster::encode_payload({{session}, 0, open})}});
+  send_to_leader({cluster::encode_payload({{session}, 0, open})});
 }
 
 void write_forwarder::on_new_leader() {
@@ -64,14 +64,14 @@ void write_forwarder::retransmit() {
     send_to_leader(outbox_.in_flight());
 }
 
-void write_forwarder::send_to_leader(std::vector<client_request> writes) {
+void write_forwarder::send_to_leader(std::vector<raft::entry_data> writes) {
   if (writes.empty())
     return;
   const auto leader = context_.soft_state.leader;
   cluster::forward_request chunk{round_, {}};
   std::size_t bytes = 0;
   for (auto& pending : writes) {
-    const auto write_bytes = pending.command.total_bytes();
+    const auto write_bytes = pending.size();
     if (!chunk.writes.empty() && bytes + write_bytes > max_forward_bytes) {
       output.push(to_router{leader, std::exchange(chunk, {round_, {}})});
       bytes = 0;

@@ -40,7 +40,7 @@ class write_forwarder {
 
   /// Sends all unapplied writes again, in a new round.
   void retransmit();
-  void send_to_leader(std::vector<client_request> writes);
+  void send_to_leader(std::vector<raft::entry_data> writes);
 
   const router_context& context_;
   cluster::outbox outbox_;

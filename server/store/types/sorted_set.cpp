@@ -1,9 +1,7 @@
 #include "server/store/types/sorted_set.hpp"
 
-#include "server/store/numbers.hpp"
-
 #include <array>
-#include <charconv>
+#include <bit>
 #include <cmath>
 
 namespace troupe::store {
@@ -93,9 +91,8 @@ std::size_t sorted_set::free_step() {
 
 void sorted_set::write(std::size_t index, std::string& out) const {
   const auto [score, member] = at(index);
-  std::array<char, 32> digits;
-  const auto* const end = std::to_chars(digits.data(), digits.data() + digits.size(), score).ptr;
-  write_text(out, {digits.data(), static_cast<std::size_t>(end - digits.data())});
+  // Round scores end in zero bytes, which take no space in a varint once they come first.
+  write_number(out, __builtin_bswap64(std::bit_cast<std::uint64_t>(score)));
   write_text(out, member);
 }
 
@@ -107,16 +104,15 @@ void sorted_set::read_header(snapshot_parser& in) {
 }
 
 void sorted_set::read(snapshot_parser& in) {
-  const auto digits = in.text();
+  const auto score = std::bit_cast<double>(__builtin_bswap64(in.number()));
   const auto member = in.text();
   if (in.stopped())
     return;
-  const auto score = parse_double(digits);
-  if (!score)
+  if (std::isnan(score) || (score == 0 && std::signbit(score)))
     return in.fail("invalid score");
-  if (size() > 0 && at(size() - 1) >= scored_member{*score, member})
+  if (size() > 0 && at(size() - 1) >= scored_member{score, member})
     return in.fail("member out of order");
-  if (const auto expected = encoding(); !put(member, *score) || encoding() != expected)
+  if (const auto expected = encoding(); !put(member, score) || encoding() != expected)
     in.fail("member does not fit the encoding");
 }
 

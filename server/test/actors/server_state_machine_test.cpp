@@ -11,9 +11,7 @@ struct single_node {
     const raft::entry entry{{1}, {state.applied().value + 1}, std::move(data)};
     state.apply(entry, cluster::decode_payload(entry), {});
   }
-  void write(const cluster::operation& op) {
-    apply(client_request{{}, cluster::encode_payload({{"s"}, 0, op})});
-  }
+  void write(const cluster::operation& op) { apply(cluster::encode_payload({{"s"}, 0, op})); }
 
   actors::server_state_machine state{{{1}}};
 };
@@ -65,8 +63,7 @@ TEST_CASE_FIXTURE(single_node, "server state: the old keys are freed before a sn
   const auto empty = raft::memory_stager().write(state.snapshots().write_part().part);
   single_node target;
   target.write(cluster::open_session{{1}, "alpha", "", state.supported_version()});
-  target.apply(
-      client_request{{}, cluster::encode_payload({{"s", 1}, 0, cluster::run_command{{"SET", "k", "v"}}})});
+  target.apply(cluster::encode_payload({{"s", 1}, 0, cluster::run_command{{"SET", "k", "v"}}}));
   REQUIRE_FALSE(target.state.keyspace().peek(0, "k").type.empty());
   target.state.begin_load(
       {std::make_shared<raft::snapshot>(raft::snapshot{{9}, {1}, {{{1}}, {}}, empty.data})});

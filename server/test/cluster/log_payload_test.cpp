@@ -1,6 +1,7 @@
 // The encoding of a server's log entries.
 
 #include "protocol/raft/entry.hpp"
+#include "protocol/request_entry.hpp"
 #include "server/cluster/log_payload.hpp"
 #include "server/store/relative_ttl.hpp"
 
@@ -50,9 +51,10 @@ bool is_accepted(database_index database, const operation& op) {
 
 TEST_CASE("payload: the encoding is stable") {
   using namespace std::string_view_literals;
-  const auto expected = "\xFF"
-                        "\1\0\0\0s"
+  const auto expected = "\1\0\0\0s"
                         "\2\0\0\0\0\0\0\0"
+                        "\4\0\0\0\0\0\0\0"
+                        "\7\0\0\0\0\0\0\0"
                         "\0"
                         "\3"
                         "\3"
@@ -61,7 +63,7 @@ TEST_CASE("payload: the encoding is stable") {
                         "\0"
                         "\0\0\0\0\0\0\0\0"
                         "\0"sv;
-  CHECK(encode_payload({{"s", 2}, 3, run_command{{"DEL", "k"}}}) == command{expected});
+  CHECK(encode_payload({{"s", 2, 4, 7}, 3, run_command{{"DEL", "k"}}}).view() == expected);
   const std::uint8_t codes[] = {1, 2, 3, 4, 5, 6, 16, 17, 18, 19, 20, 21, 22, 23, 12, 13, 30};
   REQUIRE(all_operations.size() == std::size(codes));
   for (std::size_t n = 0; n < all_operations.size(); ++n)
@@ -79,22 +81,21 @@ TEST_CASE("payload: every operation survives a round trip") {
     CHECK(encode_payload(*decoded) == bytes);
     CHECK(decode_header(bytes)->id.session == "session");
     CHECK(decode_header(bytes)->id.sequence == 9);
-    CHECK(bytes.total_bytes() - size_of(op) == 23); // marker, header and database
+    CHECK(bytes.size() - size_of(op) == 38); // header and database
   }
 }
 
 TEST_CASE("payload: truncated, extended and corrupt bytes are rejected or decode exactly") {
   for (const auto& op : all_operations) {
-    const std::string bytes(encode_payload({{"s", 1}, 0, op})[0]);
-    CHECK_FALSE(decode_payload(command{bytes + '\0'}).has_value());
-    CHECK_FALSE(decode_payload(command{bytes, ""}).has_value());
+    const std::string bytes(encode_payload({{"s", 1}, 0, op}).view());
+    CHECK_FALSE(decode_payload(raft::entry_data(bytes + '\0')).has_value());
     for (std::size_t n = 0; n < bytes.size(); ++n) {
-      CHECK_FALSE(decode_payload(command{bytes.substr(0, n)}).has_value());
+      CHECK_FALSE(decode_payload(raft::entry_data(bytes.substr(0, n))).has_value());
       for (const char other : {'\0', '\4', '\x7F', '\xFF'}) {
         auto corrupt = bytes;
         corrupt[n] = other;
-        if (const auto decoded = decode_payload(command{corrupt}))
-          CHECK(encode_payload(*decoded) == command{corrupt});
+        if (const auto decoded = decode_payload(raft::entry_data(corrupt)))
+          CHECK(encode_payload(*decoded) == raft::entry_data(corrupt));
       }
     }
   }
@@ -111,10 +112,10 @@ TEST_CASE("payload: values out of range and empty commands are rejected") {
   CHECK_FALSE(is_accepted(0, run_transaction{{}, {{0, {}}}}));
 }
 
-TEST_CASE("payload: plain commands and Raft's own entries are not payloads") {
-  CHECK_FALSE(decode_payload(command{}).has_value());
-  CHECK_FALSE(decode_payload(command{"FLUSHALL"}).has_value());
-  CHECK_FALSE(decode_header(command{"SET", "k", "v"}).has_value());
+TEST_CASE("payload: a replica's requests and Raft's own entries are not payloads") {
+  CHECK_FALSE(decode_payload(raft::entry_data()).has_value());
+  CHECK_FALSE(decode_payload(encode_request({{"C000", "M1"}, {"FLUSHALL"}})).has_value());
+  CHECK_FALSE(decode_header(raft::entry_data("SET k v")).has_value());
   CHECK_FALSE(decode_payload(raft::entry{{1}, {1}, raft::no_op{}}).has_value());
 }
 

@@ -15,8 +15,8 @@ namespace {
 cluster::pending_request request(std::uint64_t client, const command& cmd) {
   return {cluster::requesters::client{{client, 1}}, 0, cluster::run_command{cmd}};
 }
-std::uint64_t sequence_of(const client_request& write) {
-  return cluster::decode_header(write.command).value().id.sequence;
+std::uint64_t sequence_of(const raft::entry_data& write) {
+  return cluster::decode_header(write).value().id.sequence;
 }
 const command& command_of(const cluster::operation& op) { return std::get<cluster::run_command>(op).command; }
 
@@ -32,7 +32,7 @@ TEST_CASE("sessions: sequence numbers are assigned on forwarding, within the win
   REQUIRE(first.size() == 2);
   CHECK(sequence_of(first[0]) == 1);
   CHECK(sequence_of(first[1]) == 2);
-  CHECK(command_of(cluster::decode_payload(first[1].command).value().operation) == command{"SET", "a", "2"});
+  CHECK(command_of(cluster::decode_payload(first[1]).value().operation) == command{"SET", "a", "2"});
   CHECK(outbox.next_batch({2, 1'000}).empty());
   CHECK(outbox.pop_front().sequence == 1);
   CHECK(sequence_of(outbox.next_batch({2, 1'000}).at(0)) == 3);
@@ -62,8 +62,9 @@ TEST_CASE("sessions: a script is not sent to another leader after its client has
   outbox.next_batch(large_window);
   outbox.take_timed_out({2s});
   const auto is_replaced = [&](std::size_t position) {
-    const auto payload = cluster::decode_payload(outbox.in_flight().at(position).command).value();
+    const auto payload = cluster::decode_payload(outbox.in_flight().at(position)).value();
     CHECK(payload.id.sequence == position + 1);
+    CHECK(cluster::trace_id(payload.id) == request_id{"s/" + std::to_string(position + 1), "1"});
     return std::holds_alternative<cluster::script_effects>(payload.operation);
   };
   CHECK(outbox.on_leader_lost() == 1);

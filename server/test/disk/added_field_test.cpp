@@ -64,13 +64,12 @@ TEST_CASE("formats: both versions read each other's frames") {
 
 TEST_CASE("formats: a payload is unchanged until its added field is used, and is never half understood") {
   const cluster::log_payload today{{"s", 0}, 0, cluster::set_clock_offset{-2}};
-  const auto as_entry = [](const std::string& bytes) { return command{std::string("\xFF") + bytes}; };
   CHECK(encode(today).ends_with("\x16\xFE\xFF\xFF\xFF\xFF\xFF\xFF\xFF"));
   CHECK(decode_later<cluster::log_payload>(encode(today)).id.session == "s");
-  CHECK(as_entry(encode(later<cluster::log_payload>{today})) == cluster::encode_payload(today));
+  CHECK(raft::entry_data(encode(later<cluster::log_payload>{today})) == cluster::encode_payload(today));
   const auto bytes = encode(later<cluster::log_payload>{today, {7}});
   CHECK(decode_later<cluster::log_payload>(bytes).number.value == 7);
-  CHECK_FALSE(cluster::decode_payload(as_entry(bytes)).has_value());
+  CHECK_FALSE(cluster::decode_payload(raft::entry_data(bytes)).has_value());
 }
 
 TEST_CASE_FIXTURE(disk_fixture,

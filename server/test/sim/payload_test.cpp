@@ -12,12 +12,11 @@ namespace {
 
 std::string entry_json(const cluster::operation& op) {
   trace::packer packed(trace::pack_log_payload);
-  encoding::serializer<client_request>::write(packed,
-                                              {{"s/4", "7"}, cluster::encode_payload({{"s", 2}, 3, op})});
+  encoding::serializer<raft::entry_data>::write(packed, cluster::encode_payload({{"s", 2, 4, 7}, 3, op}));
   std::string text;
   trace::json_writer writer(text);
   trace::unpacker in(packed.bytes());
-  trace::printer<client_request>::print(in, writer);
+  trace::printer<raft::entry_data>::print(in, writer);
   CHECK(in.rest().empty());
   return text;
 }

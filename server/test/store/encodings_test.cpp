@@ -2,6 +2,7 @@
 
 #include "server/test/store/keyspace_fixture.hpp"
 #include "server/test/store/real_redis.hpp"
+#include "test/support/snapshot_chunks.hpp"
 
 #include <doctest/doctest.h>
 #include <fmt/format.h>
@@ -176,13 +177,13 @@ TEST_CASE("a snapshot is rejected if a member contradicts the encoding") {
   };
   for (const auto* const write : {"HSET k a v b v", "SADD k a b", "ZADD k 1 a 2 b"}) {
     CAPTURE(write);
-    CHECK(!rejects(write, "1 b\n", "1 c\n"));
-    CHECK(rejects(write, "1 b\n", "1 a\n"));
-    CHECK(rejects(write, "1 b\n", "65 " + std::string(65, 'b') + "\n"));
+    CHECK(!rejects(write, "\001b", "\001c"));
+    CHECK(rejects(write, "\001b", "\001a"));
+    CHECK(rejects(write, "\001b", test::snapshot_items(std::string(65, 'b'))));
     CHECK(rejects(write, "listpack", "zipmaps!"));
   }
-  CHECK(rejects("SADD k 5 7", "1 7\n", "1 x\n"));
-  CHECK(rejects("SADD k 5 7", "1 7\n", "1 3\n"));
+  CHECK(rejects("SADD k 5 7", "\0017", "\001x"));
+  CHECK(rejects("SADD k 5 7", "\0017", "\0013"));
 }
 
 TEST_CASE("scan cursors are below 2^53") {

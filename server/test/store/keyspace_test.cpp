@@ -212,7 +212,8 @@ TEST_CASE("a corrupt snapshot is rejected with the reason and byte offset") {
   keyspace_fixture fixture;
   fixture.check_transcript("SET k v -> OK\n SET l w PX 100 -> OK");
   const auto small = fixture.snapshot();
-  CHECK(*load_error(small + "x", 1000) == "byte 79 of the snapshot: trailing data");
+  CHECK(*load_error(small + "x", 1000) ==
+        fmt::format("byte {} of the snapshot: trailing data", small.size()));
   fixture.check_transcript(
       "RPUSH list a b -> 2\n HSET hash a b -> 1\n SADD set a b -> 2\n ZADD zset 1 a 1.5 b -> 2\n"
       "XADD stream 1-0 f v -> \"1-0\"\n XGROUP CREATE stream g 0 -> OK\n"
@@ -222,7 +223,7 @@ TEST_CASE("a corrupt snapshot is rejected with the reason and byte offset") {
   CHECK(load_error("", 3));
   for (std::size_t n = 0; n < text.size(); ++n) {
     CHECK(load_error(text.substr(0, n), 7));
-    for (const char other : {'0', '9', ' ', '\n', 'x'}) {
+    for (const char other : {'\0', '\1', 'x', '\x80', '\xFF'}) {
       auto corrupt = text;
       corrupt[n] = other;
       load_error(corrupt, 7); // may parse as a different state, but must not crash

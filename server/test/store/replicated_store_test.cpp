@@ -14,8 +14,8 @@ using namespace cluster;
 /// Applies each operation immediately, as the next log entry.
 class applied_log {
  public:
-  store::applied_entry apply(const command& bytes) {
-    const raft::entry entry{{1}, ++index_, client_request{{}, bytes}, now};
+  store::applied_entry apply(const raft::entry_data& bytes) {
+    const raft::entry entry{{1}, ++index_, bytes, now};
     return state.apply(entry, decode_payload(entry), {.notifications = store::all_event_classes});
   }
   /// Returns the reply, or `skipped`.
@@ -101,7 +101,7 @@ TEST_CASE("commands of a newer version are unknown until all members support it"
 }
 
 TEST_CASE("keys expire with skipped, invalid and administrative entries") {
-  for (const auto& bytes : {encode_payload({{"nobody", 1}, 0, incr}), command{"SET", "k", "v"},
+  for (const auto& bytes : {encode_payload({{"nobody", 1}, 0, incr}), raft::entry_data("SET k v"),
                             encode_payload({{}, 0, update_address{{1}, "host:1"}})}) {
     applied_log log;
     log.write({}, run_command{{"SET", "k", "v", "PX", "5"}});

@@ -73,9 +73,26 @@ TEST_CASE("an oversized string is rejected before its bytes arrive") {
   keyspace_fixture source;
   source.run("SET key value");
   const auto text = source.snapshot();
-  const auto start = text.substr(0, text.find("5 value")) + "99999999999 x";
+  const auto start = text.substr(0, text.find("\5value")) + snapshot_items(99'999'999'999) + 'x';
   for (const auto purpose : {mode::load, mode::verify})
     CHECK(store::snapshot_loader(purpose).read(start, false).value_or("").ends_with("string too long"));
+}
+
+TEST_CASE("scores survive a snapshot exactly, and one that no sorted set can hold is rejected") {
+  keyspace_fixture source;
+  source.run("ZADD z -inf a -0.1 b 0 c 5e-324 d 1 e 1.7976931348623157e308 f inf g");
+  keyspace_fixture target;
+  const auto reader = target.state.make_snapshot_reader();
+  REQUIRE(reader->read(source.snapshot(), true) == std::nullopt);
+  target.state.load_snapshot(*reader);
+  CHECK(target.run("ZCARD z") == "7");
+  CHECK(target.run("ZRANGE z 0 -1 WITHSCORES") == source.run("ZRANGE z 0 -1 WITHSCORES"));
+  const auto zero = snapshot_items(0, "c");
+  for (const int swapped_bits : {0xF87F, 0x80}) { // NaN and -0
+    auto text = source.snapshot();
+    text.replace(text.find(zero), zero.size(), snapshot_items(swapped_bits, "c"));
+    CHECK(parse_error(mode::load, text, 13).value_or("").ends_with("invalid score"));
+  }
 }
 
 TEST_CASE("the verifier keeps no keys") {
@@ -93,7 +110,8 @@ TEST_CASE("the verifier rejects exactly the snapshots that the loader rejects") 
   };
   for (std::size_t offset = 0; offset < text.size(); ++offset) {
     check_same_verdict(text.substr(0, offset));
-    for (const auto* replacement : {"", "0", "9", " ", "\n", "a"})
+    for (const std::string& replacement : {std::string(), std::string(1, '\0'), std::string("\1"),
+                                           std::string("a"), std::string("\x80"), std::string("\xFF")})
       check_same_verdict(std::string(text).replace(offset, 1, replacement));
   }
 }

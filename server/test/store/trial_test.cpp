@@ -143,9 +143,7 @@ TEST_CASE("a write whose reply would be too large has no effect") {
 TEST_CASE("a cheap write between two trials is metered too, and ends their batch instead of failing") {
   store::replicated_store leader({replica_id{0}});
   leader.set_gauges({store::counted_heap::bytes});
-  const auto request = [](cluster::operation op) {
-    return client_request{{}, cluster::encode_payload({{}, 0, std::move(op)})};
-  };
+  const auto request = [](cluster::operation op) { return cluster::encode_payload({{}, 0, std::move(op)}); };
   log_index index{0};
   arguments lines;
   const auto apply = [&](cluster::operation op) {

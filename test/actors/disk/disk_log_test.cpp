@@ -305,7 +305,7 @@ TEST_CASE("disk log: truncates a torn batch with a warning, but rejects earlier 
 TEST_CASE("disk log: distinguishes inserted bytes from a torn oversized batch") {
   const auto large = [](std::uint64_t index) {
     const client_request request{{"c", fmt::format("{}", index)}, {"SET", "k", std::string(400, 'v')}};
-    return make_entry(index, 1, request);
+    return make_entry(index, 1, encode_request(request));
   };
   disk_fixture env;
   std::size_t offset = 0;
@@ -337,7 +337,7 @@ TEST_CASE("disk log: distinguishes inserted bytes from a torn oversized batch") 
 
 TEST_CASE("disk log: recovers from a torn batch that ends at the segment boundary") {
   const auto entry_of = [](std::uint64_t index, std::size_t bytes) {
-    return make_entry(index, 1, client_request{{"c", "m"}, command{"SET", "k", std::string(bytes, 'v')}});
+    return make_entry(index, 1, encode_request({{"c", "m"}, command{"SET", "k", std::string(bytes, 'v')}}));
   };
   const auto name = disk::segment_name(1);
   for (std::size_t bytes = 20; bytes < 60; ++bytes) // varies the distance from the end of the segment

@@ -4,6 +4,7 @@
 #include "actors/disk/disk_log.hpp"
 #include "actors/disk/memory_storage.hpp"
 #include "protocol/random_source.hpp"
+#include "protocol/request_entry.hpp"
 #include "testkit/cluster/virtual_disk.hpp"
 
 #include <algorithm>
@@ -99,13 +100,13 @@ class write_generator {
     case 1:
       return raft::configuration{{{0}, {1}}, {{2}}};
     case 2:
-      return client_request{id, {"APPEND", "k", rng_.hex_string(3)}};
+      return encode_request({id, {"APPEND", "k", rng_.hex_string(3)}});
     case 3:
-      return client_request{id, {"SET", "k", rng_.hex_string(9), "IFEQ", "", "GET"}};
+      return encode_request({id, {"SET", "k", rng_.hex_string(9), "IFEQ", "", "GET"}});
     case 4:
-      return client_request{id, {"DEL", rng_.hex_string(2)}};
+      return encode_request({id, {"DEL", rng_.hex_string(2)}});
     default:
-      return client_request{id, {"SET", "k", rng_.hex_string(rng_.below(60))}};
+      return encode_request({id, {"SET", "k", rng_.hex_string(rng_.below(60))}});
     }
   }
 

@@ -150,7 +150,7 @@ TEST_CASE("evicted entries: one read returns a bounded part of a large segment")
   const auto source = log.take_recovered_state().source;
   for (std::uint64_t index = 1; index <= 50; ++index)
     log.apply(
-        {{}, nullptr, std::nullopt, {make_entry(index, 1, client_request{{}, {std::string(10'000, 'v')}})}});
+        {{}, nullptr, std::nullopt, {make_entry(index, 1, raft::entry_data(std::string(10'000, 'v')))}});
   log.write_batch(log.take_batch());
   for (std::uint64_t index = 1; index <= 50; ++index) {
     const auto entries = source->read_entries({index});

@@ -18,7 +18,7 @@ namespace {
 constexpr auto segment_bytes = small_segments.segment_bytes;
 
 raft::storage_write write_of(std::uint64_t index, std::string value = "v") {
-  const client_request request{{"c", "m"}, {"SET", "k", std::move(value)}};
+  const auto request = encode_request({{"c", "m"}, {"SET", "k", std::move(value)}});
   return {raft::hard_state{{1}, {0}}, nullptr, std::nullopt, {make_entry(index, 1, request)}};
 }
 

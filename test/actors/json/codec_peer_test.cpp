@@ -1,3 +1,4 @@
+#include "protocol/request_entry.hpp"
 #include "test/actors/json/codec_support.hpp"
 
 using namespace troupe;
@@ -21,7 +22,7 @@ TEST_CASE("entries are encoded as arrays without their index") {
   append_request message{{7}, {1}, {3}, {2}, {3}, {}};
   message.entries.push_back(std::make_shared<raft::entry>(raft::entry{{6}, {4}, raft::no_op{}}));
   message.entries.push_back(std::make_shared<raft::entry>(
-      raft::entry{{7}, {5}, client_request{{"00F1", "9"}, {"SET", "k", "\n"}}}));
+      raft::entry{{7}, {5}, encode_request({{"00F1", "9"}, {"SET", "k", "\n"}})}));
   message.entries.push_back(
       std::make_shared<raft::entry>(raft::entry{{7}, {6}, raft::configuration{{{0}, {0xA2}}, {}}}));
   CHECK(encoded(message, peer_id, replica_id{0}) ==
@@ -37,7 +38,38 @@ TEST_CASE("decoding restores the index and term of entries") {
   const auto& entries = std::get<append_request>(message.message).entries;
   REQUIRE(entries.size() == 2);
   CHECK(*entries[0] == raft::entry{{2}, {5}, raft::no_op{}});
-  CHECK(*entries[1] == raft::entry{{5}, {6}, client_request{{"00F1", "1"}, {"SET", "k", "v"}}});
+  CHECK(*entries[1] == raft::entry{{5}, {6}, encode_request({{"00F1", "1"}, {"SET", "k", "v"}})});
+}
+
+TEST_CASE("an entry that is not a request in UTF-8 is sent as base64") {
+  for (const auto& [data, text] : {std::pair{raft::entry_data("\xFF"), "/w=="},
+                                   {raft::entry_data(), ""},
+                                   {encode_request({{}, {"\xFF"}}), "AAAAAAAAAAABAAAAAQAAAP8="}}) {
+    append_request message{{7}, {1}, {3}, {2}, {3}, {}};
+    message.entries.push_back(std::make_shared<raft::entry>(raft::entry{{5}, {4}, data}));
+    const auto entries = fmt::format(R"([[5,"data","{}"]])", text);
+    CHECK(encoded(message, peer_id, no_replica).ends_with(entries + '}'));
+    const auto decoded = std::get<append_request>(decode_as<from_peer>(append_json(entries)).message);
+    CHECK(decoded.entries.at(0)->payload == raft::payload(data));
+  }
+  CHECK(error_kind_of(append_json(R"([[5,"data"]])")) == decode_error_kind::wrong_type);
+  CHECK(error_kind_of(append_json(R"([[5,"data","?"]])")) == decode_error_kind::out_of_range);
+}
+
+TEST_CASE("the largest snapshot chunk fits into a datagram") {
+  constexpr auto max = ~std::uint64_t{0};
+  for (const std::size_t limit : {16'384U, 65'507U}) {
+    const std::string data(fit_to_transport({}, {limit}).chunk_size_limit(), '\0');
+    const snapshot_chunk chunk{{max}, {max}, {max}, {max}, std::vector<replica_id>(9), {}, max, data, false};
+    CHECK(encoded(chunk, peer_id, no_replica).size() <= limit);
+    CHECK(data.size() > limit * 7 / 10);
+  }
+}
+
+TEST_CASE("a reply that is not UTF-8 is reported as lost") {
+  std::string out;
+  make_codec().encode(client_reply{client_ok{{"00F1", "1"}, "\xFF"}}, no_replica, out);
+  CHECK(out.ends_with(R"("MID":"1","reply_lost":true})"));
 }
 
 TEST_CASE("an FFFF or unknown leader hint decodes as no_replica") {
@@ -155,7 +187,7 @@ TEST_CASE("inconsistent snapshot chunks are rejected") {
   const auto chunk = [](int last_index, int last_term, std::string_view voters, std::string_view offset) {
     return from_peer_json("snapshot_chunk",
                           fmt::format(R"("term":5,"sequence":1,"last_index":{},"last_term":{},"voters":{},)"
-                                      R"("learners":[],"offset":{},"data":"é","done":true)",
+                                      R"("learners":[],"offset":{},"data":"AP8=","done":true)",
                                       last_index, last_term, voters, offset));
   };
   decode_as<from_peer>(chunk(1, 1, R"(["0001"])", "18446744073709551613"));

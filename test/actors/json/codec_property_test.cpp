@@ -1,3 +1,4 @@
+#include "protocol/base64.hpp"
 #include "protocol/utf8.hpp"
 #include "test/actors/json/codec_support.hpp"
 #include "test/support/generators.hpp"
@@ -166,7 +167,7 @@ TEST_CASE("a snapshot chunk never exceeds its documented size bound") {
   check_property("the bound holds", [] {
     const auto msg = std::get<snapshot_chunk>(*message(peer_message(snapshot_chunk{}).index()));
     RC_ASSERT(encode_from_peer(msg, replica_id{0}, peer_id).size() <=
-              snapshot_overhead_bytes + json_bytes(msg.data) +
+              snapshot_overhead_bytes + base64_size(msg.data.size()) +
                   voter_bytes * (msg.voters.size() + msg.learners.size()));
   });
 }

@@ -197,22 +197,21 @@ TEST_CASE("a snapshot loaded in chunks restores an equivalent state") {
 }
 
 TEST_CASE("a malformed snapshot is rejected with the byte offset") {
-  const auto snapshot_with = [](std::string_view clients) {
-    return fmt::format("troupe-requests 2\nclients {}state\n", clients) +
+  const auto snapshot_with = [](const auto&... clients) {
+    return "troupe-requests 2\nclients " + snapshot_items(clients...) + "state\n" +
            snapshot_data(empty_state().inner());
   };
-  CHECK(snapshot_error(snapshot_with("0\n")).empty());
+  CHECK(snapshot_error(snapshot_with(0)).empty());
   CHECK(snapshot_error("").starts_with("byte 0 of the snapshot: "));
   CHECK(snapshot_error("troupe-requests 9\n").starts_with("byte 0 of the snapshot: unexpected data"));
-  CHECK(snapshot_error(snapshot_with("0\n") + "x") != "");
-  CHECK(snapshot_error(snapshot_with("00\n")).ends_with("invalid number"));
-  CHECK(snapshot_error(snapshot_with("10001\n")).ends_with("too many clients"));
-  CHECK(snapshot_error(snapshot_with("1\n1 c\n0\n")).ends_with("client without requests"));
-  CHECK(snapshot_error(snapshot_with("1\n1 c\n1025\n")).ends_with("too many requests for one client"));
-  CHECK(snapshot_error(snapshot_with("1\n1 c\n2\n1 m\n0\n1 m\n0\n")).ends_with("duplicate request"));
-  CHECK(snapshot_error(snapshot_with("2\n1 c\n1\n1 m\n0\n1 c\n1\n1 m\n0\n")).ends_with("duplicate client"));
-  CHECK(snapshot_error(snapshot_with(fmt::format("1\n1 c\n1\n1 m\n1\n2000 {:02000}\n", 0)))
-            .ends_with("reply too long"));
+  CHECK(snapshot_error(snapshot_with(0) + "x") != "");
+  CHECK(snapshot_error(snapshot_with(10'001)).ends_with("too many clients"));
+  CHECK(snapshot_error(snapshot_with(1, "c", 0)).ends_with("client without requests"));
+  CHECK(snapshot_error(snapshot_with(1, "c", 1'025)).ends_with("too many requests for one client"));
+  CHECK(snapshot_error(snapshot_with(1, "c", 2, "m", 0, "m", 0)).ends_with("duplicate request"));
+  CHECK(snapshot_error(snapshot_with(2, "c", 1, "m", 0, "c", 1, "m", 0)).ends_with("duplicate client"));
+  CHECK(
+      snapshot_error(snapshot_with(1, "c", 1, "m", 1, std::string(2'000, 'r'))).ends_with("reply too long"));
   check_property("arbitrary bytes", [] { RC_ASSERT(!snapshot_error(*bytes()).empty()); });
 }
 

@@ -46,7 +46,10 @@ TEST_CASE_FIXTURE(store_fixture, "key-value store: a snapshot restores the state
   copy.load_snapshot(*reader);
   CHECK(value_of(copy, "b") == "two\nlines");
   CHECK(checksum(copy) == checksum(store));
-  CHECK(copy.make_snapshot_reader()->read("keys 2\n1 b\n0 \n1 a\n0 \n", true).has_value());
+  CHECK(copy.make_snapshot_reader()
+            ->read("keys " + snapshot_items(2, "b", "", "a", ""), true)
+            .value_or("")
+            .ends_with("keys out of order"));
 }
 
 } // namespace troupe::test::key_values

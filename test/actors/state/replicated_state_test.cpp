@@ -54,11 +54,11 @@ struct pacing_fixture {
   explicit pacing_fixture(bool needs_data = true) : progress(state, {1'000, 100, needs_data}) {}
 
   void apply() {
-    const auto padding = 100 - raft::encoded_bytes(client_request{{}, {""}});
+    const auto padding = 100 - raft::encoded_bytes(raft::entry_data());
     const auto index = progress.applied() + 1;
     progress.record_applied({{1},
                              index,
-                             client_request{{}, {std::string(padding, 'x')}},
+                             raft::entry_data(std::string(padding, 'x')),
                              wall_time{static_cast<std::int64_t>(index.value)}});
     progress.maybe_begin_snapshot();
   }

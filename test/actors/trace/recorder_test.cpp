@@ -3,6 +3,8 @@
 #include "actors/trace/context.hpp"
 #include "actors/trace/reader.hpp"
 #include "actors/trace/recorder.hpp"
+#include "actors/trace/traced_request.hpp"
+#include "protocol/request_entry.hpp"
 
 #include <chrono>
 #include <doctest/doctest.h>
@@ -58,6 +60,21 @@ TEST_CASE("trace: content follows the field list and omits absent fields") {
   CHECK(to_trace_json(raft::read_ready{5, never}) == R"({"id":5})");
   CHECK(to_trace_json(raft::soft_state{raft::role_kind::leader, {2}, {1}}) ==
         R"({"role":"leader","term":2,"leader":"0001"})");
+}
+
+TEST_CASE("trace: an entry shows a replica's request, and other data as bytes") {
+  const auto traced = [](const raft::payload& payload) {
+    trace::packer packed(trace::pack_request);
+    encoding::serializer<raft::payload>::write(packed, payload);
+    std::string text;
+    trace::json_writer writer(text);
+    trace::unpacker in(packed.bytes());
+    trace::printer<raft::payload>::print(in, writer);
+    return text;
+  };
+  CHECK(traced(encode_request({{"C001", "M1"}, {"SET", "k", "v"}})) ==
+        R"({"type":"data","id":{"client":"C001","MID":"M1"},"command":["SET","k","v"]})");
+  CHECK(traced(raft::entry_data("a\xFF")) == R"({"type":"data","bytes":"a?"})");
 }
 
 /// Increment `format_version` when any of these lines changes.

@@ -1,6 +1,7 @@
 #include "actors/trace/recorder.hpp"
 #include "app/web/report/pack.hpp"
 #include "app/web/report/page.hpp"
+#include "protocol/base64.hpp"
 
 #include <algorithm>
 #include <doctest/doctest.h>
@@ -15,25 +16,6 @@ using namespace troupe;
 namespace {
 
 using numbers = std::vector<std::int64_t>;
-
-std::string from_base64(std::string_view text) {
-  constexpr std::string_view digits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-  std::string bytes;
-  std::uint32_t bits = 0;
-  unsigned bit_count = 0;
-  for (const char ch : text) {
-    if (ch == '=')
-      break;
-    REQUIRE(digits.find(ch) != digits.npos);
-    bits = bits << 6U | static_cast<std::uint32_t>(digits.find(ch));
-    bit_count += 6;
-    if (bit_count < 8)
-      continue;
-    bit_count -= 8;
-    bytes.push_back(static_cast<char>(bits >> bit_count & 0xffU));
-  }
-  return bytes;
-}
 
 std::string zlib_decompress(std::string_view bytes) {
   std::string out(std::size_t{1} << 20U, '\0');
@@ -83,7 +65,8 @@ struct parsed_report {
     const auto mark = fmt::format("id=\"{}\">", id);
     const auto begin = page.find(mark) + mark.size();
     REQUIRE(begin >= mark.size());
-    return zlib_decompress(from_base64(std::string_view(page).substr(begin, page.find('<', begin) - begin)));
+    return zlib_decompress(
+        parse_base64(std::string_view(page).substr(begin, page.find('<', begin) - begin)).value());
   }
   std::string text(std::int64_t number) const {
     return header["strings"][static_cast<rapidjson::SizeType>(number)].GetString();
@@ -124,7 +107,7 @@ std::string reply_json(const std::string& mid, const std::string& type, const st
 std::string sample_trace(const std::string& read) {
   const std::string put = R"(["SET","k","v"])";
   const std::string entry =
-      R"({"term":2,"index":1,"payload":{"type":"client_request","id":{"client":"C000","MID":"A"},"command":["SET","k","v"]}})";
+      R"({"term":2,"index":1,"payload":{"type":"data","id":{"client":"C000","MID":"A"},"command":["SET","k","v"]}})";
   const std::string get = R"(["GET","k"])";
   return line(
              1, 0, "0001", "outside", "raft", "start", "{}",
@@ -167,15 +150,6 @@ TEST_CASE("report: columns round-trip extreme values and deltas") {
   std::string_view bytes(column.bytes());
   CHECK(decode_column(bytes, column.count()) == all);
   CHECK(bytes.empty());
-}
-
-TEST_CASE("report: base64 round-trips inputs of any length") {
-  std::string text;
-  for (char ch = 0; ch < 20; ++ch) {
-    CHECK(from_base64(web::base64(text)) == text);
-    CHECK(web::base64(text).size() % 4 == 0);
-    text.push_back(static_cast<char>(ch * 37));
-  }
 }
 
 TEST_CASE("report: has one row and one content line per record") {

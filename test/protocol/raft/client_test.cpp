@@ -2,6 +2,7 @@
 // machine, and is tested in test/actors/state/.
 
 #include "protocol/invariant.hpp"
+#include "protocol/request_entry.hpp"
 #include "test/support/core_fixture.hpp"
 
 using namespace troupe;
@@ -17,7 +18,7 @@ TEST_CASE("pitfall 22: a retried request is appended again with the same id, in 
   node.step(raft::propose{{make_put("1"), make_put("2"), make_put("1")}});
   std::vector<std::string> mids;
   for (const auto& entry : node.effects.committed)
-    mids.push_back(std::get<client_request>(entry->payload).id.mid);
+    mids.push_back(decode_request(*entry).value().id.mid);
   CHECK(mids == std::vector<std::string>{"1", "2", "1"});
 }
 
@@ -28,7 +29,7 @@ TEST_CASE("pitfall 23: every proposal gets an outcome, in order") {
   node.step(raft::propose{{make_put("a"), make_put("b")}});
   REQUIRE(node.effects.outcomes.size() == 2);
   CHECK(node.effects.outcomes[0].reason == reject_reason::not_leader);
-  CHECK(node.effects.outcomes[1].id.mid == "b");
+  CHECK(node.effects.outcomes[1].reason == reject_reason::not_leader);
   node.become_leader();
   node.step(raft::propose{{make_put("a"), make_put("b")}});
   REQUIRE(node.effects.outcomes.size() == 2);

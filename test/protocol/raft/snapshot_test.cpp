@@ -254,15 +254,12 @@ TEST_CASE("pitfall 18: new proposals do not cause a chunk to be resent") {
   }
 }
 
-TEST_CASE("the chunk size accounts for JSON escaping") {
-  for (const auto& [text, escaped] : {std::pair{"s", 1U}, {"\n", 2U}, {"\"", 2U}, {"\x01", 6U}}) {
-    const auto bytes = escaped;
-    CAPTURE(bytes);
-    std::string data;
-    for (int i = 0; i < 180'000; ++i)
-      data += text;
-    const auto node = leader_with_snapshot(data);
-    CHECK(node.only_sent<snapshot_chunk>(1).data.size() == raft::options().max_append_bytes / bytes);
+TEST_CASE("max_chunk_bytes limits the size of chunks, whatever they contain") {
+  raft::options opts;
+  opts.max_chunk_bytes = 1'000;
+  for (const char byte : {'s', '\0', '\x80'}) {
+    const auto node = leader_with_snapshot(std::string(5'000, byte), 3, opts);
+    CHECK(node.only_sent<snapshot_chunk>(1).data == std::string(1'000, byte));
   }
 }
 
@@ -300,16 +297,6 @@ TEST_CASE("snapshot_rate limits the size and rate of chunks") {
   CHECK(node.only_sent<snapshot_chunk>(1).offset == first.data.size());
   CHECK(node.now() >= sent_at + std::chrono::microseconds(3'900));
   CHECK(node.now() < sent_at + std::chrono::milliseconds(5));
-}
-
-TEST_CASE("a chunk never splits a UTF-8 character") {
-  std::string data;
-  while (data.size() < 180'000)
-    data += "€";
-  auto node = leader_with_snapshot(data);
-  const auto chunk = node.only_sent<snapshot_chunk>(1);
-  CHECK(chunk.data.size() % 3 == 0);
-  CHECK_FALSE(chunk.done);
 }
 
 TEST_CASE("a lost chunk is retransmitted with backoff") {

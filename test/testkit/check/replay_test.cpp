@@ -3,6 +3,7 @@
 #include "testkit/check/replay/replay.hpp"
 
 #include "actors/state/key_value_store.hpp"
+#include "protocol/request_entry.hpp"
 
 #include <doctest/doctest.h>
 
@@ -21,7 +22,7 @@ struct replay_fixture {
   }
   void commit(const std::string& mid, command cmd) {
     log.push_back(std::make_shared<raft::entry>(
-        raft::entry{{1}, {log.size() + 1}, client_request{{"C000", mid}, std::move(cmd)}}));
+        raft::entry{{1}, {log.size() + 1}, encode_request({{"C000", mid}, std::move(cmd)})}));
   }
   std::string first_violation() const {
     actors::key_value_store state;

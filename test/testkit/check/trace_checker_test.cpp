@@ -58,7 +58,7 @@ class trace_builder {
 
 std::string entry(int index, int term, const std::string& value) {
   return fmt::format(
-      R"({{"term":{},"index":{},"payload":{{"type":"client_request","id":{{"client":"C","MID":"{}"}},"command":["SET","k","{}"]}}}})",
+      R"({{"term":{},"index":{},"payload":{{"type":"data","id":{{"client":"C","MID":"{}"}},"command":["SET","k","{}"]}}}})",
       term, index, value, value);
 }
 std::string no_op(int index, int term) {
@@ -171,7 +171,7 @@ TEST_CASE("trace checker: extracts the client history") {
               R"({"id":{"client":"C","MID":"1"},"command":["SET","k","a"]})");
   builder.commit(
       "0",
-      R"({"term":1,"index":1,"payload":{"type":"client_request","id":{"client":"C","MID":"1"},"command":["SET","k","a"]}})");
+      R"({"term":1,"index":1,"payload":{"type":"data","id":{"client":"C","MID":"1"},"command":["SET","k","a"]}})");
   builder.add("0", "network", "send_reply",
               R"({"reply":{"type":"client_ok","id":{"client":"C","MID":"1"},"result":""}})");
   builder.add("0", "router", "client_request", R"({"id":{"client":"C","MID":"2"},"command":["GET","k"]})");

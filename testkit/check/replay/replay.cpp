@@ -1,6 +1,7 @@
 #include "testkit/check/replay/replay.hpp"
 
 #include "protocol/quote.hpp"
+#include "protocol/request_entry.hpp"
 
 #include <fmt/format.h>
 
@@ -23,8 +24,12 @@ struct replica_model final : model {
 
   bool is_read(const observation& op) const override { return state.is_read(op.command); }
   bool matches(const observation& op) override { return state.read(op.command, {}) == op.reply; }
+  std::optional<request_id> id_of(const raft::entry& entry) const override {
+    const auto request = decode_request(entry);
+    return request ? std::optional(request->id) : std::nullopt;
+  }
   std::optional<std::string> apply(const raft::entry& entry, bool is_retry) override {
-    const auto* const request = std::get_if<client_request>(&entry.payload);
+    const auto request = decode_request(entry);
     if (!request || is_retry)
       return std::nullopt;
     return state.apply(request->command, {entry.index, entry.term, entry.time, request->id});
@@ -67,8 +72,8 @@ class log_replayer {
 
  private:
   void apply(const raft::entry& entry) {
-    const auto* request = std::get_if<client_request>(&entry.payload);
-    const auto found = request ? index_by_id_.find(request->id) : index_by_id_.end();
+    const auto id = state_.id_of(entry);
+    const auto found = id ? index_by_id_.find(*id) : index_by_id_.end();
     const bool is_retry = found != index_by_id_.end() && linearized_[found->second];
     const auto reply = state_.apply(entry, is_retry);
     if (found == index_by_id_.end() || is_retry || !reply)

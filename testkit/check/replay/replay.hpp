@@ -31,7 +31,8 @@ struct observation {
 ///
 /// Every acknowledged write must be in the log and produce the same reply on replay. Every read must match
 /// the state at some log position. The resulting order must respect real time.
-/// @param log  starts at index 1; only the first entry of a retried request is applied
+/// @param log  starts at index 1, and holds the output of `encode_request`; only the first entry of a
+///             retried request is applied
 /// @param state  the state machine in its initial state; modified by the replay
 std::vector<std::string> check(const std::vector<observation>& observations,
                                std::span<const raft::entry_ptr> log, state_machine& state);
@@ -44,6 +45,8 @@ class model {
   virtual bool is_read(const observation& op) const = 0;
   /// Whether a read may have returned its reply in the current state.
   virtual bool matches(const observation& op) = 0;
+  /// The id of the request that an entry holds, if any.
+  virtual std::optional<request_id> id_of(const raft::entry& entry) const = 0;
   /// Called for every entry. Returns the reply, or nullopt if the entry has no effect.
   /// @param is_retry  the entry's request has already taken effect
   virtual std::optional<std::string> apply(const raft::entry& entry, bool is_retry) = 0;

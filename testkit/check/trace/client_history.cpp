@@ -1,6 +1,7 @@
 #include "testkit/check/trace/client_history.hpp"
 
 #include "actors/state/key_value_store.hpp"
+#include "protocol/request_entry.hpp"
 #include "testkit/check/history/from_command.hpp"
 
 #include <algorithm>
@@ -130,12 +131,12 @@ void history_collector::on_commit(const value& entries) {
     entry->time = {static_cast<std::int64_t>(item["time"].number())};
     log_.push_back(entry);
     const auto& request = item["payload"];
-    if (request["type"].text != client_request::type_name)
+    if (!request.has("command"))
       continue;
     const auto position = add_request(request, *start_time_);
     any_truncated_ =
         any_truncated_ || has_truncated_text(request); // a script's effects are not in its request
-    entry->payload = client_request{observations_[position].id, read_command(request["command"])};
+    entry->payload = encode_request({observations_[position].id, read_command(request["command"])});
     in_writes_.resize(observations_.size());
     if (!in_writes_[position])
       writes_.push_back(position);

@@ -1,6 +1,7 @@
 #include "testkit/cluster/checkers/request_checker.hpp"
 
 #include "actors/json/socket_reader.hpp"
+#include "protocol/request_entry.hpp"
 
 #include <fmt/format.h>
 
@@ -32,7 +33,7 @@ bool request_checker::may_still_commit(const replica_view& replica, const reques
   const auto& log = replica.core.log();
   for (auto i = replica.core.commit_index() + 1; i <= log.last_index(); ++i) {
     const auto& entry = *log.at(i);
-    const auto* request = std::get_if<client_request>(&entry.payload);
+    const auto request = decode_request(entry);
     const auto leader = raft_checker_.leaders().find(entry.term);
     if (request && request->id == write && entry.term > incarnations_[replica.id.value].first_term &&
         leader != raft_checker_.leaders().end() && leader->second == replica.id)

@@ -2,6 +2,7 @@
 
 #include "actors/json/codec.hpp"
 #include "actors/state/exactly_once.hpp"
+#include "protocol/request_entry.hpp"
 
 #include <algorithm>
 
@@ -50,14 +51,14 @@ class log_builder {
     const auto found = requests_.find({index, term});
     raft::payload payload = raft::no_op{};
     if (found != requests_.end())
-      payload = found->second;
+      payload = encode_request(found->second);
     return std::make_shared<raft::entry>(raft::entry{{term}, {index}, std::move(payload)});
   }
 
   raft::snapshot_ptr snapshot(const initial_log& log) const {
     actors::exactly_once machine(actors::make_key_value_store());
     for (const auto& entry : entries(log, 1, log.snapshot))
-      if (const auto* request = std::get_if<client_request>(&entry->payload))
+      if (const auto request = decode_request(*entry))
         machine.apply(request->command, {entry->index, entry->term, entry->time, request->id});
     return std::make_shared<raft::snapshot>(raft::snapshot{{log.snapshot},
                                                            {log.terms[log.snapshot - 1]},

@@ -1,0 +1,20 @@
+#pragma once
+// Decides which form an entry's data has in JSON. Private to actors/json.
+
+#include "protocol/request_entry.hpp"
+#include "protocol/utf8.hpp"
+
+#include <algorithm>
+
+namespace troupe::json {
+
+/// The request in `data`, if JSON strings can represent it. Every request of a JSON client qualifies.
+inline std::optional<client_request> as_text_request(const raft::entry_data& data) {
+  auto request = decode_request(data);
+  if (request && !(is_utf8(request->id.client) && is_utf8(request->id.mid) &&
+                   std::ranges::all_of(request->command.args(), is_utf8)))
+    request.reset();
+  return request;
+}
+
+} // namespace troupe::json
