@@ -98,6 +98,22 @@ TEST_CASE_FIXTURE(slow_scripts, "slow scripts: every node answers BUSY, and hear
     CHECK(call(id, "GET n") == "$1\r\n1\r\n");
 }
 
+TEST_CASE_FIXTURE(slow_scripts, "slow scripts: a revoked user cannot kill one through a node that lags") {
+  const auto lagging = follower();
+  REQUIRE(call(first_leader, "ACL SETUSER app on >secret +@all") == "+OK\r\n");
+  const auto killer = submit(lagging, "AUTH app secret");
+  REQUIRE(await_reply(killer) == "+OK\r\n");
+  network().cut_one_way(first_leader, lagging);
+  REQUIRE(call(first_leader, "ACL DELUSER app") == ":1\r\n");
+  const auto client = start_script(first_leader, two_second_increment);
+  REQUIRE(sockets().is_connected(killer));
+  send(killer, "SCRIPT KILL\r\n");
+  run_for(100ms);
+  heal();
+  CHECK(await_reply(killer).starts_with("-NOPERM"));
+  CHECK(await_reply(client) == ":7\r\n");
+}
+
 TEST_CASE_FIXTURE(slow_scripts, "slow scripts: SCRIPT KILL through any node reverts one script") {
   for (const auto id : ids()) {
     const auto client = start_script(follower(), endless_increment);
