@@ -44,7 +44,7 @@ void listener::accept_backlog() {
 }
 
 void listener::on_accepted(asio::ip::tcp::socket socket) {
-  paced_executor(acceptor_.get_executor()).execute([this, alive = std::weak_ptr(alive_)] {
+  paced_executor::on(acceptor_.get_executor()).execute([this, alive = std::weak_ptr(alive_)] {
     if (!alive.expired())
       accept_backlog();
   });

@@ -56,9 +56,10 @@ class paced_executor::queue : public asio::execution_context::service {
   clock::time_point waiting_since_;
 };
 
-paced_executor::paced_executor(const asio::any_io_executor& io)
-    : queue_(&asio::use_service<queue>(asio::query(io, asio::execution::context))) {
-  queue_->attach(io);
+paced_executor paced_executor::on(const asio::any_io_executor& io) {
+  auto& steps = asio::use_service<queue>(asio::query(io, asio::execution::context));
+  steps.attach(io);
+  return paced_executor(&steps);
 }
 
 void paced_executor::enqueue(std::unique_ptr<step> next) const { queue_->push(std::move(next)); }

@@ -16,7 +16,8 @@ namespace troupe::network {
 /// it from the thread of the io_context.
 class paced_executor {
  public:
-  explicit paced_executor(const asio::any_io_executor& io);
+  /// Not a constructor, with which Asio's check for an executor would depend on itself.
+  static paced_executor on(const asio::any_io_executor& io);
   bool operator==(const paced_executor&) const = default;
 
   /// Never runs the function before it returns.
@@ -40,6 +41,7 @@ class paced_executor {
     Function function;
   };
 
+  explicit paced_executor(queue* steps) : queue_(steps) {}
   void enqueue(std::unique_ptr<step> next) const;
 
   queue* queue_; ///< belongs to the io_context

@@ -145,7 +145,7 @@ void start_handshake(const std::shared_ptr<tls_stream>& socket, tls_stream::hand
   };
   // The intermediate steps, which do the expensive work, inherit the handler's executor.
   socket->async_handshake(
-      side, asio::bind_executor(paced_executor(socket->get_executor()), std::move(on_finished)));
+      side, asio::bind_executor(paced_executor::on(socket->get_executor()), std::move(on_finished)));
 }
 
 } // namespace
