@@ -195,8 +195,8 @@ void frontend::announce_primary() {
 }
 
 void frontend::on_response(const keyspace_activity& activity) {
-  if (auto* const origin = find(activity.key.client))
-    origin->connection.requests().on_activity(activity);
+  if (auto* const origin = activity.key ? find(activity.key->client) : nullptr)
+    origin->connection.requests().on_activity(activity.key->ticket, activity.events);
   else
     data_.tracking().on_activity(activity.events, nullptr, false);
 }

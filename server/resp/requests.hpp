@@ -243,7 +243,7 @@ struct events_skipped {
 struct keyspace_activity {
   static constexpr std::string_view type_name = "keyspace_activity";
   static constexpr std::uint8_t code = 20;
-  cluster::request_key key; ///< the client is 0 unless a `store_reply` follows
+  std::optional<cluster::request_key> key; ///< empty unless a `store_reply` follows
   /// `key_modified`, `all_keys_modified`, `command_executed` and `commands_omitted`, in order.
   std::vector<store::event> events;
   static constexpr auto fields() { return std::tuple{field{"key", &keyspace_activity::key}}; }

@@ -57,14 +57,14 @@ bool response_builder::admit_reply(std::uint64_t client, std::size_t bytes) {
   return true;
 }
 
-void response_builder::add_events(std::vector<store::event>& events, cluster::request_key key,
-                                  bool has_reply) {
+void response_builder::add_events(std::vector<store::event>& events,
+                                  const std::optional<cluster::request_key>& key, bool has_reply) {
   redis::keyspace_activity activity{key, {}};
   const auto is_publication = [](const auto& event) {
     return std::holds_alternative<store::publication>(event);
   };
   // An empty activity identifies the publisher, so that its reply can precede its own messages.
-  if (key.client != 0 && std::ranges::any_of(events, is_publication))
+  if (key && std::ranges::any_of(events, is_publication))
     add(activity, 0);
   for (auto& event : events) {
     if (auto* const published = std::get_if<store::publication>(&event)) {

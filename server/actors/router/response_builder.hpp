@@ -25,7 +25,7 @@ class response_builder {
   /// Adds the notifications and publications of `result`, and then its reply.
   void add_result(cluster::request_key key, store::result result, reply_kind kind = reply_kind::read);
   /// Adds the notifications and publications of an operation that gets no reply here.
-  void add_events(std::vector<store::event>& events) { add_events(events, {}, false); }
+  void add_events(std::vector<store::event>& events) { add_events(events, std::nullopt, false); }
   void add_events_skipped() { add(redis::events_skipped{}, 0); }
   void add_reply(cluster::request_key key, cluster::typed_reply reply) {
     add_result(key, store::result::of(std::move(reply)));
@@ -64,7 +64,8 @@ class response_builder {
 
  private:
   void add(redis::response response, std::size_t bytes);
-  void add_events(std::vector<store::event>& events, cluster::request_key key, bool has_reply);
+  void add_events(std::vector<store::event>& events, const std::optional<cluster::request_key>& key,
+                  bool has_reply);
   void add_settings(const store::settings_ptr& current);
   bool admit_reply(std::uint64_t client, std::size_t bytes);
 

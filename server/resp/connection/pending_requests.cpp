@@ -136,13 +136,13 @@ bool pending_requests::run_hook(pending_reply& pending, cluster::typed_reply& re
   return false;
 }
 
-void pending_requests::on_activity(const keyspace_activity& activity) {
-  output_.on_executed(activity.key.ticket);
-  const auto* const pending = output_.replies().find(activity.key.ticket);
-  server_.tracking().on_activity(activity.events, &client_, pending != nullptr && pending->tracks_reads);
+void pending_requests::on_activity(std::uint64_t ticket, const std::vector<store::event>& events) {
+  output_.on_executed(ticket);
+  const auto* const pending = output_.replies().find(ticket);
+  server_.tracking().on_activity(events, &client_, pending != nullptr && pending->tracks_reads);
   if (server_.monitors().is_empty())
     return;
-  for (const auto& event : activity.events)
+  for (const auto& event : events)
     if (const auto* const call = std::get_if<store::command_executed>(&event); call && call->is_from_script)
       script_calls_.push_back(*call);
 }

@@ -61,7 +61,8 @@ class pending_requests {
   // ---- events
 
   void on_reply(std::uint64_t ticket, cluster::typed_reply reply);
-  void on_activity(const keyspace_activity& activity);
+  /// See `keyspace_activity`.
+  void on_activity(std::uint64_t ticket, const std::vector<store::event>& events);
   /// See `request_blocked`.
   void on_blocked();
   void on_export_chunk(const export_chunk& chunk);
