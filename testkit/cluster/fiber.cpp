@@ -18,6 +18,13 @@ extern "C" {
 
 namespace troupe::testkit {
 
+struct call_stack {
+  ucontext_t registers{};
+  const void* bottom = nullptr;
+  std::size_t size = 0;
+  void* tsan_fiber = nullptr;
+};
+
 namespace {
 
 /// That of a main thread. Only the pages in use take memory.
@@ -25,13 +32,6 @@ constexpr std::size_t fiber_stack_bytes = 8 << 20;
 
 /// `makecontext` cannot pass a pointer.
 thread_local fiber* entered_fiber = nullptr;
-
-struct call_stack {
-  ucontext_t registers{};
-  const void* bottom = nullptr;
-  std::size_t size = 0;
-  void* tsan_fiber = nullptr;
-};
 
 void finish_switch(void* fake_stack, call_stack& from) {
   if (__sanitizer_finish_switch_fiber)
