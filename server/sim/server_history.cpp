@@ -57,7 +57,7 @@ bool is_repeatable(const cluster::operation& op) {
 /// A replay cannot know when a script was killed. It may be one of several in a transaction.
 bool was_killed(const cluster::operation& op) {
   const auto bytes = cluster::encode_payload({{}, 0, op});
-  return bytes[0].find("ERR Script killed by user") != std::string_view::npos;
+  return bytes.view().find("ERR Script killed by user") != std::string_view::npos;
 }
 
 /// Whether a node has replaced the write with an error, for a reason that a replay does not have.
