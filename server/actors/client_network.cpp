@@ -105,6 +105,9 @@ void client_network::end_event() {
   }
   frontend_.flush();
   send_to_peers();
+  for (const auto& [limit, text] :
+       frontend_.server().node().disconnections().take_lines(frontend_.server().now()))
+    host_.log(limit == redis::client_limit::idle_time ? log_level::info : log_level::warning, text);
   if (drain_deadline_ && (frontend_.is_idle() || now() >= *drain_deadline_)) {
     drain_deadline_.reset();
     if (hooks_.on_drained)

@@ -39,6 +39,7 @@ parameter_options::parameter_options(CLI::App& app) {
                            ->type_name("VALUE")
                            ->default_str(parameter.initial.value)
                            ->group(help_group(parameter))
+                           ->allow_extra_args(parameter.initial.value.find(' ') != std::string::npos)
                            ->join(' ') // the configuration file splits a value at spaces
                            ->transform([](const std::string& value) {
                              return value.empty() ? std::string(empty_value) : value;

@@ -15,7 +15,10 @@ namespace troupe::app {
 
 namespace {
 
-/// The lines of the form `name value`. As in Redis, the last one of a name counts.
+/// This parameter can have a line for each class of clients.
+constexpr std::string_view repeatable_name = "client-output-buffer-limit";
+
+/// The lines of the form `name value`. As in Redis, the last one of any other name counts.
 using directive_map = std::map<std::string, std::string>;
 
 directive_map parse_directives(const std::string& text) {
@@ -36,7 +39,10 @@ directive_map parse_directives(const std::string& text) {
       value = value.substr(1, value.size() - 2);
     std::ranges::transform(name, name.begin(),
                            [](unsigned char letter) { return static_cast<char>(std::tolower(letter)); });
-    directives[name] = value;
+    if (auto& known = directives[name]; name == repeatable_name && !known.empty())
+      known += ' ' + value;
+    else
+      known = value;
   }
   return directives;
 }
@@ -115,7 +121,15 @@ class checked_config : public CLI::ConfigTOML {
     text << input.rdbuf();
     reject_directives(app_, app_.get_config_ptr()->as<std::string>(), text.str());
     std::istringstream copy(text.str());
-    return CLI::ConfigTOML::from_config(copy);
+    auto items = CLI::ConfigTOML::from_config(copy);
+    // CLI11 joins only adjacent lines of one name, and would ignore the others.
+    std::vector<std::string>* first = nullptr;
+    for (auto& item : items)
+      if (item.name == repeatable_name && first != nullptr)
+        first->insert(first->end(), item.inputs.begin(), item.inputs.end());
+      else if (item.name == repeatable_name)
+        first = &item.inputs;
+    return items;
   }
 
  private:

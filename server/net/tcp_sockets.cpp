@@ -31,7 +31,7 @@ struct tcp_sockets::open_socket {
   std::unique_ptr<network::stream> stream;
   redis::service service;
   std::string input = std::string(small_buffer_bytes, '\0');
-  std::string output{}; ///< the buffer being written
+  redis::output_chunk output{}; ///< being written
 };
 
 tcp_sockets::~tcp_sockets() {
@@ -101,18 +101,24 @@ void tcp_sockets::start_read(redis::client_id client) {
       });
 }
 
-bool tcp_sockets::write(redis::client_id client, std::string& bytes) {
+bool tcp_sockets::write(redis::client_id client, redis::output_chunk& chunk) {
   const auto& socket = sockets_.at(client);
-  const auto written = socket->stream->try_write(asio::buffer(bytes));
-  if (written == bytes.size())
+  const auto written = socket->stream->try_write(asio::buffer(chunk.bytes()));
+  if (written == chunk.bytes().size())
     return true;
-  socket->output = std::move(bytes);
-  socket->stream->write_all(asio::buffer(socket->output) + written,
+  socket->output = std::move(chunk);
+  socket->stream->write_all(asio::buffer(socket->output.bytes()) + written,
                             [this, client, socket](boost::system::error_code error, std::size_t) {
-                              std::string().swap(socket->output);
+                              std::string().swap(socket->output.owned);
+                              socket->output.shared.reset();
                               events_.emplace_back(redis::socket_written{client, error.failed()});
                             });
   return false;
+}
+
+void tcp_sockets::half_close(redis::client_id client) {
+  boost::system::error_code ignored; // the next read reports it
+  sockets_.at(client)->stream->socket().shutdown(asio::ip::tcp::socket::shutdown_send, ignored);
 }
 
 void tcp_sockets::close(redis::client_id client) {

@@ -33,7 +33,8 @@ class tcp_sockets : public redis::client_sockets {
   std::vector<redis::socket_event> poll();
 
   void read(redis::client_id client) override { requested_reads_.push_back(client); }
-  bool write(redis::client_id client, std::string& bytes) override;
+  bool write(redis::client_id client, redis::output_chunk& chunk) override;
+  void half_close(redis::client_id client) override;
   void close(redis::client_id client) override;
   void set_max_clients(std::size_t count) override { max_clients_ = count; }
 

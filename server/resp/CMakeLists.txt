@@ -16,6 +16,7 @@ troupe_library(troupe_redis INSTALL
     clients/client_commands.cpp
     clients/client_limits.cpp
     clients/client_operations.cpp
+    clients/disconnections.cpp
     clients/peer_clients.cpp
     commands/admin_commands.cpp
     commands/command_commands.cpp
@@ -32,6 +33,7 @@ troupe_library(troupe_redis INSTALL
     connection/dispatch_table.cpp
     connection/dispatcher.cpp
     connection/gates.cpp
+    connection/output_buffer.cpp
     connection/partial_reply.cpp
     connection/pending_requests.cpp
     connection/reply_queue.cpp
@@ -44,11 +46,14 @@ troupe_library(troupe_redis INSTALL
     monitoring/statistics.cpp
     pubsub/pubsub.cpp
     pubsub/pubsub_commands.cpp
+    pubsub/receiver_counts.cpp
     pubsub/subscriber_feed.cpp
     topology/redirect_queue.cpp
     topology/redis_cluster_commands.cpp
+    topology/role_change_closer.cpp
     topology/sentinel_commands.cpp
     topology/topology.cpp
+    tracking/invalidation_sender.cpp
     tracking/tracking.cpp
     tracking/tracking_commands.cpp
     tracking/tracking_table.cpp

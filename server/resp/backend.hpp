@@ -4,6 +4,7 @@
 #include "server/cluster/client_messages.hpp"
 #include "server/resp/access/user_directory.hpp"
 #include "server/resp/client_sockets.hpp"
+#include "server/resp/clients/disconnections.hpp"
 #include "server/resp/read_barriers.hpp"
 #include "server/resp/requests.hpp"
 #include "server/resp/running_script.hpp"
@@ -50,6 +51,7 @@ class backend {
   read_barriers& barriers() { return barriers_; }
   /// Whether the node has restarted, and has not found out yet whether it can reach a quorum.
   bool is_starting() const { return users_.is_restored() && !barriers_.has_outcome(); }
+  disconnection_log& disconnections() { return disconnections_; }
   /// Whether the data exceeded `maxmemory` when the router last sent a batch.
   bool is_out_of_memory() const { return is_out_of_memory_; }
 
@@ -78,6 +80,7 @@ class backend {
   std::chrono::microseconds unix_origin_;
   std::shared_ptr<actors::running_script> script_;
   user_directory users_;
+  disconnection_log disconnections_;
   read_barriers barriers_;
   bool is_out_of_memory_ = false;
 };

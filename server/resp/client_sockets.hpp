@@ -6,6 +6,7 @@
 #include "server/resp/settings.hpp"
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <variant>
 
@@ -51,6 +52,13 @@ struct socket_written {
 
 using socket_event = std::variant<socket_opened, socket_read, socket_written>;
 
+/// The bytes of one write.
+struct output_chunk {
+  std::string owned;
+  std::shared_ptr<const std::string> shared; ///< if set, it replaces `owned`; other sockets write it too
+  std::string_view bytes() const { return shared ? *shared : owned; }
+};
+
 /// Each socket has at most one read and one write in progress, which bounds the events in the actor's
 /// mailbox. No function blocks or calls back. Events for a closed socket are ignored.
 class client_sockets {
@@ -59,8 +67,10 @@ class client_sockets {
   /// Requests one `socket_read`.
   virtual void read(client_id client) = 0;
   /// Returns true if all bytes were written at once. Otherwise a `socket_written` follows.
-  /// @param bytes  may be moved from
-  virtual bool write(client_id client, std::string& bytes) = 0;
+  /// @param chunk  may be moved from
+  virtual bool write(client_id client, output_chunk& chunk) = 0;
+  /// Ends the output, and leaves the input open. Precondition: no write is in progress.
+  virtual void half_close(client_id client) = 0;
   /// Must be called once for every opened socket. Discards a write in progress.
   virtual void close(client_id client) = 0;
   /// The current `maxclients`. The sockets may accept a few more connections, so that these get an error.

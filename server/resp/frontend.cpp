@@ -57,7 +57,7 @@ void frontend::on_event(const socket_opened& socket) {
 void frontend::on_event(const socket_read& input) {
   auto* const reader = find(input.client);
   if (reader == nullptr)
-    return;
+    return closer_.on_late_input(input);
   reader->is_reading = false;
   if (!input.bytes.empty())
     reader->connection.receive(input.bytes);
@@ -83,23 +83,15 @@ void frontend::on_responses(response_batch& batch) {
   if (batch.status) {
     data_.peers().update_members();
     announce_primary();
+    closer_.on_status();
   }
   for (auto& next : batch.responses)
     std::visit([this](auto& alternative) { on_response(alternative); }, next);
 }
 
 void frontend::on_response(store_reply& reply) {
-  if (!receiver_counts_.empty()) {
-    constexpr std::string_view placeholder = ":0\r\n";
-    std::string patched;
-    std::size_t copied = 0;
-    for (const auto& [offset, count] : std::exchange(receiver_counts_, {})) {
-      fmt::format_to(std::back_inserter(patched.append(reply.bytes, copied, offset - copied)), ":{}\r\n",
-                     count);
-      copied = offset + placeholder.size();
-    }
-    reply.bytes = std::move(patched.append(reply.bytes, copied));
-  }
+  if (!receiver_counts_.empty())
+    reply.bytes = reply_with_counts(reply.bytes, std::exchange(receiver_counts_, {}));
   if (auto* const receiver = find(reply.key.client)) {
     receiver->connection.requests().on_reply(reply.key.ticket,
                                              {std::move(reply.bytes), std::move(reply.outcome)});
@@ -146,7 +138,7 @@ void frontend::on_response(const export_chunk& chunk) {
 
 void frontend::on_response(const export_aborted& failure) {
   if (auto* const receiver = find(failure.key.client))
-    receiver->connection.close();
+    disconnect(data_, receiver->connection, client_limit::export_aborted);
 }
 
 void frontend::on_response(const status_ready& ready) {
@@ -161,8 +153,8 @@ void frontend::on_response(const store::notification& event) { data_.notify(even
 void frontend::on_response(const store::publication& event) {
   const auto kind = event.is_sharded ? subscription_kind::shard_channel : subscription_kind::channel;
   const auto count = data_.channels().publish(kind, event.channel, event.message);
-  if (event.count_offset && count > 0)
-    receiver_counts_.push_back({*event.count_offset, count});
+  if (event.command)
+    receiver_counts_.push_back({*event.command, count});
 }
 
 /// A subscriber must not miss messages unknowingly.
@@ -171,7 +163,7 @@ void frontend::on_response(const store::messages_dropped& dropped) {
   for (const auto& [id, subscriber] : data_.connections())
     if (dropped.channel ? subscriber->subscriptions().receives(kind, *dropped.channel)
                         : !subscriber->subscriptions().is_empty())
-      subscriber->close();
+      disconnect(data_, *subscriber, client_limit::missed_messages);
 }
 
 /// Closing is the only way to tell a subscriber or a MONITOR client of a gap.
@@ -179,7 +171,7 @@ void frontend::on_response(events_skipped) {
   data_.tracking().invalidate_everything();
   for (const auto& [id, listener] : data_.connections())
     if (!listener->subscriptions().is_empty() || data_.monitors().contains(*listener))
-      listener->close();
+      disconnect(data_, *listener, client_limit::missed_messages);
 }
 
 /// Tells the subscribers on the Sentinel port when another node has become the primary.
@@ -210,6 +202,7 @@ void frontend::send_requests() {
 // ---- output
 
 void frontend::flush() {
+  closer_.advance();
   for (bool is_done = false; !is_done;) {
     data_.run_deferred();
     sentinel_.run_deferred();
@@ -236,8 +229,9 @@ void frontend::flush(client_id id) {
     if (!woken->is_writing && !connection.output().has_output())
       connection.next_output(woken->chunk); // releases the chunk
   }
+  closer_.check(connection, woken->is_reading);
   if (connection.is_closed() || (!woken->is_writing && connection.is_finished())) {
-    sockets_.close(id);
+    closer_.close_socket(connection, woken->is_reading);
     clients_.erase(id);
   } else if (!woken->is_reading && connection.wants_input()) {
     woken->is_reading = true;

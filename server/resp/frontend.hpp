@@ -2,6 +2,8 @@
 // All client connections of a node: the state of the client network actor, without CAF.
 
 #include "server/resp/connection/connection.hpp"
+#include "server/resp/pubsub/receiver_counts.hpp"
+#include "server/resp/topology/role_change_closer.hpp"
 
 #include <functional>
 #include <memory>
@@ -25,7 +27,7 @@ class frontend {
   void update_time(monotonic_micros now);
   monotonic_micros next_deadline() const {
     return std::min({data_.next_deadline(), sentinel_.next_deadline(), backend_.next_deadline(),
-                     data_.tracking().next_deadline()});
+                     data_.tracking().next_deadline(), closer_.next_deadline()});
   }
 
   void on_socket_event(socket_event& event);
@@ -47,14 +49,9 @@ class frontend {
   struct client {
     client(server_state& server, const socket_opened& socket) : connection(server, socket) {}
     redis::connection connection;
-    std::string chunk; ///< reused for each write
+    output_chunk chunk; ///< reused for each write
     bool is_reading = false;
     bool is_writing = false;
-  };
-  /// The number of receivers of a PUBLISH, and where it belongs in the next reply.
-  struct receiver_count {
-    std::size_t offset;
-    std::size_t count;
   };
 
   client* find(client_id id);
@@ -85,8 +82,9 @@ class frontend {
   backend backend_;
   server_state data_;
   server_state sentinel_;
+  role_change_closer closer_{data_, sockets_};
   std::unordered_map<client_id, std::unique_ptr<client>> clients_;
-  std::vector<receiver_count> receiver_counts_;
+  std::vector<receiver_count> receiver_counts_; ///< for the next reply
   router_settings sent_settings_;
   std::optional<node_endpoint> announced_primary_;
   bool is_draining_ = false;

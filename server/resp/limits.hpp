@@ -37,10 +37,8 @@ inline constexpr std::size_t output_soft_limit = mebibyte;
 inline constexpr std::size_t max_estimated_reply_bytes = 4 * mebibyte;
 /// The estimate before the first reply.
 inline constexpr std::size_t initial_reply_estimate = max_estimated_reply_bytes / 16;
-/// A client is disconnected when its unsent output exceeds this size.
+/// The default hard limits of `client-output-buffer-limit`.
 inline constexpr std::size_t output_hard_limit = 256 * mebibyte;
-
-/// The lower hard limit for Pub/Sub and MONITOR clients.
 inline constexpr std::size_t pubsub_output_limit = 32 * mebibyte;
 
 /// The keys that CLIENT TRACKING remembers for all clients. Above it, keys are invalidated early.

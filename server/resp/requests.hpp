@@ -249,7 +249,7 @@ struct keyspace_activity {
   static constexpr auto fields() { return std::tuple{field{"key", &keyspace_activity::key}}; }
 };
 
-/// The `count_offset` of a publication refers to the next `store_reply` of the batch.
+/// The `command` of a publication refers to the next `store_reply` of the batch.
 using response = std::variant<store_reply, read_barrier_ended, request_blocked, status_ready, remote_script,
                               settings_changed, store::notification, store::publication,
                               store::messages_dropped, export_chunk, export_aborted, users_changed,

@@ -29,6 +29,7 @@ void server_state::update_time(monotonic_micros now) {
   if (now_ - sampled_at_ >= std::chrono::seconds(1)) {
     recorder_.update_rates(now_ - std::exchange(sampled_at_, now_));
     limits_.close_idle();
+    limits_.close_slow_readers();
     confirm_logins();
   }
 }

@@ -6,6 +6,7 @@
 #include "server/resp/clients/client_limits.hpp"
 #include "server/resp/clients/peer_clients.hpp"
 #include "server/resp/connection/dispatch_table.hpp"
+#include "server/resp/connection/shared_message.hpp"
 #include "server/resp/monitoring/monitor_feed.hpp"
 #include "server/resp/monitoring/statistics.hpp"
 #include "server/resp/pubsub/pubsub.hpp"
@@ -76,6 +77,7 @@ class server_state {
   void add(connection& client);
   void remove(connection& client);
   client_limits& limits() { return limits_; }
+  message_pool& messages() { return messages_; }
 
   peer_clients& peers() { return peers_; }
   redis::pubsub& channels() { return channels_; }
@@ -109,12 +111,13 @@ class server_state {
   std::map<std::uint64_t, connection*> connections_;
   std::vector<client_id> resumable_;
 
+  message_pool messages_;
   client_limits limits_{*this};
   statistics_recorder recorder_{*this};
   monitor_feed monitors_{*this};
   redis::barrier_waiters barrier_waiters_{*this};
   peer_clients peers_{*this};
-  redis::pubsub channels_{peers_};
+  redis::pubsub channels_{*this};
   client_tracking tracking_{*this};
 
   remote_script remote_script_;

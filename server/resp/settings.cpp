@@ -85,6 +85,96 @@ std::string set_memory(settings& config, std::string_view value) {
   return {};
 }
 
+std::string get_client_memory(const settings& config) {
+  return config.max_client_memory_percent > 0 ? fmt::format("{}%", config.max_client_memory_percent)
+                                              : std::to_string(config.max_client_memory);
+}
+
+std::string set_client_memory(settings& config, std::string_view value) {
+  const bool is_percentage = value.ends_with('%');
+  const auto percent = is_percentage ? store::parse_integer(value.substr(0, value.size() - 1)) : 0;
+  const auto bytes = is_percentage ? 0 : parse_memory(value);
+  if (!percent || *percent < 0 || !bytes)
+    return "argument must be a memory or percent value";
+  if (*percent > 100)
+    return "percentage argument must be less or equal to 100";
+  config.max_client_memory_percent = static_cast<std::uint64_t>(*percent);
+  config.max_client_memory = *bytes;
+  return {};
+}
+
+std::string set_max_bulk_bytes(settings& config, std::string_view value) {
+  if (parse_memory(value).value_or(0) > max_command_bytes)
+    return fmt::format("argument must be at most {}, because a command must fit into one log entry",
+                       max_command_bytes);
+  return set_memory<&settings::max_bulk_bytes, mebibyte>(config, value);
+}
+
+constexpr std::string_view output_limit_name = "client-output-buffer-limit";
+
+struct output_class {
+  std::string_view name;
+  output_limit settings::*limit;
+};
+constexpr output_class output_classes[] = {{"normal", &settings::normal_output},
+                                           {"slave", &settings::replica_output},
+                                           {"pubsub", &settings::pubsub_output}};
+
+std::string format_output_limit(const output_limit& limit) {
+  return fmt::format("{} {} {}", limit.hard_bytes, limit.soft_bytes, limit.soft_seconds);
+}
+
+std::string get_output_limits(const settings& config) {
+  std::string text;
+  for (const auto& [name, limit] : output_classes)
+    text += fmt::format("{}{} {}", text.empty() ? "" : " ", name, format_output_limit(config.*limit));
+  return text;
+}
+
+/// Parses any number of `class hard soft seconds` into `parsed`. Returns an error, or an empty string.
+std::string parse_output_limits(std::string_view value, std::map<const output_class*, output_limit>& parsed) {
+  if (!value.empty() && std::ranges::count(value, ' ') % 4 != 3)
+    return "Wrong number of arguments in buffer limit configuration.";
+  while (!value.empty()) {
+    const auto name = store::take_until(value, ' ');
+    const auto* const found = std::ranges::find_if(output_classes, [name](const output_class& known) {
+      return equals_ignore_case(known.name, equals_ignore_case(name, "replica") ? "slave" : name);
+    });
+    if (found == std::end(output_classes))
+      return "Invalid client class specified in buffer limit configuration.";
+    const auto hard = parse_memory(store::take_until(value, ' '));
+    const auto soft = parse_memory(store::take_until(value, ' '));
+    const auto seconds = store::parse_integer(store::take_until(value, ' '));
+    if (!hard || !soft || !seconds || *seconds < 0)
+      return "Error in hard, soft or soft_seconds setting in buffer limit configuration.";
+    parsed[found] = {*hard, *soft, static_cast<std::uint64_t>(*seconds)};
+  }
+  return {};
+}
+
+std::string set_output_limits(settings& config, std::string_view value) {
+  std::map<const output_class*, output_limit> parsed;
+  if (auto error = parse_output_limits(value, parsed); !error.empty())
+    return error;
+  for (const auto& [kind, limit] : parsed)
+    config.*kind->limit = limit;
+  return {};
+}
+
+/// Each class is replicated as a setting of its own, such as `client-output-buffer-limit pubsub`, so that a
+/// change of one cannot undo a concurrent change of another.
+std::string replicated_name(const output_class& kind) {
+  return fmt::format("{} {}", output_limit_name, kind.name);
+}
+
+/// Precondition: `value` is valid.
+void add_output_limits(std::string_view value, std::vector<cluster::setting>& changes) {
+  std::map<const output_class*, output_limit> parsed;
+  parse_output_limits(value, parsed);
+  for (const auto& [kind, limit] : parsed)
+    changes.push_back({replicated_name(*kind), format_output_limit(limit)});
+}
+
 template <auto member>
 std::string get_flag(const settings& config) {
   return config.*member ? "yes" : "no";
@@ -140,7 +230,7 @@ constexpr parameter fixed_parameter(std::string_view name) {
 std::string get_default_channels(const settings&) { return "resetchannels"; }
 std::string get_fsync_policy(const settings&) { return "always"; }
 std::string get_eviction_policy(const settings&) { return "noeviction"; }
-std::string get_max_command_bytes(const settings&) { return std::to_string(max_command_bytes); }
+std::string get_keepalive_seconds(const settings&) { return "300"; }
 
 std::string get_events(const settings& config) {
   if (!config.keyspace_events.starts_with(store::all_event_letters))
@@ -186,6 +276,9 @@ constexpr parameter parameters[] = {
     fixed_parameter<get_flag<&settings::is_durable>>("appendonly"),
     {"busy-reply-threshold", get_number<&settings::busy_threshold_ms>,
      set_number<&settings::busy_threshold_ms, 0, max_int64>, scope::cluster},
+    {output_limit_name, get_output_limits, set_output_limits, scope::cluster},
+    {"client-query-buffer-limit", get_number<&settings::max_query_buffer_bytes>,
+     set_memory<&settings::max_query_buffer_bytes, mebibyte>, scope::cluster},
     {"cluster-enabled",
      [](const settings& config) -> std::string {
        return config.topology == topology::cluster ? "yes" : "no";
@@ -203,17 +296,18 @@ constexpr parameter parameters[] = {
     limit_parameter<store::script_time_limit>(),
     {"maxclients", get_number<&settings::max_clients>, set_max_clients},
     limit_parameter<store::maxmemory_limit>(),
-    {"maxmemory-clients", get_number<&settings::max_client_memory>, set_memory<&settings::max_client_memory>},
+    {"maxmemory-clients", get_client_memory, set_client_memory},
     fixed_parameter<get_eviction_policy>("maxmemory-policy"),
     {store::keyspace_events_setting, get_events, set_events, scope::cluster},
     fixed_parameter<get_number<&settings::port>>("port"),
-    fixed_parameter<get_max_command_bytes>("proto-max-bulk-len"),
+    {"proto-max-bulk-len", get_number<&settings::max_bulk_bytes>, set_max_bulk_bytes, scope::cluster},
     {store::rdb::dialect_setting, get_rdb_dialect, set_rdb_dialect, scope::cluster},
     {store::default_password_setting, [](const settings&) { return std::string(); }}, // only a hash is kept
     {"slowlog-log-slower-than", get_number<&settings::slow_command_us>,
      set_number<&settings::slow_command_us, -1, max_int64>, scope::cluster},
     {"slowlog-max-len", get_number<&settings::slow_log_length>,
      set_number<&settings::slow_log_length, 0, max_int64>, scope::cluster},
+    fixed_parameter<get_keepalive_seconds>("tcp-keepalive"),
     {"timeout", get_number<&settings::idle_timeout_s>, set_number<&settings::idle_timeout_s, 0, max_int32>,
      scope::cluster},
     {"tracking-table-max-keys", get_number<&settings::max_tracked_keys>,
@@ -233,6 +327,7 @@ struct ignored_parameter {
 };
 
 constexpr ignored_parameter ignored_parameters[] = {
+    {"active-expire-effort", "1"},
     {"activedefrag", "no", value_type::yes_no},
     {"activerehashing", "yes", value_type::yes_no},
     {"aof-use-rdb-preamble", "yes", value_type::yes_no},
@@ -255,6 +350,7 @@ constexpr ignored_parameter ignored_parameters[] = {
     {"maxmemory-samples", "5"},
     {"rdbcompression", "yes", value_type::yes_no},
     {"repl-backlog-size", "10485760", value_type::memory},
+    {"repl-timeout", "60"},
     {"sanitize-dump-payload", "yes", value_type::text},
     {"save", "", value_type::text},
     {"set-max-intset-entries", "512"},
@@ -410,6 +506,10 @@ config_changes parse_changes(const settings& config, arg_span args) {
     }
     if (const auto problem = set_parameter(trial, param->name, args[n + 1]); !problem.empty())
       return {config_set_error(args[n], problem)};
+    if (param->name == output_limit_name) {
+      add_output_limits(args[n + 1], changes.replicated);
+      continue;
+    }
     const auto* const limit = store::find_limit(param->name); // the store does not parse units
     (param->scope == scope::cluster ? changes.replicated : changes.local)
         .push_back({std::string(param->name),
@@ -419,8 +519,13 @@ config_changes parse_changes(const settings& config, arg_span args) {
 }
 
 void apply_changes(settings& config, std::span<const cluster::setting> changes) {
-  for (const auto& [name, value] : changes)
-    set_parameter(config, name, value);
+  for (const auto& [name, value] : changes) {
+    if (const auto* const kind = std::ranges::find(output_classes, name, replicated_name);
+        kind != std::end(output_classes))
+      set_output_limits(config, fmt::format("{} {}", kind->name, value));
+    else
+      set_parameter(config, name, value);
+  }
 }
 
 } // namespace troupe::redis

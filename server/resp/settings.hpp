@@ -4,12 +4,14 @@
 
 #include "protocol/host_port.hpp"
 #include "server/cluster/setting.hpp"
+#include "server/resp/limits.hpp"
 #include "server/resp/topology/topology.hpp"
 #include "server/resp/wire/parser.hpp"
 #include "server/store/meter.hpp"
 #include "server/store/rdb/format.hpp"
 #include "server/store/reply.hpp"
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <limits>
@@ -21,6 +23,13 @@
 #include <vector>
 
 namespace troupe::redis {
+
+/// One class of `client-output-buffer-limit`. A size of 0 is no limit.
+struct output_limit {
+  std::uint64_t hard_bytes = 0;
+  std::uint64_t soft_bytes = 0;
+  std::uint64_t soft_seconds = 0; ///< how long the output may stay above the soft limit
+};
 
 struct settings {
   redis::service service = service::data;
@@ -39,9 +48,16 @@ struct settings {
   /// The limit for the buffers of all clients, in bytes. Above it the largest client is evicted. 0 means
   /// unlimited.
   std::uint64_t max_client_memory = std::uint64_t{1} << 30;
-  std::uint64_t idle_timeout_s = 0;        ///< 0 disables the timeout
-  std::int64_t slow_command_us = 10'000;   ///< the SLOWLOG threshold; negative disables it
-  std::uint64_t busy_threshold_ms = 5'000; ///< how long a script runs before other commands get BUSY
+  std::uint64_t max_client_memory_percent = 0; ///< of `maxmemory`; unless 0, it replaces `max_client_memory`
+  output_limit normal_output{output_hard_limit};
+  output_limit replica_output{256 * mebibyte, 64 * mebibyte, 60};    ///< only reported: no replica can attach
+  output_limit pubsub_output{pubsub_output_limit, 8 * mebibyte, 60}; ///< also for MONITOR
+  std::uint64_t max_query_buffer_bytes = std::uint64_t{1}
+                                         << 30;     ///< unexecuted input, including MULTI's queue
+  std::uint64_t max_bulk_bytes = max_command_bytes; ///< of one argument
+  std::uint64_t idle_timeout_s = 0;                 ///< 0 disables the timeout
+  std::int64_t slow_command_us = 10'000;            ///< the SLOWLOG threshold; negative disables it
+  std::uint64_t busy_threshold_ms = 5'000;          ///< how long a script runs before other commands get BUSY
   std::uint64_t slow_log_length = 128;
   store::rdb::dialect rdb_dialect = store::rdb::dialect::portable;
   std::uint64_t acl_log_length = 128;
@@ -53,6 +69,15 @@ struct settings {
   store::apply_limits limits{}; ///< the store enforces them, except on the replies of local commands
   /// The Redis tuning parameters that have been set. They have no effect, but applications read them back.
   std::map<std::string, std::string, std::less<>> ignored{};
+
+  /// `maxmemory-clients` in bytes; 0 means unlimited.
+  std::uint64_t client_memory_limit() const {
+    constexpr std::uint64_t min_bytes = 128 * kibibyte; // a tiny `maxmemory` must not lock every client out
+    if (max_client_memory_percent == 0)
+      return max_client_memory;
+    return limits.maxmemory == 0 ? 0
+                                 : std::max(limits.maxmemory / 100 * max_client_memory_percent, min_bytes);
+  }
 };
 
 /// Parses a size such as `100mb`. As in Redis, `k` is 1000 and `kb` is 1024. Returns nullopt if invalid.

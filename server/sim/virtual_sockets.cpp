@@ -105,7 +105,7 @@ void virtual_sockets::read(client_id client) {
   complete_operations(client);
 }
 
-bool virtual_sockets::write(client_id client, std::string& bytes) {
+bool virtual_sockets::write(client_id client, redis::output_chunk& chunk) {
   auto& connection = sockets_.at(client);
   if (!connection.is_open || !cluster_.is_alive(connection.to_server.to))
     return false;
@@ -115,6 +115,7 @@ bool virtual_sockets::write(client_id client, std::string& bytes) {
     connection.output += data;
     notify(connection);
   };
+  const auto bytes = chunk.bytes();
   connection.unread_bytes += bytes.size();
   if (!connection.has_input_ended && !network_.send(connection.to_client, "replies", bytes, deliver))
     reset(client);
@@ -125,9 +126,13 @@ bool virtual_sockets::write(client_id client, std::string& bytes) {
   return false;
 }
 
+void virtual_sockets::half_close(client_id client) {
+  network_.after_data(sockets_.at(client).to_client, [this, client] { end_output(client); });
+}
+
 void virtual_sockets::close(client_id client) {
-  if (auto& connection = sockets_.at(client); std::exchange(connection.is_open, false))
-    network_.after_data(connection.to_client, [this, client] { end_output(client); });
+  if (std::exchange(sockets_.at(client).is_open, false))
+    half_close(client);
 }
 
 /// Completes the server's read and write if they can proceed.

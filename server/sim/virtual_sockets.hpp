@@ -56,7 +56,8 @@ class virtual_sockets final : private redis::client_sockets {
   };
 
   void read(client_id client) override;
-  bool write(client_id client, std::string& bytes) override;
+  bool write(client_id client, redis::output_chunk& chunk) override;
+  void half_close(client_id client) override;
   void close(client_id client) override;
 
   void complete_operations(client_id client);

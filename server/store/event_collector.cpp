@@ -21,6 +21,7 @@ void event_collector::begin(const output_options& options, const reply& client_r
   wants_modified_keys_ = options.wants_modified_keys;
   notifications_ = options.notifications;
   client_reply_ = &client_reply;
+  position_ = {};
 }
 
 std::vector<event> event_collector::finish() {
@@ -118,10 +119,9 @@ void event_collector::publish(std::string_view channel, std::string_view message
                               const reply& out) {
   if (!reserve_message(channel.size() + message.size()))
     return report_dropped(channel, is_sharded);
-  publication published{std::string(channel), std::string(message), is_sharded, std::nullopt};
-  // A reply as short as the count never overflows, and later commands truncate only their own replies.
+  publication published{std::string(channel), std::string(message), is_sharded};
   if (&out == client_reply_ && !out.is_full())
-    published.count_offset = out.bytes().size();
+    published.command = position_;
   add(std::move(published));
 }
 

@@ -11,7 +11,7 @@ namespace troupe::store {
 /// Node-local: nothing that it holds may influence the state.
 class event_collector {
  public:
-  /// @param client_reply  the reply that `publication::count_offset` refers to; used until `finish`
+  /// @param client_reply  the reply that `publication::command` refers to; used until `finish`
   void begin(const output_options& options, const reply& client_reply);
   /// Returns the events. Changes to keys are then ignored until the next `begin`.
   std::vector<event> finish();
@@ -35,6 +35,8 @@ class event_collector {
   void report(command_executed executed);
   void report_omitted_commands();
   bool is_empty() const { return events_.empty(); }
+  /// Call before each command of a transaction.
+  void set_position(std::size_t in_transaction) { position_.in_transaction = in_transaction; }
   /// @param out  the reply to which the number of receivers is appended next
   void publish(std::string_view channel, std::string_view message, bool is_sharded, const reply& out);
 
@@ -66,6 +68,7 @@ class event_collector {
   bool wants_modified_keys_ = false;
   event_classes notifications_;
   const reply* client_reply_ = nullptr;
+  reply_position position_; ///< of the current command
   std::vector<event> events_;
   std::vector<std::size_t> drop_reports_; ///< positions of the `messages_dropped` that name a channel
   usage used_;

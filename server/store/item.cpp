@@ -1,7 +1,5 @@
 #include "server/store/item.hpp"
 
-#include "server/store/numbers.hpp"
-
 #include <xxhash.h>
 
 #include <algorithm>
@@ -42,15 +40,6 @@ std::string_view type_name(const value& val) {
       return string_type_name;
     else
       return T::type_name;
-  });
-}
-
-std::string_view encoding_of(const value& val) {
-  return val.visit([](const auto& typed) -> std::string_view {
-    if constexpr (std::is_same_v<decltype(typed), const byte_string&>)
-      return typed.size() <= 20 && parse_integer(typed) ? "int" : typed.size() <= 44 ? "embstr" : "raw";
-    else
-      return typed.encoding();
   });
 }
 

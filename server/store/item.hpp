@@ -71,8 +71,6 @@ class value {
 
 /// The name that TYPE returns.
 std::string_view type_name(const value& val);
-/// The name that OBJECT ENCODING returns: that of the corresponding encoding in Redis.
-std::string_view encoding_of(const value& val);
 /// Returns an empty value of the named type, or nullopt for an unknown type.
 std::optional<value> make_value(std::string_view type);
 /// Estimated heap usage, excluding the `value` object itself.

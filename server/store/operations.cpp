@@ -85,6 +85,7 @@ bool admit_queued(keyspace_state& state, cluster::user_id user, arg_span args, r
 void execute_queued(keyspace_state& state, const cluster::run_transaction& op, std::size_t position,
                     reply& out) {
   const auto& queued = op.commands[position];
+  state.shared.events.set_position(position);
   if (queued.evaluated) {
     apply_effects(state, *queued.evaluated, out, position);
   } else if (!admit_queued(state, op.caller.user, queued.command.args(), out)) {

@@ -39,6 +39,11 @@ struct notification {
   }
 };
 
+/// Identifies the reply to one command within the reply to its request.
+struct reply_position {
+  std::optional<std::size_t> in_transaction{}; ///< an index into `run_transaction::commands`; empty: no EXEC
+};
+
 /// PUBLISH or SPUBLISH.
 struct publication {
   static constexpr std::string_view type_name = "publication";
@@ -46,9 +51,9 @@ struct publication {
   std::string channel;
   std::string message;
   bool is_sharded = false;
-  /// The byte offset of the `:0\r\n` in the reply that stands for the number of receivers, which the keyspace
-  /// does not know. Empty if the reply has no such element, as in a script.
-  std::optional<std::uint64_t> count_offset;
+  /// The command whose reply is the number of receivers, which only the client's node knows. Empty if no
+  /// client gets that reply, as in a script.
+  std::optional<reply_position> command{};
   static constexpr auto fields() {
     return std::tuple{field{"channel", &publication::channel}, field{"message", &publication::message},
                       field{"is_sharded", &publication::is_sharded}};

@@ -59,6 +59,7 @@ troupe_test(test_redis UNIT
     resp/reply_encoder_test.cpp
     resp/blocked_clients_test.cpp
     resp/pubsub_test.cpp
+    resp/client_limits_test.cpp
     resp/commands_test.cpp
     resp/conformance_test.cpp
     resp/connection_test.cpp

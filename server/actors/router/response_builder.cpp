@@ -69,7 +69,7 @@ void response_builder::add_events(std::vector<store::event>& events,
   for (auto& event : events) {
     if (auto* const published = std::get_if<store::publication>(&event)) {
       if (!has_reply)
-        published->count_offset.reset();
+        published->command.reset();
       const auto bytes = published->channel.size() + published->message.size();
       add(std::move(*published), bytes);
     } else if (auto* const notified = std::get_if<store::notification>(&event)) {

@@ -99,7 +99,7 @@ verdict client_access::check(command_attempt& attempt) {
     denial->context =
         client_.transaction().is_open() ? cluster::denial_context::multi : cluster::denial_context::toplevel;
     log_denial(std::move(*denial));
-    return attempt.reject_or_abort(error);
+    return attempt.reject(error);
   }
   if (is_local(info) && login_.is_provisional()) // the reply to a store command confirms it too
     server_.node().barriers().request();
@@ -115,7 +115,7 @@ verdict client_access::require_current_users(command_attempt& attempt) {
   }
   if (attempt.has(store::command_flag::pubsub)) // many libraries subscribe again only on a new connection
     client_.close_after_reply();
-  return attempt.reject_or_abort(outdated_users_error());
+  return attempt.reject(outdated_users_error());
 }
 
 std::string_view client_access::unauthenticated_error() const {
@@ -130,8 +130,11 @@ std::string_view client_access::unauthenticated_error() const {
 std::string client_access::authenticate(std::string_view command, std::string_view name,
                                         std::string_view password) {
   const auto barrier = barrier_ != 0 ? barrier_ : server_.node().barriers().request();
+  const auto* const before = &login_.user();
   if (login_.authenticate(name, password, barrier)) {
     begin_login();
+    if (before != &login_.user())
+      server_.tracking().on_user_changed(client_);
     return {};
   }
   log_denial({cluster::denial_reason::auth, cluster::denial_context::toplevel, std::string(command),
@@ -206,6 +209,8 @@ void client_access::on_users_changed() {
   const bool is_valid = login_.refresh();
   if (!was_authenticated)
     begin_login();
+  if (before != &login_.user())
+    server_.tracking().on_user_changed(client_);
   // A client that has not run a command yet only has to authenticate.
   if (is_valid ? before == &login_.user() || may_keep_listening() : client_.usage().last_command == nullptr)
     return;

@@ -2,6 +2,7 @@
 
 #include "server/resp/connection/connection.hpp"
 #include "server/resp/monitoring/info.hpp"
+#include "server/resp/monitoring/readiness.hpp"
 #include "server/resp/text.hpp"
 #include "server/store/commands.hpp"
 #include "server/store/numbers.hpp"
@@ -100,6 +101,28 @@ void latency_histogram(local_context& ctx) {
   }
 }
 
+void latency_doctor(local_context& ctx) {
+  std::string report = "Latencies on this node since its start:\n";
+  const auto add = [&report](std::string_view name, const histogram& samples) {
+    using milliseconds = std::chrono::duration<double, std::milli>;
+    report += fmt::format("- {}: {} samples, median {:.3f} ms, 99th percentile {:.3f} ms\n", name,
+                          samples.count(), milliseconds(samples.quantile(0.5)).count(),
+                          milliseconds(samples.quantile(0.99)).count());
+  };
+  const auto& status = ctx.server.node().get_cluster_status();
+  add("commands, from arrival to reply", ctx.server.recorder().latency());
+  add("writes, until they are applied", status.write_latency);
+  add("log syncs", status.sync_latency);
+  if (const auto count = slow_syncs(status); count > 0)
+    report += fmt::format("{} log syncs took more than a second: check this node's disk.\n", count);
+  ctx.reply.verbatim(report + "SLOWLOG GET lists the slow commands.\n");
+}
+
+void latency_graph(local_context& ctx) {
+  ctx.reply.error(
+      fmt::format("ERR No samples available for event '{}'", ctx.args[2].substr(0, max_name_bytes)));
+}
+
 void monitor(local_context& ctx) {
   ctx.server.monitors().add(ctx.client);
   ctx.reply.ok();
@@ -124,6 +147,13 @@ void memory_stats(local_context& ctx) {
     ctx.reply.bulk(name);
     ctx.reply.integer(static_cast<std::int64_t>(value));
   }
+}
+
+void malloc_stats(local_context& ctx) {
+  const auto [allocated, active, resident] = ctx.server.node().get_stats().allocator;
+  ctx.reply.verbatim(
+      allocated == 0 ? "Stats not supported for the current allocator"
+                     : fmt::format("Allocated: {}, active: {}, resident: {}\n", allocated, active, resident));
 }
 
 void memory_doctor(local_context& ctx) {
@@ -212,6 +242,10 @@ constexpr store::command_info table[] = {
      "Returns server information and statistics.", acl::dangerous},
     {"LASTSAVE", 1, lastsave, loading | stale | fast, no_keys, "server", "",
      "Returns the current time: writes are persisted before the reply.", acl::admin | acl::dangerous},
+    {"LATENCY DOCTOR", 2, latency_doctor, admin | noscript | loading | stale | needs_status, no_keys,
+     "server", "", "Reports the latency of commands, writes and log syncs on this node."},
+    {"LATENCY GRAPH", 3, latency_graph, admin | noscript | loading | stale, no_keys, "server", "event",
+     "Fails, because no events are sampled: see LATENCY DOCTOR."},
     {"LATENCY HISTOGRAM", -2, latency_histogram, admin | noscript | loading | stale, no_keys, "server",
      "[command [command ...]]", "Returns the latency distribution of commands on this node."},
     {"LATENCY HISTORY", 3, empty_array, admin | noscript | loading | stale, no_keys, "server", "event",
@@ -222,6 +256,8 @@ constexpr store::command_info table[] = {
      "No-op: see SLOWLOG."},
     {"MEMORY DOCTOR", 2, memory_doctor, needs_status, no_keys, "server", "",
      "Reports whether memory use is close to maxmemory."},
+    {"MEMORY MALLOC-STATS", 2, malloc_stats, needs_status, no_keys, "server", "",
+     "Returns the totals of the memory allocator."},
     {"MEMORY PURGE", 2, ok, no_flags, no_keys, "server", "", "No-op: memory is released automatically."},
     {"MEMORY STATS", 2, memory_stats, needs_status, no_keys, "server", "", "Returns memory usage details."},
     {"MODULE LIST", 2, empty_array, admin | noscript, no_keys, "server", "",

@@ -18,10 +18,16 @@ class client_output {
 
   bool has_output() const { return buffer_.has_output(); }
   /// The size of all unsent replies, including the buffer that is being written to the socket.
-  std::size_t bytes() const { return buffer_.bytes() + replies_.ready_bytes(); }
+  std::size_t bytes() const { return buffer_.bytes() + replies_.ready_bytes() + replies_.shared_bytes(); }
+  /// The part of `bytes` that is in shared messages.
+  std::size_t shared_bytes() const { return buffer_.shared_bytes() + replies_.shared_bytes(); }
+  /// The memory that belongs to this client alone.
+  std::size_t own_memory() const { return buffer_.own_memory() + replies_.ready_bytes(); }
   /// Replaces the contents of `chunk`, which must have been sent, with the next output.
-  void next_chunk(std::string& chunk) { buffer_.next_chunk(chunk); }
-  void discard() { buffer_.discard(); }
+  void next_chunk(output_chunk& chunk);
+  void discard();
+  /// Disconnects the client if its output has been above the soft limit for too long.
+  void check_soft_limit();
   /// Stops sending output and reading the socket until `release`. Buffered commands still run.
   void hold() { buffer_.set_held(true); }
   void release();
@@ -35,7 +41,8 @@ class client_output {
   /// @param command  null excludes the reply from the command statistics
   pending_reply& add_pending(registered_command* command = nullptr, troupe::command args = {},
                              std::size_t request_bytes = 0);
-  /// Fills that place, and passes on the replies that no longer wait for an earlier one.
+  /// Fills that place, and passes on the replies that no longer wait for an earlier one. This can
+  /// disconnect the client.
   void complete(pending_reply& pending, cluster::typed_reply&& reply);
   /// Replies to the current command, which has not been executed.
   void add_error(std::string_view error);
@@ -56,9 +63,9 @@ class client_output {
   // ---- output that is not a reply
 
   /// Sends an out-of-band message (Pub/Sub or MONITOR).
-  void push(std::string_view line);
+  void push(const message_ptr& message);
   /// Like `push`, but the message follows the replies to all commands that the store has executed so far.
-  void push_after_executed(std::string_view message);
+  void push_after_executed(const message_ptr& message);
   /// The store has executed the command with this ticket.
   void on_executed(std::uint64_t ticket) { last_executed_ticket_ = std::max(last_executed_ticket_, ticket); }
   void append_export_chunk(std::string_view bytes) { buffer_.append_encoded(bytes); }
@@ -67,7 +74,9 @@ class client_output {
   enum class skip : unsigned char { none, next, current };
 
   bool accepts_messages() const;
-  void append_message(std::string_view message);
+  void append_message(const message_ptr& message);
+  const output_limit& limit() const;
+  void check_limits(std::size_t reply_bytes);
 
   connection& client_;
   server_state& server_;
@@ -76,6 +85,7 @@ class client_output {
   skip skip_ = skip::none;
   std::vector<registered_command*> executed_; ///< see `count_with_next_reply`
   std::uint64_t last_executed_ticket_ = 0;
+  std::optional<monotonic_micros> above_soft_limit_since_;
 };
 
 } // namespace troupe::redis

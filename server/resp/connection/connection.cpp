@@ -29,6 +29,8 @@ void connection::receive(std::string_view bytes) {
   access_.on_input();
   parser_.feed(bytes);
   process_input();
+  if (buffered_input_bytes() + transaction_.bytes() > server_.settings().max_query_buffer_bytes)
+    disconnect(server_, *this, client_limit::query_buffer);
   report_memory();
 }
 
@@ -52,6 +54,7 @@ bool connection::can_process_input() const {
 
 void connection::process_input() {
   has_unparsed_input_ = true;
+  parser_.set_max_bulk_bytes(server_.settings().max_bulk_bytes);
   while (has_unparsed_input_ && can_process_input()) {
     const auto command = parser_.next(access_.may_send_large_commands());
     if (!command)
@@ -60,6 +63,8 @@ void connection::process_input() {
       parser_.put_back();
   }
   if (!parser_.error().empty() && lifecycle_ < lifecycle::closing) {
+    if (parser_.is_over_limit())
+      record_disconnection(server_, *this, client_limit::request_size);
     output_.begin_command();
     refuse("ERR Protocol error: " + parser_.error());
   }
@@ -75,10 +80,10 @@ void connection::resume() {
 
 // ---- output
 
-void connection::next_output(std::string& buffer) {
-  output_.next_chunk(buffer);
-  server_.statistics().output_bytes += buffer.size();
-  usage_.output_bytes += buffer.size();
+void connection::next_output(output_chunk& chunk) {
+  output_.next_chunk(chunk);
+  server_.statistics().output_bytes += chunk.bytes().size();
+  usage_.output_bytes += chunk.bytes().size();
   requests_.on_output_taken();
   if (has_unparsed_input_)
     process_input();
@@ -86,13 +91,14 @@ void connection::next_output(std::string& buffer) {
 }
 
 std::size_t connection::memory_usage() const {
-  return is_closed() ? 0
-                     : buffered_input_bytes() + session_.bytes() + transaction_.bytes() +
-                           subscriptions_.bytes() + requests_.bytes() + output_.bytes();
+  return is_closed()
+             ? 0
+             : buffered_input_bytes() + session_.bytes() + transaction_.bytes() + subscriptions_.bytes() +
+                   requests_.bytes() + output_.own_memory() + output_.shared_bytes();
 }
 
 void connection::report_memory() {
-  const auto before = std::exchange(reported_bytes_, memory_usage());
+  const auto before = std::exchange(reported_bytes_, memory_usage() - output_.shared_bytes());
   if (before != reported_bytes_)
     server_.limits().update_memory(before, reported_bytes_);
 }

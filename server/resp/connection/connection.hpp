@@ -46,8 +46,8 @@ class connection {
   /// The client has half-closed the connection. It may still read, as `printf 'GET a\r\n' | nc ...` does.
   void end_input();
   bool wants_input() const;
-  /// Replaces the contents of `buffer`, which must have been sent, with the next output.
-  void next_output(std::string& buffer);
+  /// Replaces the contents of `chunk`, which must have been sent, with the next output.
+  void next_output(output_chunk& chunk);
   /// Resumes processing of buffered input. Inside a command, use `server_state::resume_later`.
   void resume();
 
@@ -92,7 +92,7 @@ class connection {
   /// Whether the parser may hold commands that have not been dispatched.
   bool has_unparsed_input() const { return has_unparsed_input_; }
   std::size_t buffered_input_bytes() const { return parser_.buffered_bytes(); }
-  /// The bytes that count towards `maxmemory-clients`.
+  /// In bytes, including the messages that it shares with other clients.
   std::size_t memory_usage() const;
   /// Call when `memory_usage` may have changed. This can evict any client.
   void report_memory();
@@ -114,7 +114,7 @@ class connection {
   lifecycle lifecycle_ = lifecycle::open;
   parser parser_;
   bool has_unparsed_input_ = false;
-  std::size_t reported_bytes_ = 0; ///< the `memory_usage` that the server knows
+  std::size_t reported_bytes_ = 0; ///< the part of `memory_usage` that is not shared, as the server knows it
 
   client_usage usage_;
   redis::session session_;

@@ -25,7 +25,7 @@ verdict dispatcher::dispatch(arg_span args) {
   if (result == verdict::wait)
     postpone(attempt.reason);
   else if (result == verdict::reject)
-    reject(command, attempt.error, attempt.aborts_transaction);
+    reject(command, attempt.error);
   else if (is_queued)
     queue(*command, attempt.args);
   else
@@ -81,14 +81,16 @@ verdict dispatcher::reject_unknown(arg_span args, std::string_view error) {
   return verdict::reject;
 }
 
-void dispatcher::reject(registered_command* command, std::string_view error, bool aborts_transaction) {
+void dispatcher::reject(registered_command* command, std::string_view error) {
   auto& txn = client_.transaction();
   txn.flag_dirty();
   end_command(nullptr);
   if (command != nullptr)
     ++command->statistics.rejected;
-  if (!aborts_transaction || !txn.is_open())
+  if (command == nullptr || !command->info().has(store::command_flag::runs_transaction))
     return client_.output().add_error(error);
+  if (constexpr std::string_view generic_code = "ERR "; error.starts_with(generic_code))
+    error.remove_prefix(generic_code.size());
   client_.output().add_error(fmt::format("EXECABORT Transaction discarded because of: {}", error));
   txn.close();
 }

@@ -41,7 +41,7 @@ class dispatcher {
   void run_local(registered_command& command, arg_span args);
   void queue(registered_command& command, arg_span args);
   void postpone(wait_reason reason);
-  void reject(registered_command* command, std::string_view error, bool aborts_transaction = false);
+  void reject(registered_command* command, std::string_view error);
   void end_command(const registered_command* command);
 
   connection& client_;

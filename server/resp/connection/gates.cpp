@@ -42,7 +42,7 @@ verdict busy_script(command_attempt& attempt) {
   const auto busy = attempt.server.busy_script();
   if (!busy || attempt.has(command_flag::allow_busy))
     return verdict::run;
-  return attempt.reject_or_abort(busy_error(*busy));
+  return attempt.reject(busy_error(*busy));
 }
 
 verdict current_users(command_attempt& attempt) {

@@ -46,7 +46,6 @@ struct command_attempt {
   // The details of a verdict other than `run`.
   wait_reason reason = wait_reason::none;
   std::string error{};
-  bool aborts_transaction = false;
 
   const store::command_info& info() const { return command.info(); }
   bool has(store::command_flag any_of) const { return info().has(any_of); }
@@ -59,11 +58,6 @@ struct command_attempt {
   verdict reject(std::string_view text) {
     error = text;
     return verdict::reject;
-  }
-  /// Like `reject`, but discards the transaction if the command is its EXEC.
-  verdict reject_or_abort(std::string_view text) {
-    aborts_transaction = has(store::command_flag::runs_transaction);
-    return reject(text);
   }
 };
 

@@ -114,8 +114,8 @@ void pending_requests::on_reply(std::uint64_t ticket, cluster::typed_reply reply
     report_to_monitors(*pending);
   if (!script_calls_.empty())
     script_calls_ = decltype(script_calls_)();
-  if (client_.is_closed() || output_.bytes() > output_hard_limit) // this reply may exceed the limit by itself
-    return client_.close();
+  if (client_.is_closed()) // it was a monitor, and has exceeded a limit
+    return;
   output_.replies().observe_reply_size(reply.bytes.size());
   output_.complete(*pending, std::move(reply));
   if (client_.has_unparsed_input())

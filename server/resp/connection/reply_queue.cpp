@@ -1,6 +1,7 @@
 #include "server/resp/connection/reply_queue.hpp"
 
 #include <algorithm>
+#include <utility>
 
 namespace troupe::redis {
 
@@ -22,13 +23,26 @@ void reply_queue::complete(pending_reply& pending, cluster::typed_reply&& reply)
   pending.is_ready = true;
 }
 
-bool reply_queue::append_after(std::uint64_t ticket, std::string_view message) {
+bool reply_queue::append_after(std::uint64_t ticket, const message_ptr& message) {
   const auto index = ticket - first_ticket_;
   if (index >= size())
     return false;
-  slots_[head_ + index].followed_by += message;
-  ready_bytes_ += message.size();
+  slots_[head_ + index].followed_by.push_back(message);
+  ready_bytes_ += sizeof message;
+  shared_bytes_ += message->size();
   return true;
+}
+
+void reply_queue::release_messages(pending_reply& pending) {
+  for (const auto& message : std::exchange(pending.followed_by, {})) {
+    ready_bytes_ -= sizeof message;
+    shared_bytes_ -= message->size();
+  }
+}
+
+void reply_queue::discard_messages() {
+  for (auto& pending : slots_)
+    release_messages(pending);
 }
 
 void reply_queue::observe_reply_size(std::size_t bytes) {

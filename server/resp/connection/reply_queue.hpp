@@ -2,6 +2,7 @@
 // Puts the replies of one connection in command order, although the store completes requests in any order.
 
 #include "server/resp/backend.hpp"
+#include "server/resp/connection/shared_message.hpp"
 #include "server/resp/limits.hpp"
 #include "server/resp/wire/reply_encoder.hpp"
 
@@ -24,8 +25,8 @@ struct pending_reply {
   std::vector<registered_command*> transaction; ///< for EXEC: the queued commands
   monotonic_micros started_at{0};
   std::size_t request_bytes = 0;
-  troupe::command args;    ///< set if `command` is
-  std::string followed_by; ///< encoded push messages that must not overtake this reply
+  troupe::command args;                 ///< set if `command` is
+  std::vector<message_ptr> followed_by; ///< push messages that must not overtake this reply
   redis::protocol protocol = protocol::resp2;
   bool is_ready = false;
   bool is_suppressed = false; ///< by CLIENT REPLY
@@ -47,16 +48,19 @@ class reply_queue {
   }
   /// The size of the commands in the queue.
   std::size_t request_bytes() const { return request_bytes_; }
-  /// The size of the replies and push messages that wait for an earlier one.
+  /// The size of the replies, and of the references to push messages, that wait for an earlier reply.
   std::size_t ready_bytes() const { return ready_bytes_; }
+  /// The size of those push messages.
+  std::size_t shared_bytes() const { return shared_bytes_; }
 
   /// The reference is valid until the next `push` or `pop_ready`.
   pending_reply& push(std::size_t request_size);
   /// Returns null unless the ticket awaits its reply.
   pending_reply* find(std::uint64_t ticket);
   void complete(pending_reply& pending, cluster::typed_reply&& reply);
-  /// Makes an encoded message follow the reply with this ticket. Returns false if that has left the queue.
-  bool append_after(std::uint64_t ticket, std::string_view message);
+  /// Makes a message follow the reply with this ticket. Returns false if that has left the queue.
+  bool append_after(std::uint64_t ticket, const message_ptr& message);
+  void discard_messages();
   /// Records the size of a reply from the store, for `is_full`.
   void observe_reply_size(std::size_t bytes);
   /// Removes the leading replies that are ready, and passes each to `consume`.
@@ -64,18 +68,19 @@ class reply_queue {
   void pop_ready(Consume consume) {
     for (; !is_empty() && slots_[head_].is_ready; ++head_, ++first_ticket_) {
       auto& pending = slots_[head_];
-      ready_bytes_ -= pending.reply.bytes.size() + pending.followed_by.size();
+      ready_bytes_ -= pending.reply.bytes.size();
       request_bytes_ -= pending.request_bytes;
       consume(pending);
       std::string().swap(pending.reply.bytes);
       if (!pending.followed_by.empty())
-        std::string().swap(pending.followed_by);
+        release_messages(pending);
       pending.args = {};
     }
     compact();
   }
 
  private:
+  void release_messages(pending_reply& pending);
   void compact();
 
   std::vector<pending_reply> slots_; ///< a queue that starts at `head_`
@@ -83,6 +88,7 @@ class reply_queue {
   std::uint64_t first_ticket_ = 1;
   std::size_t request_bytes_ = 0;
   std::size_t ready_bytes_ = 0;
+  std::size_t shared_bytes_ = 0;
   std::size_t estimated_reply_bytes_ = initial_reply_estimate; ///< a decaying maximum of recent reply sizes
 };
 

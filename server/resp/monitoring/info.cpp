@@ -134,7 +134,9 @@ void stats_section(const info_source& source, section_writer add) {
   add("total_net_output_bytes", counters.output_bytes)("rejected_connections", counters.rejected_connections);
   add("instantaneous_input_kbps", format_kilobytes(server.recorder().input_bytes_per_second()));
   add("instantaneous_output_kbps", format_kilobytes(server.recorder().output_bytes_per_second()));
-  add("evicted_clients", counters.evicted_clients)("total_error_replies", counters.errors);
+  for (std::size_t n = 0; n < std::size(limit_infos); ++n)
+    add(limit_infos[n].info_field, counters.disconnections[n]);
+  add("total_error_replies", counters.errors);
   if (source.service == service::data) {
     const auto &total = source.stats.counters, &at_reset = counters.keyspace_at_reset;
     add("expired_fields", total.expired_fields - at_reset.expired_fields);

@@ -96,6 +96,10 @@ void add_clients(metrics_writer& out, server_state& server) {
   out.counter("connections_total", "Total client connections received.")(counters.connections);
   out.counter("rejected_connections_total",
               "Total client connections rejected.")(counters.rejected_connections);
+  const auto disconnections =
+      out.counter("client_limit_disconnections_total", "Total client connections closed because of a limit.");
+  for (std::size_t n = 0; n < std::size(limit_infos); ++n)
+    disconnections("limit", limit_infos[n].label, counters.disconnections[n]);
   out.counter("received_bytes_total", "Total bytes received from clients.")(counters.input_bytes);
   out.counter("sent_bytes_total", "Total bytes sent to clients.")(counters.output_bytes);
   out.latency("request_duration_seconds",

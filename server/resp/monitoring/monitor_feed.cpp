@@ -35,8 +35,9 @@ void monitor_feed::push(int database, std::string_view source, arg_span args) {
   for (const auto arg : args)
     (line += ' ') += quote_bytes(arg);
   line += "\r\n";
+  const auto message = server_.messages().make(std::move(line));
   for (const auto& [id, monitor] : monitors_)
-    monitor->output().push(line);
+    monitor->output().push(message);
 }
 
 } // namespace troupe::redis

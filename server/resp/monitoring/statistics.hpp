@@ -13,7 +13,7 @@ namespace troupe::redis {
 struct server_statistics {
   std::uint64_t connections = 0; ///< total accepted
   std::uint64_t rejected_connections = 0;
-  std::uint64_t evicted_clients = 0; ///< closed because of maxmemory-clients
+  std::array<std::uint64_t, std::size(limit_infos)> disconnections{}; ///< by `client_limit`
   std::uint64_t commands = 0;
   std::uint64_t input_bytes = 0;
   std::uint64_t output_bytes = 0;

@@ -16,25 +16,40 @@ namespace {
 constexpr subscription_kind all_subscription_kinds[] = {
     subscription_kind::channel, subscription_kind::pattern, subscription_kind::shard_channel};
 
-/// A message that is encoded lazily, once per protocol version.
+/// The message for the subscribers of one channel or pattern. It is encoded when the first one needs it.
 class push_message {
  public:
-  explicit push_message(std::initializer_list<std::string_view> parts) : parts_(parts) {}
+  /// @param header  the elements before the channel
+  /// @param body  the channel and the payload
+  push_message(message_pool& pool, std::initializer_list<std::string_view> header, message_ptr body)
+      : pool_(pool), header_(header), body_(std::move(body)) {}
 
-  const std::string& encoded(protocol version) {
-    auto& text = encodings_[version == protocol::resp2 ? 0 : 1];
-    if (text.empty()) {
-      text = push_header(version, parts_.size());
-      for (const auto part : parts_)
-        append_bulk(text, part);
+  const message_ptr& encoded(protocol version) {
+    auto& message = encodings_[version == protocol::resp2 ? 0 : 1];
+    if (!message) {
+      auto text = push_header(version, header_.size() + 2);
+      for (const auto element : header_)
+        append_bulk(text, element);
+      message = pool_.make(std::move(text), body_);
     }
-    return text;
+    return message;
   }
 
  private:
-  std::vector<std::string_view> parts_;
-  std::array<std::string, 2> encodings_;
+  message_pool& pool_;
+  std::vector<std::string_view> header_;
+  message_ptr body_;
+  std::array<message_ptr, 2> encodings_;
 };
+
+std::string encode_body(std::string_view channel, std::string_view payload) {
+  constexpr std::size_t max_framing_bytes = 32;
+  std::string text;
+  text.reserve(channel.size() + payload.size() + max_framing_bytes);
+  append_bulk(text, channel);
+  append_bulk(text, payload);
+  return text;
+}
 
 /// Bounds the work of matching one channel against many patterns. Each pattern has a share of the steps to
 /// itself, so that slow patterns cannot starve the others, and all draw on a common reserve.
@@ -59,12 +74,6 @@ class channel_matcher {
   std::uint64_t share_;
   std::uint64_t reserve_ = initial_reserve;
 };
-
-void disconnect_all(const std::map<std::uint64_t, connection*>& clients) {
-  for (const auto& [id, client] : clients)
-    if (!client->is_closed())
-      client->close();
-}
 
 } // namespace
 
@@ -133,23 +142,30 @@ void pubsub::clients::remove_remote(replica_id peer) {
 
 std::size_t pubsub::publish(subscription_kind kind, std::string_view channel, std::string_view message) {
   std::size_t count = 0;
-  const auto deliver = [&](const clients& subscribers, push_message push) {
+  message_ptr body;
+  const auto deliver = [&](const clients& subscribers, std::initializer_list<std::string_view> header) {
+    count += subscribers.size();
+    if (subscribers.local.empty())
+      return;
+    if (!body)
+      body = server_.messages().make(encode_body(channel, message));
+    push_message push(server_.messages(), header, body);
     for (const auto& [id, client] : subscribers.local)
       client->output().push_after_executed(push.encoded(client->session().protocol));
-    count += subscribers.size();
   };
   const bool is_shard = kind == subscription_kind::shard_channel;
   if (const auto found = of(kind).find(channel); found != of(kind).end())
-    deliver(found->second, push_message{is_shard ? "smessage" : "message", channel, message});
+    deliver(found->second, {is_shard ? "smessage" : "message"});
   if (is_shard)
     return count;
   channel_matcher matcher(channel, name_count(subscription_kind::pattern));
   for (const auto& [pattern, subscribers] : of(subscription_kind::pattern)) {
     const auto is_match = matcher.matches(pattern);
     if (!is_match.has_value()) // a subscriber must not miss messages unknowingly
-      disconnect_all(subscribers.local);
+      for (const auto& [id, client] : subscribers.local)
+        disconnect(server_, *client, client_limit::pattern_matching);
     else if (*is_match)
-      deliver(subscribers, push_message{"pmessage", pattern, channel, message});
+      deliver(subscribers, {"pmessage", pattern});
   }
   return count;
 }
@@ -159,7 +175,7 @@ void pubsub::subscribe(connection& client, subscription_kind kind, std::string_v
     return;
   auto& local = of(kind)[std::string(name)].local;
   local.emplace(client.id(), &client);
-  peers_.on_subscription_changed(client, kind, name, local.size());
+  server_.peers().on_subscription_changed(client, kind, name, local.size());
 }
 
 void pubsub::unsubscribe(connection& client, subscription_kind kind, std::string_view name) {
@@ -167,7 +183,7 @@ void pubsub::unsubscribe(connection& client, subscription_kind kind, std::string
   if (!client.subscriptions().remove(kind, name))
     return;
   found->second.local.erase(client.id());
-  peers_.on_subscription_changed(client, kind, found->first, found->second.local.size());
+  server_.peers().on_subscription_changed(client, kind, found->first, found->second.local.size());
   if (found->second.size() == 0)
     of(kind).erase(found);
 }

@@ -17,7 +17,7 @@
 namespace troupe::redis {
 
 class connection;
-class peer_clients;
+class server_state;
 
 using cluster::subscription_kind;
 
@@ -46,8 +46,7 @@ class subscriptions {
 
 class pubsub {
  public:
-  /// @param peers  is told about changes
-  explicit pubsub(peer_clients& peers) : peers_(peers) {}
+  explicit pubsub(server_state& server) : server_(server) {}
 
   /// Delivers to this node's clients. Returns the number of deliveries on all nodes.
   std::size_t publish(subscription_kind kind, std::string_view channel, std::string_view message);
@@ -89,7 +88,7 @@ class pubsub {
     return subscribers_[static_cast<std::size_t>(kind)];
   }
 
-  peer_clients& peers_;
+  server_state& server_;
   std::array<clients_by_name, 3> subscribers_;
 };
 

@@ -24,7 +24,8 @@ void send_confirmation(local_context& ctx, std::string_view event, std::optional
     append_bulk(line, *name);
   else
     line += protocol == protocol::resp2 ? "$-1\r\n" : "_\r\n";
-  ctx.client.output().push(line + fmt::format(":{}\r\n", ctx.client.subscriptions().count(kind)));
+  line += fmt::format(":{}\r\n", ctx.client.subscriptions().count(kind));
+  ctx.client.output().push(ctx.server.messages().make(std::move(line)));
 }
 
 void subscribe(local_context& ctx, std::string_view event, subscription_kind kind) {

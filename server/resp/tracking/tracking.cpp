@@ -11,29 +11,6 @@ namespace troupe::redis {
 
 namespace {
 
-/// A RESP2 client can receive invalidations only as Pub/Sub messages for another client.
-void push_invalidation(connection& receiver, arg_span keys, bool is_redirected) {
-  const auto version = receiver.session().protocol;
-  std::string message;
-  if (version == protocol::resp3) {
-    message = push_header(version, 2);
-    append_bulk(message, "invalidate");
-  } else if (is_redirected && receiver.is_subscriber_mode()) {
-    message = push_header(version, 3);
-    append_bulk(message, "message");
-    append_bulk(message, "__redis__:invalidate");
-  } else {
-    return;
-  }
-  if (keys.empty())
-    message += version == protocol::resp3 ? "_\r\n" : "$-1\r\n";
-  else
-    message += fmt::format("*{}\r\n", keys.size());
-  for (const auto key : keys)
-    append_bulk(message, key);
-  receiver.output().push_after_executed(message);
-}
-
 /// Returns null unless the client is connected to this node, and can still receive messages.
 connection* find_target(const server_state& server, client_id id) {
   auto* const target = server.find_connection(id);
@@ -99,24 +76,26 @@ void client_tracking::on_activity(const std::vector<store::event>& events, conne
       invalidate_all(*origin);
     else if (std::holds_alternative<store::all_keys_modified>(event))
       return invalidate_everything();
+  invalidation_sender sender(server_.messages());
   for (const auto& [id, client] : broadcast_clients_)
-    broadcast(*client, events, origin);
+    broadcast(sender, *client, events, origin);
 }
 
 void client_tracking::invalidate_readers(std::string_view key, const connection* writer) {
+  invalidation_sender sender(server_.messages());
   for (const auto id : table_.take(key)) {
     const auto found = clients_.find(id);
     if (found == clients_.end())
       continue;
     const auto& options = found->second->session().tracking;
     if (options.mode != tracking_mode::broadcast && !(options.no_loop && found->second == writer))
-      invalidate(*found->second, {&key, 1});
+      invalidate(sender, *found->second, {&key, 1});
   }
 }
 
 /// Sends one message for each prefix, as Redis does.
-void client_tracking::broadcast(connection& client, const std::vector<store::event>& events,
-                                const connection* origin) {
+void client_tracking::broadcast(invalidation_sender& sender, connection& client,
+                                const std::vector<store::event>& events, const connection* origin) {
   const auto& options = client.session().tracking;
   const bool skips_writes = options.no_loop && &client == origin;
   std::map<std::string_view, std::set<std::string_view>> keys_by_prefix;
@@ -126,7 +105,7 @@ void client_tracking::broadcast(connection& client, const std::vector<store::eve
       if (const auto* const prefix = options.prefixes.match(modified->key))
         keys_by_prefix[*prefix].insert(modified->key);
   for (const auto& [prefix, keys] : keys_by_prefix)
-    invalidate(client, std::vector(keys.begin(), keys.end()));
+    invalidate(sender, client, std::vector(keys.begin(), keys.end()));
 }
 
 void client_tracking::invalidate_everything() {
@@ -137,16 +116,38 @@ void client_tracking::invalidate_everything() {
 
 // ---- delivery
 
-void client_tracking::invalidate(connection& client, arg_span keys) {
+void client_tracking::invalidate_all(connection& client) {
+  invalidation_sender sender(server_.messages());
+  deliver(sender, client, {});
+}
+
+/// The client may have cached keys of whose changes it will no longer be told.
+void client_tracking::on_user_changed(connection& client) {
+  if (std::ranges::none_of(client.access().login().user().selectors, &store::acl_selector::has_all_keys))
+    invalidate_all(client);
+}
+
+/// Outside BCAST, the client has named the key itself. Commands such as EXISTS need no permission to read it.
+void client_tracking::invalidate(invalidation_sender& sender, connection& client, arg_span keys) {
+  const bool is_broadcast = client.session().tracking.mode == tracking_mode::broadcast;
+  const auto permitted =
+      permitted_keys(client, keys, is_broadcast ? store::key_flag::access : store::key_flag::RO);
+  if (!permitted)
+    deliver(sender, client, {});
+  else if (!permitted->empty())
+    deliver(sender, client, *permitted);
+}
+
+void client_tracking::deliver(invalidation_sender& sender, connection& client, const key_list& keys) {
   const auto& options = client.session().tracking;
   if (!options.is_on())
     return;
   if (options.redirect == 0)
-    push_invalidation(client, keys, false);
+    sender.send(client, keys);
   else if (options.redirect_node)
     redirects_.add(*options.redirect_node, options.redirect, keys);
   else if (auto* const target = find_target(server_, options.redirect))
-    push_invalidation(*target, keys, true);
+    sender.redirect(*target, keys);
   else
     break_redirect(client);
 }
@@ -158,7 +159,8 @@ void client_tracking::break_redirect(connection& client) {
     return;
   auto message = push_header(session.protocol, 2);
   append_bulk(message, "tracking-redir-broken");
-  client.output().push_after_executed(message + fmt::format(":{}\r\n", session.tracking.redirect));
+  client.output().push_after_executed(
+      server_.messages().make(message + fmt::format(":{}\r\n", session.tracking.redirect)));
 }
 
 void client_tracking::on_message(replica_id from, const cluster::redirected_invalidation& message) {
@@ -168,7 +170,8 @@ void client_tracking::on_message(replica_id from, const cluster::redirected_inva
     return;
   sources_[from].targets.insert(message.target);
   if (message.is_for_all_keys || !message.keys.empty())
-    push_invalidation(*target, std::vector<std::string_view>(message.keys.begin(), message.keys.end()), true);
+    invalidation_sender(server_.messages())
+        .redirect(*target, key_list(message.keys.begin(), message.keys.end()));
 }
 
 void client_tracking::on_message(const cluster::invalidation_ack& ack) {
@@ -189,7 +192,7 @@ void client_tracking::on_redirect_timeout(client_id target) {
     if (client->session().tracking.redirect != target)
       continue;
     if (client->session().protocol == protocol::resp2)
-      client->close();
+      disconnect(server_, *client, client_limit::redirect_timeout);
     else
       break_redirect(*client);
   }
@@ -231,7 +234,7 @@ void client_tracking::check_sources() {
     sender.missed_checks = server_.peers().is_responsive(node) ? 0 : sender.missed_checks + 1;
     if (sender.missed_checks == max_missed_checks)
       for (const auto id : std::exchange(sender.targets, {}))
-        server_.find_connection(id)->close();
+        disconnect(server_, *server_.find_connection(id), client_limit::redirect_timeout);
   }
   std::erase_if(sources_, [](const auto& entry) { return entry.second.targets.empty(); });
 }

@@ -3,6 +3,7 @@
 // docs/decisions/0030-client-tracking.md.
 
 #include "server/resp/topology/redirect_queue.hpp"
+#include "server/resp/tracking/invalidation_sender.hpp"
 #include "server/resp/tracking/tracking_options.hpp"
 #include "server/resp/tracking/tracking_table.hpp"
 
@@ -41,7 +42,9 @@ class client_tracking {
   /// @param tracks_reads  whether to remember the keys that this command has read
   void on_activity(const std::vector<store::event>& events, connection* origin, bool tracks_reads);
   /// Tells one client to drop its whole cache.
-  void invalidate_all(connection& client) { invalidate(client, {}); }
+  void invalidate_all(connection& client);
+  /// Call when the client's user, or that user's rules, have changed.
+  void on_user_changed(connection& client);
   /// Tells all clients to drop their caches.
   void invalidate_everything();
 
@@ -60,9 +63,12 @@ class client_tracking {
   };
 
   void invalidate_readers(std::string_view key, const connection* writer);
-  void broadcast(connection& client, const std::vector<store::event>& events, const connection* origin);
+  void broadcast(invalidation_sender& sender, connection& client, const std::vector<store::event>& events,
+                 const connection* origin);
+  /// Leaves out the keys that the client's user may not know.
+  void invalidate(invalidation_sender& sender, connection& client, arg_span keys);
   /// @param keys  empty: all keys
-  void invalidate(connection& client, arg_span keys);
+  void deliver(invalidation_sender& sender, connection& client, const key_list& keys);
   void break_redirect(connection& client);
   void on_redirect_timeout(client_id target);
   void evict_keys();

@@ -114,9 +114,9 @@ bool parser::read_multibulk_header(bool is_authenticated) {
     return false;
   const auto count = store::parse_integer(header->text.substr(1));
   if (!count || *count > static_cast<std::int64_t>(max_args))
-    return fail("invalid multibulk length");
+    return fail("invalid multibulk length", count.has_value());
   if (!is_authenticated && *count > static_cast<std::int64_t>(max_unauthenticated_args))
-    return fail("unauthenticated multibulk length");
+    return fail("unauthenticated multibulk length", true);
   offset_ = header->next;
   missing_args_ = static_cast<std::size_t>(std::max<std::int64_t>(*count, 0));
   return true;
@@ -131,10 +131,11 @@ bool parser::read_args(bool is_authenticated) {
       if (header->text.empty() || header->text.front() != '$')
         return fail(std::string("expected '$', got '") + input_[offset_] + "'");
       const auto length = store::parse_integer(header->text.substr(1));
-      if (!length || *length < 0 || *length > static_cast<std::int64_t>(max_command_bytes - command_bytes_))
-        return fail("invalid bulk length");
+      if (!length || *length < 0 ||
+          *length > static_cast<std::int64_t>(std::min(max_bulk_bytes_, max_command_bytes - command_bytes_)))
+        return fail("invalid bulk length", length.value_or(0) > 0);
       if (!is_authenticated && *length > static_cast<std::int64_t>(max_unauthenticated_arg_bytes))
-        return fail("unauthenticated bulk length");
+        return fail("unauthenticated bulk length", true);
       offset_ = header->next;
       bulk_length_ = static_cast<std::size_t>(*length);
     }
@@ -192,7 +193,7 @@ std::optional<parser::line> parser::read_line(char terminator, const char* too_l
   if (found == nullptr) {
     searched_ = input_.size();
     if (input_.size() - offset_ > max_line_bytes)
-      fail(too_long_error);
+      fail(too_long_error, true);
     return std::nullopt;
   }
   const auto length = static_cast<std::size_t>(found - input_.data()) - offset_;
@@ -202,7 +203,8 @@ std::optional<parser::line> parser::read_line(char terminator, const char* too_l
   return line{input_.substr(offset_, length), next};
 }
 
-bool parser::fail(std::string text) {
+bool parser::fail(std::string text, bool is_over_limit) {
+  is_over_limit_ = is_over_limit;
   error_ = std::move(text);
   return false;
 }

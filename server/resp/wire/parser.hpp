@@ -1,6 +1,8 @@
 #pragma once
 // An incremental parser for RESP and inline commands.
 
+#include "server/resp/limits.hpp"
+
 #include <cstddef>
 #include <optional>
 #include <span>
@@ -28,6 +30,9 @@ class parser {
   /// `bytes` must stay valid until `buffer_remaining`, which must be called before the next `feed`.
   void feed(std::string_view bytes);
 
+  /// `proto-max-bulk-len`.
+  void set_max_bulk_bytes(std::size_t bytes) { max_bulk_bytes_ = bytes; }
+
   /// Returns the next command, which is never empty; nullopt if it is incomplete or after an error.
   /// @param is_authenticated  if false, stricter size limits apply
   std::optional<arg_span> next(bool is_authenticated);
@@ -36,6 +41,8 @@ class parser {
 
   /// The protocol error in Redis's wording, or empty. Parsing stops at the first error.
   const std::string& error() const { return error_; }
+  /// Whether the error is that the input is too large, rather than malformed.
+  bool is_over_limit() const { return is_over_limit_; }
 
   /// Copies the unparsed input, so that the caller can reuse its buffer.
   void buffer_remaining();
@@ -53,7 +60,7 @@ class parser {
   bool split(std::string_view text);
   bool read_multibulk_header(bool is_authenticated);
   std::optional<line> read_line(char terminator, const char* too_long_error);
-  bool fail(std::string text);
+  bool fail(std::string text, bool is_over_limit = false);
   std::size_t start_in_buffer() const { return input_.data() == buffer_.data() ? start() : 0; }
   std::size_t start() const { return missing_args_ > 0 ? begin_ : offset_; }
   void buffer_from(std::size_t from);
@@ -70,7 +77,9 @@ class parser {
   std::size_t missing_args_ = 0;           ///< in the current command
   std::optional<std::size_t> bulk_length_; ///< set once the next argument's header has been read
   std::size_t command_bytes_ = 0;
+  std::size_t max_bulk_bytes_ = max_command_bytes;
   std::string error_;
+  bool is_over_limit_ = false;
 };
 
 } // namespace troupe::redis

@@ -155,6 +155,13 @@ bool can_read_any_key(const acl_user& user, const command_info& info, std::span<
   });
 }
 
+bool can_access_key(const acl_user& user, std::string_view key, key_flag flags, std::uint64_t& steps_left) {
+  permissions::pattern_matcher matcher(steps_left);
+  return std::ranges::any_of(user.selectors, [&](const acl_selector& selector) {
+    return selector.has_all_keys || permissions::allows_key(selector, key, flags, matcher);
+  });
+}
+
 bool can_access_channel(const acl_user& user, std::string_view channel, bool is_pattern) {
   auto steps_left = max_acl_steps;
   permissions::pattern_matcher matcher(steps_left);

@@ -75,6 +75,10 @@ std::optional<cluster::access_denied> check_permission(const acl_user& user, con
 bool can_read_any_key(const acl_user& user, const command_info& info, std::span<const std::string_view> args,
                       std::uint64_t& steps_left);
 
+/// Whether any selector grants this access to the key, whatever commands it allows. Also returns false if
+/// matching takes too long, which leaves `steps_left` at 0.
+bool can_access_key(const acl_user& user, std::string_view key, key_flag flags, std::uint64_t& steps_left);
+
 /// @param is_pattern  as for PSUBSCRIBE, which needs a rule with exactly this pattern
 bool can_access_channel(const acl_user& user, std::string_view channel, bool is_pattern);
 

@@ -161,11 +161,50 @@ void flushall(command_context& ctx) {
   ctx.out.ok();
 }
 
+/// The size of an element in a listpack of Valkey. Precondition: it is shorter than 16 KB.
+std::size_t listpack_entry_bytes(std::string_view element) {
+  if (const auto number = parse_integer(element)) {
+    const auto fits = [&](int bits) { return *number >> (bits - 1) == 0 || *number >> (bits - 1) == -1; };
+    return *number >= 0 && fits(8) ? 2 : fits(13) ? 3 : fits(16) ? 4 : fits(24) ? 5 : fits(32) ? 6 : 10;
+  }
+  const auto bytes = element.size() + (element.size() < 64 ? 1 : element.size() < 4'096 ? 2 : 5);
+  return bytes + (bytes < 128 ? 1 : 2);
+}
+
+/// Valkey converts a list when its listpack and the element that is pushed exceed 8 KB.
+std::string_view list_encoding(const list& elements) {
+  constexpr std::size_t max_listpack_bytes = 8'192;
+  std::size_t bytes = 7; // the header and the terminator
+  for (const auto element : elements) {
+    if (bytes + element.size() > max_listpack_bytes)
+      return "quicklist";
+    bytes += listpack_entry_bytes(element);
+  }
+  return "listpack";
+}
+
+/// Valkey 9.1 embeds a string if it fits into 128 bytes, together with its key and expiry time.
+std::string_view string_encoding(std::string_view key, std::string_view text, bool has_expiry) {
+  if (parse_integer(text))
+    return "int";
+  const std::size_t overhead_bytes = (key.size() < 32 ? 15U : 17U) + (has_expiry ? 8U : 0U);
+  const bool is_hyperloglog = text.starts_with("HYLL");
+  return overhead_bytes + key.size() + text.size() <= 128 && !is_hyperloglog ? "embstr" : "raw";
+}
+
+/// Strings and lists have one encoding here, so they get the name that Valkey would give their contents.
 void object_encoding(command_context& ctx) {
-  if (const auto* const stored = ctx.db().find(ctx[2]))
-    ctx.out.bulk(encoding_of(stored->value));
-  else
-    ctx.out.null();
+  const auto* const stored = ctx.db().find(ctx[2]);
+  if (stored == nullptr)
+    return ctx.out.null();
+  ctx.out.bulk(stored->value.visit([&]<class T>(const T& typed) -> std::string_view {
+    if constexpr (std::is_same_v<T, byte_string>)
+      return string_encoding(ctx[2], typed, stored->expires_at != max_wall_time);
+    else if constexpr (std::is_same_v<T, list>)
+      return list_encoding(typed);
+    else
+      return typed.encoding();
+  }));
 }
 
 void object_refcount(command_context& ctx) { ctx.db().find(ctx[2]) ? ctx.out.integer(1) : ctx.out.null(); }

@@ -8,7 +8,7 @@ namespace troupe::store::pubsub {
 
 namespace {
 
-/// The client's node replaces the 0 with its number of subscribers; see `publication::count_offset`.
+/// Only a script sees the 0. A client gets the number of receivers from its node; see `publication::command`.
 template <bool is_sharded>
 void publish(command_context& ctx) {
   ctx.state().shared.events.publish(ctx[1], ctx[2], is_sharded, ctx.out);

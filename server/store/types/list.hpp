@@ -15,7 +15,6 @@ class list : public quicklist {
     insert(index, element);
   }
 
-  std::string_view encoding() const { return "quicklist"; }
   void write_header(std::string&) const {}
   void write(std::size_t index, std::string& out) const { write_text(out, at(index)); }
   void read_header(snapshot_parser&) {}

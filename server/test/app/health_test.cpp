@@ -215,6 +215,24 @@ TEST_CASE("health: parameters given at startup apply, but do not override the cl
   CHECK(run_server_command("--maxmemory-policy allkeys-lru").contains("only 'noeviction' is supported"));
 }
 
+TEST_CASE("health: client-output-buffer-limit is an option, and a line for each class in a file") {
+  const temp_directory files;
+  std::ofstream(files / "server.conf") << "client-output-buffer-limit = normal 1mb 0 0\ntimeout = 500\n"
+                                          "client-output-buffer-limit = pubsub 2kb 1kb 5\n";
+  const std::vector<std::string> ways[] = {
+      {"--config", files / "server.conf"},
+      {"--client-output-buffer-limit", "normal 1mb 0 0 pubsub 2kb 1kb 5"},
+      {"--client-output-buffer-limit", "normal", "1mb", "0", "0", "--client-output-buffer-limit",
+       "pubsub 2kb 1kb 5"}};
+  for (const auto& options : ways) {
+    server_process node;
+    node.start(options);
+    REQUIRE(redis_client(node.port()).call("SET k v") == "+OK");
+    CHECK(config_value(node, "client-output-buffer-limit") ==
+          "normal 1048576 0 0 slave 268435456 67108864 60 pubsub 2048 1024 5");
+  }
+}
+
 TEST_CASE("health: sizes in options have the units of CONFIG SET") {
   server_process node;
   node.start({"--maxmemory", "1g", "--max-reply-size", "2MB"});
@@ -236,11 +254,13 @@ TEST_CASE("health: errors in the options follow --log-format") {
 TEST_CASE("health: a redis.conf is rejected with its equivalent") {
   const temp_directory files;
   std::ofstream(files / "redis.conf")
-      << "# Redis\nbind * -::1\nport 7000\ntls-port 0\nrequirepass hunter2\ntimeout 30\nhz 10\n";
+      << "# Redis\nbind * -::1\nport 7000\ntls-port 0\nrequirepass hunter2\ntimeout 30\nhz 10\n"
+         "client-output-buffer-limit normal 0 0 0\nclient-output-buffer-limit pubsub 1gb 0 0\n";
   for (const std::string option : {"", "--config "}) {
     const auto result = run_server_command(option + files / "redis.conf");
     CHECK(result.status == 2);
-    CHECK(result.contains("bind = 0.0.0.0,::1\nport = 7000\npassword-file = "));
+    CHECK(result.contains("bind = 0.0.0.0,::1\nclient-output-buffer-limit = normal 0 0 0 pubsub 1gb 0 0\n"
+                          "port = 7000\npassword-file = "));
     CHECK(result.contains("\ntimeout = 30\n# not needed or not supported: hz\n"));
     CHECK_FALSE(result.contains("hunter2"));
   }

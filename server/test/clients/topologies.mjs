@@ -45,7 +45,9 @@ async function startLoadBalancer(nodes) {
   return server.address().port;
 }
 
-const open = (port) => new Redis({ port, protocol: 2, retryStrategy: null }).on("error", () => {});
+// Only in the sentinel topology may a node that is alive close a connection: when its role changes.
+const retryStrategy = topology === "sentinel" ? () => 50 : null;
+const open = (port) => new Redis({ port, protocol: 2, retryStrategy }).on("error", () => {});
 
 /** Every node that is alive must name the same primary, in every command. Resolves to its port. */
 async function checkDescription(nodes) {
@@ -100,6 +102,10 @@ const rounds = programs.map((program) => startProgram(program, ports));
 await Promise.all(rounds.map((round) => round()));
 leader.process.kill("SIGKILL");
 await once(leader.process, "exit");
+if (topology === "sentinel") { // the subscriber misses messages until it has subscribed again
+  await eventually(() => checkDescription(nodes));
+  await subscriber.ping();
+}
 await Promise.all(rounds.map((round) => round()));
 const primary = await eventually(() => checkDescription(nodes));
 await eventually(() => assert.equal(new Set(messages).size, 2 * programs.length));

@@ -41,16 +41,16 @@ std::string output_for(std::string_view input, std::size_t chunk_size) {
   redis::server_state server({}, commands, backend, {});
   redis::connection client(server, {1, "127.0.0.1:1", "127.0.0.1:2"});
   std::string output;
-  std::string buffer;
+  redis::output_chunk chunk;
   for (; !input.empty(); input.remove_prefix(std::min(chunk_size, input.size()))) {
     const auto copy = std::make_unique<std::string>(input.substr(0, chunk_size));
     client.receive(*copy);
     do {
       server.run_deferred();
       respond(backend, client);
-      client.next_output(buffer);
-      output += buffer;
-    } while (!buffer.empty() || backend.has_requests());
+      client.next_output(chunk);
+      output += chunk.bytes();
+    } while (!chunk.bytes().empty() || backend.has_requests());
   }
   return output;
 }

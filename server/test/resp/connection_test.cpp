@@ -152,7 +152,7 @@ TEST_CASE_FIXTURE(redis_fixture, "input is paused above the soft output limit") 
   client.receive("GET b\r\n");
   CHECK(pending_count() == 2); // only the first two requests
   CHECK_FALSE(client.wants_input());
-  std::string buffer;
+  redis::output_chunk buffer;
   client.next_output(buffer);
   CHECK_FALSE(client.wants_input()); // it is being sent
   client.next_output(buffer);

@@ -16,8 +16,8 @@ redis::monotonic_micros to_micros(instant time) {
 
 } // namespace
 
-node_fixture::node_fixture()
-    : frontend_({}, sockets_, std::bind_front(&node_fixture::on_requests, this), to_micros(now_),
+node_fixture::node_fixture(const redis::settings& config)
+    : frontend_(config, sockets_, std::bind_front(&node_fixture::on_requests, this), to_micros(now_),
                 std::chrono::seconds(1'700'000'000)) {
   local.options.wants_key_ready = true;
 }
@@ -51,6 +51,13 @@ std::string node_fixture::read(client from) {
   return replies;
 }
 
+void node_fixture::resume_reading(client id) {
+  sockets_.stalled.erase(id);
+  redis::socket_event written = redis::socket_written{id};
+  frontend_.on_socket_event(written);
+  run_until_idle();
+}
+
 void node_fixture::apply_remote(std::string_view command, cluster::database_index database) {
   auto result = execute(cluster::run_command{to_command(command)}, database);
   responses_.add_events(result.events);
@@ -64,6 +71,17 @@ void node_fixture::install_snapshot() {
   local.state.load_snapshot(*reader);
   responses_.update_users(local.state.state().users);
   blocked_.signal_all_keys_ready();
+  run_until_idle();
+}
+
+void node_fixture::set_leader(bool is_leader) {
+  auto status = std::make_shared<redis::node_status>();
+  status->cluster.endpoints = {
+      {.id = "1", .is_leader = is_leader, .is_online = true},
+      {.id = "2", .is_leader = !is_leader, .was_leader = !is_leader, .is_online = true}};
+  redis::response_batch batch;
+  batch.status = std::move(status);
+  frontend_.on_responses(batch);
   run_until_idle();
 }
 

@@ -14,16 +14,19 @@
 
 namespace troupe::test {
 
-/// Accepts all output at once.
+/// Accepts all output at once, but never completes a write to a stalled client.
 struct fake_sockets : redis::client_sockets {
   void read(redis::client_id) override {}
-  bool write(redis::client_id to, std::string& bytes) override {
-    output[to] += bytes;
-    return true;
+  bool write(redis::client_id to, redis::output_chunk& chunk) override {
+    output[to] += chunk.bytes();
+    return !stalled.contains(to);
   }
+  void half_close(redis::client_id id) override { half_closed.insert(id); }
   void close(redis::client_id id) override { closed.insert(id); }
 
   std::map<redis::client_id, std::string> output;
+  std::set<redis::client_id> stalled;
+  std::set<redis::client_id> half_closed;
   std::set<redis::client_id> closed;
 };
 
@@ -32,7 +35,7 @@ class node_fixture {
  public:
   using client = redis::client_id;
 
-  node_fixture();
+  explicit node_fixture(const redis::settings& config = {});
 
   client connect();
   /// Sends inline commands, separated by `;`, in one packet. Returns the replies as `read` does.
@@ -41,7 +44,12 @@ class node_fixture {
   /// The client's unread replies, formatted by `format_reply` and separated by `; `.
   std::string read(client from);
   std::string read_bytes(client from) { return std::exchange(sockets_.output[from], {}); }
+  /// The client stops reading, until `resume_reading`.
+  void stall(client id) { sockets_.stalled.insert(id); }
+  /// Precondition: a write to the client has stalled.
+  void resume_reading(client id);
   bool is_closed(client id) const { return sockets_.closed.contains(id); }
+  bool is_half_closed(client id) const { return sockets_.half_closed.contains(id); }
   redis::connection& connection(client id) { return *server().connections().at(id); }
   redis::server_state& server() { return frontend_.server(); }
 
@@ -49,6 +57,8 @@ class node_fixture {
   void apply_remote(std::string_view command, cluster::database_index database = 0);
   /// Replaces the local state with a snapshot of the replica.
   void install_snapshot();
+  /// Reports a status in which this node is, or is not, the leader.
+  void set_leader(bool is_leader);
   void advance(std::chrono::milliseconds time);
 
   /// From now on, requests stay in flight until `step`.

@@ -232,6 +232,16 @@ TEST_CASE_FIXTURE(node_fixture, "PUBLISH replies with this node's receivers, als
   CHECK(read(first) == R"(["pmessage" "*" "b" "remote"])");
 }
 
+TEST_CASE_FIXTURE(node_fixture, "each PUBLISH of a transaction gets its count, and no other reply changes") {
+  send(first, "SUBSCRIBE a b;SSUBSCRIBE s");
+  send(second, "SUBSCRIBE a");
+  CHECK(send(third,
+             R"lua(MULTI;EXISTS k;PUBLISH a x;PING;MGET k k;PUBLISH none x;INCRBY k x;SPUBLISH s x;)lua"
+             R"lua(EVAL "return redis.call('publish', 'a', 'x')" 0;PUBLISH b x;EXISTS k;EXEC)lua")
+            .ends_with("[0 2 PONG [nil nil] 0 ERR value is not an integer or out of range 1 0 1 0]"));
+  CHECK(send(third, "PUBLISH a x;MULTI;PUBLISH b x;EXEC;EXISTS k") == "2; OK; QUEUED; [1]; 0");
+}
+
 TEST_CASE_FIXTURE(node_fixture, "dropped messages disconnect only the subscribers that miss them") {
   send(first, "CONFIG SET max-request-memory 1gb;SUBSCRIBE quiet");
   send(second, "PSUBSCRIBE la?e");
@@ -265,4 +275,25 @@ TEST_CASE_FIXTURE(node_fixture, "CLIENT REPLY SKIP applies to the next command, 
   send(first, "CLIENT PAUSE 10;CLIENT REPLY SKIP;INCR n;INCR n");
   advance(10ms);
   CHECK(read(first) == "4");
+}
+
+// ---- EXEC
+
+TEST_CASE_FIXTURE(node_fixture, "every rejected EXEC replies EXECABORT, and ends the transaction") {
+  const std::string aborted = "EXECABORT Transaction discarded because of: ";
+  CHECK(send(first, "MULTI;EXEC now;PING") ==
+        "OK; " + aborted + "wrong number of arguments for 'exec' command; PONG");
+  send(first, "ACL SETUSER u on nopass +@all -exec;CONFIG SET requirepass secret");
+  const auto id = connect();
+  CHECK(send(id, "EXEC") == aborted + "NOAUTH Authentication required.");
+  CHECK(send(id, "AUTH u x;EXEC").starts_with("OK; " + aborted + "NOPERM"));
+}
+
+// ---- diagnosis
+
+TEST_CASE_FIXTURE(node_fixture, "the reports on latency and memory are text") {
+  for (const auto* const command : {"LATENCY DOCTOR", "MEMORY DOCTOR", "MEMORY MALLOC-STATS"})
+    CHECK_MESSAGE(send(first, command).starts_with('"'), command);
+  CHECK(send(first, "LATENCY DOCTOR").find("from arrival to reply: 3 samples") != std::string::npos);
+  CHECK(send(first, "LATENCY GRAPH fork") == "ERR No samples available for event 'fork'");
 }

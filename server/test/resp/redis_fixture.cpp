@@ -120,12 +120,12 @@ std::string redis_fixture::send(redis::connection& connection, std::string_view 
 
 std::string redis_fixture::read(redis::connection& connection) {
   std::string result;
-  std::string chunk;
+  redis::output_chunk chunk;
   do {
     run();
     connection.next_output(chunk);
-    result += chunk;
-  } while (!chunk.empty() || backend_.has_requests());
+    result += chunk.bytes();
+  } while (!chunk.bytes().empty() || backend_.has_requests());
   return result;
 }
 

@@ -61,6 +61,42 @@ TEST_CASE_FIXTURE(node_fixture, "the statistics count each command of a transact
     CHECK_MESSAGE(info.find(text) != std::string::npos, info);
 }
 
+TEST_CASE_FIXTURE(node_fixture, "each class of client-output-buffer-limit is set and replicated by itself") {
+  CHECK(send(second, "CONFIG GET client-output-buffer-limit")
+            .ends_with(R"("normal 268435456 0 0 slave 268435456 67108864 60 pubsub 33554432 8388608 60"])"));
+  hold();
+  send(first, "CONFIG SET client-output-buffer-limit 'PubSub 256mb 0 0'");
+  send(third, "CONFIG SET client-output-buffer-limit 'replica 1 2 3 normal 0 1k 5'");
+  step();
+  step();
+  CHECK(replica.run(cluster::get_settings{}).find(R"(pubsub" "268435456 0 0")") != std::string::npos);
+  CHECK(redis::find_parameters(server().settings(), std::array{std::string_view("client-output-*")})
+            .at(0)
+            .value == "normal 0 1000 5 slave 1 2 3 pubsub 268435456 0 0");
+}
+
+TEST_CASE_FIXTURE(node_fixture, "a limit of clients that cannot be set is refused with the reason") {
+  const std::pair<std::string, std::string> refusals[] = {
+      {"client-output-buffer-limit 'pubsub 1'", "Wrong number of arguments"},
+      {"client-output-buffer-limit 'pubsub 1 1 1 master 1 1 1'", "Invalid client class"},
+      {"client-output-buffer-limit 'pubsub 1 1 -1'", "Error in hard, soft or soft_seconds"},
+      {"client-query-buffer-limit 1kb", "at least 1048576"},
+      {"proto-max-bulk-len 512mb", "must fit into one log entry"},
+      {"maxmemory-clients 101%", "less or equal to 100"},
+      {"tcp-keepalive 60", "only '300' is supported"}};
+  for (const auto& [change, reason] : refusals)
+    CHECK_MESSAGE(send(first, "CONFIG SET " + change).find(reason) != std::string::npos, change);
+  CHECK(replica.run(cluster::get_settings{}) == "{}");
+}
+
+TEST_CASE_FIXTURE(node_fixture, "maxmemory-clients can be a share of maxmemory") {
+  CHECK(send(first, "CONFIG SET maxmemory-clients 5%;CONFIG GET maxmemory-clients") ==
+        R"(OK; ["maxmemory-clients" "5%"])");
+  CHECK(server().settings().client_memory_limit() == 0);
+  send(first, "CONFIG SET maxmemory 100m");
+  CHECK(server().settings().client_memory_limit() == 5'000'000);
+}
+
 TEST_SUITE_END();
 
 } // namespace troupe::test::config_commands

@@ -1,3 +1,4 @@
+#include "server/test/resp/node_fixture.hpp"
 #include "server/test/resp/redis_fixture.hpp"
 #include "server/test/store/keyspace_fixture.hpp"
 
@@ -95,6 +96,78 @@ TEST_CASE("SENTINEL CKQUORUM and FAILOVER count only reachable voters") {
   node.expect({{"SENTINEL CKQUORUM mymaster", "OK 2 usable"}});
   node.send("SENTINEL FAILOVER mymaster\r\n");
   CHECK(node.submitted() == "request_transfer\n");
+}
+
+/// A follower in the `sentinel` topology.
+struct sentinel_node : node_fixture {
+  sentinel_node() : node_fixture({.topology = topology::sentinel}) { set_leader(false); }
+};
+
+TEST_CASE_FIXTURE(sentinel_node,
+                  "a change of role half-closes idle connections, and nothing runs afterwards") {
+  send(second, "SUBSCRIBE news");
+  set_leader(false);
+  CHECK_FALSE(is_half_closed(first));
+  set_leader(true);
+  CHECK((is_half_closed(first) && is_half_closed(second)));
+  CHECK(send(first, "INCR n") == "");
+  CHECK_FALSE(is_closed(first));
+  receive(first, "", true);
+  CHECK(is_closed(first));
+
+  const auto later = connect();
+  CHECK(send(later, "GET n;PUBLISH news x") == "nil; 0");
+  advance(std::chrono::minutes(1));
+  CHECK(is_closed(second));
+  CHECK_FALSE(is_half_closed(later));
+  set_leader(false);
+  CHECK(is_half_closed(later));
+}
+
+TEST_CASE_FIXTURE(sentinel_node, "a change of role lets a write, a pipeline and a transaction finish") {
+  send(third, "MULTI;INCR c");
+  hold();
+  send(first, "INCR a");
+  receive(second, "INCR b\r\nINC");
+  set_leader(true);
+  step(1);
+  CHECK_FALSE((is_half_closed(first) || is_half_closed(second) || is_half_closed(third)));
+  receive(second, "R b\r\n");
+  send(third, "EXEC");
+  while (!in_flight().empty())
+    step();
+  CHECK(read(first) == "1");
+  CHECK(read(second) == "1; 2");
+  CHECK(read(third) == "[1]");
+  CHECK((is_half_closed(first) && is_half_closed(second) && is_half_closed(third)));
+}
+
+TEST_CASE_FIXTURE(sentinel_node, "after a change of role, only a blocked client stays for long") {
+  send(first, "BLPOP q 0");
+  hold();
+  send(second, "INCR n");
+  set_leader(true);
+  advance(redis::role_change_closer::max_busy_time);
+  send(second, "INCR n");
+  step();
+  CHECK(in_flight() == "");
+  CHECK(read(second) == "1");
+  CHECK(is_half_closed(second));
+  CHECK_FALSE(is_half_closed(first));
+  apply_remote("RPUSH q x");
+  while (!in_flight().empty())
+    step();
+  CHECK(read(first) == R"(["q" "x"])");
+  CHECK(is_half_closed(first));
+}
+
+TEST_CASE("in the other topologies, a change of role closes nothing") {
+  for (const auto shape : {topology::standalone, topology::cluster}) {
+    node_fixture node({.topology = shape});
+    for (const bool is_leader : {false, true, false})
+      node.set_leader(is_leader);
+    CHECK(node.send(node.first, "INCR n") == "1");
+  }
 }
 
 TEST_SUITE_END();

@@ -128,6 +128,57 @@ TEST_CASE_FIXTURE(tracking_fixture, "the tracking table is bounded, and costs no
   CHECK_FALSE(local.options.wants_modified_keys);
 }
 
+TEST_CASE_FIXTURE(tracking_fixture, "BCAST names only the keys that the user may read") {
+  send(third, "ACL SETUSER app on nopass +@all ~app:* %W~log:* (%R~shared:* +get)");
+  CHECK(send(first, "AUTH app x;CLIENT TRACKING ON BCAST") == "OK; OK");
+  apply_remote("SET secret:1 1 PX 5");
+  advance(10ms);
+  CHECK(read(first) == "");
+  apply_remote("MSET secret:1 1 app:1 1 log:1 1 shared:1 1");
+  CHECK(read(first) == R"(["invalidate" ["app:1" "shared:1"]])");
+}
+
+TEST_CASE_FIXTURE(tracking_fixture, "a client that loses keys drops its cache, and hears no more of them") {
+  for (const std::string mode : {"", " BCAST"}) {
+    CAPTURE(mode);
+    send(third, "ACL SETUSER app on nopass +@all ~a ~b;ACL SETUSER other on nopass +@all ~c");
+    send(first, "CLIENT TRACKING OFF;AUTH app x;CLIENT TRACKING ON" + mode + ";MGET a b");
+    send(third, "MULTI;ACL SETUSER app resetkeys ~b;SET a 1;EXEC");
+    CHECK(read(first) == all_invalid);
+    CHECK(send(first, "AUTH other x").find(all_invalid) != std::string::npos);
+    apply_remote("SET b 1");
+    CHECK(read(first) == "");
+  }
+}
+
+TEST_CASE_FIXTURE(tracking_fixture, "a client whose user is deleted does not get the keys of default") {
+  send(third, "ACL SETUSER app on nopass +@all ~app:*");
+  send(first, "AUTH app x;CLIENT TRACKING ON BCAST");
+  hold();
+  send(first, "GET app:1");
+  apply_remote("ACL DELUSER app");
+  apply_remote("SET secret 1");
+  step();
+  CHECK(read(first).find("secret") == std::string::npos);
+}
+
+TEST_CASE_FIXTURE(tracking_fixture, "REDIRECT names a key only if both users may read it") {
+  send(third, "ACL SETUSER a on nopass +@all ~a ~both;ACL SETUSER b on nopass +@all &* ~b ~both");
+  send(second, "AUTH b x;SUBSCRIBE __redis__:invalidate");
+  send(first, "AUTH a x;CLIENT TRACKING ON BCAST REDIRECT 2");
+  apply_remote("MSET b 1 both 1");
+  CHECK(read(second) == R"(["message" "__redis__:invalidate" ["both"]])");
+  apply_remote("SET a 1");
+  CHECK(read(second) == R"(["message" "__redis__:invalidate" nil])");
+}
+
+TEST_CASE_FIXTURE(tracking_fixture, "a key whose permission takes too long to check invalidates all keys") {
+  send(third, "ACL SETUSER slow on nopass +@all ~*" + std::string(1'000, 'a') + 'b');
+  send(first, "AUTH slow x;CLIENT TRACKING ON BCAST");
+  apply_remote("SET " + std::string(5'000, 'a') + " 1");
+  CHECK(read(first) == all_invalid);
+}
+
 TEST_SUITE_BEGIN("redis: MONITOR, CLIENT PAUSE and MULTI");
 
 TEST_CASE_FIXTURE(test::node_fixture, "MONITOR shows transactions and scripts in the order of execution") {

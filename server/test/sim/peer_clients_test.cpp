@@ -159,6 +159,31 @@ TEST_CASE("peers: in the cluster topology, each node reports only its own client
   CHECK(nodes.await_reply(client).ends_with("$1\r\nm\r\n"));
 }
 
+TEST_CASE("peers: in the sentinel topology, a failover closes connections without doubling an INCR") {
+  spread_clients nodes({.topology = redis::topology::sentinel});
+  const auto old_leader = nodes.elect();
+  std::map<replica_id, client_id> clients;
+  for (const auto node : nodes.followers())
+    clients[node] = nodes.connect(node);
+  std::ptrdiff_t replies = 0;
+  for (int round = 0; round < 400; ++round) {
+    if (round == 20)
+      nodes.crash(old_leader);
+    for (const auto& [node, client] : clients)
+      nodes.send(client, "INCR n\r\n");
+    nodes.run_for(10ms);
+    for (const auto& [node, client] : clients)
+      replies += std::ranges::count(nodes.read(client), ':');
+  }
+  nodes.run_for(1s);
+  const auto new_leader = nodes.elect();
+  for (const auto& [node, client] : clients) {
+    replies += std::ranges::count(nodes.read(client), ':');
+    CHECK(nodes.sockets().is_connected(client) == (node != new_leader));
+  }
+  CHECK(nodes.call(new_leader, "INCRBY n 0") == fmt::format(":{}\r\n", replies));
+}
+
 TEST_CASE("peers: client ids differ between nodes and restarts, and fit in a double") {
   const std::chrono::seconds started(1'800'000'000);
   redis::client_id_generator first(node_a), other(node_b), restarted(node_a);

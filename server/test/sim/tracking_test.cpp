@@ -59,6 +59,15 @@ TEST_CASE("tracking: installing a snapshot invalidates all keys") {
   CHECK(cluster.may_have_skipped(node, missed));
 }
 
+TEST_CASE_FIXTURE(caching_fixture, "tracking: REDIRECT to another node carries only permitted names") {
+  run_for(2s);
+  call(leader_node, "ACL SETUSER app on nopass +@all ~app:*");
+  const auto [target, id] = connect_target(others[0]);
+  CHECK(run(connect(others[1]), "AUTH app x\r\nCLIENT TRACKING ON BCAST REDIRECT " + id) == "+OK\r\n+OK\r\n");
+  call(leader_node, "MSET secret:1 1 app:1 1");
+  CHECK(await_reply(target).ends_with("__redis__:invalidate\r\n*1\r\n$5\r\napp:1\r\n"));
+}
+
 TEST_CASE_FIXTURE(caching_fixture, "tracking: REDIRECT to another node survives lost messages, or ends") {
   run_for(2s);
   const auto [target, id] = connect_target(others[0]);

@@ -161,6 +161,52 @@ TEST_CASE("small sets of strings are packed in insertion order, as in Redis 7.2"
                                        std::string(64, 'x')));
 }
 
+// The thresholds in the next two tests were measured with Valkey 9.1.
+TEST_CASE("a list is a listpack for as many pushes as in Valkey") {
+  const std::pair<std::string, int> first_quicklist[] = {{"a", 2'730},
+                                                         {"1", 4'094},
+                                                         {"200", 2'729},
+                                                         {"5000", 2'047},
+                                                         {"40000", 1'638},
+                                                         {"10000000", 1'364},
+                                                         {"9999999999", 819},
+                                                         {std::string(63, 'x'), 126},
+                                                         {std::string(64, 'x'), 123},
+                                                         {std::string(126, 'x'), 63},
+                                                         {std::string(8'185, 'x'), 2}};
+  for (const auto& [element, count] : first_quicklist) {
+    CAPTURE(count);
+    keyspace_fixture fixture;
+    arg_list push{"RPUSH", "k"};
+    push.insert(push.end(), static_cast<std::size_t>(count - 1), element);
+    fixture.execute(push);
+    CHECK(fixture.run("OBJECT ENCODING k") == R"("listpack")");
+    fixture.execute({"RPUSH", "k", element});
+    CHECK(fixture.run("OBJECT ENCODING k") == R"("quicklist")");
+  }
+}
+
+TEST_CASE("strings and streams have the encodings of Valkey") {
+  keyspace_fixture fixture;
+  fixture.check_transcript(fmt::format(R"(
+    SET k 12 -> OK
+    OBJECT ENCODING k -> "int"
+    SET k 9223372036854775808 -> OK
+    OBJECT ENCODING k -> "embstr"
+    SET k {0} -> OK
+    OBJECT ENCODING k -> "embstr"
+    SET k {0} EX 100 -> OK
+    OBJECT ENCODING k -> "raw"
+    SET k {0}x -> OK
+    OBJECT ENCODING k -> "raw"
+    PFADD h a -> 1
+    OBJECT ENCODING h -> "raw"
+    XADD s 1-1 a b -> "1-1"
+    OBJECT ENCODING s -> "stream"
+  )",
+                                       std::string(112, 'x')));
+}
+
 TEST_CASE("a snapshot restores encoding, order and memory usage") {
   for (const auto& kind : {hashes, zsets, intsets, string_sets}) {
     check_survives_snapshots(kind, crossing_size(kind));

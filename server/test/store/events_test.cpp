@@ -24,7 +24,7 @@ struct event_formatter {
   std::string operator()(const store::publication& sent) const {
     return fmt::format("{} {} {}{}", sent.is_sharded ? "spublish" : "publish", sent.channel,
                        sent.message.substr(0, 8),
-                       sent.count_offset ? fmt::format(" @{}", *sent.count_offset) : "");
+                       sent.command ? fmt::format(" @{}", sent.command->in_transaction.value_or(0)) : "");
   }
   std::string operator()(const store::messages_dropped&) const { return "dropped"; }
   std::string operator()(const store::key_modified& change) const {
@@ -102,16 +102,10 @@ TEST_CASE_FIXTURE(event_fixture, "any entry reports the keys that expire, before
   CHECK(events_of("PUBLISH c m") == "ready 0:b, xexpired 0:b, publish c m @0");
 }
 
-TEST_CASE_FIXTURE(event_fixture, "a publication locates its count in the reply, if the reply has one") {
-  run("SET k " + std::string(2'000, 'v'));
+TEST_CASE_FIXTURE(event_fixture, "a publication names its command, if a client gets the reply to that") {
   const auto transaction = multi(
       {"SET a 1", "PUBLISH c x", "GET k", "SPUBLISH d y", "EVAL \"return redis.call('publish','e','z')\" 0"});
-  const auto outcome = submit(transaction);
-  const auto second = outcome.reply.size() - 8;
-  CHECK(outcome.reply.substr(9, 4) == ":0\r\n");
-  CHECK(outcome.reply.substr(second) == ":0\r\n:0\r\n");
-  CHECK(format_events(outcome.events) ==
-        fmt::format("publish c x @9, spublish d y @{}, publish e z", second));
+  CHECK(events_of(transaction) == "publish c x @1, spublish d y @3, publish e z");
   options.needs_reply = false;
   CHECK(events_of(transaction) == "publish c x, spublish d y, publish e z");
 }

@@ -233,6 +233,13 @@ TEST_CASE("a long string may use the room below maxmemory") {
   CHECK(node.run("SETBIT b 8000000 1").starts_with("ERR request exceeds max-request-memory"));
 }
 
+TEST_CASE("a Bloom filter of 2^30 bits needs no higher limit if maxmemory has room") {
+  keyspace_fixture node;
+  node.run(set_limit("maxmemory", 1 << 30));
+  CHECK(node.run("SETBIT b 1073741900 1") == "0");
+  CHECK(node.run("GETBIT b 1073741900") == "1");
+}
+
 TEST_CASE("commands that amplify work are rejected without effect") {
   std::string members;
   for (int n = 0; n < 200; ++n)

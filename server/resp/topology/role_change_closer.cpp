@@ -1,0 +1,69 @@
+#include "server/resp/topology/role_change_closer.hpp"
+
+#include "server/resp/connection/connection.hpp"
+
+#include <utility>
+
+namespace troupe::redis {
+
+void role_change_closer::on_status() {
+  if (server_.settings().topology != topology::sentinel)
+    return;
+  const topology_view view(topology::sentinel, server_.node().get_cluster_status());
+  if (!was_primary_ && view.primary() == nullptr) // a node that has just started has no role yet
+    return;
+  const bool is_primary = view.is_primary();
+  if (std::exchange(was_primary_, is_primary).value_or(is_primary) == is_primary)
+    return;
+  for (const auto& [id, client] : server_.connections())
+    serve_until_.emplace(id, server_.now() + max_busy_time);
+  next_check_at_ = server_.now();
+}
+
+void role_change_closer::advance() {
+  constexpr std::chrono::milliseconds check_interval(250);
+  if (server_.now() < next_check_at_)
+    return;
+  for (const auto& [id, deadline] : serve_until_)
+    server_.node().wake(id);
+  for (auto next = linger_until_.begin(); next != linger_until_.end();) {
+    const bool is_due = server_.now() >= next->second;
+    if (is_due)
+      sockets_.close(next->first);
+    next = is_due ? linger_until_.erase(next) : std::next(next);
+  }
+  const bool is_done = serve_until_.empty() && linger_until_.empty();
+  next_check_at_ = is_done ? monotonic_micros::max() : server_.now() + check_interval;
+}
+
+/// Some clients resend a whole pipeline if a part of it is unanswered, so one that is still arriving is
+/// served too. A blocking command or an export may take any time.
+void role_change_closer::stop_if_idle(connection& client, bool is_reading) {
+  const auto found = serve_until_.find(client.id());
+  if (found == serve_until_.end())
+    return;
+  const bool is_idle = is_reading && client.output().replies().is_empty() &&
+                       client.buffered_input_bytes() == 0 && !client.transaction().is_open();
+  if (is_idle || (server_.now() >= found->second && !client.requests().is_blocked()))
+    client.end_input();
+}
+
+void role_change_closer::close_socket(const connection& client, bool is_reading) {
+  if (serve_until_.erase(client.id()) == 0 || client.is_closed())
+    return sockets_.close(client.id());
+  sockets_.half_close(client.id());
+  linger_until_.emplace(client.id(), server_.now() + max_linger_time);
+  if (!is_reading)
+    sockets_.read(client.id());
+}
+
+void role_change_closer::on_late_input(const socket_read& input) {
+  if (!linger_until_.contains(input.client))
+    return;
+  if (!input.is_at_end)
+    return sockets_.read(input.client);
+  linger_until_.erase(input.client);
+  sockets_.close(input.client);
+}
+
+} // namespace troupe::redis
