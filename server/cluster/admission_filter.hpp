@@ -23,26 +23,24 @@ class admission_filter {
   void reset() { next_.clear(); }
 
   admission_result admit(const write_id& id, const cluster_state& state) {
-    const auto& [session, sequence] = id;
-    auto next = next_.find(session);
+    auto next = next_.find(id.session);
     if (next == next_.end()) {
-      const auto* const owner = state.find_by_session(session);
+      const auto* const owner = state.find_by_session(id.session);
       if (owner == nullptr)
         return admission_result::gap;
-      next = next_.emplace(session, owner->last_sequence + 1).first;
+      next = next_.emplace(id.session, owner->last_sequence + 1).first;
     }
-    if (sequence != next->second)
-      return sequence < next->second ? admission_result::duplicate : admission_result::gap;
+    if (id.sequence != next->second)
+      return id.sequence < next->second ? admission_result::duplicate : admission_result::gap;
     ++next->second;
     return admission_result::admitted;
   }
 
   /// Undoes the admission of a write that Raft rejected, and of the session's later writes.
   void roll_back(const write_id& id) {
-    const auto& [session, sequence] = id;
-    const auto next = next_.find(session);
-    if (next != next_.end() && sequence < next->second)
-      next->second = sequence;
+    const auto next = next_.find(id.session);
+    if (next != next_.end() && id.sequence < next->second)
+      next->second = id.sequence;
   }
 
  private:
