@@ -72,6 +72,7 @@ actors::server_router_options router_options(const server_arguments& arguments,
   // Without a disk, the whole log is in memory, and compacting it is free.
   const bool has_disk = !arguments.data_dir.empty();
   const auto memory_limit = process_memory_limit();
+  const auto client_memory = arguments.clients.max_client_memory; // 0 if it is unlimited, or a percentage
   // A write in flight exists in several buffers, and the leader holds those of all nodes.
   auto window = actors::server_router_options{}.backpressure_window;
   window.bytes = std::clamp<std::size_t>(memory_limit / 128, 4 * mebibyte, window.bytes);
@@ -81,7 +82,7 @@ actors::server_router_options router_options(const server_arguments& arguments,
           .retransmit_timeout =
               std::max<duration>(actors::server_router_options{}.retransmit_timeout, timeouts.election),
           .max_client_reply_batch_bytes = redis::output_hard_limit,
-          .max_reply_batch_bytes = arguments.clients.max_client_memory,
+          .max_reply_batch_bytes = client_memory > 0 ? client_memory : default_client_memory(memory_limit),
           .initial_settings = arguments.initial_settings,
           .gate = gate,
           .checksum_interval = std::chrono::seconds(arguments.checksum_interval_s),
