@@ -49,6 +49,10 @@ void read_field(const value& node, T& out) {
     for (const auto report : {T::reads, T::all})
       if (node.text == to_string(report))
         out = report;
+  } else if constexpr (std::is_same_v<T, cluster::reply_status>) {
+    for (const auto status : {T::failed, T::transaction_aborted})
+      if (node.text == to_string(status))
+        out = status;
   } else if constexpr (has_fields<T>) {
     for_each_field(out, [&](std::string_view name, auto& member) { read_field(node[name], member); });
   } else {

@@ -10,7 +10,7 @@ namespace troupe::redis {
 
 class monitor_feed {
  public:
-  explicit monitor_feed(const server_state& server) : server_(server) {}
+  explicit monitor_feed(server_state& server) : server_(server) {}
 
   bool is_empty() const { return monitors_.empty(); }
   bool contains(const connection& client) const;
@@ -25,7 +25,7 @@ class monitor_feed {
  private:
   void push(int database, std::string_view source, arg_span args);
 
-  const server_state& server_;
+  server_state& server_;
   std::map<client_id, connection*> monitors_;
 };
 
