@@ -147,7 +147,7 @@ TEST_CASE_FIXTURE(sentinel_node, "after a change of role, only a blocked client 
   hold();
   send(second, "INCR n");
   set_leader(true);
-  advance(redis::role_change_closer::max_busy_time);
+  advance(std::chrono::ceil<std::chrono::milliseconds>(redis::role_change_closer::max_busy_time));
   send(second, "INCR n");
   step();
   CHECK(in_flight() == "");
