@@ -69,7 +69,8 @@ TEST_CASE_FIXTURE(node_fixture, "each class of client-output-buffer-limit is set
   send(third, "CONFIG SET client-output-buffer-limit 'replica 1 2 3 normal 0 1k 5'");
   step();
   step();
-  CHECK(replica.run(cluster::get_settings{}).find(R"(pubsub" "268435456 0 0")") != std::string::npos);
+  CHECK(replica.run(cluster::by_node(cluster::get_settings{})).find(R"(pubsub" "268435456 0 0")") !=
+        std::string::npos);
   CHECK(redis::find_parameters(server().settings(), std::array{std::string_view("client-output-*")})
             .at(0)
             .value == "normal 0 1000 5 slave 1 2 3 pubsub 268435456 0 0");
@@ -86,7 +87,7 @@ TEST_CASE_FIXTURE(node_fixture, "a limit of clients that cannot be set is refuse
       {"tcp-keepalive 60", "only '300' is supported"}};
   for (const auto& [change, reason] : refusals)
     CHECK_MESSAGE(send(first, "CONFIG SET " + change).find(reason) != std::string::npos, change);
-  CHECK(replica.run(cluster::get_settings{}) == "{}");
+  CHECK(replica.run(cluster::by_node(cluster::get_settings{})) == "{}");
 }
 
 TEST_CASE_FIXTURE(node_fixture, "maxmemory-clients can be a share of maxmemory") {
