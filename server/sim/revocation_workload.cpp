@@ -38,6 +38,7 @@ std::vector<command> random_attack(random_source& rng) {
       {command{"CLIENT", "KILL", "TYPE", "pubsub"}},
       {command{"SUBSCRIBE", marker}},
       {command{"WATCH", marker}},
+      {command{"WATCH", marker, "s0"}},
       {command{"GET", marker}},
       {command{"SET", marker, "1"}},
       {command{"EVAL", "return redis.call('set', ARGV[1], 1)", "0", marker}},
@@ -49,6 +50,26 @@ std::vector<command> random_attack(random_source& rng) {
 /// A missing member is reported only to a caller that may change the members.
 bool is_accepted(std::string_view reply) {
   return !reply.empty() && (!reply.starts_with('-') || reply.starts_with("-ERR no such member"));
+}
+
+/// Returns whether the reply to the last of these commands is a violation.
+bool check_reply(const conversation& self, const std::vector<command>& commands, std::string_view reply) {
+  if (is_accepted(reply))
+    self.context.cluster.add_violation(
+        fmt::format("{}: r{} got {} for {} from {}", guarantee, self.request.number,
+                    to_string(command{reply.substr(0, 100)}), to_string(commands[commands.size() / 2]),
+                    to_string(self.node)));
+  return is_accepted(reply);
+}
+
+/// Uses a connection that was logged in before its user lost all permissions. It needs no AUTH, which would
+/// give a node that lags only briefly the time to catch up.
+task attack_in_session(conversation self, redis_client& client) {
+  const auto commands = random_attack(self.rng);
+  for (const auto& next : commands)
+    client.send(next);
+  const auto replies = co_await client.replies();
+  check_reply(self, commands, replies.back());
 }
 
 /// Keeps a request pending on the node until it knows of the revocation, or for a limited time.
@@ -67,10 +88,8 @@ task attack_node(conversation self, std::string name) {
     for (const auto& next : commands)
       client.send(next);
     const auto replies = co_await client.replies();
-    if (is_accepted(replies.back()))
-      co_return cluster.add_violation(fmt::format(
-          "{}: {} got {} for {} from {}", guarantee, name, to_string(command{replies.back().substr(0, 100)}),
-          to_string(commands[commands.size() / 2]), to_string(self.node)));
+    if (check_reply(self, commands, replies.back()))
+      co_return;
     if (replies.back().starts_with("-NOPERM") && replies.back().find("outdated") == std::string::npos)
       co_return;
   }
@@ -93,6 +112,15 @@ task run_revocation(conversation self) {
   creator.send({"ACL", "SETUSER", name, "on", ">secret", "+@all", "~*", "&*"});
   if (const auto created = co_await creator.replies(); created[0] != "+OK\r\n")
     co_return;
+  std::list<std::pair<replica_id, redis_client>> sessions;
+  for (int n = 0; n < 3; ++n) {
+    const auto node = self.context.pick_node(self.rng);
+    auto& client =
+        sessions.emplace_back(std::piecewise_construct, std::tuple(node), std::tie(cluster, node)).second;
+    client.send({"AUTH", name, "secret"});
+    if (const auto login = co_await client.replies(); login[0] != "+OK\r\n")
+      sessions.pop_back();
+  }
   for (int polls = 0; polls < 20; ++polls) {
     const log_index committed{cluster.committed().size()};
     co_await delay(cluster, std::chrono::milliseconds(150));
@@ -103,10 +131,17 @@ task run_revocation(conversation self) {
       command{"ACL", "SETUSER", name, "resetpass", ">other"}, command{"ACL", "SETUSER", name, "off"},
       command{"ACL", "SETUSER", name, "-@all"}, command{"ACL", "DELUSER", name}};
   redis_client admin(cluster, cluster.established_leader().value_or(self.node));
-  admin.send(self.rng.pick(revocations));
+  const auto choice = self.rng.below(revocations.size());
+  if (choice < 2) // as in Redis, a login outlives its password
+    sessions.clear();
+  admin.send(revocations[choice]);
   if (const auto revoked = co_await admin.replies(); !is_accepted(revoked[0]))
     co_return;
   std::vector<task> attacks;
+  for (auto& session : sessions) {
+    const random_source rng(self.rng.below(UINT64_MAX), 0);
+    attacks.push_back(attack_in_session({self.context, self.request, session.first, rng}, session.second));
+  }
   for (const auto node : cluster.ids())
     for (std::uint64_t stream = 0; stream < 2; ++stream) {
       const random_source rng(self.rng.below(UINT64_MAX), stream);
