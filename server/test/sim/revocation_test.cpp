@@ -20,6 +20,7 @@ const std::string ok = "+OK\r\n";
 enum class staleness {
   partitioned,
   restarted, ///< it was down, and its peers are paused when it starts
+  joining,   ///< like `restarted`, but it has lost its disk, and with it the users
   stalled,   ///< its router makes no progress, as while it loads, but it exchanges messages with its peers
 };
 
@@ -36,65 +37,18 @@ const revocation no_permissions{"AUTH app secret\r\n", "ACL SETUSER app -@all"};
 
 /// The commands that a node answers from what it knows, without a quorum. A container stands for all of its
 /// subcommands. Add a command only if it has no effect on other nodes, and reveals no stored data.
-const std::set<std::string_view> local_commands{"ACL CAT",
-                                                "ACL DRYRUN",
-                                                "ACL GENPASS",
-                                                "ACL GETUSER",
-                                                "ACL LIST",
-                                                "ACL LOG",
-                                                "ACL SAVE",
-                                                "ACL USERS",
-                                                "ACL WHOAMI",
-                                                "ASKING",
-                                                "AUTH",
-                                                "BGREWRITEAOF",
-                                                "BGSAVE",
-                                                "CLIENT CAPA",
-                                                "CLIENT GETNAME",
-                                                "CLIENT GETREDIR",
-                                                "CLIENT ID",
-                                                "CLIENT INFO",
-                                                "CLIENT LIST",
-                                                "CLIENT NO-EVICT",
-                                                "CLIENT NO-TOUCH",
-                                                "CLIENT REPLY",
-                                                "CLIENT SETINFO",
-                                                "CLIENT SETNAME",
-                                                "CLIENT TRACKINGINFO",
-                                                "CLUSTER",
-                                                "COMMAND",
-                                                "CONFIG RESETSTAT",
-                                                "ECHO",
-                                                "FUNCTION STATS",
-                                                "HELLO",
-                                                "INFO",
-                                                "LASTSAVE",
-                                                "LATENCY",
-                                                "MEMORY DOCTOR",
-                                                "MEMORY PURGE",
-                                                "MEMORY STATS",
-                                                "MODULE LIST",
-                                                "MONITOR",
-                                                "MULTI",
-                                                "PING",
-                                                "PUBSUB",
-                                                "PUNSUBSCRIBE",
-                                                "QUIT",
-                                                "READONLY",
-                                                "READWRITE",
-                                                "REPLCONF",
-                                                "RESET",
-                                                "ROLE",
-                                                "SAVE",
-                                                "SELECT",
-                                                "SLOWLOG",
-                                                "SUNSUBSCRIBE",
-                                                "TIME",
-                                                "TROUPE MEMBERS",
-                                                "UNSUBSCRIBE",
-                                                "UNWATCH",
-                                                "WAIT",
-                                                "WAITAOF"};
+const std::set<std::string_view> local_commands{
+    // clang-format off
+    "ACL CAT", "ACL DRYRUN", "ACL GENPASS", "ACL GETUSER", "ACL LIST", "ACL LOG", "ACL SAVE", "ACL USERS",
+    "ACL WHOAMI", "ASKING", "AUTH", "BGREWRITEAOF", "BGSAVE", "CLIENT CAPA", "CLIENT GETNAME",
+    "CLIENT GETREDIR", "CLIENT ID", "CLIENT INFO", "CLIENT LIST", "CLIENT NO-EVICT", "CLIENT NO-TOUCH",
+    "CLIENT REPLY", "CLIENT SETINFO", "CLIENT SETNAME", "CLIENT TRACKINGINFO", "CLUSTER", "COMMAND",
+    "CONFIG RESETSTAT", "ECHO", "FUNCTION STATS", "HELLO", "INFO", "LASTSAVE", "LATENCY", "MEMORY DOCTOR",
+    "MEMORY MALLOC-STATS", "MEMORY PURGE", "MEMORY STATS", "MODULE LIST", "MONITOR", "MULTI", "PING",
+    "PUBSUB", "PUNSUBSCRIBE", "QUIT", "READONLY", "READWRITE", "REPLCONF", "RESET", "ROLE", "SAVE", "SELECT",
+    "SLOWLOG", "SUNSUBSCRIBE", "TIME", "TROUPE MEMBERS", "UNSUBSCRIBE", "UNWATCH", "WAIT", "WAITAOF"
+    // clang-format on
+};
 
 bool is_answered_locally(std::string_view name) {
   return local_commands.contains(name) || local_commands.contains(name.substr(0, name.find(' ')));
@@ -113,7 +67,9 @@ class stale_cluster : public server_fixture {
     run_for(2s);
     fall_behind();
     REQUIRE_FALSE(ask(revoked.command).starts_with('-'));
-    if (cause == staleness::restarted) {
+    if (cause == staleness::joining)
+      wipe(stale_);
+    if (!is_alive(stale_)) {
       for (const auto id : running_nodes())
         pause(id);
       start(stale_);
@@ -162,10 +118,10 @@ class stale_cluster : public server_fixture {
   void fall_behind() {
     if (cause_ == staleness::partitioned)
       isolate({stale_});
-    else if (cause_ == staleness::restarted)
-      crash(stale_);
-    else
+    else if (cause_ == staleness::stalled)
       stall(stale_, testkit::node_thread::router);
+    else
+      crash(stale_);
   }
 
   void catch_up() {
@@ -272,6 +228,12 @@ TEST_CASE("revocation: a node that cannot check a login does not let it pause or
   cluster.check_no_effect();
 }
 
+TEST_CASE("revocation: a node that has never seen the users lets no administrative command through") {
+  stale_cluster cluster(staleness::joining, first_change);
+  attack_administration(cluster);
+  cluster.check_no_effect();
+}
+
 TEST_CASE("revocation: a command whose read barrier has failed has no effect afterwards") {
   stale_cluster cluster(staleness::restarted, first_change);
   attack_administration(cluster);
@@ -292,6 +254,7 @@ TEST_CASE(
 TEST_CASE("revocation: every command of the table is refused, unless it is known to be local") {
   const std::pair<staleness, revocation> cases[] = {{staleness::partitioned, no_permissions},
                                                     {staleness::restarted, first_change},
+                                                    {staleness::joining, first_change},
                                                     {staleness::stalled, new_password}};
   for (std::uint64_t seed = 0; const auto& [cause, revoked] : cases) {
     CAPTURE(seed);

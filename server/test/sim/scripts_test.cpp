@@ -103,14 +103,13 @@ TEST_CASE_FIXTURE(slow_scripts, "slow scripts: a revoked user cannot kill one th
   REQUIRE(call(first_leader, "ACL SETUSER app on >secret +@all") == "+OK\r\n");
   const auto killer = submit(lagging, "AUTH app secret");
   REQUIRE(await_reply(killer) == "+OK\r\n");
-  network().cut_one_way(first_leader, lagging);
+  network().set_quality(first_leader, lagging, testkit::link_quality{.delay = 200ms, .jitter = {}});
   REQUIRE(call(first_leader, "ACL DELUSER app") == ":1\r\n");
-  const auto client = start_script(first_leader, two_second_increment);
-  REQUIRE(sockets().is_connected(killer));
-  send(killer, "SCRIPT KILL\r\n");
+  const auto client = submit(first_leader, two_second_increment);
   run_for(100ms);
-  heal();
-  CHECK(await_reply(killer).starts_with("-NOPERM"));
+  REQUIRE((is_router_busy(first_leader) && sockets().is_connected(killer)));
+  send(killer, "SCRIPT KILL\r\n");
+  CHECK(await_reply(killer).substr(0, 7) == "-NOPERM");
   CHECK(await_reply(client) == ":7\r\n");
 }
 
