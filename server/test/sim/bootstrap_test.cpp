@@ -110,6 +110,7 @@ TEST_CASE("initial cluster: unlisted members keep the listed nodes from founding
   for (const auto node : {node_a, node_b, node_c})
     cluster.remount(node);
   cluster.start_all();
+  cluster.run_for(10s); // a logged request to join may still replace one of them
   require_service(cluster);
 }
 
