@@ -35,7 +35,8 @@ TEST_SUITE_BEGIN("redis: with a keyspace");
 TEST_CASE_FIXTURE(node_fixture, "an unblocked consumer can unblock or kill another consumer of the stream") {
   for (const std::string action : {"CLIENT UNBLOCK 2", "CLIENT KILL ID 2"}) {
     apply_remote(create_group);
-    send(first, read_group + ";" + action);
+    // The action shares the read barrier of the first command, and so runs between the two wake-ups.
+    send(first, "CLIENT UNPAUSE;" + read_group + ";" + action);
     send(second, read_group);
     CHECK(send(third, "DEL q") == "1");
     CHECK(read(first) == stream_deleted + "; 1");
