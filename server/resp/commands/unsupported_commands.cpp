@@ -40,8 +40,8 @@ constexpr store::command_info table[] = {
      "host port", replication_summary},
     {"SLAVEOF", 3, reject_replication, admin | noscript | stale | no_async_loading, no_keys, "server",
      "host port", replication_summary},
-    {"TROUPE JOIN", -2, reject_join, admin | noscript | loading | stale, no_keys, "cluster", "",
-     "Not supported: start the new node with --initial-cluster instead."},
+    {"TROUPE JOIN", -2, reject_join, admin | noscript | loading | stale | allow_paused, no_keys, "cluster",
+     "", "Not supported: start the new node with --initial-cluster instead."},
 };
 
 } // namespace
