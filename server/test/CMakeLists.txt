@@ -141,6 +141,7 @@ troupe_test(test_server_tools
   RUNS troupe-check troupe-sim troupe-trace)
 add_dependencies(test_server_tools troupe-server-tools)
 
+add_subdirectory(bench)
 add_subdirectory(fuzz)
 
 troupe_test_layer(troupe_store server/resp/wire/parser.hpp)
