@@ -20,6 +20,7 @@ jobs:
           - scripts/run chaos --runs 20000 --jobs 2 --server
           - scripts/faults 1200
           - scripts/faults --limits 600
+          - scripts/bench speed --rounds 1 --seconds 0.2
           - scripts/package
     uses: ./.github/workflows/run.yml
     with: {command: "${{ matrix.command }}"}

@@ -1,3 +1,5 @@
 # The programs that the benchmarks in this folder run beside the servers.
-add_executable(delay_proxy delay_proxy.cpp)
-target_link_libraries(delay_proxy PRIVATE troupe_options)
+foreach(program IN ITEMS delay_proxy load_generator)
+  add_executable(${program} ${program}.cpp)
+  target_link_libraries(${program} PRIVATE troupe_options)
+endforeach()

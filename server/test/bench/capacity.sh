@@ -172,16 +172,11 @@ overwrite() {
     awk -F'"' 'NR == 2 { printf "%.0f/s, p50 %.1f, p99 %.1f, max %.0f ms", $4, $10, $14, $16 }'
 }
 
-write_keys() {
-  awk -v n="$keys" 'BEGIN { for (i = 0; i < n; i++) printf "SET key:%012d %016d\r\n", i, rand() * 2e9 }' |
-    redis-cli -p $port --pipe >/dev/null
-}
-
 run_keys() {
   keys=$1
   start_cluster
   began=$(now)
-  write_keys
+  write_keys $port 0 "$keys" 16 >/dev/null
   report_time "writing $keys keys" "$began"
   for n in 0 1 2; do await is_snapshotting $n 0; done
   report "SET with 10 clients" "$(overwrite 0 10 20000)"
@@ -257,7 +252,7 @@ run_snapshot() {
   keys=$1
   run_node 0 ""
   await serves 0
-  write_keys
+  write_keys $port 0 "$keys" 16 >/dev/null
   await is_snapshotting 0 0
   compare_latencies "one node" 0
   grow_cluster

@@ -38,7 +38,7 @@ measure() {
   shift 3
   restarts=
   for name in redis troupe; do
-    start $name disk
+    start $name
     redis-benchmark -p $port -q -P 100 -c 4 -n "$requests" -r "$range" "$@" >/dev/null
     retry has_lines 0 '_in_progress:1' $port info persistence # a snapshot, or Redis's rewrite
     process=/proc/${server_pids# }

@@ -74,7 +74,7 @@ write_until_stopped() {
   done
 }
 
-start cluster disk
+start cluster
 mkdir "$work_dir/source" "$work_dir/copy"
 launch $source_port "$redis_server" --save "" --dir "$work_dir/source" --enable-debug-command yes \
   --repl-diskless-sync-delay 0

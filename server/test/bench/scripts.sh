@@ -30,7 +30,7 @@ measure() {
 
 for round in $(seq "$rounds"); do
   for name in redis troupe cluster; do
-    start $name disk
+    start $name
     fill 1000 "SET rate:%012d 0"
     measure $name "limiter on 1000 keys" 1000 "$limiter" rate:__rand_int__
     fill 1000000 "SET rate:%012d 0"

@@ -18,7 +18,7 @@ request() {
 
 # measure SIGNAL FOLLOWER COMMAND REPLY: appends a row of command,signal,microseconds
 measure() {
-  start cluster disk
+  start cluster
   read -r leader_pid _ <<<"$server_pids"
   exec 3<>"/dev/tcp/127.0.0.1/$((port + $2))"
   request "SET k 1" +OK

@@ -1,4 +1,5 @@
 # Starts and stops the servers of a benchmark. The caller sets `server` to the path of troupe-server.
+bin=$(dirname "$server") # also holds load_generator and delay_proxy
 port=$((${BENCH_PORT:-17379})) # the peer ports, 10000 higher, stay below the ephemeral range
 redis_server=${REDIS_SERVER:-redis-server}
 work_dir=$(mktemp -d "$PWD/build/bench-XXXXXX")
@@ -10,7 +11,7 @@ stop() {
   server_pids=
 }
 trap 'stop; rm -rf "$work_dir"' EXIT
-trap 'exit 130' INT TERM
+trap 'exit 130' INT PIPE TERM
 
 # launch PORT COMMAND...: returns once the server responds
 launch() {
@@ -52,6 +53,9 @@ has_lines() {
   [ "$(redis-cli -p "$@" | grep -c "$pattern")" = "$expected_lines" ]
 }
 
+# write_keys PORT FIRST END VALUE_BYTES: writes the keys that redis-benchmark uses, from number FIRST to before END
+write_keys() { "$bin/load_generator" "$1" set 16 256 "$4" "$2" "$3"; }
+
 clear_data() {
   rm -rf "$work_dir/data"
   mkdir "$work_dir/data"
@@ -71,13 +75,11 @@ start_replicated_redis() {
   retry has_lines 2 state=online $port info replication
 }
 
-# start NAME STORAGE: starts redis, troupe or a cluster of three without data, in memory or on disk. The leader has $port.
+# start NAME: starts redis, troupe or a cluster of three, durable and without data. The leader has $port.
 start() {
   clear_data
-  case $1-$2 in
-    redis-memory) launch $port "$redis_server" --save "" --appendonly no ;;
-    redis-disk) launch $port "$redis_server" --save "" --appendonly yes --appendfsync always --dir "$work_dir/data" ;;
-    troupe-memory) launch $port "$server" ;;
+  case $1 in
+    redis) launch $port "$redis_server" --save "" --appendonly yes --appendfsync always --dir "$work_dir/data" ;;
     *) launch $port "$server" --name node0 --data "$work_dir/data/0" ;;
   esac
   [ "$1" = cluster ] || return 0
