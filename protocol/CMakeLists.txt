@@ -22,6 +22,7 @@ troupe_library(troupe_protocol INSTALL
     raft/snapshots.cpp
     raft/stall_detector.cpp
     raft/timeout_backoff.cpp
+    raft/transfer_window.cpp
     request_entry.cpp
     snapshot_format.cpp
     state_machine.cpp

@@ -168,7 +168,8 @@ struct snapshot_chunk {
   }
 };
 
-/// The InstallSnapshot response. Requests the chunk at `next_offset`, or reports completion in `match`.
+/// The InstallSnapshot response. Acknowledges the data before `next_offset`, or reports completion in
+/// `match`.
 struct snapshot_reply {
   static constexpr std::string_view type_name = "snapshot_reply";
   static constexpr std::uint8_t code = 11;

@@ -29,6 +29,7 @@ troupe_test(test_protocol UNIT OPTIMIZE
     protocol/raft/read_index_test.cpp
     protocol/raft/replication_test.cpp
     protocol/raft/retransmission_test.cpp
+    protocol/raft/transfer_test.cpp
     protocol/raft/snapshot_test.cpp
     protocol/small_state_machine_test.cpp
     protocol/snapshot_format_test.cpp

@@ -18,22 +18,22 @@ class transfer_reporter {
     if (now < next_poll_)
       return {};
     next_poll_ = now + interval;
-    auto lines = describe(core);
+    auto lines = describe(core, now);
     return std::exchange(was_transferring_, !lines.empty()) ? lines : std::vector<std::string>();
   }
 
  private:
-  static std::vector<std::string> describe(const raft::core& core) {
+  static std::vector<std::string> describe(const raft::core& core, instant now) {
     std::vector<std::string> lines;
     if (const auto& incoming = core.snapshot_in_transit())
       lines.push_back(fmt::format("receiving the snapshot at index {}: {} MiB so far",
                                   incoming->header.last_index.value, incoming->size >> 20));
     if (const auto* const leader = core.as_leader())
       for (const auto& peer : leader->followers)
-        if (peer.in_transit.offset > 0 && peer.retries == 0)
+        if (peer.in_transit.acked > 0 && !peer.is_unreachable(now, core.response_timeout()))
           lines.push_back(fmt::format("sending the snapshot at index {} to {}: {} of {} MiB",
                                       peer.in_transit.snapshot->last_index.value, to_string(peer.id),
-                                      peer.in_transit.offset >> 20,
+                                      peer.in_transit.acked >> 20,
                                       peer.in_transit.snapshot->data->size() >> 20));
     return lines;
   }

@@ -261,6 +261,7 @@ class core {
   void on_message(replica_id from, snapshot_chunk& message);
   void on_message(replica_id from, snapshot_reply& message);
   void send_snapshot(progress& peer);
+  void check_match_index(progress& peer);
   log_index min_follower_index() const;
   log_index compaction_index(const compact& in) const;
   bool has_entry(log_index index, term_number term) const;

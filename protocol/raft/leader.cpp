@@ -56,6 +56,7 @@ void core::track_followers() {
     peer.first_sequence = leader_state().next_sequence;
     peer.last_sent = now_;
     peer.acked_sent_at = now_;
+    peer.window = transfer_window(options_);
     tracked.push_back(std::move(peer));
   }
   leader_state().followers = std::move(tracked);
@@ -209,7 +210,7 @@ void core::send_append(progress& peer) {
   append_request message{
       hard_state_.term, state.next_sequence, peer.next - 1, *log_.term_at(peer.next - 1), commit_, {}};
   log::entry_batch batch;
-  if (!peer.is_paused(log_, options_))
+  if (!peer.is_paused(log_, options_) || now_ >= peer.next_transfer_at(options_))
     batch = log_.slice(peer.next, options_.max_append_bytes);
   peer.next = peer.next + batch.entries.size();
   message.entries = std::move(batch.entries);
@@ -233,9 +234,11 @@ void core::send_as_leader(replica_id to, peer_message message) {
 /// Keeps sending to followers that lag by more than one append, such as new or restarted nodes.
 void core::catch_up() {
   for (auto& peer : leader_state().followers) {
+    while (now_ >= peer.next_transfer_at(options_))
+      peer.state == progress_state::snapshot ? send_snapshot(peer) : send_append(peer);
     if (!peer.is_catching_up())
       continue;
-    if (now_ >= std::min(peer.in_transit.next_chunk_at, peer.resend_at(now_, options_)))
+    if (now_ >= peer.resend_at(now_, options_))
       send_append(peer);
     else if (!peer.is_late(now_, options_))
       send_up_to(peer, peer.catch_up_to);
@@ -329,7 +332,7 @@ instant core::leader_deadline() const {
   deadline = std::min(deadline, state.policy->next_deadline(current));
   for (const auto& peer : state.followers) {
     const auto heartbeat_at = peer.last_sent + state.policy->heartbeat_interval(current, peer);
-    deadline = std::min({deadline, heartbeat_at, peer.in_transit.next_chunk_at});
+    deadline = std::min({deadline, heartbeat_at, peer.next_transfer_at(options_)});
     const bool is_transferee = state.transfer && !state.transfer->timeout_now_sent &&
                                state.transfer->transferee == peer.id && peer.match < log_.last_index() &&
                                peer.state != progress_state::snapshot;

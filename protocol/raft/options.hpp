@@ -80,11 +80,12 @@ struct options {
 
   // ---- snapshots
 
-  /// A limit on a snapshot chunk below max_append_bytes, for a transport whose encoding expands it.
+  /// A limit on a snapshot chunk below max_append_bytes, as for a transport whose encoding expands it.
   std::size_t max_chunk_bytes = SIZE_MAX;
   /// The largest snapshot that a follower accepts.
   std::size_t max_snapshot_bytes = std::size_t{1} << 30;
-  /// The snapshot rate limit per follower in bytes per second, to protect other traffic; 0: unlimited.
+  /// The rate limit per follower in bytes per second, for a snapshot and for entries that `transfer_window`
+  /// lets through. It protects other traffic, and spreads the reads over many steps. 0: unlimited.
   std::size_t snapshot_rate = 0;
   /// Creates the parser for an incoming snapshot, so that a corrupt one is rejected before it replaces any
   /// state. The parsed state is discarded. If null, snapshots are accepted without parsing.

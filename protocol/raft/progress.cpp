@@ -43,10 +43,14 @@ void progress::raise_match(log_index index) {
 }
 
 void progress::become_snapshot(const snapshot_ptr& latest) {
-  if (in_transit.snapshot != latest) // responses to appends or to another snapshot no longer apply
-    clear_inflights();
+  clear_inflights(); // responses to appends or to another snapshot no longer apply
   state = progress_state::snapshot;
   in_transit = {latest};
+}
+
+void progress::rewind_snapshot(std::uint64_t offset) {
+  in_transit.acked = in_transit.sent = offset;
+  clear_inflights(); // the responses to later chunks will report the same gap
 }
 
 void progress::finish_snapshot() {
@@ -79,12 +83,24 @@ bool progress::window_is_full(const options& opts) const {
   return inflights.size() >= opts.max_inflight_messages || inflight_bytes >= opts.max_inflight_bytes;
 }
 
-/// Evicted entries get a smaller window. Reading them blocks, and one step must not delay heartbeats for
-/// long.
+/// Reading evicted entries blocks, and one step must not delay heartbeats for long. More of them follow at
+/// the pace of next_transfer_at().
 bool progress::is_paused(const log& entries, const options& opts) const {
   const bool is_next_evicted = next > entries.base_index() && next < entries.first_cached_index();
   return state == progress_state::snapshot || window_is_full(opts) ||
          (is_next_evicted && inflight_bytes >= opts.max_append_bytes);
+}
+
+instant progress::next_transfer_at(const options& opts) const {
+  if (state != progress_state::snapshot) {
+    const bool can_send = opts.reliable_transport && next <= catch_up_to && window.has_room(inflight_bytes) &&
+                          !window_is_full(opts);
+    return can_send ? window.next_send_at() : never;
+  }
+  // The offsets count, because heartbeats push the chunks for a stalled follower out of `inflights`.
+  const auto unacked = in_transit.sent - in_transit.acked;
+  const bool has_room = unacked == 0 || (window.has_room(unacked) && !window_is_full(opts));
+  return has_room && in_transit.sent < in_transit.snapshot->data->size() ? window.next_send_at() : never;
 }
 
 bool progress::must_match(sequence_number sequence) const {
@@ -98,8 +114,10 @@ void progress::on_sent(inflight message, const options& opts) {
   last_sent = message.sent_at;
   inflight_bytes += message.bytes;
   inflights.push_back(message);
+  window.on_sent(message.bytes, message.sent_at);
   while (inflights.size() >
          opts.max_inflight_messages) { // heartbeats to an unreachable follower would accumulate
+    window.on_lost(inflights.front().bytes);
     inflight_bytes -= inflights.front().bytes;
     inflights.pop_front();
   }
@@ -119,6 +137,7 @@ std::optional<inflight> progress::on_response(sequence_number sequence, instant 
     acked_sent_at = std::max(acked_sent_at, found->sent_at);
     rtt.add(now - found->sent_at);
     retries = 0;
+    window.on_response(found->bytes, now - found->sent_at);
   }
   return found;
 }
@@ -126,6 +145,7 @@ std::optional<inflight> progress::on_response(sequence_number sequence, instant 
 void progress::clear_inflights() {
   inflights.clear();
   inflight_bytes = 0;
+  window.restart();
 }
 
 } // namespace troupe::raft

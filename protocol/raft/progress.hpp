@@ -5,6 +5,7 @@
 // there is a snapshot in transit exactly in the state `snapshot`.
 
 #include "protocol/raft/step.hpp"
+#include "protocol/raft/transfer_window.hpp"
 #include "protocol/types.hpp"
 
 #include <deque>
@@ -33,7 +34,8 @@ struct inflight {
   instant sent_at;
   log_index previous_index;
   std::size_t bytes = 0;
-  bool must_match = false; ///< previous_index was already acknowledged, so a rejection proves data loss
+  bool must_match = false;      ///< previous_index was already acknowledged, so a rejection proves data loss
+  std::uint64_t end_offset = 0; ///< of a snapshot chunk; a response that asks for less proves a gap
 };
 
 /// The states of etcd's tracker. Unlike etcd, the leader also pipelines appends while it probes, so that the
@@ -46,8 +48,8 @@ enum class progress_state {
 
 struct outgoing_snapshot {
   snapshot_ptr snapshot;
-  std::uint64_t offset = 0;      ///< the bytes that the follower has acknowledged
-  instant next_chunk_at = never; ///< rate limiting; `never` while a chunk is in flight
+  std::uint64_t acked = 0; ///< the bytes that the follower has stored
+  std::uint64_t sent = 0;  ///< the offset of the next chunk; at least `acked`
 };
 
 struct progress {
@@ -76,6 +78,7 @@ struct progress {
   log_index catch_up_to;
 
   outgoing_snapshot in_transit; ///< empty unless the state is `snapshot`
+  transfer_window window;       ///< for the snapshot, and for the entries up to `catch_up_to`
 
   // ---- transitions
 
@@ -86,6 +89,8 @@ struct progress {
   void raise_match(log_index index);
   /// Starts to send this snapshot from its beginning.
   void become_snapshot(const snapshot_ptr& latest);
+  /// The follower lacks the snapshot's data from this offset on, although it was sent.
+  void rewind_snapshot(std::uint64_t offset);
   /// The follower has installed the snapshot, and gets appends again. Precondition: state == snapshot.
   void finish_snapshot();
 
@@ -120,6 +125,9 @@ struct progress {
   bool window_is_full(const options& opts) const;
   /// Whether further entries must wait for a response.
   bool is_paused(const log& entries, const options& opts) const;
+  /// When `window` allows the next chunk of the snapshot, or the next append of a catch-up, even if the
+  /// follower is late or paused. `never` if nothing is left to send, or if a response must come first.
+  instant next_transfer_at(const options& opts) const;
 
   /// Whether this message is in flight, and has inflight::must_match set.
   bool must_match(sequence_number sequence) const;
@@ -129,6 +137,7 @@ struct progress {
   std::optional<inflight> on_response(sequence_number sequence, instant now);
 
  private:
+  /// Also restarts the window.
   void clear_inflights();
 };
 

@@ -52,61 +52,76 @@ log_index core::compaction_index(const compact& in) const {
 /// snapshot if no chunk has been acknowledged yet.
 void core::send_snapshot(progress& peer) {
   auto& state = leader_state();
-  if (peer.in_transit.offset == 0) {
+  auto& in_transit = peer.in_transit;
+  if (in_transit.acked == 0) {
     require(snapshot_ != nullptr, "entry {} is compacted, but there is no snapshot", peer.next.value);
-    peer.become_snapshot(snapshot_);
+    if (in_transit.snapshot != snapshot_)
+      peer.become_snapshot(snapshot_);
     peer.catch_up_to = log_.last_index();
   }
-  const auto& snap = *peer.in_transit.snapshot;
-  // While a chunk is in flight, an empty one serves as the heartbeat: copies would congest a slow link.
-  const auto max_bytes =
-      options_.reliable_transport && peer.inflight_bytes > 0 ? 0 : options_.chunk_size_limit();
-  auto data = snap.data->read(peer.in_transit.offset, max_bytes);
+  if (!options_.reliable_transport) // treat a chunk in flight as lost
+    in_transit.sent = in_transit.acked;
+  const auto& snap = *in_transit.snapshot;
+  const auto offset = in_transit.sent;
+  // While the window is full, an empty chunk serves as the heartbeat: copies would congest a slow link.
+  const auto max_bytes = peer.next_transfer_at(options_) == never ? 0 : options_.chunk_size_limit();
+  auto data = snap.data->read(offset, max_bytes);
   const auto size = data.size();
-  // Installing the snapshot would hide data loss on the follower, so an empty append first checks the match
-  // index. That entry may be compacted, but its term is known if this leader created it.
-  if (options_.reliable_transport && peer.in_transit.offset == 0 && size > 0 &&
-      peer.match >= state.term_start) {
-    peer.on_sent(
-        {.sequence = state.next_sequence, .sent_at = now_, .previous_index = peer.match, .must_match = true},
-        options_);
-    send_as_leader(
-        peer.id,
-        append_request{hard_state_.term, state.next_sequence, peer.match, hard_state_.term, commit_, {}});
-    ++state.next_sequence;
-  }
-  snapshot_chunk message{
-      hard_state_.term,       state.next_sequence,       snap.last_index,
-      snap.last_term,         snap.configuration.voters, snap.configuration.learners,
-      peer.in_transit.offset, std::move(data),           peer.in_transit.offset + size == snap.data->size()};
-  peer.in_transit.next_chunk_at = never;
-  peer.on_sent({state.next_sequence, now_, {}, size}, options_);
+  if (options_.reliable_transport && offset == 0 && size > 0)
+    check_match_index(peer);
+  in_transit.sent += size;
+  const bool done = (size > 0 ? in_transit.sent : in_transit.acked) == snap.data->size();
+  peer.on_sent({.sequence = state.next_sequence,
+                .sent_at = now_,
+                .previous_index = {},
+                .bytes = size,
+                .end_offset = in_transit.sent},
+               options_);
+  send_as_leader(peer.id, snapshot_chunk{hard_state_.term, state.next_sequence, snap.last_index,
+                                         snap.last_term, snap.configuration.voters,
+                                         snap.configuration.learners, offset, std::move(data), done});
   ++state.next_sequence;
-  send_as_leader(peer.id, std::move(message));
 }
 
+/// Installing a snapshot would hide data loss on the follower, so an empty append first checks the match
+/// index. That entry may be compacted, but its term is known if this leader created it.
+void core::check_match_index(progress& peer) {
+  auto& state = leader_state();
+  if (peer.match < state.term_start)
+    return;
+  peer.on_sent(
+      {.sequence = state.next_sequence, .sent_at = now_, .previous_index = peer.match, .must_match = true},
+      options_);
+  send_as_leader(
+      peer.id,
+      append_request{hard_state_.term, state.next_sequence, peer.match, hard_state_.term, commit_, {}});
+  ++state.next_sequence;
+}
+
+/// A reply acknowledges all data before its offset. catch_up() then sends what the window allows.
 void core::on_message(replica_id from, snapshot_reply& message) {
   if (!observe_term(message.term))
     return;
   auto* peer = find_progress(from);
   if (!peer)
     return;
-  const bool was_in_flight = peer->on_response(message.sequence, now_).has_value();
-  if (!was_in_flight || peer->state != progress_state::snapshot)
+  const auto request = peer->on_response(message.sequence, now_);
+  if (!request || peer->state != progress_state::snapshot)
     return;
   auto& in_transit = peer->in_transit;
   if (message.match >= in_transit.snapshot->last_index)
     return peer->finish_snapshot();
-  if (message.next_offset > in_transit.snapshot->data->size())
+  const auto size = in_transit.snapshot->data->size();
+  if (message.next_offset > size)
     return reject("follower requested an offset past the end of the snapshot");
-  if (message.next_offset == in_transit.offset) // response to a duplicate; the requested chunk is in flight
+  if (message.next_offset < request->end_offset)
+    return peer->rewind_snapshot(message.next_offset);
+  if (message.next_offset <= in_transit.acked) // the response to a duplicate or a heartbeat
     return;
-  const auto acked_bytes = message.next_offset - std::min(message.next_offset, in_transit.offset);
-  in_transit.offset = message.next_offset;
-  if (options_.snapshot_rate == 0)
-    return send_snapshot(*peer);
-  in_transit.next_chunk_at =
-      peer->last_sent + duration(std::chrono::seconds(1)) * acked_bytes / options_.snapshot_rate;
+  in_transit.acked = message.next_offset;
+  in_transit.sent = std::max(in_transit.sent, in_transit.acked);
+  if (in_transit.acked == size) // asks whether the snapshot is installed
+    send_snapshot(*peer);
 }
 
 // ---- receiving

@@ -33,6 +33,7 @@ raft::options server_raft_options(const server_timeouts& timeouts) {
   options.max_inflight_bytes = 16 * mebibyte;
   options.max_uncommitted_entries = 1 << 17;
   options.max_uncommitted_bytes = 320 * mebibyte;
+  options.max_chunk_bytes = mebibyte / 4; // reading and compressing a chunk blocks the raft thread
   options.max_snapshot_bytes = std::size_t{1} << 40;
   options.snapshot_rate = 128 * mebibyte;
   return options;

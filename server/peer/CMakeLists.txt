@@ -1,4 +1,10 @@
 # The connections between nodes.
 troupe_library(troupe_peer INSTALL
   SOURCES connector.cpp dialer.cpp exchange.cpp resolver.cpp tcp_transport.cpp
-  PUBLIC troupe_network)
+  PUBLIC troupe_network troupe_frames)
+
+# What frames.hpp needs. It has no socket, so the simulator uses it too.
+troupe_library(troupe_frames INSTALL
+  SOURCES compressed_chunk.cpp
+  PUBLIC troupe_protocol
+  PRIVATE ${ZSTD_LIBRARY})

@@ -10,6 +10,7 @@
 #include "server/cluster/messages.hpp"
 #include "server/cluster/rejoin.hpp"
 #include "server/cluster/status_report.hpp"
+#include "server/peer/compressed_chunk.hpp"
 
 #include <fmt/format.h>
 
@@ -140,7 +141,7 @@ struct identify_request {
 using frame = std::variant<hello, raft_frame, router_frame, acceptance, rejection, cluster::status_report,
                            cluster::record_request, cluster::record_response, peer_addresses, echo,
                            state_checksum, rejoin_request, cluster::rejoin_response, superseded,
-                           bootstrap_hello, cluster::bootstrap_response, identify_request>;
+                           bootstrap_hello, cluster::bootstrap_response, identify_request, compressed_chunk>;
 
 using frame_length = std::uint32_t;
 /// Large enough for a log entry with the largest command.
@@ -148,7 +149,12 @@ inline constexpr std::size_t max_frame_bytes = 64 << 20;
 inline constexpr std::size_t max_handshake_frame_bytes = 4 << 10;
 inline constexpr std::size_t frame_buffer_bytes = 256 << 10;
 
+/// Encodes a frame with its length. A snapshot chunk becomes a `compressed_chunk` if that is smaller.
 inline void append_frame(std::string& out, const frame& message) {
+  const auto* const raft_payload = std::get_if<raft_frame>(&message);
+  if (const auto* const chunk = raft_payload ? std::get_if<snapshot_chunk>(&raft_payload->message) : nullptr)
+    if (auto compressed = compress_chunk(*chunk))
+      return append_frame(out, std::move(*compressed));
   const auto begin = out.size();
   out.append(sizeof(frame_length), '\0');
   encoding::write(out, message);
@@ -156,7 +162,8 @@ inline void append_frame(std::string& out, const frame& message) {
   std::memcpy(out.data() + begin, &bytes, sizeof bytes);
 }
 
-/// Decodes and validates a frame without its length. If it is invalid, returns nullopt and sets `error`.
+/// Decodes and validates a frame without its length. If it is invalid, returns nullopt and sets `error`. A
+/// `compressed_chunk` comes back as the `raft_frame` that it stands for.
 inline std::optional<frame> decode_frame(std::string_view bytes, std::string& error) {
   encoding::reader in(bytes);
   frame decoded;
@@ -164,6 +171,14 @@ inline std::optional<frame> decode_frame(std::string_view bytes, std::string& er
   if (!encoding::skip_added_fields(in)) {
     error = "malformed frame";
     return std::nullopt;
+  }
+  if (auto* const compressed = std::get_if<compressed_chunk>(&decoded)) {
+    auto chunk = decompress_chunk(std::move(*compressed));
+    if (!chunk) {
+      error = "invalid compressed_chunk: the data is corrupt or expands too much";
+      return std::nullopt;
+    }
+    decoded = raft_frame{std::move(*chunk)};
   }
   if (const auto* const raft_payload = std::get_if<raft_frame>(&decoded))
     if (const auto problem = validate_message(raft_payload->message); !problem.empty()) {

@@ -228,6 +228,7 @@ class tcp_transport::inbound_connection : public std::enable_shared_from_this<in
   void on_frame(const cluster::bootstrap_response&) { close(); }
   void on_frame(const cluster::rejoin_response&) { close(); }
   void on_frame(const superseded&) { close(); }
+  void on_frame(const compressed_chunk&) { close(); } // decode_frame() returns none
   void on_frame(const hello& sender) {
     if (!is_unauthenticated() || !address_.empty()) // only valid as the first frame
       return close();

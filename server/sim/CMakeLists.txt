@@ -26,7 +26,7 @@ troupe_library(troupe_server_sim INSTALL PRECOMPILE caf
     virtual_link.cpp
     virtual_sockets.cpp
   PUBLIC troupe_testkit troupe_trace_check troupe_server_actors troupe_server_disk troupe_workload
-         troupe_counted_heap)
+         troupe_counted_heap troupe_frames)
 # In a unity build, GCC warns about the coroutine frames that it generates itself.
 target_compile_options(troupe_server_sim PRIVATE $<$<CXX_COMPILER_ID:GNU>:-Wno-subobject-linkage>)
 

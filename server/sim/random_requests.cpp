@@ -256,6 +256,11 @@ void set_random_server_setup(random_source& rng, schedule& plan) {
         one_of<std::uint64_t>(choice, {300, 300, 2'000}); // an election fits into 2 s
     settings.busy_threshold_ms = one_of<std::uint64_t>(choice, {20, 200});
   }
+  // The data is small, so only small messages make a transfer window span several.
+  constexpr std::uint64_t transfer_rng_stream = 337;
+  random_source transfer_rng(plan.seed, transfer_rng_stream);
+  settings.max_chunk_bytes = one_of<std::size_t>(transfer_rng, {100, 400, SIZE_MAX});
+  settings.max_append_bytes = one_of<std::size_t>(transfer_rng, {2'000, SIZE_MAX});
   setup.raft = actors::server_raft_options(settings.timeouts);
   for (std::size_t i = 0; i < setup.replicas; ++i)
     setup.clock_rates.push_back(

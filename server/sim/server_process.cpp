@@ -73,6 +73,8 @@ actors::server_setup server_process::make_setup() {
                              .raft = cluster_.next_raft_options(),
                              .commit_window_bytes = settings.commit_window_bytes,
                              .after_step = std::bind_front(&server_process::after_step, this)};
+  setup.raft.max_chunk_bytes = std::min(setup.raft.max_chunk_bytes, settings.max_chunk_bytes);
+  setup.raft.max_append_bytes = std::min(setup.raft.max_append_bytes, settings.max_append_bytes);
   setup.clients.topology = settings.topology;
   setup.router.snapshots = {settings.snapshot_after_bytes, settings.snapshot_chunk_bytes};
   setup.router.request_timeout = settings.timeouts.request;

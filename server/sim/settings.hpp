@@ -36,6 +36,9 @@ struct server_settings {
   std::size_t max_client_reply_batch_bytes = SIZE_MAX;
   std::size_t response_window_bytes = 64 << 10;
   std::size_t commit_window_bytes = 64 << 10;
+  /// These two lower the server's limits of the same names in raft::options.
+  std::size_t max_chunk_bytes = SIZE_MAX;
+  std::size_t max_append_bytes = SIZE_MAX;
   redis::topology topology = redis::topology::standalone;
   duration checksum_interval{0}; ///< 0: never
   /// `--initial-cluster` lists the first so many nodes; 0: all. A cluster of one node has no list.

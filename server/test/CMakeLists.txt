@@ -18,7 +18,7 @@ troupe_test(test_cluster UNIT
     disk/data_loss_test.cpp
     disk/lifecycle_test.cpp
     actors/server_state_machine_test.cpp
-  LIBRARIES troupe_server_actors troupe_server_disk troupe_test_disk troupe_test_support)
+  LIBRARIES troupe_server_actors troupe_server_disk troupe_frames troupe_test_disk troupe_test_support)
 
 troupe_test(test_store UNIT OPTIMIZE
   SOURCES
@@ -104,6 +104,7 @@ troupe_test(test_server_sim PRECOMPILE caf
     sim/single_server_test.cpp
     sim/testkit_test.cpp
     sim/tracking_test.cpp
+    sim/transfer_test.cpp
   NO_UNITY sim/clocks_test.cpp sim/timeouts_test.cpp
   LIBRARIES troupe_server_sim)
 
@@ -122,7 +123,7 @@ troupe_test(test_server_process IO_BOUND
     app/scripts_test.cpp
     app/server_test.cpp
     app/tls_test.cpp
-  LIBRARIES troupe_child_process troupe_test_keyspace OpenSSL::SSL
+  LIBRARIES troupe_child_process troupe_test_keyspace troupe_frames OpenSSL::SSL
   RUNS troupe-check troupe-server sync_logger)
 add_dependencies(test_server_process troupe-server-tools)
 add_library(sync_logger MODULE app/sync_logger.cpp)

@@ -1,11 +1,15 @@
 #!/bin/sh
 # Runs three durable nodes with much data: scripts/bench capacity limit [SECONDS] | keys [COUNT] | snapshot [COUNT]
+#                                          | transfer [MILLISECONDS]
 #
 #   limit   nodes with maxmemory 1 GB and `ulimit -d` of 2 GB are filled until -OOM, churned for SECONDS (300), and one
 #           is replaced
 #   keys    COUNT keys (20 million) go through a snapshot, a restart, a leader kill and a node replacement under load
 #   snapshot
 #           one client's median latency with and without a BGSAVE of COUNT keys (4 million), on one node and on three
+#   transfer
+#           how long an empty node needs to join and copy 40 MB of random bytes, from the log and from a snapshot,
+#           with MILLISECONDS (200) of round-trip time between all nodes. delay_proxy adds the delay in user space
 #
 # Fails if a node dies, or if the checksums differ at the end. Needs 8 GB of memory and 10 GB of disk.
 # Direct usage: capacity.sh TROUPE_SERVER MODE [ARGUMENT]
@@ -262,9 +266,48 @@ run_snapshot() {
   compare_latencies "three nodes, client and snapshot on a follower" $(((first + 1) % 3))
 }
 
+# ---- transfer
+
+write_random_bytes() {
+  for n in $(seq 1000 1399); do
+    printf '*3\r\n$%d\r\nSET\r\n$%d\r\n%d\r\n$%d\r\n' 3 4 "$n" 100000
+    head -c 100000 /dev/urandom
+    printf '\r\n'
+  done | redis-cli -p $port --pipe >/dev/null
+}
+has_all_keys() { [ "$(cli "$1" dbsize)" = 400 ]; }
+has_snapshot() { [ -n "$(find "$work_dir/$1" -maxdepth 1 -name 'snapshot-*' ! -name '*.new')" ]; }
+
+# add_node NUMBER LABEL
+add_node() {
+  began=$(now)
+  run_node "$1" "$members,node$1=127.0.0.1:$((port + 10010 + $1))"
+  await has_all_keys "$1"
+  report_time "$2" "$began"
+}
+
+run_transfer() {
+  # Each node listens on its usual peer port, but is listed with the proxy's.
+  # shellcheck disable=SC2046  # word splitting is intended
+  "$(dirname "$server")/delay_proxy" "$1" $(for n in 0 1 2 3 4; do echo $((port + 10010 + n)):$((port + 10000 + n)); done) &
+  server_pids="$server_pids $!"
+  members=node0=127.0.0.1:$((port + 10010)),node1=127.0.0.1:$((port + 10011)),node2=127.0.0.1:$((port + 10012))
+  run_node 0 ""
+  await serves 0
+  write_random_bytes
+  grow_cluster
+  add_node 3 "from the log, until the new node serves reads"
+  ! has_snapshot 3 || { echo "node3 was sent a snapshot" >&2 && exit 1; }
+  for n in 0 1 2; do cli $n bgsave >/dev/null; done
+  for n in 0 1 2; do await has_snapshot $n; done
+  add_node 4 "from a snapshot, until the new node serves reads"
+  has_snapshot 4 || { echo "node4 was not sent a snapshot" >&2 && exit 1; }
+}
+
 case ${2:-} in
   limit) run_limit "${3:-300}" ;;
   keys) run_keys "${3:-20000000}" ;;
   snapshot) run_snapshot "${3:-4000000}" ;;
-  *) echo "usage: scripts/bench capacity limit [SECONDS] | keys [COUNT] | snapshot [COUNT]" >&2 && exit 2 ;;
+  transfer) run_transfer "${3:-200}" ;;
+  *) echo "usage: scripts/bench capacity limit [SECONDS] | keys [COUNT] | snapshot [COUNT] | transfer [MILLISECONDS]" >&2 && exit 2 ;;
 esac

@@ -1,5 +1,6 @@
 // A cluster can run two releases during an upgrade, so the wire format must not change.
 
+#include "protocol/random_source.hpp"
 #include "server/peer/frame_reader.hpp"
 
 #include <doctest/doctest.h>
@@ -47,6 +48,24 @@ raft::entry_ptr entry_at(std::uint64_t index, std::uint64_t term, raft::payload 
   return std::make_shared<raft::entry>(raft::entry{{term}, {index}, std::move(payload)});
 }
 
+snapshot_chunk chunk_with(std::string data) {
+  return {{2}, {3}, {4}, {1}, {replica_id{5}}, {}, 6, std::move(data), true};
+}
+
+/// A Zstandard frame that states `claimed` bytes, and holds `blocks` runs of 128 KiB in four bytes each.
+std::string zstd_runs(std::uint64_t claimed, int blocks) {
+  auto bytes = from_hex("28b52ffd e0");
+  encoding::write(bytes, claimed);
+  for (int n = 1; n <= blocks; ++n)
+    bytes += from_hex(n == blocks ? "030010 77" : "020010 77");
+  return bytes;
+}
+
+std::string compressed_error(std::string data, std::size_t padded_bytes = 0) {
+  data.resize(std::max(data.size(), padded_bytes));
+  return frame_error(bytes_of(network::compressed_chunk{chunk_with(std::move(data))}));
+}
+
 } // namespace
 
 TEST_CASE("frames: every frame type matches its golden bytes") {
@@ -89,6 +108,9 @@ TEST_CASE("frames: every frame type matches its golden bytes") {
        "01000000 010000006e 0100000061 0100000063"},
       {cluster::bootstrap_response{2, 3, cluster::cluster_exists{"c", {4}, {5}, "r"}},
        "20000000 15 0200000000000000 0300000000000000 02 0100000063 0400 0500 0100000072"},
+      {network::compressed_chunk{chunk_with(from_hex("28b52ffd 20 01 090000 77"))},
+       "42000000 1b 0200000000000000 0300000000000000 0400000000000000 0100000000000000 01000000 0500 "
+       "00000000 0600000000000000 0a000000 28b52ffd200109000077 01"},
       {network::superseded{{2}}, "03000000 0d 0200"},
       {network::rejection{"w", true}, "07000000 04 0100000077 01"},
       {cluster::status_report{
@@ -156,4 +178,62 @@ TEST_CASE("frames: invalid log entries are rejected before they reach Raft") {
   CHECK(append_error({entry_at(6, 3), entry_at(7, 2)}) == prefix + "entry terms decrease");
   CHECK(append_error({entry_at(6, 4)}) == prefix + "log term exceeds message term");
   CHECK(append_error({entry_at(6, 3, raft::configuration{})}) == prefix + "configuration has no voters");
+}
+
+TEST_CASE("frames: a snapshot chunk arrives unchanged, and is compressed if that makes it smaller") {
+  constexpr std::size_t size = 100'000;
+  constexpr std::size_t max_header_bytes = 100;
+  std::uint64_t symbols = 0;
+  std::size_t max_bytes = 0;
+  SUBCASE("random bytes") { std::tie(symbols, max_bytes) = std::pair(256U, size); }
+  SUBCASE("two bits per byte") { std::tie(symbols, max_bytes) = std::pair(4U, size / 2); }
+  SUBCASE("zeros") { std::tie(symbols, max_bytes) = std::pair(1U, size / network::max_compression_ratio); }
+  random_source rng(1, 1);
+  std::string data(size, '\0');
+  for (auto& byte : data)
+    byte = static_cast<char>(rng.below(symbols));
+  const auto bytes = bytes_of(network::raft_frame{chunk_with(data)});
+  CHECK(bytes.size() < max_bytes + max_header_bytes);
+  network::frame_reader reader;
+  const auto decoded = receive(reader, bytes);
+  REQUIRE(decoded);
+  std::string expected, actual;
+  encoding::write(expected, network::frame(network::raft_frame{chunk_with(data)}));
+  encoding::write(actual, *decoded);
+  CHECK((actual == expected));
+}
+
+TEST_CASE("frames: a compressed chunk cannot expand beyond the limits") {
+  constexpr std::size_t run = 128 << 10;
+  const std::string rejected = "invalid compressed_chunk: the data is corrupt or expands too much";
+  REQUIRE(compressed_error(zstd_runs(8 * run, 8), run / 2).empty());
+  CHECK(compressed_error(zstd_runs(8 * run, 8), run / 2 - 1) == rejected); // the ratio
+  CHECK(compressed_error(zstd_runs(9 * run, 9), run) == rejected);         // the size
+  CHECK(compressed_error(zstd_runs(std::uint64_t{1} << 60, 1), run) == rejected);
+  CHECK(compressed_error(zstd_runs(run, 1'000), run) == rejected);                // more than it states
+  CHECK(compressed_error(zstd_runs(2 * run, 1), run) == rejected);                // less than it states
+  CHECK(compressed_error(from_hex("28b52ffd 00 58 030010 77"), run) == rejected); // states no size
+  CHECK(compressed_error("") == rejected);
+}
+
+TEST_CASE("frames: a damaged compressed chunk is rejected or stays within the limits") {
+  std::string data;
+  for (int n = 0; n < 200; ++n)
+    data += fmt::format("key:{} ", n * n);
+  const auto intact = network::compress_chunk(chunk_with(data)).value();
+  for (std::size_t n = 0; n < intact.chunk.data.size(); ++n) {
+    auto flipped = intact, truncated = intact;
+    flipped.chunk.data[n] = static_cast<char>(~flipped.chunk.data[n]);
+    truncated.chunk.data.resize(n);
+    const auto result = network::decompress_chunk(std::move(flipped));
+    CHECK((!result || result->data.size() <= network::max_compression_ratio * intact.chunk.data.size()));
+    CHECK_FALSE(network::decompress_chunk(std::move(truncated)));
+  }
+}
+
+TEST_CASE("frames: a compressed chunk is validated like any other") {
+  auto chunk = chunk_with(std::string(1'000, 'w'));
+  chunk.voters.clear();
+  CHECK(frame_error(bytes_of(network::raft_frame{chunk})) ==
+        "invalid snapshot_chunk: configuration has no voters");
 }

@@ -135,12 +135,11 @@ TEST_CASE("only the installation of a snapshot resumes appends") {
   progress.become_probe({4});
   CHECK(progress.state == raft::progress_state::snapshot);
 
-  progress.in_transit.next_chunk_at = instant{1s};
   progress.finish_snapshot();
   CHECK(progress.state == raft::progress_state::replicate);
   CHECK(progress.match == log_index{9});
   CHECK(progress.next == log_index{10});
-  CHECK(progress.in_transit.next_chunk_at == never);
+  CHECK(progress.in_transit.snapshot == nullptr);
 }
 
 TEST_CASE("retries back off up to the heartbeat interval") {

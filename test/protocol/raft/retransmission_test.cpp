@@ -39,7 +39,7 @@ TEST_CASE("reliable transport: a snapshot chunk is resent only after a response 
   CHECK(heartbeat.data.empty());
   CHECK_FALSE(heartbeat.done);
   leader.receive(1, snapshot_reply{{2}, heartbeat.sequence, 0, {}});
-  CHECK(await_message_to_first_follower<snapshot_chunk>(leader).data == "state");
+  CHECK(leader.only_sent<snapshot_chunk>(1).data == "state");
 }
 
 TEST_CASE("reliable transport: the match index is checked before a snapshot can hide a rollback") {

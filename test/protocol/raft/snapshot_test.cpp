@@ -349,7 +349,7 @@ TEST_CASE("a response for a superseded snapshot is ignored") {
   REQUIRE(node.only_sent<snapshot_chunk>(1).last_index == last);
   node.receive(1, snapshot_reply{{2}, first.sequence, first.data.size(), {}});
   CHECK(node.sent<snapshot_chunk>(1).empty());
-  CHECK(node.progress_of(1).in_transit.offset == 0);
+  CHECK(node.progress_of(1).in_transit.acked == 0);
 }
 
 TEST_CASE("a duplicated chunk does not cause later chunks to be duplicated") {
