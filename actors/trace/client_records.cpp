@@ -83,6 +83,12 @@ std::vector<value> requests_in(const trace_record& record) {
   return record.type == "client_requests" ? parse(record.content)["list"].items : std::vector<value>();
 }
 
+std::span<const value> logged_requests(const value& payload) {
+  if (payload.has("command"))
+    return {&payload, 1};
+  return payload["writes"].items;
+}
+
 std::vector<value> replies_in(const trace_record& record) {
   if (record.type == "send_reply")
     return {parse(record.content)["reply"]};

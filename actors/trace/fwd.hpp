@@ -19,7 +19,8 @@ class unpacker;
 using member_printer = void (*)(unpacker&, json::json_writer&);
 
 /// Packs the data of a log entry in a readable form. Returns the function that prints it, starting with the
-/// members `id` and `command`. If it cannot decode the data, it packs nothing and returns null.
+/// members `id` and `command`, or with a list `writes` of such objects. If it cannot decode the data, it
+/// packs nothing and returns null.
 using entry_packer = member_printer (*)(packer&, const raft::entry_data&);
 
 } // namespace troupe::trace

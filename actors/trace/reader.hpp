@@ -3,6 +3,7 @@
 
 #include "protocol/command.hpp"
 #include <cstdint>
+#include <span>
 #include <stdexcept>
 #include <string>
 #include <string_view>
@@ -70,6 +71,8 @@ value parse(const std::string& json);
 /// The client requests in a message to the router, each with `id` and `command`. A server's requests also
 /// have `database` and `operation`.
 std::vector<value> requests_in(const trace_record& record);
+/// The requests in the payload of a log entry, each with `id` and `command`. A server's batch has several.
+std::span<const value> logged_requests(const value& payload);
 /// A key that identifies a peer message in both the sender's and the receiver's trace.
 std::string message_key(const std::string& from, const value& message);
 /// The replies to clients in this message, each with `type` and `id`. A `client_ok` has `result`, unless it

@@ -35,19 +35,35 @@ void print_log_payload(unpacker& in, json_writer& writer) {
   printer<traced_write>::print(in, writer);
 }
 
+void print_batch(unpacker& in, json_writer& writer) {
+  writer.key("writes");
+  writer.start_array();
+  for (auto remaining = in.count(); remaining > 0; --remaining)
+    writer.object([&] { print_log_payload(in, writer); });
+  writer.end_array();
+}
+
+void pack_write(packer& out, cluster::log_payload payload) {
+  encoding::serializer<request_id>::write(out, cluster::trace_id(payload.id));
+  encoding::serializer<command>::write(out, cluster::to_argv(payload.operation));
+  traced_write write{std::move(payload.id.session), payload.id.sequence, payload.database, std::nullopt};
+  if (!is_plain_command(payload.operation))
+    write.operation = std::move(payload.operation);
+  encoding::serializer<traced_write>::write(out, write);
+}
+
 } // namespace
 
 member_printer pack_log_payload(packer& out, const raft::entry_data& bytes) {
-  auto payload = cluster::decode_payload(bytes);
-  if (!payload)
+  auto writes = cluster::decode_writes(bytes);
+  if (writes.empty())
     return nullptr;
-  encoding::serializer<request_id>::write(out, cluster::trace_id(payload->id));
-  encoding::serializer<command>::write(out, cluster::to_argv(payload->operation));
-  traced_write write{std::move(payload->id.session), payload->id.sequence, payload->database, std::nullopt};
-  if (!is_plain_command(payload->operation))
-    write.operation = std::move(payload->operation);
-  encoding::serializer<traced_write>::write(out, write);
-  return print_log_payload;
+  const bool is_batch = writes.size() > 1;
+  if (is_batch)
+    out.count(writes.size());
+  for (auto& write : writes)
+    pack_write(out, std::move(write));
+  return is_batch ? print_batch : print_log_payload;
 }
 
 } // namespace troupe::trace

@@ -7,6 +7,7 @@
 #include "server/app/backup_directory.hpp"
 #include "server/app/backup_download.hpp"
 #include "server/app/crash_report.hpp"
+#include "server/app/entry_summary.hpp"
 #include "server/app/login_options.hpp"
 #include "server/disk/rejoin.hpp"
 
@@ -139,17 +140,27 @@ replayed_state::replayed_state(const std::string& directory, const disk::log_ide
   applied_ = disk::last_included(*snapshot);
 }
 
-void replayed_state::apply(const raft::entry& entry) {
+void replayed_state::apply(const raft::entry& entry, std::size_t max_writes) {
   set_applying_entry(&entry);
+  const auto writes = cluster::decode_writes(entry);
+  if (writes.empty())
+    apply_write(entry, nullptr, 0);
+  for (std::size_t offset = 0; offset < std::min(writes.size(), max_writes); ++offset)
+    apply_write(entry, &writes[offset], offset);
+  set_applying_entry(nullptr);
+  applied_ = {entry.index, entry.term};
+}
+
+void replayed_state::apply_write(const raft::entry& entry, const cluster::log_payload* payload,
+                                 std::size_t offset) {
+  set_applying_entry(&entry, offset);
   try {
-    store_.apply(entry, cluster::decode_payload(entry), {.needs_reply = false});
+    store_.apply(entry, payload, {.needs_reply = false}, offset);
   } catch (const std::exception& error) {
     set_applying_entry(nullptr);
     throw usage_error(fmt::format("cannot apply entry {}: {}. See troupe-server recover --help",
-                                  entry.index.value, error.what()));
+                                  format_position({entry.index, offset}), error.what()));
   }
-  set_applying_entry(nullptr);
-  applied_ = {entry.index, entry.term};
 }
 
 store::backup_view replayed_state::take_backup() {

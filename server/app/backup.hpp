@@ -23,11 +23,14 @@ class replayed_state {
   /// @param snapshot  null: the state before entry 1
   replayed_state(const std::string& directory, const disk::log_identity& owner,
                  const raft::snapshot_ptr& snapshot);
-  void apply(const raft::entry& entry);
+  /// @param max_writes  leaves out the later writes of a batch; no entry may follow then
+  void apply(const raft::entry& entry, std::size_t max_writes = SIZE_MAX);
   /// The result must not outlive this object.
   store::backup_view take_backup();
 
  private:
+  void apply_write(const raft::entry& entry, const cluster::log_payload* payload, std::size_t offset);
+
   store::replicated_store store_;
   disk::position applied_;
 };

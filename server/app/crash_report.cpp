@@ -26,6 +26,7 @@ namespace {
 // may be corrupt or freed by the time of the report.
 constinit thread_local std::atomic<std::uint64_t> applying_index = 0; ///< 0: none
 constinit thread_local std::atomic<std::uint64_t> applying_term = 0;
+constinit thread_local std::atomic<std::size_t> applying_offset = 0;
 
 struct fatal_signal {
   int number;
@@ -46,6 +47,12 @@ class crash_line {
     const auto capacity = bytes_.size() - 1 - size_;
     size_ += std::min(capacity,
                       fmt::format_to_n(&bytes_[size_], capacity, text, std::forward<Args>(args)...).size);
+  }
+  /// As `recover --before` takes it.
+  void append_position(std::uint64_t index, std::size_t offset) {
+    append("{}", index);
+    if (offset > 0)
+      append(".{}", offset);
   }
   /// As in the server's log. gmtime() takes a lock.
   void append_timestamp() {
@@ -136,10 +143,11 @@ void install_crash_report(const std::string& data_dir) {
     __sanitizer_set_death_callback([] { report_crash("sanitizer error"); });
 }
 
-void set_applying_entry(const raft::entry* entry) {
+void set_applying_entry(const raft::entry* entry, std::size_t offset) {
   thread_local const signal_stack stack;
   if (entry != nullptr)
     applying_term.store(entry->term.value, std::memory_order_relaxed);
+  applying_offset.store(offset, std::memory_order_relaxed);
   applying_index.store(entry != nullptr ? entry->index.value : 0, std::memory_order_release);
 }
 
@@ -148,13 +156,19 @@ void report_crash(std::string_view cause) {
   if (index == 0)
     return;
   const auto term = applying_term.load();
+  const auto offset = applying_offset.load();
   crash_line line;
   line.append_timestamp();
-  line.append(" error: crashed while applying entry {} of term {} ({})", index, term, cause);
-  if (!crashed_data_dir.empty())
+  line.append(" error: crashed while applying entry ");
+  line.append_position(index, offset);
+  line.append(" of term {} ({})", term, cause);
+  if (!crashed_data_dir.empty()) {
     line.append(". If every node crashes at this entry, the last resort is: "
-                "troupe-server recover {} NEWDIR --before {} --term {}",
-                crashed_data_dir, index, term);
+                "troupe-server recover {} NEWDIR --before ",
+                crashed_data_dir);
+    line.append_position(index, offset);
+    line.append(" --term {}", term);
+  }
   line.write();
 }
 

@@ -15,7 +15,8 @@ namespace troupe::app {
 void install_crash_report(const std::string& data_dir);
 
 /// Records the entry that the calling thread is applying; null: none.
-void set_applying_entry(const raft::entry* entry);
+/// @param offset  the number of the entry's writes that are already applied
+void set_applying_entry(const raft::entry* entry, std::size_t offset = 0);
 
 /// If the calling thread is applying an entry, logs it to standard error, once. Async-signal-safe.
 void report_crash(std::string_view cause);

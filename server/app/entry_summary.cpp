@@ -7,6 +7,7 @@
 #include <fmt/chrono.h>
 #include <fmt/format.h>
 
+#include <charconv>
 #include <ctime>
 
 namespace troupe::app {
@@ -85,7 +86,33 @@ std::string summarize_operation(const cluster::log_payload& payload, summary_lim
   return summarize_command(cluster::to_argv(payload.operation), limits);
 }
 
+bool is_keyspace_operation(const cluster::log_payload& payload) {
+  if (const auto* const script = std::get_if<cluster::script_effects>(&payload.operation))
+    return !script->effects.empty();
+  return std::visit([]<class Operation>(const Operation&) { return !cluster::is_administrative<Operation>; },
+                    payload.operation);
+}
+
+template <class Number>
+bool parse_whole_number(std::string_view text, Number& number) {
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
+  return error == std::errc() && end == text.data() + text.size();
+}
+
 } // namespace
+
+std::string format_position(write_position position) {
+  return position.offset == 0 ? std::to_string(position.index.value)
+                              : fmt::format("{}.{}", position.index.value, position.offset);
+}
+
+std::optional<write_position> parse_position(std::string_view text) {
+  const auto dot = text.find('.');
+  write_position position;
+  const bool is_valid = parse_whole_number(text.substr(0, dot), position.index.value) &&
+                        (dot == text.npos || parse_whole_number(text.substr(dot + 1), position.offset));
+  return is_valid ? std::optional(position) : std::nullopt;
+}
 
 std::string format_utc(wall_time log_time, std::chrono::milliseconds unix_offset) {
   const auto seconds = static_cast<std::time_t>((log_time.ms + unix_offset.count()) / 1'000);
@@ -113,24 +140,21 @@ std::optional<wall_time> parse_time(const std::string& text) {
   return fields.tm_mday == day ? std::optional(wall_time{seconds * 1'000 + ms}) : std::nullopt;
 }
 
-bool is_keyspace_operation(const cluster::log_payload& payload) {
-  if (const auto* const script = std::get_if<cluster::script_effects>(&payload.operation))
-    return !script->effects.empty();
-  return std::visit([]<class Operation>(const Operation&) { return !cluster::is_administrative<Operation>; },
-                    payload.operation);
-}
-
-std::string summarize_entry(const raft::entry& entry, bool is_abridged) {
+std::vector<write_summary> summarize_entry(const raft::entry& entry, bool is_abridged) {
   if (std::holds_alternative<raft::no_op>(entry.payload))
-    return "no-op";
+    return {write_summary{"no-op"}};
   if (std::holds_alternative<raft::configuration>(entry.payload))
-    return "configuration";
-  const auto payload = cluster::decode_payload(entry);
-  if (!payload)
-    return "invalid payload";
+    return {write_summary{"configuration"}};
   const auto limits = is_abridged ? summary_limits{.items = 3, .argument_bytes = 48} : summary_limits{};
-  const auto text = summarize_operation(*payload, limits);
-  return is_keyspace_operation(*payload) ? fmt::format("db {}  {}", payload->database, text) : text;
+  std::vector<write_summary> summaries;
+  for (const auto& write : cluster::decode_writes(entry)) {
+    const auto text = summarize_operation(write, limits);
+    const bool has_database = is_keyspace_operation(write);
+    summaries.push_back({has_database ? fmt::format("db {}  {}", write.database, text) : text, has_database});
+  }
+  if (summaries.empty())
+    summaries.push_back({"invalid payload"});
+  return summaries;
 }
 
 } // namespace troupe::app

@@ -13,11 +13,11 @@ namespace troupe::app {
 
 namespace {
 
-constexpr std::size_t max_listed_entries = 20;
+constexpr std::size_t max_listed_writes = 20;
 
 struct recover_arguments {
   std::string from, to;
-  std::optional<std::uint64_t> before;
+  std::optional<write_position> before;
   std::string before_time;
   term_number term; ///< of the entry `before`; 0: unknown
   bool force = false;
@@ -50,10 +50,8 @@ void read_with_offset(disk::log_history& history, const history_span& range, Vis
   });
 }
 
-std::string format_entry_line(const raft::entry& entry, std::chrono::milliseconds unix_offset,
-                              bool is_abridged) {
-  return fmt::format("  {}  {}  {}\n", entry.index.value, format_utc(entry.time, unix_offset),
-                     summarize_entry(entry, is_abridged));
+std::string format_write_line(write_position position, std::string_view time, const write_summary& summary) {
+  return fmt::format("  {}  {}  {}\n", format_position(position), time, summary.text);
 }
 
 void list_history(disk::log_history& history) {
@@ -62,7 +60,11 @@ void list_history(disk::log_history& history) {
   for (const auto& range : history.spans()) {
     fmt::print("Entries {} to {}. Times are UTC.\n", range.first.value, range.last.value);
     read_with_offset(history, range, [](const raft::entry& entry, std::chrono::milliseconds unix_offset) {
-      fmt::print("{}", format_entry_line(entry, unix_offset, false));
+      write_position position{entry.index};
+      for (const auto& summary : summarize_entry(entry, false)) {
+        fmt::print("{}", format_write_line(position, format_utc(entry.time, unix_offset), summary));
+        ++position.offset;
+      }
     });
   }
 }
@@ -100,8 +102,9 @@ log_index find_by_time(disk::log_history& history, const recover_arguments& argu
   reject_position(arguments, fmt::format("the log has no entry at or after {}", arguments.before_time));
 }
 
-const history_span& find_span(disk::log_history& history, log_index before,
+const history_span& find_span(disk::log_history& history, write_position position,
                               const recover_arguments& arguments) {
+  const auto before = position.index;
   const auto& spans = history.spans();
   const auto range = std::ranges::find_if(spans, [=](const auto& next) { return before <= next.last; });
   if (spans.empty())
@@ -119,47 +122,60 @@ const history_span& find_span(disk::log_history& history, log_index before,
       reject_position(arguments,
                       fmt::format("entry {} has term {}, not {}: this log may end in uncommitted entries",
                                   before.value, entry.term.value, arguments.term.value));
+    if (position.offset > 0 && position.offset >= cluster::decode_writes(entry).size())
+      reject_position(arguments,
+                      fmt::format("entry {} has no write {}", before.value, format_position(position)));
   });
   return *range;
 }
 
-void print_left_out(disk::log_history& history, log_index before, bool is_abridged) {
-  std::uint64_t entries = 0, operations = 0;
+void print_left_out(disk::log_history& history, write_position before, bool is_abridged) {
+  std::uint64_t entries = 0, writes = 0, operations = 0;
   std::string lines;
   for (const auto& range : history.spans())
     read_with_offset(history, range, [&](const raft::entry& entry, std::chrono::milliseconds unix_offset) {
-      if (entry.index < before)
+      if (entry.index < before.index)
         return;
-      const auto payload = cluster::decode_payload(entry);
-      operations += payload && is_keyspace_operation(*payload) ? 1U : 0U;
-      if (++entries <= max_listed_entries || !is_abridged)
-        lines += format_entry_line(entry, unix_offset, is_abridged);
+      ++entries;
+      const auto summaries = summarize_entry(entry, is_abridged);
+      for (auto offset = entry.index == before.index ? before.offset : 0; offset < summaries.size();
+           ++offset) {
+        operations += summaries[offset].is_keyspace_operation ? 1U : 0U;
+        if (++writes <= max_listed_writes || !is_abridged)
+          lines += format_write_line({entry.index, offset}, format_utc(entry.time, unix_offset),
+                                     summaries[offset]);
+      }
     });
-  fmt::print("Left out: {} to {} ({} {}, {}). Times are UTC.\n{}", before.value,
+  fmt::print("Left out: {} to {} ({} {}, {}). Times are UTC.\n{}", format_position(before),
              history.spans().back().last.value, entries, entries == 1 ? "entry" : "entries",
              pluralize(operations, "keyspace operation"), lines);
-  if (is_abridged && entries > max_listed_entries)
-    fmt::print("  and {} more: add --dry-run to list all\n", entries - max_listed_entries);
+  if (is_abridged && writes > max_listed_writes)
+    fmt::print("  and {} more: add --dry-run to list all\n", writes - max_listed_writes);
   fmt::print("Some of these may be uncommitted, and another node's log may be longer.\n");
 }
 
-void recover_before(disk::log_history& history, const disk::log_identity& owner, log_index before,
+void recover_before(disk::log_history& history, const disk::log_identity& owner, write_position before,
                     const recover_arguments& arguments) {
-  const auto snapshot = history.snapshot_before(find_span(history, before, arguments), before);
+  const auto snapshot = history.snapshot_before(find_span(history, before, arguments), before.index);
   const auto base = snapshot ? snapshot->last_index : log_index{};
+  const bool splits_entry = before.offset > 0;
+  const auto last = splits_entry ? before.index : before.index - 1;
   replayed_state state(arguments.from, owner, snapshot);
-  history.read(base + 1, before - 1, [&](const raft::entry& entry) { state.apply(entry); });
+  history.read(base + 1, last, [&](const raft::entry& entry) {
+    state.apply(entry, entry.index == before.index ? before.offset : SIZE_MAX);
+  });
   const auto view = state.take_backup();
   if (!arguments.is_dry_run)
     write_backup(view.header, *view.data, arguments.to);
-  fmt::print("{} the state up to {}.\n", arguments.is_dry_run ? "Would recover" : "Recovered",
-             describe_end(view.header));
+  fmt::print("{} the state up to {}{}.\n", arguments.is_dry_run ? "Would recover" : "Recovered",
+             describe_end(view.header),
+             splits_entry ? fmt::format(", with only {} of that entry", pluralize(before.offset, "write"))
+                          : "");
   // A deposed leader may hold entries that the cluster has replaced.
-  if (const auto next = std::max(history.commit(), base) + 1;
-      next < before && arguments.term == term_number{})
+  if (const auto next = std::max(history.commit(), base) + 1; next <= last && arguments.term == term_number{})
     fmt::print("Warning: the state includes entries {} to {}, which this node does not know to be committed. "
                "Add --term to verify them.\n",
-               next.value, before.value - 1);
+               next.value, last.value);
 }
 
 void validate_recover_arguments(const recover_arguments& arguments) {
@@ -167,7 +183,7 @@ void validate_recover_arguments(const recover_arguments& arguments) {
     return;
   if (!arguments.before && arguments.before_time.empty())
     throw usage_error("--before is required, unless --before-time or --list is given");
-  if (arguments.before && *arguments.before <= 1)
+  if (arguments.before && arguments.before->index.value <= 1)
     throw usage_error("--before must be at least 2: no state precedes entry 1");
   if (arguments.is_dry_run)
     return;
@@ -196,7 +212,7 @@ int run_recover(const recover_arguments& arguments) {
     list_history(history);
     return 0;
   }
-  const auto before = arguments.before ? log_index{*arguments.before} : find_by_time(history, arguments);
+  const auto before = arguments.before ? *arguments.before : write_position{find_by_time(history, arguments)};
   recover_before(history, owner, before, arguments);
   std::fflush(stdout); // even decoding the offending entry might crash
   print_left_out(history, before, !arguments.is_dry_run);
@@ -205,22 +221,28 @@ int run_recover(const recover_arguments& arguments) {
   return 0;
 }
 
+write_position parse_before(const std::string& text) {
+  if (const auto position = parse_position(text))
+    return *position;
+  throw CLI::ValidationError("--before", text + " is not a position such as 1207 or 1207.3");
+}
+
 } // namespace
 
 void add_recover_command(CLI::App& app, int& status) {
   const auto arguments = std::make_shared<recover_arguments>();
   auto* command = app.add_subcommand(
-      "recover", "Restores the state before a log entry or a time, such as before an accidental FLUSHALL");
+      "recover", "Restores the state before a write or a time, such as before an accidental FLUSHALL");
   command
       ->add_option("FROM", arguments->from, "data directory of a running or stopped node; opened read-only")
       ->required();
   auto* to = command->add_option("TO", arguments->to, "an empty directory, or one that does not exist yet");
-  auto* before = command
-                     ->add_option_function<std::uint64_t>(
-                         "--before", [arguments](const std::uint64_t& index) { arguments->before = index; },
-                         "the first entry to leave out, from --list or from a crashed server's last log line")
-                     ->type_name("INDEX")
-                     ->check(uint64_validator());
+  auto* before =
+      command
+          ->add_option_function<std::string>(
+              "--before", [arguments](const std::string& text) { arguments->before = parse_before(text); },
+              "the first write to leave out, from --list or from a crashed server's last log line")
+          ->type_name("INDEX[.N]");
   auto* before_time =
       command
           ->add_option("--before-time", arguments->before_time,
@@ -233,15 +255,15 @@ void add_recover_command(CLI::App& app, int& status) {
       ->type_name("TERM")
       ->check(uint64_validator());
   command
-      ->add_flag("--list", arguments->is_listing, "list the entries that can be undone, without their values")
+      ->add_flag("--list", arguments->is_listing, "list the writes that can be undone, without their values")
       ->excludes(to)
       ->excludes(before)
       ->excludes(before_time);
   command->add_flag("--dry-run", arguments->is_dry_run,
-                    "list all entries that would be left out, and write nothing");
+                    "list all writes that would be left out, and write nothing");
   command->add_flag("--force", arguments->force, "use what is readable of a damaged directory");
   command->footer(
-      "TO lacks that entry and all later ones. It is a backup: the first node of a new cluster, which "
+      "TO lacks that write and all later ones. It is a backup: the first node of a new cluster, which "
       "the others join with empty directories. --retention decides how far back FROM reaches.");
   command->callback([arguments, &status] { status = run_recover(*arguments); });
 }

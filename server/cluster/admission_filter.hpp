@@ -22,7 +22,9 @@ class admission_filter {
   /// and thus all inherited entries.
   void reset() { next_.clear(); }
 
-  admission_result admit(const write_id& id, const cluster_state& state) {
+  /// A node retransmits a batch unchanged, so its first write decides for all.
+  /// @param writes  the number of writes in the entry that begins with `id`
+  admission_result admit(const write_id& id, const cluster_state& state, std::size_t writes = 1) {
     auto next = next_.find(id.session);
     if (next == next_.end()) {
       const auto* const owner = state.find_by_session(id.session);
@@ -32,7 +34,7 @@ class admission_filter {
     }
     if (id.sequence != next->second)
       return id.sequence < next->second ? admission_result::duplicate : admission_result::gap;
-    ++next->second;
+    next->second += writes;
     return admission_result::admitted;
   }
 

@@ -2,6 +2,7 @@
 
 // How short of disk space a node or a cluster is. See docs/decisions/0037-default-limits.md.
 
+#include <cstddef>
 #include <cstdint>
 #include <string_view>
 
@@ -30,12 +31,18 @@ constexpr std::string_view no_space_error(disk_level level) {
          "no effect";
 }
 
+/// Consecutive cheap writes of a session share a log entry, up to these limits (decision 44).
+inline constexpr std::size_t max_batch_writes = 64;
+inline constexpr std::size_t max_batch_bytes = 64 << 10;
+
 /// What decides how a write reaches the log.
 struct write_class {
   /// The leader must try the write, and propose its effects or its error. False in the log.
   bool needs_trial = false;
   /// The worst level at which the write is admitted.
   disk_level tolerated = disk_level::exhausted;
+  /// For how many of a batch's writes it counts. By default, it gets an entry of its own.
+  std::size_t batch_weight = max_batch_writes;
 };
 
 } // namespace troupe::cluster

@@ -37,18 +37,101 @@ struct operation_validator {
   bool operator()(const auto&) const { return true; }
 };
 
+bool is_valid(const log_payload& write) {
+  return write.database < database_count && std::visit(operation_validator{}, write.operation);
+}
+
+/// The other operations have effects that belong to a whole entry, such as a checksum at its index.
+bool may_be_in_batch(const operation& op) {
+  return std::holds_alternative<run_command>(op) || std::holds_alternative<run_transaction>(op) ||
+         std::holds_alternative<script_effects>(op);
+}
+
+/// The first byte of an entry's data.
+enum class entry_kind : std::uint8_t { single_write = 1, batch = 2 };
+
+template <class Out>
+void write_entry(Out& out, std::span<const log_payload> writes) {
+  const auto& first = writes.front();
+  if (writes.size() == 1) {
+    out.raw(entry_kind::single_write);
+    return encoding::serializer<log_payload>::write(out, first);
+  }
+  out.raw(entry_kind::batch);
+  out.text(first.id.session);
+  out.raw(first.id.sequence);
+  out.count(writes.size());
+  for (const auto& write : writes) {
+    out.raw(write.id.client);
+    out.raw(write.id.ticket);
+    out.raw(write.tolerated);
+    out.raw(write.database);
+    encoding::serializer<operation>::write(out, write.operation);
+  }
+}
+
+payload_header read_batch_header(encoding::reader& in) {
+  payload_header header;
+  header.id.session = in.text();
+  header.id.sequence = in.raw<std::uint64_t>();
+  header.writes = in.count();
+  // Sequence number 0 would bypass the deduplication, also after an overflow.
+  if (header.writes < 2 || header.writes > max_batch_writes || header.id.sequence == 0 ||
+      header.id.sequence > UINT64_MAX - header.writes)
+    in.fail();
+  return header;
+}
+
+void read_batch(encoding::reader& in, std::vector<log_payload>& writes) {
+  const auto header = read_batch_header(in);
+  writes.resize(in.failed() ? 0 : header.writes);
+  auto sequence = header.id.sequence;
+  for (auto& write : writes) {
+    write.id.session = header.id.session;
+    write.id.sequence = sequence++;
+    write.id.client = in.raw<std::uint64_t>();
+    write.id.ticket = in.raw<std::uint64_t>();
+    write.tolerated = in.raw<disk_level>();
+    write.database = in.raw<database_index>();
+    encoding::serializer<operation>::read(in, write.operation);
+    if (!may_be_in_batch(write.operation))
+      in.fail();
+  }
+}
+
 } // namespace
 
-raft::entry_data encode_payload(const log_payload& payload) { return encoding::to_entry_data(payload); }
+raft::entry_data encode_payload(const log_payload& payload) { return encode_writes({&payload, 1}); }
+
+raft::entry_data encode_writes(std::span<const log_payload> writes) {
+  encoding::size_counter size;
+  write_entry(size, writes);
+  return raft::entry_data::build(size.bytes, [&](char* bytes) {
+    encoding::buffer_writer out(bytes);
+    write_entry(out, writes);
+  });
+}
+
+std::vector<log_payload> decode_writes(const raft::entry_data& bytes) {
+  encoding::reader in(bytes.view());
+  std::vector<log_payload> writes;
+  if (const auto kind = in.raw<entry_kind>(); kind == entry_kind::single_write)
+    encoding::serializer<log_payload>::read(in, writes.emplace_back());
+  else if (kind == entry_kind::batch)
+    read_batch(in, writes);
+  if (!in.is_at_end() || !std::ranges::all_of(writes, is_valid))
+    writes.clear();
+  return writes;
+}
+
+std::vector<log_payload> decode_writes(const raft::entry& entry) {
+  const auto* const data = std::get_if<raft::entry_data>(&entry.payload);
+  return data ? decode_writes(*data) : std::vector<log_payload>();
+}
 
 std::optional<log_payload> decode_payload(const raft::entry_data& bytes) {
-  encoding::reader in(bytes.view());
-  std::optional<log_payload> payload;
-  encoding::serializer<log_payload>::read(in, payload.emplace());
-  if (!in.is_at_end() || payload->database >= database_count ||
-      !std::visit(operation_validator{}, payload->operation))
-    payload.reset();
-  return payload;
+  auto writes = decode_writes(bytes);
+  return writes.size() == 1 ? std::optional(std::move(writes.front())) : std::nullopt;
 }
 
 std::optional<log_payload> decode_payload(const raft::entry& entry) {
@@ -59,7 +142,15 @@ std::optional<log_payload> decode_payload(const raft::entry& entry) {
 std::optional<payload_header> decode_header(const raft::entry_data& bytes) {
   encoding::reader in(bytes.view());
   payload_header header;
-  encoding::serializer<payload_header>::read(in, header);
+  if (const auto kind = in.raw<entry_kind>(); kind == entry_kind::single_write) {
+    encoding::serializer<write_id>::read(in, header.id);
+    header.needs_trial = in.boolean();
+    header.tolerated = in.raw<disk_level>();
+  } else if (kind == entry_kind::batch) {
+    header = read_batch_header(in);
+  } else {
+    in.fail();
+  }
   return in.failed() ? std::nullopt : std::optional(std::move(header));
 }
 

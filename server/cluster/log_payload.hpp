@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <string>
 #include <variant>
 #include <vector>
@@ -286,6 +287,7 @@ struct write_id {
   }
 };
 
+/// One write. An entry holds either one of these, or a batch of them.
 struct log_payload {
   static constexpr std::string_view type_name = "log_payload";
   write_id id;
@@ -301,28 +303,33 @@ struct log_payload {
   }
 };
 
-/// The first fields of a `log_payload`.
+/// What the leader needs to know of an entry before it proposes it.
 struct payload_header {
-  static constexpr std::string_view type_name = "payload_header";
-  write_id id;
+  write_id id; ///< of the first write; in a batch, without its client and ticket
   bool needs_trial = false;
-  disk_level tolerated = disk_level::exhausted;
-  static constexpr auto fields() {
-    return std::tuple{field{"id", &payload_header::id}, field{"needs_trial", &payload_header::needs_trial},
-                      field{"tolerated", &payload_header::tolerated}};
-  }
+  disk_level tolerated = disk_level::ok; ///< by every write; some writes of a batch may tolerate more
+  std::size_t writes = 1;
 };
 
-/// The bytes that Raft replicates: the payload in the encoding of protocol/encoding.hpp.
+/// The bytes that Raft replicates for one write. docs/internals/log_format.md describes them.
 raft::entry_data encode_payload(const log_payload& payload);
 
-/// Returns nullopt if `bytes` is not a valid payload.
-std::optional<log_payload> decode_payload(const raft::entry_data& bytes);
+/// Encodes one write as `encode_payload` does, and several as a batch. A batch is valid if it has at most
+/// `max_batch_writes` commands, transactions or errors. Precondition: there is a write; those of a batch need
+/// no trial, and have consecutive sequence numbers in one session.
+raft::entry_data encode_writes(std::span<const log_payload> writes);
 
-/// Returns nullopt for Raft's own entries, and for an invalid payload, which every node skips.
+/// Returns the writes of an entry, in order. There are none in Raft's own entries, and none if any part is
+/// invalid. Every node skips such data.
+std::vector<log_payload> decode_writes(const raft::entry_data& bytes);
+std::vector<log_payload> decode_writes(const raft::entry& entry);
+
+/// Returns nullopt unless the entry is a single valid write. That suffices to find administrative operations,
+/// which are never part of a batch.
+std::optional<log_payload> decode_payload(const raft::entry_data& bytes);
 std::optional<log_payload> decode_payload(const raft::entry& entry);
 
-/// Decodes only the start of a payload. Takes constant time.
+/// Decodes only the start of an entry. Takes constant time.
 std::optional<payload_header> decode_header(const raft::entry_data& bytes);
 
 /// The approximate encoded size in bytes, for flow control.

@@ -1,10 +1,11 @@
 #include "server/cluster/outbox.hpp"
 
+#include <algorithm>
 #include <utility>
 
 namespace troupe::cluster {
 
-void outbox::add(pending_request request, instant now, write_class kind) {
+void outbox::add(pending_request&& request, instant now, write_class kind) {
   const auto bytes = size_of(request.operation);
   waiting_.push_back({.request = std::move(request), .bytes = bytes, .arrived_at = now, .kind = kind});
   if (const auto client = client_of(waiting_.back().request.from))
@@ -17,27 +18,43 @@ outbox::write* outbox::last_write_of(const requester& from) {
   return found == last_by_client_.end() ? nullptr : &*found->second;
 }
 
-std::vector<raft::entry_data> outbox::next_batch(const window& limits) {
-  std::vector<raft::entry_data> batch;
-  while (!waiting_.empty() && in_flight_.size() < limits.entries &&
-         (in_flight_.empty() || in_flight_bytes_ + waiting_.front().bytes <= limits.bytes)) {
+std::vector<raft::entry_data> outbox::next_entries(const window& limits) {
+  std::vector<raft::entry_data> entries;
+  while (can_forward(limits))
+    entries.push_back(next_entry(limits));
+  return entries;
+}
+
+bool outbox::can_forward(const window& limits) const {
+  return !waiting_.empty() && in_flight_.size() < limits.writes &&
+         (in_flight_.empty() || in_flight_bytes_ + waiting_.front().bytes <= limits.bytes);
+}
+
+raft::entry_data outbox::next_entry(const window& limits) {
+  std::vector<log_payload> writes;
+  writes.reserve(std::min(waiting_.size(), max_batch_writes));
+  std::size_t weight = 0, bytes = 0;
+  const auto fits = [&](const write& next) {
+    return weight + next.kind.batch_weight <= max_batch_writes && bytes + next.bytes <= max_batch_bytes;
+  };
+  do {
     auto& next = waiting_.front();
     next.sequence = ++last_sequence_;
-    next.proposal =
-        encode_payload({id_of(next), next.request.database, std::exchange(next.request.operation, {}),
-                        next.kind.needs_trial, next.kind.tolerated});
+    writes.push_back({id_of(next), next.request.database, std::move(next.request.operation),
+                      next.kind.needs_trial, next.kind.tolerated});
+    weight += next.kind.batch_weight;
+    bytes += next.bytes;
     in_flight_bytes_ += next.bytes;
-    batch.push_back(next.proposal);
     in_flight_.splice(in_flight_.end(), waiting_, waiting_.begin());
-  }
-  return batch;
+  } while (can_forward(limits) && fits(waiting_.front()));
+  return in_flight_.back().proposal = encode_writes(writes);
 }
 
 std::vector<raft::entry_data> outbox::in_flight() const {
   std::vector<raft::entry_data> requests;
-  requests.reserve(in_flight_.size());
   for (const auto& pending : in_flight_)
-    requests.push_back(pending.proposal);
+    if (pending.proposal.size() > 0)
+      requests.push_back(pending.proposal);
   return requests;
 }
 

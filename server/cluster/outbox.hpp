@@ -17,8 +17,8 @@ namespace troupe::cluster {
 class outbox {
  public:
   struct write {
-    pending_request request;        ///< its operation moves into `proposal`
-    raft::entry_data proposal = {}; ///< empty until the write has a sequence number
+    pending_request request;        ///< its operation moves into an entry when it is forwarded
+    raft::entry_data proposal = {}; ///< that entry; of a batch, only the last write holds it
     std::size_t bytes = 0;
     instant arrived_at;
     std::uint64_t sequence = 0; ///< 0: waiting for a leader or for window space
@@ -29,19 +29,20 @@ class outbox {
   };
   /// Limits on writes that are forwarded but not yet applied.
   struct window {
-    std::size_t entries;
+    std::size_t writes;
     std::size_t bytes;
   };
 
   explicit outbox(std::string session) : session_(std::move(session)) {}
 
-  void add(pending_request request, instant now, write_class kind = {});
+  void add(pending_request&& request, instant now, write_class kind = {});
   /// The latest pending write of the same client, or null.
   write* last_write_of(const requester& from);
 
-  /// Assigns sequence numbers to the waiting writes that fit in the window, and returns them.
-  std::vector<raft::entry_data> next_batch(const window& limits);
-  /// All forwarded writes in sequence order, for retransmission.
+  /// Assigns sequence numbers to the waiting writes that fit in the window, and returns their entries.
+  /// Consecutive cheap writes share one.
+  std::vector<raft::entry_data> next_entries(const window& limits);
+  /// The entries of all forwarded writes in sequence order, for retransmission.
   std::vector<raft::entry_data> in_flight() const;
 
   /// Call when the leader that has all forwarded writes is gone. Its trial of a write might have crashed it.
@@ -67,6 +68,9 @@ class outbox {
  private:
   using list = std::list<write>;
 
+  bool can_forward(const window& limits) const;
+  /// Forwards the next waiting write, and those that can share its entry.
+  raft::entry_data next_entry(const window& limits);
   write_id id_of(const write& pending) const;
   write take(list& from, list::iterator it);
   void unindex(list::iterator it);

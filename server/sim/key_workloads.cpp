@@ -258,11 +258,14 @@ task run_read_write(conversation self) {
 /// Clients rarely observe such a position, because consecutive entries usually commit together.
 void check_transactions(workload_context& context) {
   for (const auto& entry : context.cluster.committed()) {
-    const auto payload = entry ? cluster::decode_payload(*entry) : std::nullopt;
-    const auto* const single = payload ? std::get_if<cluster::run_command>(&payload->operation) : nullptr;
-    if (single && single->command.size() == 3 && single->command[0] == "SET" && single->command[1] == "left")
-      return context.cluster.add_violation(
-          fmt::format("transactions are atomic: entry {} is only a part of one", entry->index.value));
+    if (!entry)
+      continue;
+    for (const auto& write : cluster::decode_writes(*entry))
+      if (const auto* const single = std::get_if<cluster::run_command>(&write.operation);
+          single && single->command.size() == 3 && single->command[0] == "SET" &&
+          single->command[1] == "left")
+        return context.cluster.add_violation(fmt::format(
+            "transactions are atomic: a write of entry {} is only a part of one", entry->index.value));
   }
 }
 

@@ -240,10 +240,10 @@ void server_cluster::check_restored_gate() {
     const auto* const configuration = entry ? std::get_if<raft::configuration>(&entry->payload) : nullptr;
     if (!entry || (configuration && configuration->voters.size() > 1))
       return;
-    if (const auto payload = cluster::decode_payload(*entry);
-        payload && std::holds_alternative<cluster::run_command>(payload->operation))
-      return add_violation(
-          fmt::format("a restored node accepts no write alone: entry {}", entry->index.value));
+    for (const auto& write : cluster::decode_writes(*entry))
+      if (std::holds_alternative<cluster::run_command>(write.operation))
+        return add_violation(
+            fmt::format("a restored node accepts no write alone: entry {}", entry->index.value));
   }
 }
 

@@ -122,23 +122,27 @@ class reference_store final : public replay::model {
     return level == certainty::whole_reply ? reply == op.reply : reply.front() == op.reply->front();
   }
 
-  std::optional<request_id> id_of(const raft::entry& entry) const override {
-    const auto* const data = std::get_if<raft::entry_data>(&entry.payload);
-    const auto header = data ? cluster::decode_header(*data) : std::nullopt;
-    return header ? std::optional(cluster::trace_id(header->id)) : std::nullopt;
+  std::vector<request_id> begin_entry(const raft::entry& entry) override {
+    writes_ = cluster::decode_writes(entry);
+    std::vector<request_id> ids;
+    ids.reserve(writes_.size());
+    for (const auto& write : writes_)
+      ids.push_back(cluster::trace_id(write.id));
+    return ids;
   }
 
-  std::optional<std::string> apply(const raft::entry& entry, bool is_retry) override {
-    const auto payload = cluster::decode_payload(entry);
+  std::optional<std::string> apply(const raft::entry& entry, std::size_t offset, bool is_retry) override {
+    const auto* const payload = writes_.empty() ? nullptr : &writes_[offset];
     if (payload && store_.cluster().is_next_in_session(payload->id) && !is_refused(payload->operation) &&
         !was_killed(payload->operation))
       check_effects(entry, payload->id);
-    auto result = apply_and_check_maxmemory(entry, payload);
+    auto result = apply_and_check_maxmemory(entry, payload, offset);
     for (auto& event : result.events)
       if (auto* const published = std::get_if<store::publication>(&event))
         outcome.publications.push_back(
             {entry.index, std::move(published->channel), std::move(published->message)});
-    compare_checksums(entry.index);
+    if (offset + 1 >= writes_.size())
+      compare_checksums(entry.index);
     if (result.status != store::blocking_status::done || result.reply.empty() ||
         result.reply.starts_with("-NOSPACE") ||
         (payload && as_blocking(payload->operation) && result.reply.starts_with('-')))
@@ -152,8 +156,8 @@ class reference_store final : public replay::model {
   server_history::outcome outcome;
 
  private:
-  store::result apply_and_check_maxmemory(const raft::entry& entry,
-                                          const std::optional<cluster::log_payload>& payload) {
+  store::result apply_and_check_maxmemory(const raft::entry& entry, const cluster::log_payload* payload,
+                                          std::size_t offset) {
     const auto& state = store_.keyspace().state();
     const bool must_reject =
         payload && needs_memory(state, payload->operation) && exceeds_maxmemory_at(state, entry.time);
@@ -161,7 +165,7 @@ class reference_store final : public replay::model {
     const bool may_free_first = std::ranges::any_of(state.databases, [&](const auto& database) {
       return database.has_overdue_fields(std::max(entry.time, state.shared.now));
     });
-    auto applied = store_.apply(entry, payload, {});
+    auto applied = store_.apply(entry, payload, {}, offset);
     const auto& reply = applied.result.reply;
     const bool is_rejected = reply.starts_with('-') && reply.find(store::oom_error) != reply.npos;
     const bool is_denied = reply.starts_with("-NOPERM") || reply.starts_with("-NOAUTH"); // checked first
@@ -223,6 +227,7 @@ class reference_store final : public replay::model {
 
   store::step_counting_host script_host_{simulated_step_time};
   store::replicated_store store_;
+  std::vector<cluster::log_payload> writes_; ///< of the current entry
   std::map<request_id, const replay::observation*> scripts_;
   const std::multimap<log_index, server_history::checksum_sample>& checksums_;
   bool has_diverged_ = false;

@@ -18,14 +18,18 @@ cluster::database_index database_of(const value& object) {
 }
 
 /// The data of a log entry, except for the parts that only label it.
-raft::entry_data logged_data(const value& request) {
-  if (!request.has("write"))
-    return {};
-  const auto args = read_command(request["command"]);
-  const auto& write = request["write"];
-  return cluster::encode_payload({{write["session"].text, write["sequence"].number()},
-                                  database_of(write),
-                                  read_operation(write["operation"]).value_or(cluster::run_command{args})});
+raft::entry_data logged_data(const value& payload) {
+  std::vector<cluster::log_payload> writes;
+  for (const auto& request : logged_requests(payload)) {
+    if (!request.has("write"))
+      return {};
+    const auto args = read_command(request["command"]);
+    const auto& write = request["write"];
+    writes.push_back({{write["session"].text, write["sequence"].number()},
+                      database_of(write),
+                      read_operation(write["operation"]).value_or(cluster::run_command{args})});
+  }
+  return writes.empty() ? raft::entry_data() : cluster::encode_writes(writes);
 }
 
 /// Whether the reply to a blocking command has no counterpart in a replay: the command timed out or was
@@ -52,9 +56,12 @@ std::vector<replica_id> initial_members_of(const std::vector<raft::entry_ptr>& l
   return members.empty() ? std::vector{replica_id{1}} : std::vector(members.begin(), members.end());
 }
 
+/// The requests of each entry, in order.
+using ids_by_index = std::map<log_index, std::vector<request_id>>;
+
 /// A server's state, whose sessions detect retries.
 struct server_model final : replay::model {
-  server_model(const std::vector<replica_id>& initial_members, std::map<log_index, request_id> entry_ids)
+  server_model(const std::vector<replica_id>& initial_members, ids_by_index entry_ids)
       : state(initial_members), ids(std::move(entry_ids)) {}
 
   bool is_read(const replay::observation& op) const override {
@@ -63,19 +70,20 @@ struct server_model final : replay::model {
   bool matches(const replay::observation& op) override {
     return state.read(request_of(op).database, request_of(op).operation, {}, {}).reply == op.reply;
   }
-  std::optional<request_id> id_of(const raft::entry& entry) const override {
-    const auto found = ids.find(entry.index);
-    return found == ids.end() ? std::nullopt : std::optional(found->second);
+  std::vector<request_id> begin_entry(const raft::entry& entry) override {
+    writes = cluster::decode_writes(entry);
+    return ids[entry.index];
   }
-  std::optional<std::string> apply(const raft::entry& entry, bool) override {
-    auto outcome = state.apply(entry, cluster::decode_payload(entry), {}).result;
+  std::optional<std::string> apply(const raft::entry& entry, std::size_t offset, bool) override {
+    auto outcome = state.apply(entry, offset < writes.size() ? &writes[offset] : nullptr, {}, offset).result;
     if (outcome.status != store::blocking_status::done || outcome.reply.empty())
       return std::nullopt;
     return std::move(outcome.reply);
   }
 
   store::replicated_store state;
-  std::map<log_index, request_id> ids;
+  ids_by_index ids;
+  std::vector<cluster::log_payload> writes; ///< of the current entry
 };
 
 /// Completes a client history with what only a server's records contain: operations, RESP and log payloads.
@@ -101,7 +109,7 @@ class server_records {
 
   std::vector<replay::observation> observations;
   std::vector<raft::entry_ptr> log;
-  std::map<log_index, request_id> entry_ids;
+  ids_by_index entry_ids;
 
  private:
   replay::observation* find(const value& id) {
@@ -120,14 +128,15 @@ class server_records {
   }
   void add_entries(const value& commit) {
     for (const auto& item : commit["entries"].items) {
-      const auto& request = item["payload"];
       if (next_entry_ == log.size() || item["index"].number() != log[next_entry_]->index.value)
         continue;
       auto entry = *log[next_entry_];
       if (std::holds_alternative<raft::entry_data>(entry.payload)) {
-        add_request(request, request["write"]);
-        entry_ids[entry.index] = {request["id"]["client"].text, request["id"]["MID"].text};
-        entry.payload = logged_data(request);
+        for (const auto& request : logged_requests(item["payload"])) {
+          add_request(request, request["write"]);
+          entry_ids[entry.index].push_back({request["id"]["client"].text, request["id"]["MID"].text});
+        }
+        entry.payload = logged_data(item["payload"]);
       }
       log[next_entry_++] = std::make_shared<raft::entry>(std::move(entry));
     }

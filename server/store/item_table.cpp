@@ -1,6 +1,38 @@
 #include "server/store/item_table.hpp"
 
+#include <vector>
+
 namespace troupe::store {
+
+void item_table::prefetch(std::span<const hashed_key_view> keys) const {
+  if (empty())
+    return;
+  std::vector<bucket::descent> descents;
+  descents.reserve(keys.size());
+  for (const auto& key : keys)
+    descents.emplace_back(buckets_[bucket_of(key.hash)]);
+  for (bool has_moved = true; has_moved;) {
+    has_moved = false;
+    for (std::size_t n = 0; n < keys.size(); ++n)
+      has_moved |= descents[n].step(keys[n]);
+  }
+  std::vector<const item*> items;
+  items.reserve(keys.size());
+  for (std::size_t n = 0; n < keys.size(); ++n) {
+    // Comparing the bytes of a long key would wait for another miss.
+    const auto leaf = descents[n].entries();
+    const auto hash = keys[n].hash;
+    const auto found = std::ranges::find(leaf, hash, [](const entry& stored) { return stored.key.hash; });
+    if (found == leaf.end())
+      continue;
+    found->key.bytes.prefetch();
+    store::prefetch(items.emplace_back(&*found->value), sizeof(item));
+  }
+  constexpr std::size_t max_string_bytes = 512; // the hardware notices a longer sequential access
+  for (const auto* const stored : items)
+    if (const auto* const text = stored->value.as<byte_string>())
+      store::prefetch(text->data(), std::min(text->size(), max_string_bytes));
+}
 
 void item_table::insert(hashed_key key, shared_item stored) {
   constexpr std::size_t max_load_factor = 8; // average keys per bucket that triggers a split

@@ -30,6 +30,9 @@ class item_table {
   entry* find_mutable(const hashed_key_view& key) {
     return empty() ? nullptr : buckets_.mutate(bucket_of(key.hash)).find_mutable(key);
   }
+  /// Loads the entries, items and strings of these keys into the CPU's cache. A lookup waits for several
+  /// cache misses in a row; here the misses of all keys overlap.
+  void prefetch(std::span<const hashed_key_view> keys) const;
   /// Precondition: the key does not exist.
   void insert(hashed_key key, shared_item stored);
   /// Precondition: the key exists.

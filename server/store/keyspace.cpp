@@ -97,8 +97,7 @@ result keyspace::apply(const entry_stamp& entry, cluster::database_index databas
   const retention_gauge retention(state_);
   reply out;
   begin_entry(entry.time, options, out);
-  state_.rng_seed = entry.index.value;
-  state_.rng_stream = entry.term.value;
+  seed_random(entry);
   const auto bytes_before = allocated_bytes(state_);
   const auto heap_before = state_.shared.gauges.heap_bytes();
   auto outcome = run(database, op, true, options, out);
@@ -110,12 +109,25 @@ result keyspace::apply(const entry_stamp& entry, cluster::database_index databas
   return outcome;
 }
 
+/// The first argument of most writes is their key. A wrong guess only wastes a little time.
+void keyspace::prefetch(std::span<const cluster::log_payload> writes) const {
+  if (writes.size() < 2)
+    return;
+  const auto database = writes.front().database;
+  std::vector<hashed_key_view> keys;
+  keys.reserve(writes.size());
+  for (const auto& write : writes)
+    if (const auto* const single = std::get_if<cluster::run_command>(&write.operation);
+        single && single->command.size() > 1 && write.database == database)
+      keys.emplace_back(single->command[1]);
+  state_.databases[database].items().prefetch(keys);
+}
+
 cluster::operation keyspace::evaluate(const entry_stamp& entry, cluster::database_index database,
                                       cluster::operation op, cluster::disk_level disk) {
   const reply none;
   begin_entry(entry.time, {}, none);
-  state_.rng_seed = entry.index.value;
-  state_.rng_stream = entry.term.value;
+  seed_random(entry);
   auto evaluated = evaluate_operation(state_, database, std::move(op), disk);
   finish_entry();
   return evaluated;
@@ -149,6 +161,12 @@ result keyspace::read(cluster::database_index database, const cluster::operation
   if (!state_.shared.events.is_empty()) // the commands of a read-only script
     outcome.events = state_.shared.events.finish();
   return outcome;
+}
+
+void keyspace::seed_random(const entry_stamp& entry) {
+  constexpr unsigned offset_shift = 56; // no index gets this large
+  state_.rng_seed = entry.index.value ^ (std::uint64_t{entry.offset} << offset_shift);
+  state_.rng_stream = entry.term.value;
 }
 
 void keyspace::begin_entry(wall_time now, const output_options& options, const reply& out) {

@@ -20,6 +20,7 @@ struct entry_stamp {
   log_index index;
   term_number term;
   wall_time time;
+  std::size_t offset = 0; ///< the number of writes that precede this one in the entry
 };
 
 /// Executes the commands registered in commands.hpp. Replies are RESP3; see reply.hpp.
@@ -30,10 +31,12 @@ class keyspace final : public snapshottable {
     state_.version = max_version;
   }
 
-  /// Applies the operation of a log entry. Each entry also reclaims a bounded amount of expired and deleted
+  /// Applies one operation of a log entry. Each one also reclaims a bounded amount of expired and deleted
   /// data. Precondition: all database indexes are valid, as in a decoded payload.
   result apply(const entry_stamp& entry, cluster::database_index database, const cluster::operation& op,
                const output_options& options);
+  /// Begins to load the keys of these writes into the CPU's cache, so that their cache misses overlap.
+  void prefetch(std::span<const cluster::log_payload> writes) const;
   /// Tries a write for which `needs_trial` holds, and returns the operation to log in its place; see
   /// `evaluate_operation`. The caller must revert the changes with a savepoint.
   cluster::operation evaluate(const entry_stamp& entry, cluster::database_index database,
@@ -88,6 +91,7 @@ class keyspace final : public snapshottable {
   const keyspace_state& state() const { return state_; }
 
  private:
+  void seed_random(const entry_stamp& entry);
   void begin_entry(wall_time now, const output_options& options, const reply& out);
   std::vector<event> finish_entry(std::size_t added_bytes = 0);
   result run(cluster::database_index database, const cluster::operation& op, bool may_write,

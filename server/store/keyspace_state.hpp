@@ -80,7 +80,7 @@ struct execution_state {
   step_counting_host default_host;
   script_host* host = &default_host;
   script_request* running_request = nullptr; ///< null unless Lua may run
-  /// RNG seed and stream: the index and term of the current log entry. Arbitrary for reads.
+  /// RNG seed and stream: the position and term of the current write. Arbitrary for reads.
   std::uint64_t rng_seed = 0;
   std::uint64_t rng_stream = 0;
   request_context replicated; ///< for commands that every node executes

@@ -45,11 +45,15 @@ struct store_reader final : raft::snapshot_reader {
   snapshot_loader keys;
 };
 
+bool has_commands(const cluster::log_payload& write) {
+  return std::holds_alternative<cluster::run_command>(write.operation) ||
+         std::holds_alternative<cluster::run_transaction>(write.operation);
+}
+
 } // namespace
 
-applied_entry replicated_store::apply(const raft::entry& entry,
-                                      const std::optional<cluster::log_payload>& payload,
-                                      const output_options& options) {
+applied_entry replicated_store::apply(const raft::entry& entry, const cluster::log_payload* payload,
+                                      const output_options& options, std::size_t offset) {
   cluster_.advance_time(entry.time);
   if (!payload || !cluster_.accept(payload->id))
     return {.is_skipped = std::holds_alternative<raft::entry_data>(entry.payload),
@@ -60,7 +64,7 @@ applied_entry replicated_store::apply(const raft::entry& entry,
   const bool is_denied = origin != nullptr && !is_permitted(*keyspace_.state().users, *origin);
   auto admin = is_denied ? std::nullopt : cluster_.apply(*payload);
   if (!admin)
-    return {.result = keyspace_.apply({entry.index, entry.term, entry.time}, payload->database,
+    return {.result = keyspace_.apply({entry.index, entry.term, entry.time, offset}, payload->database,
                                       payload->operation, options)};
   // The first session pins the version. Until then, reads use the latest one.
   if (cluster_.version() != old_version || std::holds_alternative<cluster::open_session>(payload->operation))
@@ -77,33 +81,42 @@ applied_entry replicated_store::apply(const raft::entry& entry,
 
 raft::entry_data replicated_store::speculation::execute(const entry_stamp& entry, raft::entry_data write,
                                                         cluster::disk_level disk) {
-  auto payload = cluster::decode_payload(write);
-  const bool has_commands = payload && (std::holds_alternative<cluster::run_command>(payload->operation) ||
-                                        std::holds_alternative<cluster::run_transaction>(payload->operation));
-  if (!has_commands) {
-    const raft::entry logged{entry.term, entry.index, write, entry.time};
-    heap_growth_ += store_.apply(logged, payload, {.needs_reply = false}).result.allocated_bytes;
-    return write;
+  auto writes = cluster::decode_writes(write);
+  const raft::entry logged{entry.term, entry.index, write, entry.time};
+  if (writes.empty())
+    store_.apply(logged, nullptr, {.needs_reply = false});
+  const bool is_tried = !writes.empty() && writes.front().needs_trial && has_commands(writes.front());
+  for (std::size_t offset = 0; offset < writes.size(); ++offset) {
+    if (auto& next = writes[offset]; has_commands(next))
+      evaluate({entry.index, entry.term, entry.time, offset}, next, disk);
+    else
+      heap_growth_ += store_.apply(logged, &next, {.needs_reply = false}, offset).result.allocated_bytes;
+    if (heap_growth_ >= max_speculation_bytes) // no trial follows that would depend on the rest
+      break;
   }
+  if (!is_tried)
+    return write;
+  writes.front().needs_trial = false;
+  writes.front().tolerated = cluster::disk_level::exhausted;
+  return cluster::encode_writes(writes);
+}
+
+void replicated_store::speculation::evaluate(const entry_stamp& entry, cluster::log_payload& write,
+                                             cluster::disk_level disk) {
   store_.cluster_.advance_time(entry.time);
-  if (store_.cluster_.accept(payload->id)) {
-    const auto heap_bytes = store_.keyspace_.state().shared.gauges.heap_bytes;
-    const auto before = heap_bytes();
-    payload->operation =
-        store_.keyspace_.evaluate(entry, payload->database, std::move(payload->operation), disk);
-    heap_growth_ += static_cast<std::size_t>(std::max<std::int64_t>(heap_bytes() - before, 0));
-    // Under a savepoint, even a cheap write can copy much. It is then reverted but still logged, so no
-    // further write may be tried on this state.
-    if (!payload->needs_trial && std::holds_alternative<cluster::script_effects>(payload->operation))
-      heap_growth_ = SIZE_MAX / 2;
-  } else {
+  if (!store_.cluster_.accept(write.id)) {
     store_.keyspace_.advance_time(entry.time); // a skipped entry reclaims hash fields too
-    payload->operation = script_error("ERR This entry is out of order in its session, and is skipped");
+    write.operation = script_error("ERR This entry is out of order in its session, and is skipped");
+    return;
   }
-  if (!std::exchange(payload->needs_trial, false))
-    return write;
-  payload->tolerated = cluster::disk_level::exhausted;
-  return cluster::encode_payload(*payload);
+  const auto heap_bytes = store_.keyspace_.state().shared.gauges.heap_bytes;
+  const auto before = heap_bytes();
+  write.operation = store_.keyspace_.evaluate(entry, write.database, std::move(write.operation), disk);
+  heap_growth_ += static_cast<std::size_t>(std::max<std::int64_t>(heap_bytes() - before, 0));
+  // Under a savepoint, even a cheap write can copy much. It is then reverted but still logged, so no
+  // further write may be tried on this state.
+  if (!write.needs_trial && std::holds_alternative<cluster::script_effects>(write.operation))
+    heap_growth_ = SIZE_MAX / 2;
 }
 
 backup_view replicated_store::take_backup(log_index index, term_number term) {

@@ -32,10 +32,11 @@ class replicated_store final : public snapshottable {
                             std::uint32_t max_version = latest_command_version)
       : cluster_(initial_members), keyspace_(max_version) {}
 
-  /// Applies the next entry.
-  /// @param payload  `decode_payload(entry)`
-  applied_entry apply(const raft::entry& entry, const std::optional<cluster::log_payload>& payload,
-                      const output_options& options);
+  /// Applies one write of the next entry. Call it for each of `decode_writes(entry)` in turn, or once with
+  /// null if there is none. Each has the effect that it would have in an entry of its own.
+  /// @param offset  the number of writes that precede it in the entry
+  applied_entry apply(const raft::entry& entry, const cluster::log_payload* payload,
+                      const output_options& options, std::size_t offset = 0);
   /// See `keyspace::read`.
   result read(cluster::database_index database, const cluster::operation& op, wall_time now,
               const output_options& options) {
@@ -76,6 +77,9 @@ class replicated_store final : public snapshottable {
   store::keyspace keyspace_;
 };
 
+/// Ends a speculation, whose entries and undo log all stay in memory until then.
+inline constexpr std::size_t max_speculation_bytes = 8 << 20;
+
 /// Executes entries that are not in the log yet, and reverts them when it is destroyed. The store must not be
 /// used otherwise meanwhile.
 class replicated_store::speculation {
@@ -88,6 +92,7 @@ class replicated_store::speculation {
 
   /// Executes a write as the next entry. Returns the data to append at exactly that position, in which
   /// scripts are replaced with their effects. A write that fails its trial is replaced with its error.
+  /// Precondition: heap_growth() < max_speculation_bytes. A batch is cut short when it reaches that limit.
   raft::entry_data execute(const entry_stamp& entry, raft::entry_data write,
                            cluster::disk_level disk = cluster::disk_level::ok);
 
@@ -95,6 +100,9 @@ class replicated_store::speculation {
   std::size_t heap_growth() const { return heap_growth_; }
 
  private:
+  /// Replaces the operation with the one to log if the write is tried.
+  void evaluate(const entry_stamp& entry, cluster::log_payload& write, cluster::disk_level disk);
+
   replicated_store& store_;
   cluster::cluster_state cluster_;
   savepoint savepoint_;

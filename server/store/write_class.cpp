@@ -42,10 +42,21 @@ class write_classifier {
   cluster::write_class result() const {
     const bool is_cheap = commands_ <= max_cheap_commands && arguments_ <= max_cheap_arguments &&
                           stored_elements_ <= max_stored_elements;
-    return {runs_lua_ || (tolerated_ && !is_cheap), tolerated_.value_or(disk_level::full)};
+    return {runs_lua_ || (tolerated_ && !is_cheap), tolerated_.value_or(disk_level::full),
+            is_cheap && !runs_lua_ ? batch_weight() : cluster::max_batch_writes};
   }
 
  private:
+  /// A node applies an entry without a pause, so a whole batch must stay within the limits of one cheap
+  /// transaction.
+  std::size_t batch_weight() const {
+    const auto share = [](std::size_t used, std::size_t limit) {
+      return (used * cluster::max_batch_writes + limit - 1) / limit;
+    };
+    return std::max({std::size_t{1}, share(commands_, max_cheap_commands),
+                     share(arguments_, max_cheap_arguments), share(stored_elements_, max_stored_elements)});
+  }
+
   std::size_t commands_ = 0;
   std::size_t arguments_ = 0;
   std::size_t stored_elements_ = 0;

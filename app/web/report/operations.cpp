@@ -195,14 +195,15 @@ class collector {
       if (index <= committed_)
         continue; // already seen on another replica
       committed_ = index;
-      const auto& id = entry["payload"]["id"];
-      const auto found = positions_.find({id["client"].text, id["MID"].text});
-      if (found == positions_.end() || operations_[found->second].index != 0)
-        continue;
-      auto& op = operations_[found->second];
-      op.index = index;
-      op.linearization_time = record.begin;
-      op.linearization_row = row_of(timeline_, record);
+      for (const auto& request : trace::logged_requests(entry["payload"])) {
+        const auto found = positions_.find({request["id"]["client"].text, request["id"]["MID"].text});
+        if (found == positions_.end() || operations_[found->second].index != 0)
+          continue;
+        auto& op = operations_[found->second];
+        op.index = index;
+        op.linearization_time = record.begin;
+        op.linearization_row = row_of(timeline_, record);
+      }
     }
   }
 

@@ -36,10 +36,10 @@ class client_service {
   /// must call it again.
   bool advance();
 
-  /// Serves the reads that must not see the next entry. Returns what this node needs from that entry.
+  /// Serves the reads that must not see the next write. Returns what this node needs from that write.
   /// @param own_id  its id if it belongs to this node's session, or else null
   store::output_options before_apply(const cluster::write_id* own_id, wall_time entry_time);
-  /// Passes on the entry's events, and completes the requests that waited for it. Takes `applied.result`.
+  /// Passes on the write's events, and completes the requests that waited for it. Takes `applied.result`.
   void after_apply(const cluster::write_id* own_id, applied_entry& applied);
   void on_batch_applied(instant now);
   void before_snapshot_load();

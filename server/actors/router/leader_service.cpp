@@ -3,13 +3,6 @@
 
 namespace troupe::actors {
 
-namespace {
-
-/// Ends a batch, whose entries and undo log all stay in memory until its end.
-constexpr std::size_t max_batch_bytes = 8 << 20;
-
-} // namespace
-
 void leader_service::on_leader_changed() {
   waiting_.clear();
   waiting_trials_ = 0;
@@ -63,8 +56,9 @@ void leader_service::on_message(replica_id from, cluster::forward_request messag
     auto header = cluster::decode_header(write);
     if (!header)
       continue;
-    const auto verdict = header->id.sequence == 0 ? cluster::admission_result::admitted
-                                                  : admission_.admit(header->id, context_.state.cluster());
+    const auto verdict = header->id.sequence == 0
+                             ? cluster::admission_result::admitted
+                             : admission_.admit(header->id, context_.state.cluster(), header->writes);
     if (verdict == cluster::admission_result::duplicate)
       continue;
     if (verdict == cluster::admission_result::gap)
@@ -81,7 +75,13 @@ void leader_service::refuse_without_space(cluster::payload_header& header, raft:
   const auto level = disk_.projected_level(unapplied_bytes_ + write.size());
   if (level <= header.tolerated)
     return;
-  write = cluster::encode_payload({header.id, 0, store::script_error(no_space_error(level))});
+  auto writes = cluster::decode_writes(write);
+  if (writes.empty()) // every node skips it, but it must not fill the disk either
+    writes.push_back({header.id, 0, {}, false, cluster::disk_level::ok});
+  for (auto& next : writes)
+    if (level > next.tolerated)
+      next = {next.id, 0, store::script_error(no_space_error(level))};
+  write = cluster::encode_writes(writes);
   header.needs_trial = false;
 }
 
@@ -124,7 +124,8 @@ void leader_service::evaluate_batch() {
     busy_.set_time(busy_before + (context_.now() - started_at));
     bytes += evaluated.size();
     propose(std::move(next.origin), std::move(evaluated));
-  } while (waiting_trials_ > 0 && bytes + speculation.heap_growth() < max_batch_bytes && !busy_.must_yield());
+  } while (waiting_trials_ > 0 && bytes + speculation.heap_growth() < store::max_speculation_bytes &&
+           !busy_.must_yield());
   while (!waiting_.empty() && !waiting_.front().needs_trial) { // no trial of this batch depends on them
     auto next = take_waiting();
     propose(std::move(next.origin), std::move(next.request));

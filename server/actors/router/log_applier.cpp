@@ -44,12 +44,21 @@ std::optional<std::size_t> log_applier::apply_backlog() {
 }
 
 void log_applier::apply(const raft::entry& entry) {
-  const auto payload = cluster::decode_payload(entry);
+  const auto writes = cluster::decode_writes(entry);
+  if (writes.empty())
+    return apply_write(entry, nullptr, {});
+  state_.keyspace().prefetch(writes);
+  for (std::size_t offset = 0; offset < writes.size(); ++offset)
+    apply_write(entry, &writes[offset], {offset, offset + 1 == writes.size()});
+}
+
+void log_applier::apply_write(const raft::entry& entry, const cluster::log_payload* payload,
+                              batch_position position) {
   const auto* const own_id =
       payload && payload->id.session == context_.setup.session ? &payload->id : nullptr;
   const auto options = clients_.before_apply(own_id, entry.time);
-  set_applying(&entry); // excludes the reads around it, which a restart does not repeat
-  auto applied = state_.apply(entry, payload, options);
+  set_applying(&entry, position.offset); // excludes the reads around it, which a restart does not repeat
+  auto applied = state_.apply(entry, payload, options, position);
   set_applying(nullptr);
   clients_.after_apply(own_id, applied);
   // A removed node may still be needed to commit its own removal, which does not require newer commands.
@@ -59,9 +68,9 @@ void log_applier::apply(const raft::entry& entry) {
     act_as_leader(applied);
 }
 
-void log_applier::set_applying(const raft::entry* entry) const {
+void log_applier::set_applying(const raft::entry* entry, std::size_t offset) const {
   if (const auto& hook = context_.setup.hooks.on_applying)
-    hook(entry);
+    hook(entry, offset);
 }
 
 void log_applier::act_as_leader(const applied_entry& applied) {

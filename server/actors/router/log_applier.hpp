@@ -34,8 +34,10 @@ class log_applier {
  private:
   bool can_apply() const;
   void apply(const raft::entry& entry);
+  /// @param payload  null if the entry has no write
+  void apply_write(const raft::entry& entry, const cluster::log_payload* payload, batch_position position);
   /// See `server_hooks::on_applying`.
-  void set_applying(const raft::entry* entry) const;
+  void set_applying(const raft::entry* entry, std::size_t offset = 0) const;
   void act_as_leader(const applied_entry& applied);
   void stop_on_unsupported_version();
   void stop(std::string reason);

@@ -2,6 +2,8 @@
 
 #include "server/store/operations.hpp"
 
+#include <utility>
+
 namespace troupe::actors {
 
 server_state_machine::server_state_machine(const std::vector<replica_id>& initial_members,
@@ -9,13 +11,14 @@ server_state_machine::server_state_machine(const std::vector<replica_id>& initia
     : store_(initial_members, max_version),
       progress_(store_, snapshots, max_version), configuration_{initial_members, {}} {}
 
-applied_entry server_state_machine::apply(const raft::entry& entry,
-                                          const std::optional<cluster::log_payload>& payload,
-                                          const store::output_options& options) {
+applied_entry server_state_machine::apply(const raft::entry& entry, const cluster::log_payload* payload,
+                                          const store::output_options& options, batch_position position) {
   if (const auto* const config = std::get_if<raft::configuration>(&entry.payload))
     set_configuration(*config);
-  auto outcome = store_.apply(entry, payload, options);
-  progress_.record_applied(entry, outcome.result.allocated_bytes);
+  auto outcome = store_.apply(entry, payload, options, position.offset);
+  entry_allocated_bytes_ += outcome.result.allocated_bytes;
+  if (position.is_last)
+    progress_.record_applied(entry, std::exchange(entry_allocated_bytes_, 0));
   if (outcome.is_checksum_requested) {
     if (std::get<cluster::request_checksum>(payload->operation).takes_snapshot)
       progress_.begin_checksum();

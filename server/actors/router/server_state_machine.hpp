@@ -15,6 +15,12 @@ namespace troupe::actors {
 
 using store::applied_entry;
 
+/// The place of a write in its entry.
+struct batch_position {
+  std::size_t offset = 0;
+  bool is_last = true;
+};
+
 /// A component that only the router owns. Applying an entry calls nothing outside it.
 class server_state_machine {
  public:
@@ -23,10 +29,11 @@ class server_state_machine {
   server_state_machine(const std::vector<replica_id>& initial_members, snapshot_options snapshots = {},
                        std::uint32_t max_version = store::latest_command_version);
 
-  /// Applies the next entry. Begins a checksum if the entry is a `request_checksum`.
-  /// @param payload  `decode_payload(entry)`
-  applied_entry apply(const raft::entry& entry, const std::optional<cluster::log_payload>& payload,
-                      const store::output_options& options);
+  /// Applies one write of the next entry; see `replicated_store::apply`. Begins a checksum if it is a
+  /// `request_checksum`. `applied()` advances with the last write. Until then, the state may be read, but no
+  /// snapshot may begin.
+  applied_entry apply(const raft::entry& entry, const cluster::log_payload* payload,
+                      const store::output_options& options, batch_position position = {});
 
   /// The entries that are executed on the result follow `applied()`.
   store::replicated_store::speculation speculate() { return store::replicated_store::speculation(store_); }
@@ -99,6 +106,7 @@ class server_state_machine {
   replicated_state progress_;
   raft::configuration configuration_;
   std::uint64_t configuration_changes_ = 0;
+  std::size_t entry_allocated_bytes_ = 0; ///< by the writes so far of the current entry
   bool is_load_from_leader_ = false;
 };
 

@@ -90,8 +90,8 @@ void timekeeper::adjust_clock() {
 void timekeeper::before_proposal(const raft::entry_data& write) {
   if (clock_.is_synchronized())
     return;
-  if (const auto payload = cluster::decode_payload(write);
-      payload && store::may_set_relative_ttl(payload->operation)) {
+  const auto may_set_ttl = [](const auto& next) { return store::may_set_relative_ttl(next.operation); };
+  if (std::ranges::any_of(cluster::decode_writes(write), may_set_ttl)) {
     clock_.discard_downtime();
     context_.host.log(log_level::warning, "a TTL may be set before a majority of the clocks agrees; "
                                           "the downtime will not count against existing TTLs");

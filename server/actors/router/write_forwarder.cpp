@@ -36,7 +36,7 @@ void write_forwarder::forward() {
   if (!is_awaiting_leader())
     last_progress_at_ = context_.now();
   if (session_ == session_state::open)
-    return send_to_leader(outbox_.next_batch(context_.setup.options.backpressure_window));
+    return send_to_leader(outbox_.next_entries(context_.setup.options.backpressure_window));
   const auto* const member = context_.state.cluster().find(context_.self());
   if (member == nullptr || std::exchange(session_, session_state::opening) == session_state::opening)
     return;

@@ -27,7 +27,7 @@ class write_forwarder {
   instant next_deadline() const { return retransmit_at_; }
 
   void on_rejected(std::uint64_t round);
-  /// Call for each applied entry of this session. Returns the write, unless the entry has none or was
+  /// Call for each applied write of this session. Returns it, unless it has no sequence number or was
   /// skipped.
   std::optional<cluster::outbox::write> on_applied(std::uint64_t sequence, bool is_skipped);
   /// Postpones the retransmission timeout.

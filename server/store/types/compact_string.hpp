@@ -2,6 +2,7 @@
 // A 16-byte string for keys and elements, of which a keyspace holds millions.
 
 #include "server/store/precondition.hpp"
+#include "server/store/prefetch.hpp"
 #include "server/store/types/allocation.hpp"
 
 #include <algorithm>
@@ -54,6 +55,10 @@ class compact_string {
     return {reinterpret_cast<const char*>(heap_block() + 1), heap_block()->size};
   }
   std::size_t size() const { return rep_.size != heap_tag ? rep_.size : heap_block()->size; }
+  void prefetch() const {
+    if (rep_.size == heap_tag)
+      store::prefetch(heap_block());
+  }
   /// Estimated heap usage; 0 for an inline string.
   std::size_t heap_bytes() const {
     return rep_.size != heap_tag ? 0 : allocation_size(sizeof(block) + heap_block()->size);

@@ -32,6 +32,9 @@ struct unit_weight {
 template <class Key, class Value, class Weight = unit_weight>
 class tree {
   static constexpr bool is_weighted = !std::is_same_v<Weight, unit_weight>;
+  struct subtree;
+  template <class K>
+  struct by_key;
 
  public:
   struct entry {
@@ -98,6 +101,33 @@ class tree {
     by_key<K> locator{key};
     remove(locator);
   }
+
+  /// A lookup that descends one level per step, and prefetches the next node. Taking turns among several
+  /// lookups overlaps their cache misses. Valid until the tree changes.
+  class descent {
+   public:
+    explicit descent(const tree& owner) : node_(&owner.root_) { prefetch(); }
+
+    /// Returns false if it is already at the leaf.
+    template <class K>
+    bool step(const K& key) {
+      if (node_->children.empty())
+        return false;
+      node_ = &node_->children[by_key<K>{key}.index_in(node_->children)].node;
+      prefetch();
+      return true;
+    }
+    /// Empty until it has reached the leaf.
+    std::span<const entry> entries() const { return {node_->entries.begin(), node_->entries.end()}; }
+
+   private:
+    void prefetch() const {
+      node_->prefetch();
+      node_->children.prefetch(max_fanout);
+    }
+
+    const subtree* node_;
+  };
 
   // ---- Access by zero-based rank
 

@@ -9,7 +9,8 @@ namespace {
 struct single_node {
   void apply(raft::payload data) {
     const raft::entry entry{{1}, {state.applied().value + 1}, std::move(data)};
-    state.apply(entry, cluster::decode_payload(entry), {});
+    const auto payload = cluster::decode_payload(entry);
+    state.apply(entry, payload ? &*payload : nullptr, {});
   }
   void write(const cluster::operation& op) { apply(cluster::encode_payload({{"s"}, 0, op})); }
 

@@ -82,6 +82,12 @@ TEST_CASE("recover: a crash during apply names the entry and keeps its signal") 
   }
 }
 
+TEST_CASE("recover: a crash in a batch names the write") {
+  const auto result = crash_program("abort", "batch");
+  CHECK(result.contains("crashed while applying entry 42.5 of term 3"));
+  CHECK(result.contains("NEWDIR --before 42.5 --term 3\n"));
+}
+
 TEST_CASE("recover: a crash after apply, or on another thread, blames no entry") {
   for (const auto* const when : {"after", "beside"}) {
     const auto result = crash_program("abort", when);
@@ -182,6 +188,36 @@ TEST_CASE("recover: later entries are left out and listed, and the source is unc
   CHECK(survivor.get("kept") == "yes");
   CHECK(survivor.call("DBSIZE") == ":1");
   CHECK(survivor.call("SET first again") == "+OK");
+}
+
+TEST_CASE("recover: any write of a batch is listed, and can be the first to be left out") {
+  server_process node, recovered;
+  node.start();
+  redis_client client(node.port());
+  REQUIRE(client.send("SET a 1\r\nSET b 1\r\nFLUSHALL\r\nSET c 1\r\n")); // one packet
+  for (int n = 0; n < 4; ++n)
+    REQUIRE(client.read_line() == "+OK");
+  stop(node);
+  const auto index = index_of(node, "SET a");
+  const auto listing = recover(node, "--list").output;
+  const auto line = listing.substr(listing.rfind('\n', listing.find("FLUSHALL")));
+  REQUIRE_MESSAGE(line.starts_with(fmt::format("\n  {}.2  ", index)), listing);
+  const auto before = [&](std::string_view suffix) {
+    return recover(node, fmt::format("{} --before {}{}", recovered.data_dir(), index, suffix));
+  };
+  check_rejected(before(".4"), "has no write");
+  check_rejected(before(".x"), "is not a position");
+
+  const auto result = before(".2");
+  INFO(result.output);
+  REQUIRE(result.status == 0);
+  CHECK(result.contains("with only 2 writes of that entry"));
+  CHECK(result.contains(" 2 keyspace operations"));
+  CHECK(result.contains("db 0  SET c\n"));
+  CHECK_FALSE(result.contains("SET b"));
+  recovered.start();
+  CHECK(redis_client(recovered.port()).call("EXISTS a b") == ":2");
+  CHECK(redis_client(recovered.port()).call("DBSIZE") == ":2");
 }
 
 TEST_CASE("recover: invalid requests are rejected and create nothing") {

@@ -47,11 +47,61 @@ bool is_accepted(database_index database, const operation& op) {
   return decode_payload(encode_payload({{"s", 1}, database, op})).has_value();
 }
 
+std::vector<log_payload> deletions(std::uint64_t sequence, std::size_t count) {
+  std::vector<log_payload> writes;
+  for (std::uint64_t n = 0; n < count; ++n)
+    writes.push_back({{"s", sequence + n, 4, 7 + n}, 3, run_command{{"DEL", "k"}}, false, disk_level::full});
+  return writes;
+}
+
 } // namespace
+
+TEST_CASE("payload: the encoding of a batch is stable") {
+  using namespace std::string_literals;
+  const auto write = [](char ticket) {
+    return "\4\0\0\0\0\0\0\0"s + ticket + "\0\0\0\0\0\0\0\2\3\1\2\0\0\0\3\0\0\0DEL\1\0\0\0k"s +
+           std::string(10, '\0');
+  };
+  const auto bytes = encode_writes(deletions(5, 2));
+  CHECK(bytes.view() == "\2\1\0\0\0s\5\0\0\0\0\0\0\0\2\0\0\0"s + write(7) + write(8));
+  const auto decoded = decode_writes(bytes);
+  REQUIRE(decoded.size() == 2);
+  CHECK(encode_payload(decoded[1]) == encode_payload(deletions(5, 2)[1]));
+  CHECK(decode_header(bytes).value().id.sequence == 5);
+  CHECK(decode_header(bytes).value().writes == 2);
+  CHECK_FALSE(decode_payload(bytes).has_value());
+}
+
+TEST_CASE("payload: a batch with any invalid part has no writes") {
+  const auto count = [](const std::vector<log_payload>& writes) {
+    return decode_writes(encode_writes(writes)).size();
+  };
+  CHECK(count(deletions(1, max_batch_writes)) == max_batch_writes);
+  CHECK(count(deletions(1, max_batch_writes + 1)) == 0);
+  CHECK(count(deletions(0, 2)) == 0);
+  CHECK(count(deletions(UINT64_MAX, 2)) == 0);
+  for (const auto& op : std::vector<operation>{run_command{}, request_checksum{}, remove_member{"beta"}}) {
+    auto writes = deletions(1, 3);
+    writes[1].operation = op;
+    CHECK(count(writes) == 0);
+  }
+  const std::string bytes(encode_writes(deletions(1, 3)).view());
+  CHECK(decode_writes(raft::entry_data(bytes + '\0')).empty());
+  for (std::size_t n = 0; n < bytes.size(); ++n) {
+    CHECK(decode_writes(raft::entry_data(bytes.substr(0, n))).empty());
+    for (const char other : {'\0', '\1', '\4', '\x7F', '\xFF'}) {
+      auto corrupt = bytes;
+      corrupt[n] = other;
+      if (const auto decoded = decode_writes(raft::entry_data(corrupt)); !decoded.empty())
+        CHECK(encode_writes(decoded) == raft::entry_data(corrupt));
+    }
+  }
+}
 
 TEST_CASE("payload: the encoding is stable") {
   using namespace std::string_view_literals;
-  const auto expected = "\1\0\0\0s"
+  const auto expected = "\1"
+                        "\1\0\0\0s"
                         "\2\0\0\0\0\0\0\0"
                         "\4\0\0\0\0\0\0\0"
                         "\7\0\0\0\0\0\0\0"
@@ -81,7 +131,7 @@ TEST_CASE("payload: every operation survives a round trip") {
     CHECK(encode_payload(*decoded) == bytes);
     CHECK(decode_header(bytes)->id.session == "session");
     CHECK(decode_header(bytes)->id.sequence == 9);
-    CHECK(bytes.size() - size_of(op) == 38); // header and database
+    CHECK(bytes.size() - size_of(op) == 39); // header and database
   }
 }
 

@@ -28,20 +28,53 @@ TEST_CASE("sessions: sequence numbers are assigned on forwarding, within the win
   cluster::outbox outbox("s");
   for (const auto* value : {"1", "2", "3"})
     outbox.add(request(1, {"SET", "a", value}), {1s});
-  const auto first = outbox.next_batch({2, 1'000});
+  const auto first = outbox.next_entries({2, 1'000});
   REQUIRE(first.size() == 2);
   CHECK(sequence_of(first[0]) == 1);
   CHECK(sequence_of(first[1]) == 2);
   CHECK(command_of(cluster::decode_payload(first[1]).value().operation) == command{"SET", "a", "2"});
-  CHECK(outbox.next_batch({2, 1'000}).empty());
+  CHECK(outbox.next_entries({2, 1'000}).empty());
   CHECK(outbox.pop_front().sequence == 1);
-  CHECK(sequence_of(outbox.next_batch({2, 1'000}).at(0)) == 3);
+  CHECK(sequence_of(outbox.next_entries({2, 1'000}).at(0)) == 3);
+}
+
+TEST_CASE("sessions: cheap writes share an entry, within the limits, and are retransmitted unchanged") {
+  cluster::outbox outbox("s");
+  const auto add = [&](std::size_t count, std::size_t value_bytes, cluster::write_class kind) {
+    for (std::size_t client = 0; client < count; ++client)
+      outbox.add(request(client, {"SET", "k", std::string(value_bytes, 'v')}), {1s}, kind);
+  };
+  add(cluster::max_batch_writes + 3, 1, {.batch_weight = 1});
+  add(1, 1, {.needs_trial = true});
+  add(3, cluster::max_batch_bytes / 3, {.batch_weight = 1});
+  add(1, cluster::max_batch_bytes, {.batch_weight = 1});
+  add(3, 1, {.batch_weight = cluster::max_batch_writes / 2});
+  const auto entries = outbox.next_entries(large_window);
+  std::vector<std::size_t> sizes;
+  std::uint64_t last_sequence = 0;
+  for (const auto& entry : entries) {
+    const auto writes = cluster::decode_writes(entry);
+    sizes.push_back(writes.size());
+    for (const auto& write : writes)
+      CHECK(write.id.sequence == ++last_sequence);
+  }
+  CHECK(sizes == std::vector<std::size_t>{cluster::max_batch_writes, 3, 1, 2, 1, 1, 2, 1});
+  CHECK((outbox.in_flight() == entries));
+}
+
+TEST_CASE("sessions: a batch ends at the window") {
+  cluster::outbox outbox("s");
+  for (std::uint64_t client = 0; client < 5; ++client)
+    outbox.add(request(client, {"INCR", "n"}), {1s}, {.batch_weight = 1});
+  const auto entries = outbox.next_entries({3, 1'000});
+  REQUIRE(entries.size() == 1);
+  CHECK(cluster::decode_writes(entries[0]).size() == 3);
 }
 
 TEST_CASE("sessions: a forwarded write keeps its sequence number after a timeout") {
   cluster::outbox outbox("s");
   outbox.add(request(1, {"INCR", "n"}), {1s});
-  outbox.next_batch(large_window);
+  outbox.next_entries(large_window);
   outbox.add(request(1, {"INCR", "m"}), {2s});
   const auto timed_out = outbox.take_timed_out({3s});
   REQUIRE(timed_out.size() == 2);
@@ -51,7 +84,7 @@ TEST_CASE("sessions: a forwarded write keeps its sequence number after a timeout
   CHECK(outbox.in_flight().size() == 1);
   CHECK(outbox.last_write_of(cluster::requesters::client{{1, 2}}) == nullptr);
   outbox.add(request(1, {"INCR", "l"}), {4s});
-  CHECK(sequence_of(outbox.next_batch(large_window).at(0)) == 2);
+  CHECK(sequence_of(outbox.next_entries(large_window).at(0)) == 2);
 }
 
 TEST_CASE("sessions: a script is not sent to another leader after its client has timed out") {
@@ -59,7 +92,7 @@ TEST_CASE("sessions: a script is not sent to another leader after its client has
   outbox.add(request(1, {"EVAL", "early", "0"}), {1s}, {.needs_trial = true});
   outbox.add(request(2, {"INCR", "n"}), {1s});
   outbox.add(request(3, {"EVAL", "late", "0"}), {3s}, {.needs_trial = true});
-  outbox.next_batch(large_window);
+  outbox.next_entries(large_window);
   outbox.take_timed_out({2s});
   const auto is_replaced = [&](std::size_t position) {
     const auto payload = cluster::decode_payload(outbox.in_flight().at(position)).value();
@@ -90,6 +123,9 @@ TEST_CASE("sessions: the leader admits only the next write of each session") {
   filter.roll_back({"s", 2}); // Raft rejected write 2, which also invalidates write 3
   CHECK(admit("s", 3) == cluster::admission_result::gap);
   CHECK(admit("s", 2) == cluster::admission_result::admitted);
+  CHECK(filter.admit({"s", 3}, state, 10) == cluster::admission_result::admitted);
+  CHECK(filter.admit({"s", 3}, state, 10) == cluster::admission_result::duplicate);
+  CHECK(admit("s", 13) == cluster::admission_result::admitted);
   CHECK(admit("unknown", 1) == cluster::admission_result::gap);
 }
 

@@ -66,10 +66,12 @@ TEST_CASE("formats: a payload is unchanged until its added field is used, and is
   const cluster::log_payload today{{"s", 0}, 0, cluster::set_clock_offset{-2}};
   CHECK(encode(today).ends_with("\x16\xFE\xFF\xFF\xFF\xFF\xFF\xFF\xFF"));
   CHECK(decode_later<cluster::log_payload>(encode(today)).id.session == "s");
-  CHECK(raft::entry_data(encode(later<cluster::log_payload>{today})) == cluster::encode_payload(today));
+  constexpr char single_write = 1;
+  CHECK(raft::entry_data(single_write + encode(later<cluster::log_payload>{today})) ==
+        cluster::encode_payload(today));
   const auto bytes = encode(later<cluster::log_payload>{today, {7}});
   CHECK(decode_later<cluster::log_payload>(bytes).number.value == 7);
-  CHECK_FALSE(cluster::decode_payload(raft::entry_data(bytes)).has_value());
+  CHECK_FALSE(cluster::decode_payload(raft::entry_data(single_write + bytes)).has_value());
 }
 
 TEST_CASE_FIXTURE(disk_fixture,

@@ -10,15 +10,19 @@ namespace troupe::test::traced_payloads {
 
 namespace {
 
-std::string entry_json(const cluster::operation& op) {
+std::string data_json(const raft::entry_data& data) {
   trace::packer packed(trace::pack_log_payload);
-  encoding::serializer<raft::entry_data>::write(packed, cluster::encode_payload({{"s", 2, 4, 7}, 3, op}));
+  encoding::serializer<raft::entry_data>::write(packed, data);
   std::string text;
   trace::json_writer writer(text);
   trace::unpacker in(packed.bytes());
   trace::printer<raft::entry_data>::print(in, writer);
   CHECK(in.rest().empty());
   return text;
+}
+
+std::string entry_json(const cluster::operation& op) {
+  return data_json(cluster::encode_payload({{"s", 2, 4, 7}, 3, op}));
 }
 
 trace::trace_record make_record(std::string type, std::string content) {
@@ -39,6 +43,16 @@ TEST_CASE("trace: a server's log entry shows its command, session and database")
                        R"("operation":{"type":"remove_member","name":"beta",)"
                        R"("origin":{"type":"node_origin"}}}})"));
   CHECK(entry_json(cluster::run_command{{"SET", "k", std::string(9'000, 'v')}}).size() < 1'000);
+}
+
+TEST_CASE("trace: a batch shows each write as an entry of its own would") {
+  const cluster::run_command incr{{"INCR", "n"}};
+  const cluster::log_payload writes[] = {{{"s", 1, 5, 1}, 0, incr}, {{"s", 2, 4, 7}, 3, incr}};
+  const auto payload = trace::parse(data_json(cluster::encode_writes(writes)));
+  const auto requests = trace::logged_requests(payload);
+  REQUIRE(requests.size() == 2);
+  CHECK(requests[0]["id"]["client"].text == "s/5");
+  CHECK(requests[1].print() == trace::parse(entry_json(incr)).print());
 }
 
 TEST_CASE("trace: an operation can be read back") {

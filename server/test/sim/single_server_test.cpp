@@ -67,6 +67,20 @@ TEST_CASE("virtual server: acknowledged writes survive a crash, and others may b
   CHECK(outcomes == std::set<std::string>{"$1\r\n1\r\n", "$1\r\n2\r\n"});
 }
 
+TEST_CASE("virtual server: pipelined writes share an entry, and the reads between them keep their places") {
+  server_fixture cluster({.replicas = 3});
+  const auto node = cluster.follower();
+  REQUIRE(cluster.call(node, "SET n 0") == "+OK\r\n");
+  const auto client = cluster.submit(node, "INCR n\r\nGET n\r\nLPUSH n x\r\nINCR n\r\nGET n\r\nINCR n");
+  cluster.run_for(1s);
+  CHECK(cluster.read(client) == ":1\r\n$1\r\n1\r\n"
+                                "-WRONGTYPE Operation against a key holding the wrong kind of value\r\n"
+                                ":2\r\n$1\r\n2\r\n:3\r\n");
+  CHECK(std::ranges::any_of(cluster.committed(), [](const raft::entry_ptr& entry) {
+    return troupe::cluster::decode_writes(*entry).size() == 4;
+  }));
+}
+
 TEST_CASE("virtual server: the trace has every request and reply, consistent with the log") {
   trace::ring_sink ring(1 << 20);
   trace::recorder recorder(ring);

@@ -22,6 +22,10 @@ std::string_view string_value(const store::shared_item& stored) {
 /// Checks iteration and all lookups against the model.
 void check_matches_model(const store::item_table& table, const table_model& expected) {
   REQUIRE(table.size() == expected.size());
+  std::vector<store::hashed_key_view> keys{store::hashed_key_view("absent")};
+  for (const auto& stored : expected)
+    keys.emplace_back(stored.first);
+  table.prefetch(keys); // has no effect, and must cope with every shape of the table
   std::size_t rank = 0;
   auto entry = table.begin();
   for (const auto& [key, value] : expected) {

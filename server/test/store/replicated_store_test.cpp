@@ -11,12 +11,32 @@ namespace {
 
 using namespace cluster;
 
+raft::entry_data batch_of(std::uint64_t sequence, const std::vector<operation>& operations) {
+  std::vector<log_payload> writes;
+  writes.reserve(operations.size());
+  for (const auto& op : operations)
+    writes.push_back({{"s", sequence++}, 0, op});
+  return encode_writes(writes);
+}
+
 /// Applies each operation immediately, as the next log entry.
 class applied_log {
  public:
   store::applied_entry apply(const raft::entry_data& bytes) {
     const raft::entry entry{{1}, ++index_, bytes, now};
-    return state.apply(entry, decode_payload(entry), {.notifications = store::all_event_classes});
+    const auto payload = decode_payload(entry);
+    return state.apply(entry, payload ? &*payload : nullptr, {.notifications = store::all_event_classes});
+  }
+  /// Applies one entry with these writes of session `s`. Returns their replies, or `skipped`.
+  std::vector<std::string> write_batch(std::uint64_t first_sequence,
+                                       const std::vector<operation>& operations) {
+    const raft::entry entry{{1}, ++index_, batch_of(first_sequence, operations), now};
+    std::vector<std::string> replies;
+    for (const auto& next : decode_writes(entry)) {
+      const auto outcome = state.apply(entry, &next, {}, replies.size());
+      replies.push_back(outcome.is_skipped ? "skipped" : outcome.result.reply);
+    }
+    return replies;
   }
   /// Returns the reply, or `skipped`.
   std::string write(const write_id& id, const operation& op) {
@@ -48,6 +68,68 @@ TEST_CASE("sessions: a write applies only if it has the next sequence number") {
   CHECK(log.write({"s", 1}, incr) == "skipped"); // duplicate
   CHECK(log.write({"s", 2}, incr) == ":2\r\n");
   CHECK(log.write({"other", 3}, incr) == "skipped");
+}
+
+TEST_CASE("batches: each write is deduplicated by its own sequence number") {
+  using replies = std::vector<std::string>;
+  applied_log log;
+  log.open("s", "");
+  CHECK(log.write_batch(1, {incr, incr}) == replies{":1\r\n", ":2\r\n"});
+  CHECK(log.write_batch(1, {incr, incr}) == replies{"skipped", "skipped"});
+  CHECK(log.write_batch(4, {incr, incr}) == replies{"skipped", "skipped"}); // gap
+  CHECK(log.write_batch(2, {incr, incr}) == replies{"skipped", ":3\r\n"});
+}
+
+TEST_CASE("batches: each write has its own caller check and maxmemory check") {
+  applied_log log;
+  log.open("s", "");
+  REQUIRE(log.write({}, by_node(change_settings{{{"maxmemory", "10000"}}})) == "+OK\r\n");
+  const run_command by_deleted_user{.command = {"INCR", "n"}, .caller = {77}};
+  const auto replies =
+      log.write_batch(1, {by_deleted_user, run_command{{"SET", "k", std::string(20'000, 'v')}}, incr,
+                          run_command{{"DEL", "k"}}, incr});
+  REQUIRE(replies.size() == 5);
+  CHECK(replies[0].starts_with("-NO"));
+  CHECK(replies[1] == "+OK\r\n");
+  CHECK(replies[2].starts_with("-OOM"));
+  CHECK(replies[4] == ":1\r\n");
+}
+
+TEST_CASE("batches: the writes of an entry draw different random numbers") {
+  applied_log log;
+  log.open("s", "");
+  for (int n = 0; n < 1'000; ++n)
+    log.write({}, run_command{{"SADD", "set", std::to_string(n)}});
+  const run_transaction draw{{}, {{0, {"SRANDMEMBER", "set"}}}}; // changes no version
+  const auto replies = log.write_batch(1, {draw, draw, draw});
+  REQUIRE(replies.size() == 3);
+  CHECK_FALSE((replies[0] == replies[1] && replies[1] == replies[2]));
+}
+
+TEST_CASE("batches: a trial sees every write of the batch before it") {
+  applied_log log;
+  log.write({"s", 0}, open_session{{1}, "alpha", "", store::latest_command_version});
+  log.write({"t", 0}, open_session{{2}, "beta", "", store::latest_command_version});
+  store::replicated_store::speculation ahead(log.state);
+  const auto batch = batch_of(1, {incr, incr, incr});
+  CHECK(ahead.execute({{3}, {1}, log.now}, batch) == batch);
+  const run_command script{{"EVAL", "return redis.call('INCR', 'n')", "0"}};
+  const auto tried = ahead.execute({{4}, {1}, log.now}, encode_payload({{"s", 4}, 0, script, true}));
+  CHECK(std::get<script_effects>(decode_payload(tried).value().operation).reply == ":4\r\n");
+}
+
+TEST_CASE("batches: a batch costs no more than one cheap transaction") {
+  const auto per_batch = [](const operation& op) {
+    return max_batch_writes / store::classify_write(op).batch_weight;
+  };
+  CHECK(per_batch(run_command{{"SET", "k", "v"}}) == max_batch_writes);
+  CHECK(per_batch(run_command{{"LPOP", "l"}}) == store::max_stored_elements);
+  CHECK(per_batch(run_command{{"GETSET", "k", "v"}}) == 2);
+  CHECK(per_batch(run_transaction{{}, std::vector(128, run_transaction::queued_command{0, {"INCR", "n"}})}) ==
+        2);
+  CHECK(per_batch(run_transaction{{}, {{0, {"LRANGE", "l", "0", "-1"}}}}) == 1);
+  CHECK(per_batch(run_command{{"EVAL", "return 1", "0"}}) == 1);
+  CHECK(per_batch(request_checksum{}) == 1);
 }
 
 TEST_CASE("sessions: a new session opens only by replacing the current one") {

@@ -148,7 +148,7 @@ TEST_CASE("a cheap write between two trials is metered too, and ends their batch
   arguments lines;
   const auto apply = [&](cluster::operation op) {
     const raft::entry logged{{1}, ++index, request(std::move(op)), {}};
-    leader.apply(logged, cluster::decode_payload(logged), {});
+    leader.apply(logged, cluster::decode_writes(logged).data(), {});
   };
   for (int n = 0; n < 20; ++n) {
     apply(cluster::run_command{to_command(fmt::format("SETRANGE a{} 99999 x", n))});

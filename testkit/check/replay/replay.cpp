@@ -24,11 +24,11 @@ struct replica_model final : model {
 
   bool is_read(const observation& op) const override { return state.is_read(op.command); }
   bool matches(const observation& op) override { return state.read(op.command, {}) == op.reply; }
-  std::optional<request_id> id_of(const raft::entry& entry) const override {
+  std::vector<request_id> begin_entry(const raft::entry& entry) override {
     const auto request = decode_request(entry);
-    return request ? std::optional(request->id) : std::nullopt;
+    return request ? std::vector{request->id} : std::vector<request_id>();
   }
-  std::optional<std::string> apply(const raft::entry& entry, bool is_retry) override {
+  std::optional<std::string> apply(const raft::entry& entry, std::size_t, bool is_retry) override {
     const auto request = decode_request(entry);
     if (!request || is_retry)
       return std::nullopt;
@@ -59,8 +59,11 @@ class log_replayer {
   std::vector<std::string> run(std::span<const raft::entry_ptr> log) {
     linearize_reads();
     for (const auto& entry : log) {
-      apply(*entry);
-      linearize_reads();
+      const auto ids = state_.begin_entry(*entry);
+      for (std::size_t offset = 0; offset < std::max<std::size_t>(ids.size(), 1); ++offset) {
+        apply(*entry, offset, ids.empty() ? nullptr : &ids[offset]);
+        linearize_reads();
+      }
       if (violations_.size() >= max_violations)
         return std::move(violations_);
     }
@@ -71,11 +74,10 @@ class log_replayer {
   }
 
  private:
-  void apply(const raft::entry& entry) {
-    const auto id = state_.id_of(entry);
+  void apply(const raft::entry& entry, std::size_t offset, const request_id* id) {
     const auto found = id ? index_by_id_.find(*id) : index_by_id_.end();
     const bool is_retry = found != index_by_id_.end() && linearized_[found->second];
-    const auto reply = state_.apply(entry, is_retry);
+    const auto reply = state_.apply(entry, offset, is_retry);
     if (found == index_by_id_.end() || is_retry || !reply)
       return;
     const auto& op = observations_[found->second];

@@ -45,11 +45,13 @@ class model {
   virtual bool is_read(const observation& op) const = 0;
   /// Whether a read may have returned its reply in the current state.
   virtual bool matches(const observation& op) = 0;
-  /// The id of the request that an entry holds, if any.
-  virtual std::optional<request_id> id_of(const raft::entry& entry) const = 0;
-  /// Called for every entry. Returns the reply, or nullopt if the entry has no effect.
-  /// @param is_retry  the entry's request has already taken effect
-  virtual std::optional<std::string> apply(const raft::entry& entry, bool is_retry) = 0;
+  /// Called first for every entry. Returns the ids of the requests that it holds, in order.
+  virtual std::vector<request_id> begin_entry(const raft::entry& entry) = 0;
+  /// Called for each of those requests, or once if there is none. A read may see the state between two
+  /// calls. Returns the reply, or nullopt if the request has no effect.
+  /// @param offset  the number of requests that precede this one in the entry
+  /// @param is_retry  the request has already taken effect
+  virtual std::optional<std::string> apply(const raft::entry& entry, std::size_t offset, bool is_retry) = 0;
 };
 
 std::vector<std::string> check(const std::vector<observation>& observations,

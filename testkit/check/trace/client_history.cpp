@@ -130,17 +130,17 @@ void history_collector::on_commit(const value& entries) {
         std::make_shared<raft::entry>(raft::entry{{item["term"].number()}, {index}, raft::no_op{}});
     entry->time = {static_cast<std::int64_t>(item["time"].number())};
     log_.push_back(entry);
-    const auto& request = item["payload"];
-    if (!request.has("command"))
-      continue;
-    const auto position = add_request(request, *start_time_);
-    any_truncated_ =
-        any_truncated_ || has_truncated_text(request); // a script's effects are not in its request
-    entry->payload = encode_request({observations_[position].id, read_command(request["command"])});
-    in_writes_.resize(observations_.size());
-    if (!in_writes_[position])
-      writes_.push_back(position);
-    in_writes_[position] = true;
+    for (const auto& request : logged_requests(item["payload"])) {
+      const auto position = add_request(request, *start_time_);
+      // A script's effects are not in its request.
+      any_truncated_ = any_truncated_ || has_truncated_text(request);
+      // Only a server has batches, and its replay reads the entries from the trace again.
+      entry->payload = encode_request({observations_[position].id, read_command(request["command"])});
+      in_writes_.resize(observations_.size());
+      if (!in_writes_[position])
+        writes_.push_back(position);
+      in_writes_[position] = true;
+    }
   }
 }
 
