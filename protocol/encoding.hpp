@@ -110,13 +110,18 @@ class reader {
   }
   std::string_view text() { return take(raw<std::uint32_t>()); }
   std::string_view take(std::size_t bytes) {
-    if (bytes > rest_.size())
+    if (bytes > rest_.size()) [[unlikely]] {
       fail();
-    const auto taken = rest_.substr(0, failed_ ? 0 : bytes);
-    rest_.remove_prefix(taken.size());
+      return rest_;
+    }
+    const std::string_view taken(rest_.data(), bytes);
+    rest_.remove_prefix(bytes);
     return taken;
   }
-  void fail() { failed_ = true; }
+  void fail() {
+    failed_ = true;
+    rest_.remove_suffix(rest_.size()); // so that no later read needs to check the flag
+  }
   bool failed() const { return failed_; }
   bool is_at_end() const { return !failed_ && rest_.empty(); }
 

@@ -125,6 +125,19 @@ void disk_log::leave_recovered_segment() {
 
 // ---- logical log
 
+namespace {
+
+/// An upper bound on the records of these entries, and of the commit record that may follow them.
+std::size_t record_bytes(const std::vector<raft::entry_ptr>& entries) {
+  constexpr std::size_t max_overhead_bytes = 64;
+  std::size_t bytes = max_overhead_bytes;
+  for (const auto& entry : entries)
+    bytes += max_overhead_bytes + raft::encoded_bytes(entry->payload);
+  return bytes;
+}
+
+} // namespace
+
 void disk_log::apply_snapshot(const raft::snapshot_ptr& snapshot) {
   const position last = last_included(*snapshot);
   const bool keeps_suffix = terms_.term_at(last.index) == last.term;
@@ -153,6 +166,7 @@ void disk_log::apply(raft::storage_write write) {
     terms_.truncate_after(*write.truncate_after);
     write_record(truncate_record{*write.truncate_after}, next_batch_.records);
   }
+  next_batch_.records.reserve(next_batch_.records.size() + record_bytes(write.entries));
   for (const auto& entry : write.entries) {
     terms_.extend(entry->index, entry->term);
     const auto offset = next_batch_.records.size();

@@ -32,13 +32,16 @@ class backend {
   // ---- for connections and commands
 
   /// Responses arrive in any order.
-  void submit(request next) { requests_.push_back(std::move(next)); }
+  void submit(request&& next) { requests_.push_back(std::move(next)); }
   /// Sends to the client network actor of another node. Messages may be lost, but not reordered.
   void send_to_peer(replica_id peer, cluster::client_message message) {
     peer_messages_.emplace_back(peer, std::move(message));
   }
   /// Signals that a connection has output, has finished, or wants input again.
-  void wake(client_id client) { woken_.push_back(client); }
+  void wake(client_id client) {
+    if (woken_.empty() || woken_.back() != client) // each reply to a pipeline wakes its client
+      woken_.push_back(client);
+  }
   /// Current while a command with the flag `needs_status` runs. Otherwise only the members, their roles
   /// and the leader are.
   const node_stats& get_stats() const { return status_->stats; }
@@ -59,7 +62,7 @@ class backend {
 
   monotonic_micros next_deadline() const { return barriers_.next_deadline(); }
   bool has_requests() const { return !requests_.empty(); }
-  std::vector<request> take_requests() { return std::exchange(requests_, {}); }
+  std::vector<request> take_requests() { return take_batch(requests_); }
   std::vector<std::pair<replica_id, cluster::client_message>> take_peer_messages() {
     return std::exchange(peer_messages_, {});
   }

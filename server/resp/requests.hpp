@@ -7,9 +7,11 @@
 #include "server/store/rdb/format.hpp"
 #include "server/store/result.hpp"
 
+#include <algorithm>
 #include <chrono>
 #include <memory>
 #include <optional>
+#include <utility>
 #include <variant>
 #include <vector>
 
@@ -271,5 +273,15 @@ struct response_batch {
 
 /// The reply to a blocking command that timed out.
 inline constexpr std::string_view block_timeout_reply = "*-1\r\n";
+
+/// Returns the requests or responses that have been collected. Leaves room for as many again, up to a limit,
+/// because a vector that grows moves each of them about once more.
+template <class Item>
+std::vector<Item> take_batch(std::vector<Item>& items) {
+  constexpr std::size_t max_reserved = 1'024;
+  auto batch = std::exchange(items, {});
+  items.reserve(std::min(batch.size(), max_reserved));
+  return batch;
+}
 
 } // namespace troupe::redis

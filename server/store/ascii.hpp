@@ -12,8 +12,9 @@ constexpr char ascii_upper(char ch) {
 }
 
 constexpr bool equals_ignore_case(std::string_view a, std::string_view b) {
-  return a.size() == b.size() && std::equal(a.begin(), a.end(), b.begin(),
-                                            [](char x, char y) { return ascii_upper(x) == ascii_upper(y); });
+  return a.size() == b.size() && std::equal(a.begin(), a.end(), b.begin(), [](char x, char y) {
+           return x == y || ascii_upper(x) == ascii_upper(y);
+         });
 }
 
 /// Consumes `text` through the next separator, and returns the part before the separator.

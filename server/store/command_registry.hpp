@@ -3,11 +3,11 @@
 
 #include "server/store/command_info.hpp"
 
+#include <cstdint>
 #include <deque>
 #include <optional>
 #include <span>
 #include <string_view>
-#include <unordered_map>
 #include <vector>
 
 namespace troupe::store {
@@ -32,20 +32,19 @@ class command_registry {
   std::optional<std::size_t> find(std::span<const std::string_view> args) const;
 
  private:
-  struct name_hash {
-    std::size_t operator()(std::string_view name) const;
-  };
-  struct name_equal {
-    bool operator()(std::string_view left, std::string_view right) const;
-  };
+  static constexpr std::size_t free_slot = SIZE_MAX;
 
+  /// The slot that holds the name, or else the free one where it belongs.
+  std::size_t slot_of(std::string_view name) const;
   std::optional<std::size_t> find_top_level(std::string_view name) const;
   std::optional<std::size_t> find_subcommand(std::size_t container, std::string_view name) const;
 
   std::deque<command_info> added_containers_;
   std::vector<const command_info*> commands_;
   std::vector<std::size_t> subcommand_counts_; ///< parallel to `commands_`
-  std::unordered_map<std::string_view, std::size_t, name_hash, name_equal> top_level_;
+  /// Indexes into `commands_`, as a hash table with linear probing. A request looks up its command several
+  /// times, so this must be cheaper than `std::unordered_map`.
+  std::vector<std::size_t> top_level_;
 };
 
 } // namespace troupe::store

@@ -8,17 +8,20 @@
 namespace troupe::store {
 
 std::optional<std::int64_t> parse_integer(std::string_view text) {
-  constexpr std::size_t max_length = 20; // the length of INT64_MIN
-  if (text.size() > max_length)
+  const bool is_negative = text.starts_with('-');
+  const auto digits = text.substr(is_negative ? 1 : 0);
+  constexpr std::size_t max_digits = 19; // as in INT64_MAX, and too few to overflow the magnitude
+  if (digits.empty() || digits.size() > max_digits || (digits.front() == '0' && text.size() > 1))
     return {};
-  std::int64_t number = 0;
-  const auto* const end = text.data() + text.size();
-  if (const auto [ptr, error] = std::from_chars(text.data(), end, number); error != std::errc() || ptr != end)
+  std::uint64_t magnitude = 0;
+  for (const char digit : digits) {
+    if (digit < '0' || digit > '9')
+      return {};
+    magnitude = 10 * magnitude + static_cast<std::uint64_t>(digit - '0');
+  }
+  if (magnitude > std::uint64_t{INT64_MAX} + (is_negative ? 1U : 0U))
     return {};
-  const auto digits = text.substr(text.front() == '-');
-  if (digits.front() == '0' && text.size() > 1)
-    return {};
-  return number;
+  return static_cast<std::int64_t>(is_negative ? 0 - magnitude : magnitude);
 }
 
 std::optional<double> parse_double(std::string_view text) {

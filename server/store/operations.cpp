@@ -204,16 +204,19 @@ struct operation_executor {
       if (const auto* const info = find_command(args); info && !info->blocks_on.empty())
         state.blocking.phase = op.phase;
     const bool is_write = may_write && op.phase != blocking_phase::probe;
-    std::optional<script_request> read_only_script;
     if (!may_write && runs_lua(op.command))
-      read_only_script.emplace(state, op.report);
+      return run_read_only_script(op);
     if (is_write && is_denied_for_memory(state, args))
       throw command_error{std::string(oom_error)};
     if (is_write && returns_long_string(state, db_index, args))
       throw_limit_error(state.limits, reply_limit);
     execute(state, db_index, args, is_write, is_write ? state.replicated : state.local, out);
-    if (read_only_script)
-      read_only_script->emit_reports();
+  }
+
+  void run_read_only_script(const cluster::run_command& op) const {
+    script_request script(state, op.report);
+    execute(state, db_index, op.command.args(), false, state.local, out);
+    script.emit_reports();
   }
 
   void operator()(const cluster::run_transaction& op) const {

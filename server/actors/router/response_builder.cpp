@@ -23,12 +23,12 @@ std::size_t activity_bytes(const store::event& event) {
 
 } // namespace
 
-void response_builder::add(redis::response response, std::size_t bytes) {
+void response_builder::add(redis::response&& response, std::size_t bytes) {
   bytes_ += sizeof response + bytes;
   responses_.push_back(std::move(response));
 }
 
-void response_builder::add_result(cluster::request_key key, store::result result, reply_kind kind) {
+void response_builder::add_result(cluster::request_key key, store::result&& result, reply_kind kind) {
   const bool is_admitted = admit_reply(key.client, result.reply.size()) || kind == reply_kind::write;
   add_events(result.events, key, is_admitted);
   for (auto& denial : result.denials) {
@@ -59,6 +59,8 @@ bool response_builder::admit_reply(std::uint64_t client, std::size_t bytes) {
 
 void response_builder::add_events(std::vector<store::event>& events,
                                   const std::optional<cluster::request_key>& key, bool has_reply) {
+  if (events.empty())
+    return;
   redis::keyspace_activity activity{key, {}};
   const auto is_publication = [](const auto& event) {
     return std::holds_alternative<store::publication>(event);
@@ -106,7 +108,7 @@ void response_builder::add_settings(const store::settings_ptr& current) {
 
 redis::response_batch response_builder::take() {
   redis::response_batch batch;
-  batch.responses = std::exchange(responses_, {});
+  batch.responses = redis::take_batch(responses_);
   batch.returns_credit = window_.spend(sizeof batch + std::exchange(bytes_, 0));
   needs_status_ = false;
   large_reply_bytes_.clear();

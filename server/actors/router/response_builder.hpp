@@ -23,7 +23,7 @@ class response_builder {
   enum class reply_kind : unsigned char { read, write };
 
   /// Adds the notifications and publications of `result`, and then its reply.
-  void add_result(cluster::request_key key, store::result result, reply_kind kind = reply_kind::read);
+  void add_result(cluster::request_key key, store::result&& result, reply_kind kind = reply_kind::read);
   /// Adds the notifications and publications of an operation that gets no reply here.
   void add_events(std::vector<store::event>& events) { add_events(events, std::nullopt, false); }
   void add_events_skipped() { add(redis::events_skipped{}, 0); }
@@ -63,7 +63,7 @@ class response_builder {
   redis::response_batch take();
 
  private:
-  void add(redis::response response, std::size_t bytes);
+  void add(redis::response&& response, std::size_t bytes);
   void add_events(std::vector<store::event>& events, const std::optional<cluster::request_key>& key,
                   bool has_reply);
   void add_settings(const store::settings_ptr& current);

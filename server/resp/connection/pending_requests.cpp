@@ -34,7 +34,7 @@ void pending_requests::attribute(cluster::operation& operation) const {
   store::attribute(operation, client_.access().login().caller(), client_.usage().last_command->info());
 }
 
-void pending_requests::send_to_store(cluster::operation operation, bool needs_status) {
+void pending_requests::send_to_store(cluster::operation&& operation, bool needs_status) {
   const auto database = static_cast<cluster::database_index>(client_.session().database);
   server_.node().submit(cluster::store_request{last_key(), database, std::move(operation), needs_status});
 }
