@@ -34,13 +34,15 @@ std::vector<value> server_requests(const value& batch) {
       requests.push_back(object_value({{"id", request_label(batch, request["key"])},
                                        {"command", command_of(request["operation"])},
                                        {"database", request["database"]},
-                                       {"operation", request["operation"]}}));
+                                       {"operation", request["operation"]},
+                                       {"may_be_stale", request["may_be_stale"]}}));
   return requests;
 }
 
 /// Whether the router produced this reply in place of the keyspace's.
 bool is_router_error(std::string_view reply) {
   return reply.starts_with("-TIMEOUT ") || reply.starts_with("-CLUSTERDOWN ") ||
+         reply.starts_with("-MASTERDOWN ") ||
          reply.starts_with("-ERR This command was executed, but its reply was dropped");
 }
 

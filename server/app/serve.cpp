@@ -87,7 +87,8 @@ actors::server_router_options router_options(const server_arguments& arguments,
           .gate = gate,
           .checksum_interval = std::chrono::seconds(arguments.checksum_interval_s),
           .gauges = process_gauges(),
-          .memory_limit = memory_limit};
+          .memory_limit = memory_limit,
+          .max_staleness = timeouts.election};
 }
 
 /// Raises the open file limit, often 1,024 by default, and lowers maxclients if it still does not fit.

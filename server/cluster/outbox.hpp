@@ -53,6 +53,8 @@ class outbox {
 
   bool is_empty() const { return in_flight_.empty() && waiting_.empty(); }
   bool has_in_flight() const { return !in_flight_.empty(); }
+  /// Whether a write whose client has timed out may still be applied.
+  bool has_timed_out_write() const { return has_in_flight() && front().timed_out; }
   /// The oldest forwarded write. Precondition: has_in_flight().
   const write& front() const { return in_flight_.front(); }
   write pop_front() { return take(in_flight_, in_flight_.begin()); }

@@ -28,6 +28,10 @@ class read_queue {
 
   void add(pending_request request, instant now);
   bool is_empty() const { return reads_per_client_.empty(); }
+  /// Whether a read of the same client is queued.
+  bool has_read_of(const requester& from) const {
+    return !is_empty() && reads_per_client_.contains(client_of(from));
+  }
 
   /// Returns the id of a new request, or nullopt if no read is waiting or a request is already pending.
   std::optional<std::uint64_t> start_request();
@@ -43,9 +47,10 @@ class read_queue {
   /// Removes and returns a client's reads in order, so that they cannot observe its later writes.
   std::vector<pending_request> take_for_client(std::uint64_t client);
   std::vector<pending_request> take_timed_out(instant before);
+  /// Calls `predicate` once for each read, oldest first, whether or not it has its read index.
+  std::vector<pending_request> take_if(const std::function<bool(const read&)>& predicate);
 
  private:
-  std::vector<pending_request> take_if(const std::function<bool(const read&)>& predicate);
   void untrack(const pending_request& request);
 
   using list = std::list<read>;

@@ -24,9 +24,11 @@ struct store_request {
   database_index database = 0;
   cluster::operation operation;
   bool needs_status = false; ///< the reply must come with the node's status as of that time
+  bool may_be_stale = false; ///< a read that need not be linearizable while `stale-reads` is `yes`
   static constexpr auto fields() {
     return std::tuple{field{"key", &store_request::key}, field{"database", &store_request::database},
-                      field{"operation", &store_request::operation}};
+                      field{"operation", &store_request::operation},
+                      field{"may_be_stale", &store_request::may_be_stale}};
   }
 };
 

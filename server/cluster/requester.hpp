@@ -14,6 +14,7 @@ namespace requesters {
 struct client {
   request_key key;
   bool needs_status = false; ///< see `store_request`
+  bool may_be_stale = false; ///< see `store_request`
 };
 
 /// One attempt of a command such as BLPOP. The outcome decides whether the command ends or blocks.
@@ -29,13 +30,16 @@ struct data_export {
 /// The front end, which waits until this node has applied everything that is committed.
 struct barrier {};
 
+/// The read that renews the node's `staleness_bound`.
+struct confirmation {};
+
 /// The node itself, on its own or on a peer's behalf. Nobody waits: it sees the effect in the applied state.
 struct node {};
 
 } // namespace requesters
 
 using requester = std::variant<requesters::client, requesters::blocked_client, requesters::data_export,
-                               requesters::barrier, requesters::node>;
+                               requesters::barrier, requesters::confirmation, requesters::node>;
 
 /// The command that a request belongs to, if there is one.
 inline std::optional<request_key> key_of(const requester& from) {
@@ -53,6 +57,11 @@ inline std::optional<request_key> key_of(const requester& from) {
 inline std::optional<std::uint64_t> client_of(const requester& from) {
   const auto key = key_of(from);
   return key ? std::optional(key->client) : std::nullopt;
+}
+
+inline bool accepts_stale_reply(const requester& from) {
+  const auto* const command = std::get_if<requesters::client>(&from);
+  return command != nullptr && command->may_be_stale;
 }
 
 /// A read or a write inside the router.

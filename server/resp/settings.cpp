@@ -307,6 +307,8 @@ constexpr parameter parameters[] = {
      set_number<&settings::slow_command_us, -1, max_int64>, scope::cluster},
     {"slowlog-max-len", get_number<&settings::slow_log_length>,
      set_number<&settings::slow_log_length, 0, max_int64>, scope::cluster},
+    {store::stale_reads_setting, get_flag<&settings::allows_stale_reads>,
+     set_flag<&settings::allows_stale_reads>, scope::cluster},
     fixed_parameter<get_keepalive_seconds>("tcp-keepalive"),
     {"timeout", get_number<&settings::idle_timeout_s>, set_number<&settings::idle_timeout_s, 0, max_int32>,
      scope::cluster},

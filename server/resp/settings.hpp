@@ -64,7 +64,8 @@ struct settings {
   std::uint64_t max_tracked_keys = 1'000'000; ///< of CLIENT TRACKING, on each node; 0 means unlimited
   /// The notify-keyspace-events classes, with `A` expanded. Empty disables notifications.
   std::string keyspace_events{};
-  bool tracks_latency = true; ///< for INFO latencystats
+  bool allows_stale_reads = false; ///< on READONLY connections
+  bool tracks_latency = true;      ///< for INFO latencystats
   std::vector<double> latency_percentiles{50, 99, 99.9};
   store::apply_limits limits{}; ///< the store enforces them, except on the replies of local commands
   /// The Redis tuning parameters that have been set. They have no effect, but applications read them back.

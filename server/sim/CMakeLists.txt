@@ -21,6 +21,7 @@ troupe_library(troupe_server_sim INSTALL PRECOMPILE caf
     server_process.cpp
     server_process_lifecycle.cpp
     server_target.cpp
+    stale_read_workload.cpp
     stream_network.cpp
     trace_replay.cpp
     virtual_link.cpp

@@ -117,7 +117,8 @@ const command_table& whole_table() {
 class request_source {
  public:
   request_source(random_source& rng, const server_settings& settings)
-      : rng_(rng), generator_(rng.below(UINT64_MAX), server_argument), may_flush_all_(rng.bernoulli(0.1)) {
+      : rng_(rng), generator_(rng.below(UINT64_MAX), server_argument), may_flush_all_(rng.bernoulli(0.1)),
+        allows_stale_reads_(settings.allows_stale_reads) {
     settings.scripts_take_time ? choose_slow_script_workloads() : choose_workloads();
     // Half of the commands come from one group, so that they find data to work on.
     const auto group = rng.pick(whole_table().in_store)->group;
@@ -163,6 +164,7 @@ class request_source {
       return;
     for (const auto kind : {counter, lock, read_write, watch})
       add({kind, kind}, random_weight());
+    add({stale_reads}, allows_stale_reads_ ? 3 : rng_.below(2));
     add({produce, produce, consume, wait_forever}, random_weight());
     add({pause_clients}, rng_.bernoulli(0.3) ? 2 : 0);
   }
@@ -192,6 +194,8 @@ class request_source {
       commands.push_back({"HELLO", "3"});
     if (rng_.bernoulli(0.1))
       commands.push_back({"SELECT", std::to_string(rng_.below(3))});
+    if (rng_.bernoulli(allows_stale_reads_ ? 0.5 : 0.1))
+      commands.push_back({"READONLY"});
     const bool in_transaction = rng_.bernoulli(0.25);
     if (in_transaction)
       commands.push_back({"MULTI"});
@@ -212,6 +216,7 @@ class request_source {
   random_source& rng_;
   command_generator generator_;
   bool may_flush_all_;
+  bool allows_stale_reads_;              ///< when the run begins
   std::vector<workload_kind> workloads_; ///< a kind occurs as often as its weight
   command_list favourites_;
 };
@@ -231,6 +236,7 @@ server_settings random_settings(random_source& rng) {
   settings.max_request_memory = one_of<std::uint64_t>(rng, {0, 0, 20'000});
   settings.node_memory = one_of<std::uint64_t>(rng, {0, 600'000'000});
   settings.min_view_allowance = one_of<std::size_t>(rng, {0, 32 << 20});
+  settings.allows_stale_reads = rng.bernoulli(0.3);
   return settings;
 }
 

@@ -18,6 +18,7 @@ enum class workload_kind {
   lock,
   read_write,
   watch,
+  stale_reads,
   scripts,
   slow_script,
   produce,

@@ -28,6 +28,8 @@ task start_workload(conversation self) {
     return run_read_write(std::move(self));
   case workload_kind::watch:
     return run_watch(std::move(self));
+  case workload_kind::stale_reads:
+    return run_stale_reads(std::move(self));
   case workload_kind::scripts:
     return run_scripts(std::move(self));
   case workload_kind::slow_script:

@@ -122,6 +122,10 @@ class reference_store final : public replay::model {
     return level == certainty::whole_reply ? reply == op.reply : reply.front() == op.reply->front();
   }
 
+  bool allows_stale_reads() const override {
+    return store_.keyspace().state().settings->allows_stale_reads();
+  }
+
   std::vector<request_id> begin_entry(const raft::entry& entry) override {
     writes_ = cluster::decode_writes(entry);
     std::vector<request_id> ids;
@@ -235,7 +239,9 @@ class reference_store final : public replay::model {
 
 } // namespace
 
-void server_history::on_requests(const std::string& session, const redis::request_batch& batch) {
+void server_history::on_requests(const std::string& session, const redis::request_batch& batch, instant now,
+                                 duration max_staleness) {
+  clock_readings_.try_emplace(now, logical_clock_);
   for (const auto& any : batch.requests)
     if (const auto* const request = std::get_if<cluster::store_request>(&any)) {
       // WATCH may follow its read with a write under the same ticket. Only the write appears in the log.
@@ -248,6 +254,11 @@ void server_history::on_requests(const std::string& session, const redis::reques
            .call_time = ++logical_clock_,
            .reply = {},
            .details = replay::server_request{request->database, request->operation}});
+      if (request->may_be_stale) {
+        const auto later = clock_readings_.upper_bound(now - max_staleness);
+        observations_.back().stale_call_time =
+            later == clock_readings_.begin() ? 0 : std::prev(later)->second;
+      }
     } else if (const auto* const cancel = std::get_if<redis::cancel_request>(&any)) {
       by_key_.erase(cancel->key); // the client has gone, and a late reply is meaningless
     }
@@ -269,7 +280,8 @@ std::string server_history::on_responses(const std::string& session, const redis
     const auto& bytes = reply->bytes;
     const bool has_given_up = as_blocking(request_of(op).operation) &&
                               (bytes == redis::block_timeout_reply || bytes.starts_with("-UNBLOCKED client"));
-    op.has_no_effect = has_given_up || bytes.starts_with("-CLUSTERDOWN") || bytes.starts_with("-NOSPACE");
+    op.has_no_effect = has_given_up || bytes.starts_with("-CLUSTERDOWN") ||
+                       bytes.starts_with("-MASTERDOWN") || bytes.starts_with("-NOSPACE");
     if (op.has_no_effect || bytes.starts_with("-TIMEOUT"))
       continue;
     op.return_time = ++logical_clock_;

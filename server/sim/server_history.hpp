@@ -27,7 +27,9 @@ class server_history {
   };
 
   /// @param session  names the incarnation of the client's node
-  void on_requests(const std::string& session, const redis::request_batch& batch);
+  /// @param max_staleness  in true time
+  void on_requests(const std::string& session, const redis::request_batch& batch, instant now,
+                   duration max_staleness);
   /// Returns a violation, or an empty string.
   std::string on_responses(const std::string& session, const redis::response_batch& batch);
   void on_checksum(log_index applied, checksum_sample sample) { checksums_.emplace(applied, sample); }
@@ -47,7 +49,8 @@ class server_history {
   std::vector<replay::observation> observations_;
   std::map<cluster::request_key, position> by_key_; ///< client ids are unique in a simulated cluster
   std::multimap<log_index, checksum_sample> checksums_;
-  std::int64_t logical_clock_ = 0; ///< orders requests and replies, also within one instant
+  std::int64_t logical_clock_ = 0;                 ///< orders requests and replies, also within one instant
+  std::map<instant, std::int64_t> clock_readings_; ///< `logical_clock_` at each instant that had requests
 };
 
 } // namespace troupe::testkit

@@ -78,6 +78,7 @@ actors::server_setup server_process::make_setup() {
   setup.clients.topology = settings.topology;
   setup.router.snapshots = {settings.snapshot_after_bytes, settings.snapshot_chunk_bytes};
   setup.router.request_timeout = settings.timeouts.request;
+  setup.router.max_staleness = settings.timeouts.election;
   setup.router.response_window_bytes = settings.response_window_bytes;
   setup.router.max_client_reply_batch_bytes = settings.max_client_reply_batch_bytes;
   if (settings.max_memory > 0)
@@ -85,6 +86,8 @@ actors::server_setup server_process::make_setup() {
   if (settings.max_request_memory > 0)
     setup.router.initial_settings.push_back(
         {"max-request-memory", std::to_string(settings.max_request_memory)});
+  if (settings.allows_stale_reads)
+    setup.router.initial_settings.push_back({"stale-reads", "yes"});
   if (settings.node_memory > 0)
     setup.router.memory_limit = settings.node_memory + (std::uint64_t{node_.id.value} << 20);
   setup.router.gauges = {store::counted_heap::bytes};
@@ -109,8 +112,9 @@ actors::server_hooks server_process::make_hooks() {
   actors::server_hooks hooks;
   hooks.on_requests = [this](const redis::request_batch& batch) {
     ++router_inputs_;
+    const auto max_staleness = cluster_.settings_.timeouts.election * 9 / 8; // the node's clock may be slow
     if (node_.is_alive)
-      cluster_.history_.on_requests(session_, batch);
+      cluster_.history_.on_requests(session_, batch, cluster_.now(), max_staleness);
   };
   hooks.on_responses = [this](const redis::response_batch& batch) {
     if (!node_.is_alive)

@@ -40,7 +40,8 @@ struct server_settings {
   std::size_t max_chunk_bytes = SIZE_MAX;
   std::size_t max_append_bytes = SIZE_MAX;
   redis::topology topology = redis::topology::standalone;
-  duration checksum_interval{0}; ///< 0: never
+  bool allows_stale_reads = false; ///< `--stale-reads`
+  duration checksum_interval{0};   ///< 0: never
   /// `--initial-cluster` lists the first so many nodes; 0: all. A cluster of one node has no list.
   std::size_t listed_nodes = 0;
   duration founding_delay = std::chrono::seconds(2); ///< see lifecycle_options

@@ -117,10 +117,14 @@ class server_records {
     return found == by_id_.end() ? nullptr : found->second;
   }
   void add_request(const value& request, const value& details) {
-    if (auto* const op = find(request["id"]); op && !op->details.has_value())
-      op->details = replay::server_request{
-          database_of(details), read_operation(details["operation"])
-                                    .value_or(cluster::run_command{read_command(request["command"])})};
+    auto* const op = find(request["id"]);
+    if (!op || op->details.has_value())
+      return;
+    op->details = replay::server_request{
+        database_of(details), read_operation(details["operation"])
+                                  .value_or(cluster::run_command{read_command(request["command"])})};
+    if (details["may_be_stale"].text == "true") // a trace does not say how stale it may be
+      op->return_time = replay::observation::never_returned;
   }
   void add_reply(const value& reply) {
     if (auto* const op = find(reply["id"]); op && !op->reply && reply["type"].text == "client_ok")

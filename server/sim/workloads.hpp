@@ -53,8 +53,9 @@ struct subscriber {
 /// What the workloads of a run share. Must outlive them.
 struct workload_context {
   server_cluster& cluster;
-  counter_bounds transactions{}; ///< increments by WATCH and MULTI
-  counter_bounds increments{};   ///< increments by INCR
+  counter_bounds transactions{};       ///< increments by WATCH and MULTI
+  counter_bounds increments{};         ///< increments by INCR
+  std::int64_t acknowledged_count = 0; ///< the highest value that INCR has returned in `run_stale_reads`
   std::list<lock_attempt> locks{};
   std::map<client_id, blocked_client> blocked{};
   std::list<subscriber> subscribers{};
@@ -110,6 +111,12 @@ task check_active_expiry(workload_context& context);
 void check_transactions(workload_context& context);
 /// A lock expires neither early nor late.
 void check_locks(workload_context& context);
+
+// ---- stale reads
+
+/// Reads a counter in pipelines while it changes, switching between READONLY and READWRITE, and sometimes the
+/// setting. The values never decrease, and are current wherever the client has not accepted stale ones.
+task run_stale_reads(conversation self);
 
 // ---- ACL
 

@@ -1,5 +1,6 @@
 #include "server/store/replicated_settings.hpp"
 
+#include "server/store/ascii.hpp"
 #include "server/store/numbers.hpp"
 
 #include <algorithm>
@@ -58,6 +59,8 @@ bool replicated_settings::set(std::string_view name, std::string_view value) {
     if (!classes)
       return false;
     notifications_ = *classes;
+  } else if (name == stale_reads_setting) {
+    allows_stale_reads_ = equals_ignore_case(value, "yes");
   }
   values_.insert_or_assign(std::string(name), std::string(value));
   return true;

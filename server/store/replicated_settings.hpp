@@ -18,6 +18,8 @@ inline constexpr std::string_view default_password_setting = "requirepass";
 /// The memory of the smallest node, in bytes. The leader sets it, and the limits that are not set follow from
 /// it.
 inline constexpr std::string_view node_memory_setting = "node-memory";
+/// `yes` lets each node serve the reads of READONLY connections from its own state.
+inline constexpr std::string_view stale_reads_setting = "stale-reads";
 
 /// The event classes in Redis's order. `A` is an alias for the first ten.
 inline constexpr std::string_view event_letters = "g$lshzxetdnKEm";
@@ -48,6 +50,7 @@ class replicated_settings {
   std::uint64_t node_memory() const { return node_memory_; }
   const apply_limits& limits() const { return limits_; }
   const event_classes& notifications() const { return notifications_; }
+  bool allows_stale_reads() const { return allows_stale_reads_; }
 
  private:
   void set_node_memory(std::uint64_t bytes);
@@ -56,6 +59,7 @@ class replicated_settings {
   std::uint64_t node_memory_ = 0;
   apply_limits limits_;
   event_classes notifications_;
+  bool allows_stale_reads_ = false;
 };
 
 /// Never null. A change makes a new object, so savepoints and snapshots share the old one.

@@ -102,6 +102,7 @@ troupe_test(test_server_sim PRECOMPILE caf
     sim/scripts_test.cpp
     sim/servers_test.cpp
     sim/single_server_test.cpp
+    sim/stale_reads_test.cpp
     sim/testkit_test.cpp
     sim/tracking_test.cpp
     sim/transfer_test.cpp

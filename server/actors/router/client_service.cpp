@@ -4,6 +4,8 @@
 #include "server/cluster/session.hpp"
 #include "server/store/operations.hpp"
 
+#include <set>
+
 namespace troupe::actors {
 
 namespace {
@@ -14,6 +16,8 @@ constexpr std::string_view cluster_down_error =
     "CLUSTERDOWN No quorum is reachable. This command has had no effect.";
 constexpr std::string_view forming_error =
     "CLUSTERDOWN The nodes in --initial-cluster have not joined yet. This command has had no effect.";
+constexpr std::string_view too_stale_error =
+    "MASTERDOWN This node has lost its leader or lags behind it, and serves no stale reads.";
 constexpr std::string_view loading_error = "LOADING Redis is loading the dataset in memory";
 constexpr duration timeout_check_interval = std::chrono::milliseconds(250);
 
@@ -50,8 +54,8 @@ store::output_options client_service::output_options(bool needs_reply) const {
 
 void client_service::submit(cluster::store_request request, instant now) {
   if (!blocked_requests::may_block(request))
-    return start({cluster::requesters::client{request.key, request.needs_status}, request.database,
-                  std::move(request.operation)},
+    return start({cluster::requesters::client{request.key, request.needs_status, request.may_be_stale},
+                  request.database, std::move(request.operation)},
                  now);
   blocked_.add(std::move(request), now);
   for (auto& attempt : blocked_.take_attempts())
@@ -75,6 +79,8 @@ bool client_service::advance() {
   check_session();
   publish_users();
   serve_reads();
+  renew_staleness_bound();
+  serve_stale_reads();
   auto attempts = blocked_.take_attempts();
   for (auto& attempt : attempts)
     start(std::move(attempt), context_.now());
@@ -113,6 +119,9 @@ void client_service::complete(const cluster::requester& from, store::result resu
       [&](requesters::barrier) {
         responses_.add_barrier_ended(cluster::failure_of(result.outcome) == nullptr);
       },
+      [&](requesters::confirmation) {
+        staleness_.end_confirmation(cluster::failure_of(result.outcome) == nullptr);
+      },
       [&](requesters::node) { responses_.add_events(result.events); },
   };
   std::visit(deliver, from);
@@ -128,6 +137,15 @@ void client_service::on_leader_changed() {
 // ---- reads
 
 store::result client_service::read(const cluster::pending_request& request, wall_time time) {
+  // This node's estimate of log time can step back. A remaining TTL must not grow because of that, unless the
+  // estimate was plainly wrong.
+  if (cluster::accepts_stale_reply(request.from) && time < latest_read_time_) {
+    const wall_time limit{time_.log_time().ms + cluster::cluster_clock::step_threshold.count()};
+    latest_read_time_ = std::min(latest_read_time_, limit);
+    if (!needs_expiry(request, latest_read_time_))
+      time = latest_read_time_;
+  }
+  latest_read_time_ = std::max(latest_read_time_, time);
   return state_.read(request.database, request.operation, time, output_options(true));
 }
 
@@ -136,8 +154,13 @@ bool client_service::needs_expiry(const cluster::pending_request& request, wall_
 }
 
 void client_service::start_read(cluster::pending_request request, instant arrived_at) {
-  if (!try_lease_read(request))
-    reads_.add(std::move(request), arrived_at);
+  const bool may_be_stale = cluster::accepts_stale_reply(request.from);
+  // A read that overtook an earlier one of its client could see an older state than that one.
+  if (!reads_.has_read_of(request.from) &&
+      ((may_be_stale && try_stale_read(request)) || try_lease_read(request)))
+    return;
+  has_queued_stale_reads_ |= may_be_stale;
+  reads_.add(std::move(request), arrived_at);
 }
 
 bool client_service::try_lease_read(const cluster::pending_request& request) {
@@ -167,13 +190,17 @@ void client_service::on_read_index(const cluster::read_index_response& response)
 void client_service::serve_reads() {
   if (reads_.is_empty() || !can_read())
     return;
+  std::set<std::optional<std::uint64_t>> delayed_clients;
   reads_.serve(state_.applied(), [&](cluster::read_queue::read& pending) {
     if (!can_read())
       return false;
     // A read does not wait for what expires after its first attempt, or frequent expiries would starve it.
     const auto time = pending.delayed_at = std::min(pending.delayed_at, time_.log_time());
-    if (needs_expiry(pending.request, time))
+    const auto client = cluster::client_of(pending.request.from);
+    if (delayed_clients.contains(client) || needs_expiry(pending.request, time)) {
+      delayed_clients.insert(client);
       return false;
+    }
     complete(pending.request.from, read(pending.request, time));
     return true;
   });
@@ -193,6 +220,54 @@ std::vector<cluster::pending_request> client_service::take_reads_before_next_wri
 void client_service::serve_reads_before_next_write(wall_time write_time) {
   for (const auto& earlier : take_reads_before_next_write())
     complete(earlier.from, read(earlier, needs_expiry(earlier, write_time) ? wall_time{} : write_time));
+}
+
+// ---- stale reads
+
+void client_service::renew_staleness_bound() {
+  staleness_.set_enabled(state_.keyspace().state().settings->allows_stale_reads());
+  if (staleness_.next_confirmation() == never || context_.now() < staleness_.next_confirmation())
+    return;
+  const auto now = context_.now();
+  staleness_.begin_confirmation(now);
+  start_read({cluster::requesters::confirmation{}, 0, cluster::read_barrier{}}, now);
+}
+
+bool client_service::try_stale_read(const cluster::pending_request& request) {
+  if (!can_read() || !state_.keyspace().state().settings->allows_stale_reads())
+    return false;
+  if (const auto now = context_.now(); !staleness_.holds(now)) {
+    // A slow script or disk delays the confirmation, although the leader is there.
+    if (!staleness_.is_overdue(now - context_.timeout_extension, busy_.last_delay()))
+      return false;
+    complete(request.from, store::result::error(too_stale_error));
+    return true;
+  }
+  // Only a read index shows whether a write that has timed out is committed.
+  const auto time = time_.log_time();
+  if (writes_.outbox().has_timed_out_write() || needs_expiry(request, time))
+    return false;
+  ++stale_read_count_;
+  complete(request.from, read(request, time));
+  return true;
+}
+
+/// A stale read that had to wait is queued like any other read, but leaves as soon as it can. Otherwise a
+/// client that always has a read in flight would never return to local reads.
+void client_service::serve_stale_reads() {
+  if (!has_queued_stale_reads_ || !can_read())
+    return;
+  has_queued_stale_reads_ = false;
+  std::set<std::optional<std::uint64_t>> waiting_clients;
+  reads_.take_if([&](const cluster::read_queue::read& pending) {
+    const auto client = cluster::client_of(pending.request.from);
+    const bool may_be_stale = cluster::accepts_stale_reply(pending.request.from);
+    if (may_be_stale && !waiting_clients.contains(client) && try_stale_read(pending.request))
+      return true;
+    has_queued_stale_reads_ |= may_be_stale;
+    waiting_clients.insert(client);
+    return false;
+  });
 }
 
 // ---- applying the log
@@ -241,6 +316,7 @@ void client_service::on_batch_applied(instant now) {
 void client_service::before_snapshot_load() {
   responses_.add_events_skipped();
   exports_.on_snapshot_load();
+  staleness_.revoke(); // the snapshot may contain writes that a waiting read must not see
   lease_until_.reset();
 }
 
@@ -265,7 +341,8 @@ instant client_service::next_deadline() {
   if (next_timeout_check_ == never &&
       (!writes_.outbox().is_empty() || !reads_.is_empty() || writes_.is_awaiting_leader()))
     next_timeout_check_ = context_.now() + timeout_check_interval;
-  return std::min({next_timeout_check_, writes_.next_deadline(), blocked_.next_deadline()});
+  return std::min({next_timeout_check_, writes_.next_deadline(), blocked_.next_deadline(),
+                   staleness_.next_confirmation()});
 }
 
 void client_service::on_tick() {

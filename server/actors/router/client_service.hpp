@@ -8,6 +8,7 @@
 #include "server/actors/router/timekeeper.hpp"
 #include "server/actors/router/write_forwarder.hpp"
 #include "server/cluster/read_queue.hpp"
+#include "server/cluster/staleness_bound.hpp"
 
 namespace troupe::actors {
 
@@ -25,6 +26,8 @@ class client_service {
   write_forwarder& writes() { return writes_; }
   /// Latency of writes, from arrival until they are applied here.
   const histogram& write_latency() const { return write_latency_; }
+  /// The reads that have been served without a read index because their client accepts stale ones.
+  std::uint64_t stale_read_count() const { return stale_read_count_; }
   /// False while the front end cannot take the replies and events of further entries.
   bool has_room() const { return responses_.has_room(); }
 
@@ -69,6 +72,11 @@ class client_service {
   bool needs_expiry(const cluster::pending_request& request, wall_time time) const;
   store::output_options output_options(bool needs_reply) const;
 
+  /// Serves or refuses the read. Returns false if it has to wait, or must be linearizable.
+  bool try_stale_read(const cluster::pending_request& request);
+  void serve_stale_reads();
+  void renew_staleness_bound();
+
   void publish_users();
   void complete(const cluster::requester& from, store::result result,
                 response_builder::reply_kind kind = response_builder::reply_kind::read);
@@ -89,6 +97,10 @@ class client_service {
   cluster::read_queue reads_;
   std::optional<instant> lease_until_; ///< on this node's clock
   instant read_index_sent_at_;
+  cluster::staleness_bound staleness_{context_.setup.options.max_staleness};
+  bool has_queued_stale_reads_ = false; ///< may remain true after they have left `reads_`
+  std::uint64_t stale_read_count_ = 0;
+  wall_time latest_read_time_;      ///< in log time
   bool has_replayed_users_ = false; ///< see `publish_users`
   instant last_applied_at_;         ///< when an entry or a snapshot was last applied
   instant next_timeout_check_ = never;

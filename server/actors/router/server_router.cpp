@@ -392,6 +392,7 @@ std::shared_ptr<const redis::node_status> server_router::make_status() {
   status->cluster.write_latency = clients_.write_latency();
   status->cluster.apply_latency = applier_.latency();
   status->loading = loading_.status();
+  status->stats.counters.stale_reads = clients_.stale_read_count();
   status->stats.disk_available = disk_.local_available();
   status->stats.disk_reserve = disk_.reserve();
   status->cluster.disk = disk_.cluster_level();

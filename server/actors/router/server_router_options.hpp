@@ -38,6 +38,8 @@ struct server_router_options {
   std::uint64_t memory_limit = 0;
   /// See `store::db_context::min_view_allowance`.
   std::size_t min_view_allowance = 32 << 20;
+  /// A stale read includes every write that was acknowledged this long ago. It is the election timeout.
+  duration max_staleness = server_timeouts{}.election;
   /// The highest command version that this node supports. Lowered to simulate an older binary.
   std::uint32_t max_command_version = store::latest_command_version;
 };

@@ -183,9 +183,13 @@ void client_access::on_denied(std::uint64_t ticket, cluster::access_denied denia
 
 void client_access::on_reply(std::uint64_t ticket, const pending_reply& pending,
                              const cluster::typed_reply& reply) {
-  if (ticket >= first_ticket_of_login_ && pending.command != nullptr && !is_local(pending.command->info()) &&
-      !reply.has_failed())
+  if (ticket < first_ticket_of_login_ || pending.command == nullptr || is_local(pending.command->info()) ||
+      reply.has_failed())
+    return;
+  if (!pending.may_be_stale)
     login_.confirm();
+  else if (login_.is_provisional()) // the store may have checked it against outdated users
+    server_.node().barriers().request();
 }
 
 bool client_access::may_keep_listening() const {

@@ -48,7 +48,7 @@ class client_access {
 
   // ---- from the router
 
-  /// A store command that has succeeded confirms the login.
+  /// A store command that has succeeded confirms the login, unless it was a stale read.
   void on_reply(std::uint64_t ticket, const pending_reply& pending, const cluster::typed_reply& reply);
   /// See `request_denied`.
   void on_denied(std::uint64_t ticket, cluster::access_denied denial);

@@ -53,6 +53,7 @@ std::string flags(const server_state& server, const connection& client) {
       {session.tracking.is_redirect_broken, 'R'},
       {session.tracking.mode == tracking_mode::broadcast, 'B'},
       {client.is_finished(), 'c'},
+      {session.is_readonly, 'r'},
       {session.no_evict, 'e'},
       {session.no_touch, 'T'},
   };

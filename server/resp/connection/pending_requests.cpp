@@ -34,9 +34,16 @@ void pending_requests::attribute(cluster::operation& operation) const {
   store::attribute(operation, client_.access().login().caller(), client_.usage().last_command->info());
 }
 
-void pending_requests::send_to_store(cluster::operation&& operation, bool needs_status) {
+/// A read after WATCH must be current, or a transaction could commit what it has derived from an older value.
+bool pending_requests::accepts_stale_reply(const store::command_info& info) const {
+  return client_.session().is_readonly && server_.settings().allows_stale_reads && !changes_state(info) &&
+         !info.has(store::command_flag::admin) && client_.transaction().watched_count() == 0;
+}
+
+void pending_requests::send_to_store(cluster::operation&& operation, bool needs_status, bool may_be_stale) {
   const auto database = static_cast<cluster::database_index>(client_.session().database);
-  server_.node().submit(cluster::store_request{last_key(), database, std::move(operation), needs_status});
+  server_.node().submit(
+      cluster::store_request{last_key(), database, std::move(operation), needs_status, may_be_stale});
 }
 
 void pending_requests::submit_command(registered_command& command, arg_span args) {
@@ -52,8 +59,9 @@ void pending_requests::submit_command(registered_command& command, arg_span args
     run.phase = cluster::blocking_phase::first_attempt;
     last_ = state::may_block;
   }
-  add_pending(&command, run.command, cluster::size_of(operation));
-  send_to_store(std::move(operation), false);
+  const bool may_be_stale = run.phase == cluster::blocking_phase::non_blocking && accepts_stale_reply(info);
+  add_pending(&command, run.command, cluster::size_of(operation)).may_be_stale = may_be_stale;
+  send_to_store(std::move(operation), false, may_be_stale);
 }
 
 void pending_requests::submit(cluster::operation operation, reply_hook hook, bool needs_status) {

@@ -86,7 +86,8 @@ class pending_requests {
   pending_reply& add_pending(registered_command* command, troupe::command args, std::size_t request_bytes);
   /// Names the client and its current command in the operation, for the store to check.
   void attribute(cluster::operation& operation) const;
-  void send_to_store(cluster::operation&& operation, bool needs_status);
+  bool accepts_stale_reply(const store::command_info& info) const;
+  void send_to_store(cluster::operation&& operation, bool needs_status, bool may_be_stale = false);
   bool run_hook(pending_reply& pending, cluster::typed_reply& reply);
   void report_to_monitors(pending_reply& pending);
 

@@ -31,6 +31,7 @@ struct pending_reply {
   bool is_ready = false;
   bool is_suppressed = false; ///< by CLIENT REPLY
   bool tracks_reads = false;  ///< for CLIENT TRACKING
+  bool may_be_stale = false;  ///< see `store_request`
   bool is_monitored = false;  ///< MONITOR has shown the command
 };
 

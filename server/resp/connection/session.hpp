@@ -20,9 +20,10 @@ struct export_options {
 struct session {
   redis::protocol protocol = protocol::resp2;
   int database = 0;
-  bool reply_off = false; ///< CLIENT REPLY OFF
-  bool no_evict = false;  ///< CLIENT NO-EVICT
-  bool no_touch = false;  ///< CLIENT NO-TOUCH; only reported, because no access times are kept
+  bool reply_off = false;   ///< CLIENT REPLY OFF
+  bool no_evict = false;    ///< CLIENT NO-EVICT
+  bool no_touch = false;    ///< CLIENT NO-TOUCH; only reported, because no access times are kept
+  bool is_readonly = false; ///< READONLY: the client accepts stale reads, if the cluster allows them
   std::string name;
   std::string library;
   std::string library_version;

@@ -102,6 +102,8 @@ void add_clients(metrics_writer& out, server_state& server) {
     disconnections("limit", limit_infos[n].label, counters.disconnections[n]);
   out.counter("received_bytes_total", "Total bytes received from clients.")(counters.input_bytes);
   out.counter("sent_bytes_total", "Total bytes sent to clients.")(counters.output_bytes);
+  out.counter("stale_reads_total", "Total reads of READONLY connections served without asking the leader.")(
+      server.node().get_stats().counters.stale_reads);
   out.latency("request_duration_seconds",
               "Command latency, from arrival to reply.")(server.recorder().latency());
 }

@@ -144,8 +144,14 @@ void reject_slot_query(local_context& ctx, const topology_view&) {
 }
 
 /// Every node serves writes and linearizable reads, and never redirects.
-void ok(local_context& ctx) { ctx.reply.ok(); }
-void asking(local_context& ctx, const topology_view&) { ok(ctx); }
+void asking(local_context& ctx, const topology_view&) { ctx.reply.ok(); }
+
+/// READONLY and READWRITE work in every topology.
+template <bool is_readonly>
+void set_readonly(local_context& ctx) {
+  ctx.client.session().is_readonly = is_readonly;
+  ctx.reply.ok();
+}
 
 /// Clients use this error to tell a standalone server from a cluster.
 template <void (*handler)(local_context&, const topology_view&)>
@@ -186,10 +192,10 @@ constexpr store::command_info table[] = {
      "Deprecated alias of REPLICAS."},
     {"CLUSTER SLOTS", 2, if_enabled<slots>, stale | needs_status, no_keys, "cluster", "",
      "Returns the mapping of slots to nodes."},
-    {"READONLY", 1, ok, loading | stale | fast, no_keys, "cluster", "", "No-op: every node serves reads.",
-     acl::connection},
-    {"READWRITE", 1, ok, loading | stale | fast, no_keys, "cluster", "",
-     "No-op: every node serves reads and writes.", acl::connection},
+    {"READONLY", 1, set_readonly<true>, loading | stale | fast, no_keys, "cluster", "",
+     "Accepts stale reads on this connection, if stale-reads is yes.", acl::connection},
+    {"READWRITE", 1, set_readonly<false>, loading | stale | fast, no_keys, "cluster", "",
+     "Makes the reads of this connection linearizable again.", acl::connection},
 };
 
 } // namespace

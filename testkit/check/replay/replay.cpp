@@ -7,6 +7,8 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
+#include <utility>
 
 namespace troupe::replay {
 
@@ -16,6 +18,26 @@ namespace {
 constexpr std::size_t max_violations = 10;
 
 std::string summary(const observation& op) { return printable(to_string(op.command)); }
+
+std::int64_t earliest_call_time(const observation& op) { return op.stale_call_time.value_or(op.call_time); }
+
+/// Maps each completed operation of a client with stale reads to the one before it, by index.
+std::map<std::size_t, std::size_t> find_predecessors(const std::vector<observation>& observations) {
+  std::set<std::string_view> clients;
+  for (const auto& op : observations)
+    if (op.stale_call_time)
+      clients.insert(op.id.client);
+  std::map<std::string_view, std::size_t> latest;
+  std::map<std::size_t, std::size_t> predecessors;
+  for (std::size_t i = 0; i < observations.size(); ++i) {
+    const auto& op = observations[i];
+    if (op.return_time == observation::never_returned || !clients.contains(op.id.client))
+      continue;
+    if (const auto [before, is_first] = latest.try_emplace(op.id.client, i); !is_first)
+      predecessors.emplace(i, std::exchange(before->second, i));
+  }
+  return predecessors;
+}
 
 /// A course replica's state.
 struct replica_model final : model {
@@ -41,18 +63,19 @@ struct replica_model final : model {
 class log_replayer {
  public:
   log_replayer(const std::vector<observation>& observations, model& state)
-      : observations_(observations), state_(state) {
+      : observations_(observations), state_(state), predecessors_(find_predecessors(observations)) {
     for (std::size_t i = 0; i < observations.size(); ++i) {
       index_by_id_.emplace(observations[i].id, i);
-      if (observations[i].return_time != observation::never_returned)
+      if (observations[i].return_time != observation::never_returned && !observations[i].stale_call_time)
         by_return_.push_back(i);
       if (state.is_read(observations[i]) && observations[i].return_time != observation::never_returned)
         reads_.push_back(i);
     }
     std::sort(by_return_.begin(), by_return_.end(),
               [&](auto a, auto b) { return observations[a].return_time < observations[b].return_time; });
-    std::sort(reads_.begin(), reads_.end(),
-              [&](auto a, auto b) { return observations[a].call_time < observations[b].call_time; });
+    std::sort(reads_.begin(), reads_.end(), [&](auto a, auto b) {
+      return earliest_call_time(observations[a]) < earliest_call_time(observations[b]);
+    });
     linearized_.resize(observations.size());
   }
 
@@ -67,6 +90,10 @@ class log_replayer {
       if (violations_.size() >= max_violations)
         return std::move(violations_);
     }
+    for (const auto i : reads_)
+      if (!linearized_[i] && observations_[i].stale_call_time && follows_predecessor(i) &&
+          violations_.size() < max_violations)
+        report_stale_read(i);
     for (const auto i : by_return_)
       if (!linearized_[i] && violations_.size() < max_violations)
         report_unlinearized(i);
@@ -84,8 +111,10 @@ class log_replayer {
     if (op.has_no_effect)
       violations_.push_back(fmt::format("rejected requests have no effect: {} of {} is entry {}", op.id.mid,
                                         op.id.client, entry.index.value));
-    if (!is_ready(op))
+    if (!is_ready(op.call_time))
       report_real_time_violation(op, entry.index);
+    else if (!follows_predecessor(found->second))
+      report_stale_read(predecessors_.at(found->second));
     linearize(found->second);
     if (op.return_time != observation::never_returned && op.reply.has_value() && op.reply != reply)
       violations_.push_back(fmt::format(
@@ -93,10 +122,15 @@ class log_replayer {
           op.id.client, summary(op), quote(op.reply.value_or("")), entry.index.value, quote(*reply)));
   }
 
-  /// Whether all operations that returned before this one was called are linearized.
-  bool is_ready(const observation& op) const {
+  /// Whether all operations that returned before this time are linearized.
+  bool is_ready(std::int64_t call_time) const {
     return first_unlinearized_ == by_return_.size() ||
-           observations_[by_return_[first_unlinearized_]].return_time >= op.call_time;
+           observations_[by_return_[first_unlinearized_]].return_time >= call_time;
+  }
+
+  bool follows_predecessor(std::size_t op_index) const {
+    const auto found = predecessors_.find(op_index);
+    return found == predecessors_.end() || linearized_[found->second];
   }
 
   void linearize(std::size_t op_index) {
@@ -108,10 +142,13 @@ class log_replayer {
   void linearize_reads() {
     for (bool progress = true; progress;) {
       progress = false;
-      for (; next_read_ < reads_.size() && is_ready(observations_[reads_[next_read_]]); ++next_read_)
+      for (; next_read_ < reads_.size() && is_ready(earliest_call_time(observations_[reads_[next_read_]]));
+           ++next_read_)
         waiting_.push_back(reads_[next_read_]);
       std::erase_if(waiting_, [&](std::size_t op_index) {
         const auto& op = observations_[op_index];
+        if (!follows_predecessor(op_index) || !(is_ready(op.call_time) || state_.allows_stale_reads()))
+          return false;
         if (op.reply.has_value() && !state_.matches(op))
           return false;
         linearize(op_index);
@@ -128,6 +165,14 @@ class log_replayer {
         quote(before.reply.value_or(""))));
   }
 
+  void report_stale_read(std::size_t op_index) {
+    const auto& op = observations_[op_index];
+    violations_.push_back(
+        fmt::format("stale reads are recent and in order: {} of {} ({}) returned {}, which matches no "
+                    "recent state between its client's other requests",
+                    op.id.mid, op.id.client, summary(op), quote(op.reply.value_or(""))));
+  }
+
   void report_unlinearized(std::size_t op_index) {
     const auto& op = observations_[op_index];
     if (state_.is_read(op))
@@ -141,10 +186,11 @@ class log_replayer {
 
   const std::vector<observation>& observations_;
   model& state_;
+  std::map<std::size_t, std::size_t> predecessors_;
   std::map<request_id, std::size_t> index_by_id_;
-  std::vector<std::size_t> by_return_; ///< completed operations, sorted by return time
+  std::vector<std::size_t> by_return_; ///< completed operations except stale reads, sorted by return time
   std::size_t first_unlinearized_ = 0; ///< index in by_return_
-  std::vector<std::size_t> reads_;     ///< completed reads, sorted by call time
+  std::vector<std::size_t> reads_;     ///< completed reads, sorted by `earliest_call_time`
   std::size_t next_read_ = 0;
   std::vector<std::size_t> waiting_; ///< ready reads that no state has matched yet
   std::vector<bool> linearized_;

@@ -25,6 +25,9 @@ struct observation {
   std::optional<std::string> reply; ///< absent if the content of the reply is unknown
   bool has_no_effect = false;       ///< the client got a definite failure; treated as unanswered
   std::any details{};               ///< what a `model` needs to know beyond `command`
+  /// Set for a read that may be stale: it must see only the operations that returned before this time. All
+  /// operations of its client must then take effect in the order of their observations.
+  std::optional<std::int64_t> stale_call_time{};
 };
 
 /// Returns one message per violation, each starting with the name of the invariant.
@@ -45,6 +48,8 @@ class model {
   virtual bool is_read(const observation& op) const = 0;
   /// Whether a read may have returned its reply in the current state.
   virtual bool matches(const observation& op) = 0;
+  /// Whether a read of the current state may be stale; see `observation::stale_call_time`.
+  virtual bool allows_stale_reads() const { return false; }
   /// Called first for every entry. Returns the ids of the requests that it holds, in order.
   virtual std::vector<request_id> begin_entry(const raft::entry& entry) = 0;
   /// Called for each of those requests, or once if there is none. A read may see the state between two
