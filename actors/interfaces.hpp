@@ -59,8 +59,8 @@ using raft_actor = actor_interface<start, raft::received, propose, advance_time,
                                    storage_stats_request, raft::connection_closed, raft::apply_progress>;
 
 /// Persists writes in order and reports when they are durable.
-using log_store_actor =
-    actor_interface<write, sync_done, write_snapshot, snapshot_written, disk_space_request, retry_sync>;
+using log_store_actor = actor_interface<write, sync_done, write_snapshot, snapshot_written,
+                                        disk_space_request, retry_sync, flush>;
 
 /// What the raft actor needs from a network actor, and `Messages`.
 template <class... Messages>

@@ -13,6 +13,7 @@ log_store::behavior_type log_store::make_behavior() {
       [this](const sync_done& completion) {
         on_sync_done({completion.error, completion.received, completion.is_full});
       },
+      [this](flush) { begin_sync(); },
       [this](write_snapshot& request) { stage_snapshot(std::move(request.part)); },
       [this](snapshot_written& completion) { on_part_written(completion); },
       [this](const disk_space_request&) {
@@ -38,11 +39,20 @@ void log_store::on_write(write& request) {
     applied_.term = {};
   }
   storage_->apply(std::move(request.update));
-  if (!syncing_)
+  if (!syncing_ && !awaits_flush_)
+    request_sync();
+}
+
+void log_store::request_sync() {
+  awaits_flush_ = actors_->mailboxes.depth(actor_kind::log_store) > 0;
+  if (awaits_flush_)
+    send(actors_->log_store, flush{});
+  else
     begin_sync();
 }
 
 void log_store::begin_sync() {
+  awaits_flush_ = false;
   syncing_ = applied_;
   attempt_sync();
 }
@@ -108,7 +118,7 @@ void log_store::on_sync_done(const sync_result& result) {
   stored.received = result.staged;
   send(actors_->raft, stored);
   if (applied_.number > stored.number)
-    begin_sync();
+    request_sync();
 }
 
 } // namespace troupe::actors

@@ -6,8 +6,8 @@ namespace troupe::actors {
 
 /// The actor that makes Raft's writes durable, in order, and reports the last durable (index, term). The term
 /// is needed because the entry at that index may since have been overwritten. Writes that arrive during a
-/// sync share the next one (group commit). It also passes the parts of the router's snapshots to the storage.
-/// While the disk is full, it reports nothing as durable, and retries.
+/// sync, or together, share one (group commit). It also passes the parts of the router's snapshots to the
+/// storage. While the disk is full, it reports nothing as durable, and retries.
 class log_store : public actor_base<log_store_actor, consensus_handles> {
  public:
   /// How long a write that did not fit on the disk waits for its next attempt.
@@ -23,6 +23,7 @@ class log_store : public actor_base<log_store_actor, consensus_handles> {
   void stage_snapshot(raft::snapshot_part part);
   bool stop_on_error(const std::string& error);
   void on_part_written(snapshot_written& completion);
+  void request_sync();
   void begin_sync();
   void attempt_sync();
   void wait_for_space(const std::string& error);
@@ -32,6 +33,7 @@ class log_store : public actor_base<log_store_actor, consensus_handles> {
   write_done applied_;                ///< the last write passed to the storage
   std::optional<write_done> syncing_; ///< the last write covered by the sync in progress
   instant sync_started_at_;
+  bool awaits_flush_ = false;                ///< the next sync waits for the messages that are queued
   bool is_stalled_ = false;                  ///< `syncing_` did not fit on the disk
   std::optional<log_index> failed_snapshot_; ///< set if the last part that was written did not fit
 };

@@ -183,7 +183,7 @@ struct write_done {
 
 /// Closes a batch of proposals. The Raft actor sends it to itself along the request path: through the network
 /// actor and the router, unless they run on another thread. It therefore arrives after every request that was
-/// in flight when the batch was opened.
+/// in flight when the batch was opened. The log store closes a batch of writes in the same way.
 struct flush {
   static constexpr std::string_view type_name = "flush";
   static constexpr auto fields() { return std::tuple{}; }

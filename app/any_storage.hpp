@@ -30,9 +30,9 @@ class any_storage {
   }
 
   actors::storage& get() { return disk_ ? static_cast<actors::storage&>(*disk_) : memory_; }
-  void use_worker_thread() {
+  void run_quick_sync(const disk::background_storage::blocking_runner& run_blocking) {
     if (disk_)
-      disk_->disable_inline_sync();
+      disk_->run_quick_sync(run_blocking);
   }
 
   /// Call after the last write, and before the actors are destroyed.

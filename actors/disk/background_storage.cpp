@@ -35,6 +35,8 @@ std::string background_storage::stop() {
   {
     const std::lock_guard lock(mutex_);
     stopping_ = true;
+    if (quick_batch_)
+      pending_batch_ = std::exchange(quick_batch_, std::nullopt);
   }
   work_available_.notify_one();
   part_available_.notify_one();
@@ -46,24 +48,57 @@ std::string background_storage::stop() {
 }
 
 std::optional<actors::sync_result> background_storage::sync(sync_callback on_done) {
-  {
-    const std::lock_guard lock(mutex_);
-    require(!syncing_, "sync() called while a sync is in progress");
-    on_done_ = std::move(on_done);
-    if (mode_ == sync_mode::caller && !is_worker_busy_) {
-      auto pending = next_batch();
-      auto result = catch_io_error([&] { return log_.write_batch(pending); });
-      if (result.is_full)
-        stalled_batch_ = std::move(pending);
-      if (log_.has_compacted_segment())
-        work_available_.notify_one();
-      return result;
-    }
-    syncing_ = true;
-    pending_batch_ = next_batch();
+  std::unique_lock lock(mutex_);
+  require(!std::exchange(syncing_, true), "sync() called while a sync is in progress");
+  on_done_ = std::move(on_done);
+  auto pending = next_batch();
+  if (mode_ == sync_mode::adaptive && should_be_quick(pending)) {
+    quick_batch_ = std::move(pending);
+    return std::nullopt;
   }
+  pending_batch_ = std::move(pending);
+  lock.unlock();
   work_available_.notify_one();
   return std::nullopt;
+}
+
+bool background_storage::should_be_quick(const batch& pending) const {
+  static const std::size_t max_bytes = getenv("QB") ? std::stoul(getenv("QB")) : 4 << 10;
+  return was_quick_ && pending.records.size() <= max_bytes && pending.snapshots.empty() &&
+         pending.received_parts.empty();
+}
+
+void background_storage::run_quick_sync(const blocking_runner& run_blocking) {
+  if (!quick_batch_)
+    return;
+  auto pending = *std::exchange(quick_batch_, std::nullopt);
+  std::unique_lock lock(mutex_);
+  if (std::exchange(is_writing_, true)) { // the worker looks for a batch before it sleeps
+    pending_batch_ = std::move(pending);
+    return;
+  }
+  lock.unlock();
+  actors::sync_result result;
+  run_blocking([&] { result = write(std::move(pending)); });
+  lock.lock();
+  is_writing_ = false;
+  result_ = std::move(result);
+  if (log_.has_compacted_segment())
+    work_available_.notify_one();
+  lock.unlock();
+  deliver_result();
+}
+
+/// The caller has set `is_writing_`, and does not hold the mutex.
+actors::sync_result background_storage::write(batch pending) {
+  const auto started_at = std::chrono::steady_clock::now();
+  auto result = catch_io_error([&] { return log_.write_batch(pending); });
+  const std::lock_guard lock(mutex_);
+  if (!pending.records.empty())
+    was_quick_ = std::chrono::steady_clock::now() - started_at < max_quick_sync;
+  if (result.is_full)
+    stalled_batch_ = std::move(pending);
+  return result;
 }
 
 /// The caller holds the mutex.
@@ -86,32 +121,30 @@ void background_storage::deliver_result() {
 void background_storage::run_worker() {
   std::unique_lock lock(mutex_);
   for (bool ok = true; ok;) {
-    work_available_.wait(lock,
-                         [this] { return pending_batch_ || stopping_ || log_.has_compacted_segment(); });
+    work_available_.wait(lock, [this] {
+      return !is_writing_ && (pending_batch_ || stopping_ || log_.has_compacted_segment());
+    });
     auto pending = std::exchange(pending_batch_, std::nullopt);
     if (!pending && stopping_) // a batch submitted before stop() is still written
       return;
-    is_worker_busy_ = true;
+    is_writing_ = true;
     lock.unlock();
-    const auto run = [&](bool reports_success, auto&& work) {
-      auto result = catch_io_error(work);
+    if (pending) {
+      auto result = write(std::move(*pending));
       ok = !is_fatal(result);
-      if (result.is_full) {
-        const std::lock_guard stalling(mutex_);
-        stalled_batch_ = std::move(pending);
-      }
-      if (reports_success || !ok)
-        post_result(std::move(result));
-    };
-    if (pending)
-      run(true, [&] { return log_.write_batch(*pending); });
-    if (log_.has_compacted_segment()) // even if a batch is waiting: under load, one always is
-      run(false, [&] {
+      post_result(std::move(result));
+    }
+    if (log_.has_compacted_segment()) { // even if a batch is waiting: under load, one always is
+      auto result = catch_io_error([&] {
         log_.remove_compacted_segment();
         return raft::staged_snapshot{};
       });
+      ok = !is_fatal(result);
+      if (!ok)
+        post_result(std::move(result));
+    }
     lock.lock();
-    is_worker_busy_ = false;
+    is_writing_ = false;
   }
 }
 

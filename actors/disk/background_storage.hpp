@@ -14,11 +14,14 @@ namespace troupe::disk {
 
 class background_storage : public actors::storage {
  public:
-  /// Which thread writes and syncs a batch while the worker is idle.
   enum class sync_mode {
-    worker, ///< always the worker thread
-    caller  ///< the caller of sync(): blocks it, but saves two context switches
+    worker,  ///< the worker thread writes every batch
+    adaptive ///< a batch that should be quick waits for `run_quick_sync`, which saves two thread switches
   };
+  /// Runs its argument before it returns. Other threads may use the storage meanwhile.
+  using blocking_runner = std::function<void(const std::function<void()>&)>;
+  /// A batch should be quick if it is small, and the last one took less than this.
+  static constexpr std::chrono::milliseconds max_quick_sync{1};
 
   /// @param log   must outlive this object, which uses it exclusively
   /// @param wake  called on the worker thread when a result is ready; the owner must then call
@@ -36,11 +39,9 @@ class background_storage : public actors::storage {
 
   /// Passes the worker's result, if there is one, to the callback of the last sync().
   void deliver_result();
-  /// Stops syncing inline, for when the calling thread can no longer afford to block. Thread-safe.
-  void disable_inline_sync() {
-    const std::lock_guard lock(mutex_);
-    mode_ = sync_mode::worker;
-  }
+  /// Writes the batch that `sync` has left for this function, if any, and delivers its result. In adaptive
+  /// mode, the thread of `sync` must call it whenever it is idle.
+  void run_quick_sync(const blocking_runner& run_blocking);
 
   /// Writes the pending batch, abandons any unfinished snapshot and joins the threads. No more callbacks run.
   /// Returns the undelivered error, or an empty string. A full disk is not an error.
@@ -48,6 +49,8 @@ class background_storage : public actors::storage {
 
  private:
   batch next_batch();
+  bool should_be_quick(const batch& pending) const;
+  actors::sync_result write(batch pending);
   void run_worker();
   void run_stager();
   void post_result(actors::sync_result result);
@@ -56,14 +59,16 @@ class background_storage : public actors::storage {
   std::function<void()> wake_;
   std::mutex mutex_;
   std::condition_variable work_available_, part_available_;
-  std::optional<batch> pending_batch_;
+  std::optional<batch> quick_batch_;   ///< for `run_quick_sync`; belongs to the thread of `sync`
+  std::optional<batch> pending_batch_; ///< for the worker
   std::optional<batch> stalled_batch_; ///< did not fit on the disk; the next sync retries it
   std::optional<actors::sync_result> result_;
   bool syncing_ = false;
   sync_callback on_done_; ///< from the last sync(); also receives later errors in removing segments
   std::deque<std::pair<raft::snapshot_part, sync_callback>> pending_parts_;
   sync_mode mode_;
-  bool is_worker_busy_ = false;
+  bool was_quick_ = true;   ///< the last batch that had records
+  bool is_writing_ = false; ///< the worker or `run_quick_sync` uses the log's files
   bool stopping_ = false;
   std::thread worker_, stager_;
 };

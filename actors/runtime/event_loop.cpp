@@ -3,10 +3,11 @@
 #include "actors/trace/context.hpp"
 #include "actors/trace/recorder.hpp"
 
-#include <boost/asio/executor_work_guard.hpp>
-#include <boost/asio/post.hpp>
+#include <sys/eventfd.h>
 
 #include <algorithm>
+#include <cerrno>
+#include <system_error>
 
 namespace troupe::network {
 
@@ -19,22 +20,49 @@ constexpr std::size_t max_messages_per_round = 64;
 /// Events and messages differ in cost by orders of magnitude, so a batch of either also ends after this time.
 constexpr duration max_batch_time = std::chrono::milliseconds(2);
 
-} // namespace
-
-void event_loop::bind_to_this_thread() {
-  actors_.enable_cross_thread_sends([this] { asio::post(io_, [] {}); });
+int make_eventfd() {
+  const int descriptor = ::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+  if (descriptor < 0)
+    throw std::system_error(errno, std::generic_category(), "cannot create an event loop");
+  return descriptor;
 }
 
+} // namespace
+
+event_loop::event_loop(actors::loop_scheduler& actors, std::size_t max_events)
+    : actors_(actors), max_events_(max_events), wake_ups_(io_, make_eventfd()) {
+  await_wake_up();
+  bind_to_this_thread();
+}
+
+/// The pending read also keeps the io_context from running out of work.
+void event_loop::await_wake_up() {
+  wake_ups_.async_read_some(asio::buffer(&wake_up_count_, sizeof wake_up_count_),
+                            [this](boost::system::error_code cancelled, std::size_t) {
+                              if (!cancelled)
+                                await_wake_up();
+                            });
+}
+
+void event_loop::bind_to_this_thread() {
+  actors_.enable_cross_thread_sends([this] { wake(); });
+}
+
+void event_loop::wake() { ::eventfd_write(wake_ups_.native_handle(), 1); }
+
 void event_loop::run(std::function<instant()> before_sleep) {
-  const auto work = asio::make_work_guard(io_);
   before_sleep_ = std::move(before_sleep);
-  while (!stopped_.load(std::memory_order_relaxed)) {
-    const auto next = run_actors();
-    wait(actors_.runnable() > 0 ? actors_.now() : std::min(next, actors_.next_timer()));
-  }
+  run_while([] { return true; });
   actors_.run_jobs(); // drain the messages that arrived before stop()
   before_sleep_();
   before_sleep_ = nullptr;
+}
+
+void event_loop::run_while(const std::function<bool()>& condition) {
+  while (!stopped_.load(std::memory_order_relaxed) && condition()) {
+    const auto next = run_actors();
+    wait(actors_.runnable() > 0 ? actors_.now() : std::min(next, actors_.next_timer()));
+  }
 }
 
 instant event_loop::run_actors() {
@@ -75,7 +103,7 @@ void event_loop::wait(instant deadline) {
 
 void event_loop::stop() {
   stopped_ = true;
-  asio::post(io_, [] {});
+  wake();
 }
 
 } // namespace troupe::network

@@ -5,6 +5,7 @@
 #include "actors/runtime/loop_scheduler.hpp"
 
 #include <boost/asio/io_context.hpp>
+#include <boost/asio/posix/stream_descriptor.hpp>
 
 #include <atomic>
 #include <functional>
@@ -14,10 +15,8 @@ namespace troupe::network {
 class event_loop {
  public:
   /// @param max_events  I/O events to handle before the actors run again; each extra poll costs a system call
-  explicit event_loop(actors::loop_scheduler& actors, std::size_t max_events = 1'000)
-      : actors_(actors), max_events_(max_events) {
-    bind_to_this_thread();
-  }
+  /// @throws std::system_error if the process has no file descriptor left
+  explicit event_loop(actors::loop_scheduler& actors, std::size_t max_events = 1'000);
   /// Clears the wake-up callback, because the actors outlive the loop.
   ~event_loop() {
     actors_.enable_cross_thread_sends([] {});
@@ -37,6 +36,11 @@ class event_loop {
   /// For an actor that is in the middle of a long message: handles the ready events and timers, and runs the
   /// other actors, without blocking. Returns false after `stop`.
   bool run_nested();
+  /// For a thread that stands in while `run` is blocked in `before_sleep`: runs the loop until `stop`, or
+  /// until the condition is false after a `wake`.
+  void run_while(const std::function<bool()>& condition);
+  /// Ends the current sleep. Thread-safe.
+  void wake();
   /// Thread-safe. Call at most once.
   void stop();
 
@@ -44,11 +48,15 @@ class event_loop {
   /// Returns the deadline of `before_sleep_`.
   instant run_actors();
   void wait(instant deadline);
+  void await_wake_up();
 
   actors::loop_scheduler& actors_;
   std::size_t max_events_;
   std::function<instant()> before_sleep_;
   asio::io_context io_{1};
+  /// An eventfd. `asio::post` would wake the loop while it holds a mutex that the loop needs first.
+  asio::posix::stream_descriptor wake_ups_;
+  std::uint64_t wake_up_count_ = 0; ///< only a buffer
   std::atomic<bool> stopped_{false};
 };
 

@@ -185,7 +185,7 @@ running_server::running_server(server_arguments args, disk::serving_node node, p
                  {std::bind_front(&running_server::on_peer_events, this),
                   std::bind_front(host_.log, log_level::info)}),
       node_(std::move(node)), storage_(arguments_.data_dir, identity_, host_,
-                                       disk::background_storage::sync_mode::caller, arguments_.retention),
+                                       disk::background_storage::sync_mode::adaptive, arguments_.retention),
       sockets_(loop_.io(), identity_.self, arguments_.clients.max_clients,
                std::bind_front(host_.log, log_level::warning)) {
   listen_for_peers();
@@ -269,8 +269,6 @@ std::optional<std::string> running_server::update_directory(const Record& record
 }
 
 void running_server::on_members_changed(const std::vector<cluster::peer_info>& members) {
-  if (members.size() > 1 || members.front().id != identity_.self)
-    storage_.use_worker_thread(); // a sync must not block peer traffic
   if (const auto error = update_directory([&](auto& files) { node_.on_members_changed(files, members); }))
     host_.log(log_level::warning, "cannot save the peer list: " + *error);
 }
@@ -365,7 +363,9 @@ void running_server::run_loops() {
       loop_.io(), "clients", [this](const std::string& password) { server_->set_password(password); });
   process_services::loop_watch consensus_watch;
   if (!arguments_.data_dir.empty()) {
-    consensus_.start();
+    consensus_.start([this](network::loop_deputy& deputy) {
+      storage_.run_quick_sync([&deputy](const auto& call) { deputy.run_blocking(call); });
+    });
     consensus_watch = services_.watch(consensus_.io(), "Raft");
   }
   loop_.run([this] {

@@ -1,6 +1,7 @@
 #pragma once
 
 #include "actors/runtime/event_loop.hpp"
+#include "server/net/loop_deputy.hpp"
 
 #include <latch>
 #include <thread>
@@ -20,11 +21,16 @@ class actor_thread {
   asio::io_context& io() { return loop_.io(); }
 
   /// Returns once the thread has taken over.
-  void start() {
-    thread_ = std::thread([this] {
+  /// @param before_sleep  called on that thread whenever the actors are idle
+  void start(std::function<void(loop_deputy&)> before_sleep) {
+    thread_ = std::thread([this, before_sleep = std::move(before_sleep)] {
+      loop_deputy deputy(loop_);
       loop_.bind_to_this_thread();
       started_.count_down();
-      loop_.run();
+      loop_.run([&] {
+        before_sleep(deputy);
+        return never;
+      });
     });
     started_.wait();
   }

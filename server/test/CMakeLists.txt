@@ -82,7 +82,8 @@ troupe_test(test_resources UNIT
   LIBRARIES troupe_resources)
 
 troupe_test(test_net UNIT
-  SOURCES net/http_server_test.cpp net/frames_test.cpp net/connection_burst_test.cpp net/stale_dns_test.cpp
+  SOURCES net/http_server_test.cpp net/frames_test.cpp net/connection_burst_test.cpp net/loop_deputy_test.cpp
+          net/stale_dns_test.cpp
   NO_UNITY net/tcp_transport_test.cpp
   LIBRARIES troupe_peer troupe_test_property)
 

@@ -53,16 +53,13 @@ void check_write_done(const write_done& done, std::uint64_t number, std::uint64_
 
 } // namespace
 
-TEST_CASE("log store: writes are stored in order and synced before they are reported") {
+TEST_CASE("log store: writes that arrive together are stored in order, and share one sync") {
   log_store_fixture env;
   env.post(env.handles().log_store, actors::write{1, {{}, {}, {}, {no_op(1, 1), no_op(2, 1)}}},
            actors::write{2, {{}, {}, {}, {no_op(3, 2)}}});
   env.run();
-  CHECK(env.disk.calls == std::vector<std::string>{"apply 2", "sync", "apply 3", "sync"});
-  const auto done = env.take<write_done>();
-  REQUIRE(done.size() == 2);
-  check_write_done(done[0], 1, 2, 1);
-  check_write_done(done[1], 2, 3, 2);
+  CHECK(env.disk.calls == std::vector<std::string>{"apply 2", "apply 3", "sync"});
+  check_write_done(env.take_one<write_done>(), 2, 3, 2);
 }
 
 TEST_CASE("log store: a write without entries reports the previous log position") {

@@ -133,27 +133,45 @@ TEST_CASE("background storage: runs callbacks on the caller's thread and batches
   CHECK(reopened.take_recovered_state().entries.size() == 3);
 }
 
-TEST_CASE("background storage: inline mode syncs on the calling thread") {
+TEST_CASE("background storage: the caller writes a small batch, and the worker a large one") {
   const temp_disk_directory directory;
   {
     posix_file_system files(directory.path_of("data"), posix_file_system::access::exclusive);
     disk::disk_log log(files, test_identity);
     completion_signal done;
     disk::background_storage storage(
-        log, [&done] { done.notify(); }, disk::background_storage::sync_mode::caller);
-    for (std::uint64_t n = 1; n <= 3; ++n) {
-      storage.apply({raft::hard_state{{1}, {0}}, nullptr, std::nullopt, {make_entry(n, 1)}});
-      const auto result =
-          storage.sync([](const actors::sync_result&) { FAIL("unexpected callback after an inline sync"); });
-      REQUIRE(result);
-      CHECK(result->error.empty());
-    }
+        log, [&done] { done.notify(); }, disk::background_storage::sync_mode::adaptive);
+    int completed = 0;
+    const auto count = [&completed](const actors::sync_result& result) { completed += result.error.empty(); };
+    int blocking_calls = 0;
+    const auto run_blocking = [&blocking_calls](const std::function<void()>& call) {
+      ++blocking_calls;
+      call();
+    };
+    storage.apply({raft::hard_state{{1}, {0}}, nullptr, std::nullopt, {make_entry(1, 1)}});
+    CHECK_FALSE(storage.sync(count));
+    storage.run_quick_sync(run_blocking);
+    CHECK(completed == 1);
     CHECK_FALSE(done.try_wait());
+
+    raft::storage_write large;
+    for (std::uint64_t n = 2; n <= 10'000; ++n)
+      large.entries.push_back(make_entry(n, 1));
+    storage.apply(std::move(large));
+    CHECK_FALSE(storage.sync(count));
+    storage.run_quick_sync(run_blocking);
+    REQUIRE(done.wait());
+    storage.deliver_result();
+    CHECK(completed == 2);
+    CHECK(blocking_calls == 1);
+
+    storage.apply({std::nullopt, nullptr, std::nullopt, {make_entry(10'001, 1)}});
+    CHECK_FALSE(storage.sync(count)); // `stop` writes it
     CHECK(storage.stop().empty());
   }
   posix_file_system files(directory.path_of("data"), posix_file_system::access::exclusive);
   disk::disk_log reopened(files, test_identity);
-  CHECK(reopened.take_recovered_state().entries.size() == 3);
+  CHECK(reopened.take_recovered_state().entries.size() == 10'001);
 }
 
 TEST_CASE("posix files: unwritten ranges read as zeros, and zero-filling never overwrites data") {
