@@ -207,6 +207,8 @@ void router::drain_parked(replica_id leader) {
 // ---- writes
 
 void router::on_proposal_outcome(const raft::proposal_outcome& outcome) {
+  if (proposed_.empty())
+    return;
   auto id = std::move(proposed_.front());
   proposed_.pop_front();
   auto* write = find_write(id);

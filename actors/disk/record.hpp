@@ -15,7 +15,7 @@
 namespace troupe::disk {
 
 /// Incremented whenever an older reader could misinterpret the files.
-inline constexpr std::uint32_t format_version = 11;
+inline constexpr std::uint32_t format_version = 12;
 
 /// CRC32C, as in iSCSI and ext4. Pass the checksum of the preceding bytes as `previous` to extend it.
 std::uint32_t checksum(std::string_view bytes, std::uint32_t previous = 0);

@@ -22,7 +22,7 @@
 
 namespace troupe::network {
 
-inline constexpr std::uint32_t peer_protocol_version = 7;
+inline constexpr std::uint32_t peer_protocol_version = 8;
 
 struct hello {
   static constexpr std::string_view type_name = "hello";

@@ -48,6 +48,7 @@ std::string output_for(std::string_view input, std::size_t chunk_size) {
     do {
       server.run_deferred();
       respond(backend, client);
+      server.run_deferred(); // resumes the commands that waited for a barrier
       client.next_output(chunk);
       output += chunk.bytes();
     } while (!chunk.bytes().empty() || backend.has_requests());

@@ -124,7 +124,7 @@ TEST_CASE("disk log: rejects a newer format version") {
     header.replace(32, 4, reinterpret_cast<const char*>(&crc), 4);
     env.disk.write(disk::segment_name(1), 0, header);
   }
-  CHECK(env.open_error(test_identity).find("has format 99; this program reads format 11") !=
+  CHECK(env.open_error(test_identity).find("has format 99; this program reads format 12") !=
         std::string::npos);
 }
 
@@ -134,7 +134,7 @@ TEST_CASE("disk log: format 1 is reported as a version mismatch, not as damage")
   env.disk.write(disk::identity_name, 0, "troupe-log 1 replica 0001 cluster 0000 0001 0002\n");
   const auto operations = env.disk.operations();
   const auto error = env.open_error(test_identity);
-  CHECK(error.starts_with("identity: the log has format 1; this program reads format 11. "));
+  CHECK(error.starts_with("identity: the log has format 1; this program reads format 12. "));
   CHECK(error.find("redis-cli --rdb") != std::string::npos);
   CHECK(env.disk.operations() == operations);
 }

@@ -70,7 +70,7 @@ TEST_CASE("chaos: a seed produces the same history on every platform") {
   CHECK(testkit::chaos::run_schedule(generate(42)).hash == run.hash);
   CHECK(testkit::chaos::run_schedule(generate(43)).hash != run.hash);
   // Identical in every build. Update it when messages, their timing or schedule generation change.
-  CHECK(fmt::format("{:016x}", run.hash) == "48d1a6807c2432ae");
+  CHECK(fmt::format("{:016x}", run.hash) == "a9d14a019278d490");
 }
 
 TEST_CASE("chaos: clock offsets do not affect a run") {
