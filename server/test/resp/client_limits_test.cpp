@@ -20,7 +20,8 @@ struct limits_fixture : node_fixture {
     apply_remote(fmt::format("PUBLISH {} {}", channel, std::string(bytes, 'x')));
   }
   bool counts(const std::string& field, int count) {
-    return send(first, "INFO stats").find(fmt::format("{}:{}\r", field, count)) != std::string::npos;
+    receive(first, "INFO stats\r\n");
+    return read_bytes(first).find(fmt::format("{}:{}\r", field, count)) != std::string::npos;
   }
   std::string take_log() {
     std::string text;

@@ -35,6 +35,7 @@ struct links_fixture : server_fixture {
 TEST_CASE_FIXTURE(links_fixture, "links: a started node is not ready without a link that the leader has") {
   SUBCASE("it cannot send") { network().cut_one_way(first, second); }
   SUBCASE("it cannot receive") { network().cut_one_way(second, first); }
+  run_for(5s); // until the reports no longer show the link of the earlier process
   restart_first();
   CHECK(shows(first, "raft_unready_reason:the node cannot yet exchange messages with every voter"));
   CHECK(is_ready(second));

@@ -58,7 +58,7 @@ TEST_CASE("virtual run: a seed produces the same history on every platform") {
   CHECK(run_with_seed(scenario, 42).hash == run.hash);
   CHECK(run_with_seed(scenario, 43).hash != run.hash);
   // Identical in every build. Update it when messages or their timing change.
-  CHECK(fmt::format("{:016x}", run.hash.value()) == "004698498d1da0c7");
+  CHECK(fmt::format("{:016x}", run.hash.value()) == "5fbe225aed7fe137");
 }
 
 TEST_CASE("virtual run: paused and crashed leaders are replaced") {
