@@ -91,6 +91,7 @@ std::string get_client_memory(const settings& config) {
 }
 
 std::string set_client_memory(settings& config, std::string_view value) {
+  constexpr std::uint64_t min_bytes = 128 * kibibyte; // enough to log in and raise the limit
   const bool is_percentage = value.ends_with('%');
   const auto percent = is_percentage ? store::parse_integer(value.substr(0, value.size() - 1)) : 0;
   const auto bytes = is_percentage ? 0 : parse_memory(value);
@@ -99,7 +100,7 @@ std::string set_client_memory(settings& config, std::string_view value) {
   if (*percent > 100)
     return "percentage argument must be less or equal to 100";
   config.max_client_memory_percent = static_cast<std::uint64_t>(*percent);
-  config.max_client_memory = *bytes;
+  config.max_client_memory = *bytes == 0 ? 0 : std::max<std::uint64_t>(*bytes, min_bytes);
   return {};
 }
 

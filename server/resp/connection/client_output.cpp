@@ -36,11 +36,13 @@ const output_limit& client_output::limit() const {
 /// large a value can be read.
 /// @param reply_bytes  the size of the reply that has just been added, if any
 void client_output::check_limits(std::size_t reply_bytes) {
+  // The limit is durable, so an operator must always be able to log in and raise it.
+  constexpr std::uint64_t min_hard_bytes = 16 * kibibyte;
   const auto& current = limit();
   const auto default_bytes =
       &current == &server_.settings().pubsub_output ? pubsub_output_limit : output_hard_limit;
   const auto exempt_bytes = current.hard_bytes >= default_bytes ? reply_bytes : 0;
-  if (current.hard_bytes > 0 && bytes() > current.hard_bytes + exempt_bytes)
+  if (current.hard_bytes > 0 && bytes() > std::max(current.hard_bytes, min_hard_bytes) + exempt_bytes)
     disconnect(server_, client_, client_limit::output_buffer);
   else if (current.soft_bytes > 0)
     check_soft_limit();

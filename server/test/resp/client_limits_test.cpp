@@ -109,6 +109,17 @@ TEST_CASE_FIXTURE(limits_fixture, "each class of clients has its own hard output
   CHECK_FALSE(connection(unlimited).is_closed());
 }
 
+TEST_CASE_FIXTURE(limits_fixture, "no limit is so low that an operator cannot raise it") {
+  for (const std::string setting : {"client-output-buffer-limit 'normal 1 1 0'", "maxmemory-clients 1"}) {
+    CAPTURE(setting);
+    CHECK(send(first, "CONFIG SET " + setting) == "OK");
+    const auto admin = connect();
+    send(admin, "HELLO 2 AUTH default any SETNAME operator");
+    CHECK(send(admin, "CONFIG SET client-output-buffer-limit 'normal 0 0 0' maxmemory-clients 0") == "OK");
+    CHECK_FALSE(is_closed(admin));
+  }
+}
+
 TEST_CASE_FIXTURE(limits_fixture, "the soft output limit disconnects only a client that stays above it") {
   send(first, "CONFIG SET client-output-buffer-limit 'pubsub 0 50kb 10'");
   const auto stuck = stalled_client("SUBSCRIBE c"), slow = stalled_client("SUBSCRIBE c");
@@ -148,10 +159,10 @@ TEST_CASE_FIXTURE(limits_fixture, "proto-max-bulk-len limits each argument") {
 
 TEST_CASE_FIXTURE(limits_fixture,
                   "disconnections are logged at most once per interval, and none is left out") {
-  send(first, "CONFIG SET client-output-buffer-limit 'pubsub 1kb 0 0'");
+  send(first, "CONFIG SET client-output-buffer-limit 'pubsub 20kb 0 0'");
   const auto overflow = [this] {
     stalled_client("CLIENT SETNAME reader;SUBSCRIBE c");
-    publish("c", 2'000);
+    publish("c", 30'000);
   };
   overflow();
   CHECK(take_log().starts_with("disconnected client id=4 addr=127.0.0.1:50000 name=reader "));
