@@ -22,6 +22,8 @@ std::string checksum_suffix(const cluster_status::member& member, std::uint64_t 
 /// This node's advertised peer address, or else that on the interface that the client connected to.
 std::string local_peer_address(const local_context& ctx) {
   const auto& settings = ctx.server.settings();
+  if (settings.peer_port == 0) // a lone node
+    return "-";
   return to_string(
       settings.advertised_peer.with_defaults({host_part(ctx.client.local_address()), settings.peer_port}));
 }

@@ -117,6 +117,7 @@ TEST_CASE_FIXTURE(listed_cluster,
     nodes.at(index).start();
     CHECK(nodes.at(index).peer_port() == 0);
     REQUIRE(call(index, "INCR key") == ":1");
+    CHECK(members(nodes.at(index)).at(0).find("  -  voter") != std::string::npos);
     nodes.at(index).kill();
     start(index);
   }
