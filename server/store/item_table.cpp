@@ -16,21 +16,27 @@ void item_table::prefetch(std::span<const hashed_key_view> keys) const {
     for (std::size_t n = 0; n < keys.size(); ++n)
       has_moved |= descents[n].step(keys[n]);
   }
-  std::vector<const item*> items;
-  items.reserve(keys.size());
+  std::vector<const entry*> entries;
+  entries.reserve(keys.size());
   for (std::size_t n = 0; n < keys.size(); ++n) {
     // Comparing the bytes of a long key would wait for another miss.
     const auto leaf = descents[n].entries();
     const auto hash = keys[n].hash;
     const auto found = std::ranges::find(leaf, hash, [](const entry& stored) { return stored.key.hash; });
-    if (found == leaf.end())
-      continue;
-    found->key.bytes.prefetch();
-    store::prefetch(items.emplace_back(&*found->value), sizeof(item));
+    if (found != leaf.end())
+      entries.push_back(&*found);
+  }
+  prefetch_entries(entries);
+}
+
+void item_table::prefetch_entries(std::span<const entry* const> entries) {
+  for (const auto* const stored : entries) {
+    stored->key.bytes.prefetch();
+    store::prefetch(&*stored->value, sizeof(item));
   }
   constexpr std::size_t max_string_bytes = 512; // the hardware notices a longer sequential access
-  for (const auto* const stored : items)
-    if (const auto* const text = stored->value.as<byte_string>())
+  for (const auto* const stored : entries)
+    if (const auto* const text = stored->value->value.as<byte_string>())
       store::prefetch(text->data(), std::min(text->size(), max_string_bytes));
 }
 

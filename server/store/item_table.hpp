@@ -33,6 +33,8 @@ class item_table {
   /// Loads the entries, items and strings of these keys into the CPU's cache. A lookup waits for several
   /// cache misses in a row; here the misses of all keys overlap.
   void prefetch(std::span<const hashed_key_view> keys) const;
+  /// The same for entries that have been found already.
+  static void prefetch_entries(std::span<const entry* const> entries);
   /// Precondition: the key does not exist.
   void insert(hashed_key key, shared_item stored);
   /// Precondition: the key exists.

@@ -3,8 +3,25 @@
 #include "protocol/invariant.hpp"
 
 #include <algorithm>
+#include <array>
 
 namespace troupe::store {
+
+namespace {
+
+/// Items are in hash order, and so scattered in memory. Loading them in groups overlaps the cache misses.
+void prefetch_group(item_table::bucket::iterator next, const item_table::bucket& items) {
+  constexpr std::size_t group_size = 16;
+  if (next.rank() % group_size != 0)
+    return;
+  std::array<const item_table::entry*, group_size> group{};
+  std::size_t count = 0;
+  for (; count < group_size && next != items.end(); ++next)
+    group[count++] = &*next;
+  item_table::prefetch_entries({group.data(), count});
+}
+
+} // namespace
 
 keyspace_view::keyspace_view(std::span<const database> databases, db_context* owner) : owner_(owner) {
   std::size_t data_bytes = 0;
@@ -37,8 +54,10 @@ const item_table::entry* keyspace_view::next(pass kind) {
       ++*cursor;
     else
       cursor = current.items.begin();
-    if (*cursor != current.items.end())
+    if (*cursor != current.items.end()) {
+      prefetch_group(*cursor, current.items);
       return &**cursor;
+    }
     if (kind == pass::last)
       release(current);
   }
