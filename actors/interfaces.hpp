@@ -10,6 +10,7 @@ CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::client_request)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::raft::apply_progress)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::raft::connection_closed)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::raft::received)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::raft::renew_lease)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::advance_time)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::backpressure_released)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::client_requests)
@@ -53,10 +54,11 @@ CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::write_snapshot)
 namespace troupe::actors {
 
 /// Drives the Raft core and executes its effects.
-using raft_actor = actor_interface<start, raft::received, propose, advance_time, read_requests, locate_leader,
-                                   snapshot_taken, transfer_leadership, reconfigure, desired_members,
-                                   write_done, flush, raft_tick, set_log_clock, commit_credit,
-                                   storage_stats_request, raft::connection_closed, raft::apply_progress>;
+using raft_actor =
+    actor_interface<start, raft::received, propose, advance_time, read_requests, locate_leader,
+                    snapshot_taken, transfer_leadership, reconfigure, desired_members, write_done, flush,
+                    raft_tick, set_log_clock, commit_credit, storage_stats_request, raft::connection_closed,
+                    raft::apply_progress, raft::renew_lease>;
 
 /// Persists writes in order and reports when they are durable.
 using log_store_actor =

@@ -110,7 +110,11 @@ struct set_log_clock {
 struct read_requests {
   static constexpr std::string_view type_name = "read_requests";
   std::vector<std::uint64_t> ids;
-  static constexpr auto fields() { return std::tuple{field{"ids", &read_requests::ids}}; }
+  std::vector<raft::forwarded_read> forwarded = {}; ///< only in a server
+  bool empty() const { return ids.empty() && forwarded.empty(); }
+  static constexpr auto fields() {
+    return std::tuple{field{"ids", &read_requests::ids}, field{"forwarded", &read_requests::forwarded}};
+  }
 };
 
 /// A snapshot of the state machine as of `last_index`; see raft::compact.

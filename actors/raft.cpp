@@ -44,7 +44,9 @@ raft_runner::behavior_type raft_runner::make_behavior() {
       [this](propose& proposal) { batch_proposals(proposal); },
       [this](const write_done& completion) { on_write_done(completion); },
       [this](advance_time) { step(raft::advance_time{}); },
-      [this](read_requests& request) { step(raft::read_index{std::move(request.ids)}); },
+      [this](read_requests& request) {
+        step(raft::read_index{std::move(request.ids), std::move(request.forwarded)});
+      },
       [this](locate_leader request) {
         awaiting_contact_after_ = request.newer_than;
         report_leader_contact();
@@ -76,6 +78,7 @@ raft_runner::behavior_type raft_runner::make_behavior() {
       },
       [this](raft::apply_progress report) { step(report); },
       [this](raft::connection_closed event) { step(event); },
+      [this](raft::renew_lease request) { step(request); },
       [this](start) { on_start(); },
   };
 }

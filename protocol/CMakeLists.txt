@@ -13,6 +13,7 @@ troupe_library(troupe_protocol INSTALL
     raft/membership.cpp
     raft/invariants.cpp
     raft/leader.cpp
+    raft/lease.cpp
     raft/log.cpp
     raft/options.cpp
     raft/progress.cpp

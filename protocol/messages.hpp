@@ -184,9 +184,32 @@ struct snapshot_reply {
   }
 };
 
-using peer_message =
-    std::variant<pre_vote_request, pre_vote_reply, vote_request, vote_reply, append_request, append_accepted,
-                 append_rejected, commit_notice, timeout_now, snapshot_chunk, snapshot_reply>;
+/// Asks a voter for its part of an on-demand lease (thesis 6.4.1). See protocol/raft/lease.cpp.
+struct lease_request {
+  static constexpr std::string_view type_name = "lease_request";
+  static constexpr std::uint8_t code = 12;
+  term_number term;
+  sequence_number sequence; ///< echoed in the response
+  static constexpr auto fields() {
+    return std::tuple{field{"term", &lease_request::term}, field{"sequence", &lease_request::sequence}};
+  }
+};
+
+/// The sender promises not to vote, even for itself, for raft::options::promise_time after it received the
+/// request. Only a leadership transfer releases it earlier.
+struct lease_promise {
+  static constexpr std::string_view type_name = "lease_promise";
+  static constexpr std::uint8_t code = 13;
+  term_number term;
+  sequence_number sequence;
+  static constexpr auto fields() {
+    return std::tuple{field{"term", &lease_promise::term}, field{"sequence", &lease_promise::sequence}};
+  }
+};
+
+using peer_message = std::variant<pre_vote_request, pre_vote_reply, vote_request, vote_reply, append_request,
+                                  append_accepted, append_rejected, commit_notice, timeout_now,
+                                  snapshot_chunk, snapshot_reply, lease_request, lease_promise>;
 
 /// Identifies a leader's message. Includes the term, because sequence numbers restart in each term.
 struct message_id {

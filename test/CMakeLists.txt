@@ -26,6 +26,7 @@ troupe_test(test_protocol UNIT OPTIMIZE
     protocol/raft/log_property_test.cpp
     protocol/raft/progress_property_test.cpp
     protocol/raft/quorum_property_test.cpp
+    protocol/raft/lease_test.cpp
     protocol/raft/read_index_test.cpp
     protocol/raft/replication_test.cpp
     protocol/raft/retransmission_test.cpp

@@ -33,6 +33,9 @@ struct host {
   replica_id self{}; ///< labels trace records; set by the replica
   /// This machine's wall clock. Only a server reads it.
   std::function<wall_time()> wall_clock = [] { return wall_time{}; };
+  /// A monotonic clock that keeps running while the machine is suspended. Only a server reads it, for leases.
+  /// Null: the actors' clock does that too.
+  std::function<instant()> boot_clock = nullptr;
   /// Decodes the data of log entries for traces; set by the replica or server.
   trace::entry_packer pack_entry = nullptr;
 };

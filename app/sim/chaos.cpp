@@ -35,6 +35,7 @@ struct chaos_options {
   double fault_phase_s = 0; ///< seconds
   std::vector<std::string> faults;
   std::string keep;
+  std::string read_consistency;
   std::string trace;   ///< output path
   std::string html;    ///< output path; single run only
   std::string history; ///< output path; single run only
@@ -103,6 +104,9 @@ void add_chaos_options(CLI::App& app, chaos_options& options) {
       ->delimiter(',');
   app.add_flag("--server", options.server,
                "Run troupe-server nodes and Redis clients instead of course replicas. Implies --durable");
+  app.add_option("--read-consistency", options.read_consistency,
+                 "With --server: keep this setting throughout (default: random, and changed under load)")
+      ->check(CLI::IsMember({"quorum", "lease"}));
   app.add_flag("--durable", options.durable,
                "Store logs on simulated disks that lose unsynced data and can crash during a write");
   app.add_option("--max-failures", options.max_failures, "Stop after this many failed runs")
@@ -130,6 +134,8 @@ void validate_chaos_options(const chaos_options& options) {
     throw usage_error("--history requires --runs 1");
   if (!options.history.empty() && options.server)
     throw usage_error("--history cannot be combined with --server");
+  if (!options.read_consistency.empty() && !options.server)
+    throw usage_error("--read-consistency requires --server");
   if (!options.html.empty() && options.runs != 1)
     throw usage_error("--html requires --runs 1");
   app::reject_duplicate_outputs({options.history, options.trace, options.html});
@@ -159,6 +165,7 @@ class chaos_session {
     schedule_options_.fault_phase =
         std::chrono::duration_cast<duration>(std::chrono::duration<double>(options_.fault_phase_s));
     schedule_options_.durable = options_.durable;
+    schedule_options_.read_consistency = options_.read_consistency;
     first_seed_ = options_.seed.value_or(std::random_device{}());
   }
 
@@ -341,6 +348,8 @@ class chaos_session {
       text += fmt::format(" --for {}", options_.fault_phase_s);
     if (options_.server)
       text += " --server";
+    if (!options_.read_consistency.empty())
+      text += " --read-consistency " + options_.read_consistency;
     if (options_.durable)
       text += " --durable";
     if (!options_.faults.empty())

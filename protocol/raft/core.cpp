@@ -56,6 +56,8 @@ core::core(replica_id self, configuration initial, const options& opts, instant 
   // A leader's lease may rely on a response sent just before the restart. This cannot apply on the first
   // start.
   leader_lease_until_ = hard_state_.term > term_number{} ? now + opts.election_timeout_min : now;
+  // Promises are not stored, so assume one from just before the restart.
+  promised_until_ = can_self_elect() ? now : now + opts.promise_time;
   election_deadline_ =
       now + opts.startup_delay +
       random_between(duration::zero(), opts.election_timeout_max - opts.election_timeout_min, rng_state_);

@@ -8,6 +8,7 @@
 //   follower.cpp    receiving AppendEntries (section 5.3)
 //   leader.cpp      replication, commit and CheckQuorum (sections 5.3 and 5.4.2, thesis 6.2)
 //   read_index.cpp  ReadIndex and lease reads (section 8, thesis 6.4)
+//   lease.cpp       on-demand leases (thesis 6.4.1)
 //   snapshots.cpp   compaction and InstallSnapshot (section 7)
 //   membership.cpp  transfer_leadership and configuration changes (thesis 3.10 and 4.1)
 //
@@ -63,6 +64,14 @@ struct pending_read {
   sequence_number min_sequence; ///< only responses with at least this sequence number confirm the read
 };
 
+/// The latest request for an on-demand lease.
+struct lease_round {
+  std::uint64_t read_id = 0; ///< of the `renew_lease`
+  sequence_number sequence;
+  instant sent_at;
+  std::set<replica_id> promised; ///< includes the leader
+};
+
 struct pending_transfer {
   replica_id transferee;
   instant deadline;
@@ -82,6 +91,9 @@ struct leader {
   std::deque<pending_read> pending_reads;
   /// The first sequence number of the ReadIndex round in progress.
   std::optional<sequence_number> read_round;
+  std::optional<raft::lease_round> lease_round;
+  /// The end of the latest on-demand lease that a quorum of the active configuration has promised.
+  std::optional<instant> promised_lease;
 
   std::optional<raft::pending_transfer> transfer;
   bool needs_timestamp = false; ///< a timestamped entry is needed, for example to expire a key
@@ -254,8 +266,18 @@ class core {
 
   // read_index.cpp
   bool is_sole_voter() const;
+  bool enqueue_read(std::uint64_t id);
+  bool is_confirmed_by_sender(const forwarded_read& read) const;
+  instant standing_lease_until() const;
   void serve_reads();
   void reject_reads(reject_reason reason);
+
+  // lease.cpp
+  void handle(renew_lease& in);
+  void on_message(replica_id from, lease_request& message);
+  void on_message(replica_id from, lease_promise& message);
+  instant renewed_lease_until(std::uint64_t read_id) const;
+  void end_lease();
 
   // snapshots.cpp
   void on_message(replica_id from, snapshot_chunk& message);
@@ -295,6 +317,8 @@ class core {
   instant election_deadline_; ///< never: the timer starts when the vote is stored
   /// Leader stickiness: this replica grants no votes before this time (thesis 4.2.3 and 6.4.1).
   instant leader_lease_until_;
+  /// The end of the latest `lease_promise`. Unlike stickiness, it also holds after a closed connection.
+  instant promised_until_;
   message_id latest_leader_message_; ///< detects duplicated and reordered messages
 
   // Valid only during step().

@@ -9,6 +9,8 @@ namespace troupe::raft {
 /// Leader stickiness: a replica with recent leader contact grants no votes. Otherwise a replica returning
 /// from a partition could depose the leader, and leases would be unsafe.
 bool core::in_leader_lease() const {
+  if (now_ < promised_until_)
+    return true;
   return role() == role_kind::leader || (now_ < leader_lease_until_ && !connections_.is_leader_lost);
 }
 
@@ -16,6 +18,10 @@ bool core::in_leader_lease() const {
 
 /// Non-voters send pre-votes too. They cannot win, but the responses identify the leader.
 void core::start_pre_vote() {
+  if (now_ < promised_until_) { // a candidate votes for itself
+    election_deadline_ = promised_until_;
+    return;
+  }
   // Only the first attempt retransmits, to limit the traffic from a replica that stays partitioned.
   const bool is_first_attempt = role() != role_kind::pre_candidate;
   const auto retry_interval =

@@ -24,7 +24,8 @@ void core::handle(connection_closed& in) {
   // The followers see a crash at the same moment, and would split the vote.
   const auto rank = std::ranges::count_if(
       active_configuration().voters, [&](replica_id voter) { return voter < self_ && voter != in.peer; });
-  election_deadline_ = std::min(election_deadline_, now_ + rank * options_.failover_stagger);
+  const auto first_pre_vote_at = std::max(now_, promised_until_);
+  election_deadline_ = std::min(election_deadline_, first_pre_vote_at + rank * options_.failover_stagger);
   if (now_ >= election_deadline_)
     start_pre_vote();
 }

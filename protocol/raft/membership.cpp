@@ -21,7 +21,7 @@ void core::handle(transfer_leadership& in) {
   const auto deadline = state->transfer ? state->transfer->deadline : now_ + timeout;
   state->transfer = raft::pending_transfer{in.to, deadline};
   state->lease_revoked = true;
-  effects_.lease_expired = true;
+  end_lease();
 }
 
 /// Brings the transferee up to date, then sends timeout_now. Writes are blocked meanwhile. The transfer is
@@ -103,7 +103,7 @@ void core::handle(reconfigure& in) {
     return reject(error);
   if (auto error = validate_config_change(active_configuration(), in.configuration))
     return reject(std::move(*error));
-  effects_.lease_expired = is_sole_voter(); // the sole voter's implicit lease ends
+  end_lease(); // after two changes, a quorum need not include any voter that the lease relies on
   append_new(std::move(in.configuration));
   leader_state().uncommitted_bytes += log_.bytes_at(log_.last_index());
   track_followers();

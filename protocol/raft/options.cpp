@@ -27,6 +27,11 @@ std::optional<std::string> validate_options(const options& opts) {
     return fmt::format("the lease ({}) must be below the smallest election timeout ({}), or followers could "
                        "elect another leader while it lasts",
                        in_ms(opts.lease), in_ms(opts.election_timeout_min));
+  if (opts.on_demand_lease < 0ms || (opts.on_demand_lease > 0ms && opts.on_demand_lease >= opts.promise_time))
+    return fmt::format("the on-demand lease ({}) must be shorter than the followers' promise ({})",
+                       in_ms(opts.on_demand_lease), in_ms(opts.promise_time));
+  if (opts.on_demand_lease > 0ms && opts.lease > 0ms)
+    return "a lease cannot be both permanent and on demand";
   if (opts.retry_min <= 0ms || opts.retry_min > opts.heartbeat_interval)
     return fmt::format("the shortest retry ({}) must be positive and at most the heartbeat interval ({})",
                        in_ms(opts.retry_min), in_ms(opts.heartbeat_interval));

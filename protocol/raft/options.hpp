@@ -35,12 +35,18 @@ struct options {
   /// (thesis 6.4.1). Must be below election_timeout_min by the clock drift bound. 0: each batch of reads
   /// needs a ReadIndex round, except on a sole voter.
   duration lease = std::chrono::milliseconds(900);
+  /// The alternative to `lease`: a lease of this length that exists only after `renew_lease`, and so delays
+  /// an election only while it is in use. 0: there is none.
+  duration on_demand_lease{0};
+  /// For how long a `lease_promise` binds its sender. Must exceed on_demand_lease by the clock drift bound,
+  /// and be the same on all replicas and across restarts. 0: this replica makes no promises.
+  duration promise_time{0};
   /// The largest factor by which high latency and failed elections stretch timeouts; 1: they are fixed. It
   /// never applies to the lease, or to how long a follower waits for its leader.
   int max_timeout_scale = 1;
   /// After `connection_closed` from the leader, the voters start pre-votes this far apart, in the order of
-  /// their ids. It is also the first retry interval. 0: they wait for the election timeout, as they do with a
-  /// lease.
+  /// their ids. It is also the first retry interval. 0: they wait for the election timeout, as they do with
+  /// `lease`.
   duration failover_stagger{0};
   /// A leader steps down if its storage or its state machine makes no progress for this much longer than
   /// apply_progress::max_pause. 0: only the storage is watched, with the timeout of CheckQuorum.

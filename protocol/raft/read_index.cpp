@@ -7,25 +7,51 @@
 namespace troupe::raft {
 
 void core::handle(read_index& in) {
+  for (const auto id : in.ids)
+    enqueue_read(id);
+  for (const auto& read : in.forwarded)
+    if (is_confirmed_by_sender(read))
+      effects_.ready_reads.push_back({read.id, never});
+    else
+      enqueue_read(read.id);
+}
+
+/// Returns false if the read was rejected.
+bool core::enqueue_read(std::uint64_t id) {
   auto* state = std::get_if<leader>(&role_);
-  for (const auto id : in.ids) {
-    if (!state) {
-      effects_.rejected_reads.push_back({id, reject_reason::not_leader});
-    } else if (state->pending_reads.size() >= options_.max_pending_reads) {
-      state->backpressure_active = true;
-      effects_.rejected_reads.push_back({id, reject_reason::busy});
-    } else {
-      // Only responses to messages sent after the read arrived can confirm leadership.
-      state->pending_reads.push_back({id, state->next_sequence});
-    }
+  if (!state) {
+    effects_.rejected_reads.push_back({id, reject_reason::not_leader});
+    return false;
   }
+  if (state->pending_reads.size() >= options_.max_pending_reads) {
+    state->backpressure_active = true;
+    effects_.rejected_reads.push_back({id, reject_reason::busy});
+    return false;
+  }
+  // Only responses to messages sent after the read arrived can confirm leadership.
+  state->pending_reads.push_back({id, state->next_sequence});
+  return true;
+}
+
+/// A request of this term proves as much as a response: after the read began, its sender had not helped to
+/// elect a later leader. Nor has this leader. If the two are a quorum, no later leader existed at that
+/// moment.
+bool core::is_confirmed_by_sender(const forwarded_read& read) const {
+  const auto* state = as_leader();
+  return state && commit_ >= state->term_start && read.term == hard_state_.term &&
+         is_quorum({self_, read.from});
 }
 
 bool core::is_sole_voter() const { return is_voter() && quorum() == 1; }
 
-/// The lease starts when the acknowledged messages were sent. Each follower's stickiness period starts later,
-/// on receipt, and so outlasts the lease.
 instant core::lease_until() const {
+  const auto* state = as_leader();
+  return state && state->promised_lease ? *state->promised_lease : standing_lease_until();
+}
+
+/// The lease that needs no `renew_lease`. It starts when the acknowledged messages were sent. Each follower's
+/// stickiness period starts later, on receipt, and so outlasts the lease.
+instant core::standing_lease_until() const {
   const auto* state = as_leader();
   constexpr instant expired{duration::min() / 2};
   if (!state || state->lease_revoked)
@@ -46,14 +72,14 @@ void core::serve_reads() {
   auto& state = leader_state();
   if (state.pending_reads.empty() || commit_ < state.term_start)
     return;
-  const auto lease = lease_until();
+  const auto lease = standing_lease_until();
   constexpr sequence_number max_sequence{std::numeric_limits<std::uint64_t>::max()};
   const auto confirmed = quorum_value(max_sequence, [](const progress& peer) { return peer.acked_sequence; });
 
   while (!state.pending_reads.empty() &&
          (now_ < lease || state.pending_reads.front().min_sequence <= confirmed)) {
-    const bool by_lease = now_ < lease;
-    effects_.ready_reads.push_back({state.pending_reads.front().id, by_lease ? lease : never});
+    const auto id = state.pending_reads.front().id;
+    effects_.ready_reads.push_back({id, now_ < lease ? lease : renewed_lease_until(id)});
     state.pending_reads.pop_front();
   }
   if (state.read_round && *state.read_round <= confirmed)

@@ -94,10 +94,33 @@ struct propose {
 /// Makes the leader append a timestamped no-op, so that keys expire.
 struct advance_time {};
 
+/// Reads of another replica, which has asked the leader for a read index.
+struct forwarded_read {
+  static constexpr std::string_view type_name = "forwarded_read";
+  std::uint64_t id = 0;
+  replica_id from;
+  /// At some moment after those reads began, `from` had sent nothing in a term above this one.
+  term_number term;
+  static constexpr auto fields() {
+    return std::tuple{field{"id", &forwarded_read::id}, field{"from", &forwarded_read::from},
+                      field{"term", &forwarded_read::term}};
+  }
+};
+
 /// Requests linearizable reads (thesis 6.4; implemented in read_index.cpp). Each id comes back in
 /// `ready_reads` or `rejected_reads`.
 struct read_index {
   std::vector<std::uint64_t> ids;
+  std::vector<forwarded_read> forwarded = {};
+};
+
+/// A read that also asks the voters for an on-demand lease (lease.cpp). If a quorum has promised one when the
+/// read is confirmed, `read_ready::until` is its end. A renewal replaces any earlier one that is still
+/// pending.
+struct renew_lease {
+  static constexpr std::string_view type_name = "renew_lease";
+  std::uint64_t id = 0;
+  static constexpr auto fields() { return std::tuple{field{"id", &renew_lease::id}}; }
 };
 
 /// The log is durable up to this entry. The term detects an entry that was overwritten in the meantime.
@@ -152,8 +175,9 @@ struct apply_progress {
   }
 };
 
-using input = std::variant<received, propose, advance_time, read_index, stored, deadline_passed,
-                           transfer_leadership, reconfigure, compact, connection_closed, apply_progress>;
+using input =
+    std::variant<received, propose, advance_time, read_index, stored, deadline_passed, transfer_leadership,
+                 reconfigure, compact, connection_closed, apply_progress, renew_lease>;
 
 // ---- effects
 

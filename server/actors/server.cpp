@@ -5,6 +5,7 @@
 #include "server/actors/peer_network.hpp"
 #include "server/actors/router/server_router.hpp"
 #include "server/actors/traced_payload.hpp"
+#include "server/cluster/read_lease.hpp"
 
 namespace troupe::actors {
 
@@ -17,7 +18,9 @@ raft::options server_raft_options(const server_timeouts& timeouts) {
   options.heartbeat_interval = timeouts.heartbeat;
   // A read waits this long for a dead follower before the leader asks another one.
   options.retry_min = std::min(timeouts.heartbeat, 250ms);
-  options.lease = 0ms; // leases are unsafe: the clock of a suspended machine may stop
+  options.lease = 0ms; // the router asks for a lease only with `read-consistency lease`
+  options.on_demand_lease = cluster::read_lease::length;
+  options.promise_time = cluster::read_lease::promise_time;
   options.replication = raft::replication_mode::all_followers;
   options.reliable_transport = true;
   options.max_timeout_scale = 16;

@@ -11,7 +11,7 @@
 //   peer network     client network   cluster::from_peer, cluster::peer_disconnected
 //   peer link        peer network     link_events
 //   peer network     raft             raft::received, raft::connection_closed
-//   router           raft             raft::apply_progress, desired_members
+//   router           raft             raft::apply_progress, raft::renew_lease, desired_members
 //   peer network     router           cluster::from_peer, cluster::notice_received, cluster::peer_disconnected,
 //                                     cluster::rejoin_requested, cluster::bootstrap_requested, peer_stats
 //   router           peer network     to_peers, members_changed, send_notice, broadcast_status, rejoin_result,

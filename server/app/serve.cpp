@@ -29,6 +29,7 @@
 #include <sys/resource.h>
 
 #include <cstdlib>
+#include <ctime>
 #include <random>
 
 namespace troupe::app {
@@ -47,6 +48,11 @@ actors::host make_host(const server_arguments& args) {
     flush_log();
     report_crash("fatal error");
     std::_Exit(70);
+  };
+  host.boot_clock = [] {
+    timespec time{};
+    clock_gettime(CLOCK_BOOTTIME, &time);
+    return instant{std::chrono::seconds(time.tv_sec) + std::chrono::nanoseconds(time.tv_nsec)};
   };
   // Round up, so that the TTL after an EXPIREAT never appears longer than the client intended.
   host.wall_clock = [] {

@@ -41,10 +41,13 @@ struct read_index_request {
   static constexpr std::string_view type_name = "read_index_request";
   static constexpr std::uint8_t code = 3;
   std::uint64_t id = 0;
-  static constexpr auto fields() { return std::tuple{field{"id", &read_index_request::id}}; }
+  term_number term = {}; ///< the sender's; see raft::forwarded_read
+  static constexpr auto fields() {
+    return std::tuple{field{"id", &read_index_request::id}, field{"term", &read_index_request::term}};
+  }
 };
 
-/// Sent once the leader has confirmed its leadership after receiving the request.
+/// Sent once the leader has confirmed its leadership after the reads began, or under a lease.
 struct read_index_response {
   static constexpr std::string_view type_name = "read_index_response";
   static constexpr std::uint8_t code = 4;

@@ -6,6 +6,7 @@
 #include "server/cluster/disk_level.hpp"
 #include "server/cluster/status_report.hpp"
 #include "server/resp/topology/topology.hpp"
+#include "server/store/read_consistency.hpp"
 
 #include <array>
 #include <cstdint>
@@ -99,7 +100,9 @@ struct cluster_status {
   cluster::disk_level disk = cluster::disk_level::ok; ///< of a majority, which decides what is refused
   bool is_out_of_memory = false;                      ///< the data exceeds `maxmemory`
   bool has_caught_up = false; ///< this node has applied all entries that were committed before it started
-  bool is_forming = false;    ///< this node refuses writes until the nodes in `--initial-cluster` have joined
+  store::read_consistency read_consistency = store::read_consistency::quorum;
+  std::uint64_t lease_reads = 0; ///< the reads and read indexes that this node has served under a lease
+  bool is_forming = false; ///< this node refuses writes until the nodes in `--initial-cluster` have joined
   /// This node has not been ready yet, and cannot exchange messages with a voter that the leader reaches.
   bool is_awaiting_links = false;
   /// The names of two running members, of which `to` receives nothing from `from`.

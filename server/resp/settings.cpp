@@ -199,6 +199,18 @@ std::string set_rdb_dialect(settings& config, std::string_view value) {
   return {};
 }
 
+std::string get_read_consistency(const settings& config) {
+  return std::string(to_string(config.read_consistency));
+}
+
+std::string set_read_consistency(settings& config, std::string_view value) {
+  const auto mode = store::parse_read_consistency(value);
+  if (!mode)
+    return "argument(s) must be one of the following: quorum, lease";
+  config.read_consistency = *mode;
+  return {};
+}
+
 template <const store::named_limit& limit>
 constexpr parameter limit_parameter() {
   return {limit.name, [](const settings& config) { return std::to_string(config.limits.*limit.value); },
@@ -302,6 +314,7 @@ constexpr parameter parameters[] = {
     fixed_parameter<get_number<&settings::port>>("port"),
     {"proto-max-bulk-len", get_number<&settings::max_bulk_bytes>, set_max_bulk_bytes, scope::cluster},
     {store::rdb::dialect_setting, get_rdb_dialect, set_rdb_dialect, scope::cluster},
+    {store::read_consistency_setting, get_read_consistency, set_read_consistency, scope::cluster},
     {store::default_password_setting, [](const settings&) { return std::string(); }}, // only a hash is kept
     {"slowlog-log-slower-than", get_number<&settings::slow_command_us>,
      set_number<&settings::slow_command_us, -1, max_int64>, scope::cluster},

@@ -9,6 +9,7 @@
 #include "server/resp/wire/parser.hpp"
 #include "server/store/meter.hpp"
 #include "server/store/rdb/format.hpp"
+#include "server/store/read_consistency.hpp"
 #include "server/store/reply.hpp"
 
 #include <algorithm>
@@ -60,6 +61,7 @@ struct settings {
   std::uint64_t busy_threshold_ms = 5'000;          ///< how long a script runs before other commands get BUSY
   std::uint64_t slow_log_length = 128;
   store::rdb::dialect rdb_dialect = store::rdb::dialect::portable;
+  store::read_consistency read_consistency = store::read_consistency::quorum;
   std::uint64_t acl_log_length = 128;
   std::uint64_t max_tracked_keys = 1'000'000; ///< of CLIENT TRACKING, on each node; 0 means unlimited
   /// The notify-keyspace-events classes, with `A` expanded. Empty disables notifications.

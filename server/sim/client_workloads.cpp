@@ -34,6 +34,24 @@ task run_pipeline(conversation self) {
                                       self.request.number, to_string(command{replies.back()})));
 }
 
+task run_repeat(conversation self) {
+  auto& cluster = self.context.cluster;
+  const auto& workload = workload_of(self.request);
+  const bool is_read = workload.pipeline.front()[0] == "GET";
+  auto node = self.node;
+  if (const auto leader = cluster.leader(); leader && self.rng.bernoulli(0.8))
+    node = is_read ? *leader : self.context.pick_node(self.rng, {*leader});
+  redis_client client(cluster, node);
+  for (const auto end = cluster.now() + workload.length; cluster.now() < end;) {
+    client.send(workload.pipeline.front());
+    const auto replies = co_await client.replies();
+    if (replies.back().empty())
+      break;
+    const auto think_time = is_read ? uniform(self.rng, 1ms, 50ms) : uniform(self.rng, 1ms, 200ms);
+    co_await delay(cluster, think_time);
+  }
+}
+
 task run_local_commands(conversation self) {
   redis_client client(self.context.cluster, self.node);
   std::string bytes;

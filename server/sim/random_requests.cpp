@@ -240,6 +240,44 @@ server_settings random_settings(random_source& rng) {
   return settings;
 }
 
+planned_request plan_request(random_source& rng, const schedule& plan, duration at,
+                             planned_workload workload) {
+  planned_request request;
+  request.at = at;
+  request.client = first_client;
+  request.to = {static_cast<std::uint16_t>(rng.below(plan.setup.replicas))};
+  request.retry.retry_after = 0s;
+  workload.seed = rng.below(UINT64_MAX);
+  request.workload = std::move(workload);
+  return request;
+}
+
+/// A lease exists only while reads arrive, so a steady reader and a writer start just before some of the
+/// faults that replace a leader. Unless the setting is pinned, it may change under their load.
+void add_steady_clients(const schedule& plan, std::vector<planned_request>& all) {
+  constexpr std::uint64_t steady_client_rng_stream = 331;
+  constexpr std::size_t max_faults = 3;
+  random_source rng(plan.seed, steady_client_rng_stream);
+  const bool may_switch = plan.read_consistency.empty() && rng.bernoulli(0.5);
+  std::vector<duration> times;
+  for (const auto& spec : plan.faults)
+    if (spec.targets_leader || spec.kind == fault_kind::transfer)
+      times.push_back(spec.at);
+  for (std::size_t n = 0; n < std::min(max_faults, times.size()); ++n) {
+    const auto start = std::max<duration>(rng.pick(times) - 100ms, 0ms);
+    const auto length = std::min(one_of<duration>(rng, {300ms, 1'500ms}), plan.fault_phase - start);
+    for (const auto& repeated : {command{"GET", "steady"}, command{"INCR", "steady"}})
+      all.push_back(plan_request(rng, plan, start, {workload_kind::repeat, {repeated}, 0, length}));
+    if (!may_switch)
+      continue;
+    for (const std::string_view mode : {"quorum", "lease"}) {
+      const auto at = start + uniform(rng, 0ms, length);
+      const command change{"CONFIG", "SET", store::read_consistency_setting, mode};
+      all.push_back(plan_request(rng, plan, at, {workload_kind::pipeline, {change}}));
+    }
+  }
+}
+
 } // namespace
 
 void set_random_server_setup(random_source& rng, schedule& plan) {
@@ -267,6 +305,11 @@ void set_random_server_setup(random_source& rng, schedule& plan) {
   random_source transfer_rng(plan.seed, transfer_rng_stream);
   settings.max_chunk_bytes = one_of<std::size_t>(transfer_rng, {100, 400, SIZE_MAX});
   settings.max_append_bytes = one_of<std::size_t>(transfer_rng, {2'000, SIZE_MAX});
+  constexpr std::uint64_t read_consistency_rng_stream = 330;
+  random_source read_rng(plan.seed, read_consistency_rng_stream);
+  settings.read_consistency =
+      store::parse_read_consistency(plan.read_consistency)
+          .value_or(one_of(read_rng, {store::read_consistency::quorum, store::read_consistency::lease}));
   setup.raft = actors::server_raft_options(settings.timeouts);
   for (std::size_t i = 0; i < setup.replicas; ++i)
     setup.clock_rates.push_back(
@@ -293,6 +336,7 @@ std::vector<planned_request> random_server_requests(random_source& rng, const sc
   }
   if (rng.bernoulli(0.03)) // rare, because it takes as long as the rest of a run
     all.front().workload = planned_workload{workload_kind::slow_reader, {}, workload_of(all.front()).seed};
+  add_steady_clients(plan, all);
   std::ranges::stable_sort(all, {}, &planned_request::at);
   for (std::size_t i = 0; i < all.size(); ++i)
     all[i].number = i;

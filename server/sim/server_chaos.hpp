@@ -32,13 +32,15 @@ enum class workload_kind {
   oversized,
   permissions,
   revocation,
+  repeat,
   disconnect,
 };
 
 struct planned_workload {
   workload_kind kind = workload_kind::pipeline;
-  std::vector<command> pipeline{}; ///< for pipeline, local_commands and disconnect
+  std::vector<command> pipeline{}; ///< for pipeline, local_commands, repeat and disconnect
   std::uint64_t seed = 0;          ///< of the workload's own choices
+  duration length{0};              ///< for repeat
 };
 
 // These two throw std::bad_any_cast unless the schedule's target is `server_target`.

@@ -55,6 +55,8 @@ task start_workload(conversation self) {
     return run_permissions(std::move(self));
   case workload_kind::revocation:
     return run_revocation(std::move(self));
+  case workload_kind::repeat:
+    return run_repeat(std::move(self));
   case workload_kind::disconnect:
     break;
   }

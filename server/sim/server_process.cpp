@@ -103,6 +103,8 @@ actors::server_setup server_process::make_setup() {
   if (settings.max_script_time_ms > 0)
     setup.router.initial_settings.push_back(
         {"max-script-time-ms", std::to_string(settings.max_script_time_ms)});
+  if (settings.read_consistency == store::read_consistency::lease)
+    setup.router.initial_settings.push_back({std::string(store::read_consistency_setting), "lease"});
   setup.clients.busy_threshold_ms = settings.busy_threshold_ms;
   setup.router.max_command_version = machine_.version;
   return setup;

@@ -11,11 +11,11 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr std::array<std::string_view, 21> workload_names{
-    "pipeline",      "local commands", "counter",     "lock",    "read and write", "watch",
-    "stale reads",   "scripts",        "slow script", "produce", "consume",        "wait forever",
-    "pause clients", "publish",        "subscribe",   "cache",   "slow reader",    "oversized command",
-    "permissions",   "revocation",     "disconnect"};
+constexpr std::array<std::string_view, 22> workload_names{
+    "pipeline",      "local commands", "counter",     "lock",      "read and write", "watch",
+    "stale reads",   "scripts",        "slow script", "produce",   "consume",        "wait forever",
+    "pause clients", "publish",        "subscribe",   "cache",     "slow reader",    "oversized command",
+    "permissions",   "revocation",     "repeat",      "disconnect"};
 static_assert(workload_names.size() == static_cast<std::size_t>(workload_kind::disconnect) + 1);
 
 class redis_server final : public target {
@@ -68,12 +68,12 @@ class redis_server final : public target {
                                    listed_node_count(server, plan.setup.replicas));
     return fmt::format(
         "{} servers ({}) of version {}; {} faults and {} requests in {:.3f} s\n"
-        "election timeout {:.3f} s, heartbeat {:.3f} s, request timeout {:.3f} s, maxmemory {}\n"
+        "election timeout {:.3f} s, heartbeat {:.3f} s, request timeout {:.3f} s, maxmemory {}, {} reads\n"
         "network latency {} to {} us, storage latency {} us; snapshot after {} bytes{}",
         plan.setup.replicas, start, server.version, plan.faults.size(), plan.requests.size(),
         in_seconds(plan.fault_phase), in_seconds(server.timeouts.election),
         in_seconds(server.timeouts.heartbeat), in_seconds(server.timeouts.request), server.max_memory,
-        plan.setup.network.delay.count() / 1000,
+        to_string(server.read_consistency), plan.setup.network.delay.count() / 1000,
         (plan.setup.network.delay + plan.setup.network.jitter).count() / 1000,
         plan.setup.storage_latency.count() / 1000, server.snapshot_after_bytes,
         server.scripts_take_time ? "; scripts take time" : "");

@@ -3,6 +3,7 @@
 #include "server/actors/server_timeouts.hpp"
 #include "server/resp/settings.hpp"
 #include "server/store/command_info.hpp"
+#include "server/store/read_consistency.hpp"
 
 #include <cstddef>
 #include <cstdint>
@@ -50,6 +51,7 @@ struct server_settings {
   bool scripts_take_time = false;
   std::uint64_t max_script_time_ms = 0; ///< 0: the default
   std::uint64_t busy_threshold_ms = redis::settings{}.busy_threshold_ms;
+  store::read_consistency read_consistency = store::read_consistency::quorum; ///< at first
 };
 
 /// The length of `--initial-cluster`.

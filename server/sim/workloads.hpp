@@ -83,6 +83,9 @@ struct conversation {
 
 /// Sends the request's commands. Every command gets exactly one reply.
 task run_pipeline(conversation self);
+/// Sends the request's command again and again, often enough to keep a lease alive. GET prefers the leader,
+/// and other commands avoid it, so that a deposed leader is read while its successor is written.
+task run_repeat(conversation self);
 /// Sends commands that may change how the connection replies. RESET makes it usable again.
 task run_local_commands(conversation self);
 /// Sends a part of the request's bytes, and closes the connection.

@@ -54,6 +54,11 @@ bool replicated_settings::set(std::string_view name, std::string_view value) {
     if (!bytes || *bytes <= 0)
       return false;
     set_node_memory(static_cast<std::uint64_t>(*bytes));
+  } else if (name == read_consistency_setting) {
+    const auto mode = parse_read_consistency(value);
+    if (!mode)
+      return false;
+    read_consistency_ = *mode;
   } else if (name == keyspace_events_setting) {
     const auto classes = parse_event_classes(value);
     if (!classes)

@@ -2,6 +2,7 @@
 // The cluster-wide settings. See docs/decisions/0026-topologies-and-settings.md.
 
 #include "server/store/meter.hpp"
+#include "server/store/read_consistency.hpp"
 #include "server/store/result.hpp"
 
 #include <map>
@@ -30,8 +31,8 @@ std::optional<event_classes> parse_event_classes(std::string_view letters);
 /// Returns null unless `name` is one of the `named_limits`.
 const named_limit* find_limit(std::string_view name);
 
-/// The parameters that have been set, as text. The store interprets the limits and the keyspace events. It
-/// only keeps the others, for the Redis protocol layer of each node.
+/// The parameters that have been set, as text. The store interprets the limits, the keyspace events and the
+/// read consistency. It only keeps the others, for the Redis protocol layer of each node.
 class replicated_settings {
  public:
   using value_map = std::map<std::string, std::string, std::less<>>;
@@ -51,6 +52,7 @@ class replicated_settings {
   const apply_limits& limits() const { return limits_; }
   const event_classes& notifications() const { return notifications_; }
   bool allows_stale_reads() const { return allows_stale_reads_; }
+  store::read_consistency read_consistency() const { return read_consistency_; }
 
  private:
   void set_node_memory(std::uint64_t bytes);
@@ -60,6 +62,7 @@ class replicated_settings {
   apply_limits limits_;
   event_classes notifications_;
   bool allows_stale_reads_ = false;
+  store::read_consistency read_consistency_ = store::read_consistency::quorum;
 };
 
 /// Never null. A change makes a new object, so savepoints and snapshots share the old one.

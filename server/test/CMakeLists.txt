@@ -13,6 +13,7 @@ troupe_test(test_cluster UNIT
     cluster/link_monitor_test.cpp
     cluster/log_payload_test.cpp
     cluster/members_test.cpp
+    cluster/read_lease_test.cpp
     cluster/sessions_test.cpp
     disk/added_field_test.cpp
     disk/data_loss_test.cpp
@@ -98,6 +99,7 @@ troupe_test(test_server_sim PRECOMPILE caf
     sim/payload_test.cpp
     sim/peer_clients_test.cpp
     sim/rdb_export_test.cpp
+    sim/read_consistency_test.cpp
     sim/revocation_test.cpp
     sim/scripts_test.cpp
     sim/servers_test.cpp

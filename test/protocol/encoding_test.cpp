@@ -148,7 +148,13 @@ TEST_CASE("the encoding of every peer message is stable") {
                                          "0400000000000000"
                                          "0500000000000000"
                                          "0600000000000000"
-                                         "0300000000000000"}};
+                                         "0300000000000000"},
+      {lease_request{{4}, {3}}, "0c"
+                                "0400000000000000"
+                                "0300000000000000"},
+      {lease_promise{{4}, {3}}, "0d"
+                                "0400000000000000"
+                                "0300000000000000"}};
   REQUIRE(cases.size() == std::variant_size_v<peer_message>);
   for (std::size_t n = 0; n < cases.size(); ++n) {
     CHECK(cases[n].first.index() == n);

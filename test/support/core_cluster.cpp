@@ -95,6 +95,8 @@ raft::effects core_cluster::step(std::size_t node, raft::input in) {
   if (const auto* request = std::get_if<raft::read_index>(&in))
     for (const auto id : request->ids)
       replica.pending_reads[id] = max_commit_;
+  if (const auto* renewal = std::get_if<raft::renew_lease>(&in))
+    replica.pending_reads[renewal->id] = max_commit_;
   auto output = replica.core->step(now, std::move(in));
   const auto violation = checker_.observe(*replica.core, output);
   REQUIRE_MESSAGE(!violation, violation.value_or(""));

@@ -204,6 +204,10 @@ commit_notice make(commit_notice) { return {*term_from(1), {*at_least(0)}}; }
 
 timeout_now make(timeout_now) { return {*term_from(1)}; }
 
+lease_request make(lease_request) { return {*term_from(1), {*at_least(0)}}; }
+
+lease_promise make(lease_promise) { return {*term_from(1), {*at_least(0)}}; }
+
 snapshot_chunk make(const snapshot_chunk&) {
   const auto term = *term_from(1);
   const auto members = *configuration();

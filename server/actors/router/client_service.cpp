@@ -164,23 +164,22 @@ void client_service::start_read(cluster::pending_request request, instant arrive
 }
 
 bool client_service::try_lease_read(const cluster::pending_request& request) {
-  if (!lease_until_ || !can_read())
+  if (!lease_.may_be_valid() || !can_read())
     return false;
   const auto time = time_.log_time();
   if (needs_expiry(request, time))
     return false;
   auto result = read(request, time);
-  if (context_.now() >= *lease_until_) { // checked after the read, during which the lease may have expired
-    lease_until_.reset();
+  if (!lease_.confirm_read())
     return false;
-  }
   complete(request.from, std::move(result));
   return true;
 }
 
 void client_service::request_read_index(std::uint64_t id) {
   read_index_sent_at_ = context_.now();
-  output.push(to_router{context_.soft_state.leader, cluster::read_index_request{id}});
+  output.push(
+      to_router{context_.soft_state.leader, cluster::read_index_request{id, context_.soft_state.term}});
 }
 
 void client_service::on_read_index(const cluster::read_index_response& response) {
@@ -317,7 +316,7 @@ void client_service::before_snapshot_load() {
   responses_.add_events_skipped();
   exports_.on_snapshot_load();
   staleness_.revoke(); // the snapshot may contain writes that a waiting read must not see
-  lease_until_.reset();
+  lease_.revoke();
 }
 
 void client_service::after_snapshot_load() {

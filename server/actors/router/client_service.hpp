@@ -7,6 +7,7 @@
 #include "server/actors/router/disk_monitor.hpp"
 #include "server/actors/router/timekeeper.hpp"
 #include "server/actors/router/write_forwarder.hpp"
+#include "server/cluster/read_lease.hpp"
 #include "server/cluster/read_queue.hpp"
 #include "server/cluster/staleness_bound.hpp"
 
@@ -24,6 +25,7 @@ class client_service {
   blocked_requests& blocked() { return blocked_; }
   data_exports& exports() { return exports_; }
   write_forwarder& writes() { return writes_; }
+  cluster::read_lease& lease() { return lease_; }
   /// Latency of writes, from arrival until they are applied here.
   const histogram& write_latency() const { return write_latency_; }
   /// The reads that have been served without a read index because their client accepts stale ones.
@@ -51,8 +53,6 @@ class client_service {
   void on_leader_changed();
   void on_read_index(const cluster::read_index_response& response);
   void on_reads_rejected() { reads_.abandon_request(); }
-  /// Lets reads bypass the leader until then (Raft thesis 6.4.1); nullopt revokes the lease.
-  void set_lease(std::optional<instant> until) { lease_until_ = until; }
 
   void on_tick();
   instant next_deadline();
@@ -95,7 +95,8 @@ class client_service {
   data_exports exports_{context_, state_, responses_};
   write_forwarder writes_;
   cluster::read_queue reads_;
-  std::optional<instant> lease_until_; ///< on this node's clock
+  cluster::read_lease lease_{context_.now,
+                             context_.host.boot_clock ? context_.host.boot_clock : context_.now};
   instant read_index_sent_at_;
   cluster::staleness_bound staleness_{context_.setup.options.max_staleness};
   bool has_queued_stale_reads_ = false; ///< may remain true after they have left `reads_`

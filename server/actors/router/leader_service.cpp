@@ -161,8 +161,16 @@ void leader_service::reject(replica_id from, std::uint64_t round) {
 void leader_service::on_message(replica_id from, const cluster::read_index_request& request) {
   if (!context_.is_leader())
     return;
-  pending_reads_.emplace_hint(pending_reads_.end(), ++last_read_id_, pending_read{from, request.id});
-  reads_.ids.push_back(last_read_id_);
+  const auto id = next_read_id();
+  pending_reads_.emplace_hint(pending_reads_.end(), id, pending_read{from, request.id});
+  if (from == context_.self())
+    reads_.ids.push_back(id);
+  else
+    reads_.forwarded.push_back({id, from, request.term});
+}
+
+void leader_service::send_read_index(replica_id to, std::uint64_t request_id, log_index commit) {
+  output.push(to_router{to, cluster::read_index_response{request_id, commit, time_.log_time()}});
 }
 
 bool leader_service::on_read_ready(std::uint64_t id, log_index commit) {
@@ -170,7 +178,7 @@ bool leader_service::on_read_ready(std::uint64_t id, log_index commit) {
   if (!found)
     return false;
   const auto& read = found.mapped();
-  output.push(to_router{read.from, cluster::read_index_response{read.id, commit, time_.log_time()}});
+  send_read_index(read.from, read.id, commit);
   return read.from == context_.self();
 }
 

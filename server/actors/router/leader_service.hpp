@@ -29,6 +29,10 @@ class leader_service {
   /// Both do nothing unless this node is the leader. The sender retries when it learns of the new one.
   void on_message(replica_id from, cluster::forward_request message);
   void on_message(replica_id from, const cluster::read_index_request& request);
+  /// Responds to a request that Raft or the lease has confirmed.
+  void send_read_index(replica_id to, std::uint64_t request_id, log_index commit);
+  /// An id that no other read of this node has in Raft.
+  std::uint64_t next_read_id() { return ++last_read_id_; }
 
   /// @param bytes  the size of the entries that have been applied
   void on_applied(std::size_t bytes) { unapplied_bytes_ -= std::min(unapplied_bytes_, bytes); }

@@ -37,7 +37,9 @@ std::optional<std::size_t> log_applier::apply_backlog() {
     applied_bytes = bytes;
   }
   if (!is_up_to_date())
-    clients_.set_lease(std::nullopt);
+    clients_.lease().revoke();
+  clients_.lease().set_on_demand(state_.keyspace().state().settings->read_consistency() ==
+                                 store::read_consistency::lease);
   for (; is_up_to_date() && owed_credits_ > 0; --owed_credits_)
     output.push(commit_credit{});
   return applied_bytes;

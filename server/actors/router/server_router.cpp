@@ -47,7 +47,7 @@ server_router::behavior_type server_router::make_behavior() {
       handler<disk_space>(),
       handler<start>(),
       [this](const client_stats& stats) { monitor_.update(stats); },
-      [this](lease_expired) { clients_.set_lease(std::nullopt); },
+      [this](lease_expired) { clients_.lease().revoke(); },
       [this](timeouts_extended update) { context_.timeout_extension = update.extension; },
       [this](const storage_stats& stats) { monitor_.update(stats); },
       [this](peer_stats& stats) { monitor_.update(std::move(stats)); },
@@ -102,7 +102,7 @@ void server_router::on_message(const install_snapshot& message) {
 
 void server_router::on_message(const role_changed& change) {
   const auto previous = std::exchange(context_.soft_state, change.soft_state);
-  clients_.set_lease(std::nullopt);
+  clients_.lease().reset();
   if (change.soft_state.leader == previous.leader && change.soft_state.term == previous.term)
     return;
   publisher_.on_leader_changed();
@@ -119,15 +119,19 @@ void server_router::on_message(const proposal_outcomes& outcomes) {
 }
 
 void server_router::on_message(const reads_ready& batch) {
-  for (const auto& ready : batch.list)
-    if (leader_.on_read_ready(ready.id, applier_.commit()) && ready.until != never &&
-        applier_.is_up_to_date())
-      clients_.set_lease(ready.until);
+  for (const auto& ready : batch.list) {
+    const auto until = applier_.is_up_to_date() ? ready.until : never;
+    if (leader_.on_read_ready(ready.id, applier_.commit()) && until != never)
+      clients_.lease().grant(until);
+    clients_.lease().end_renewal(ready.id, until);
+  }
 }
 
 void server_router::on_message(const reads_rejected& batch) {
-  for (const auto& rejected : batch.list)
+  for (const auto& rejected : batch.list) {
     leader_.on_read_rejected(rejected.id);
+    clients_.lease().end_renewal(rejected.id, never);
+  }
   clients_.on_reads_rejected();
 }
 
@@ -139,7 +143,10 @@ void server_router::on_peer_message(replica_id from, cluster::message& message) 
       [&](const cluster::forward_rejected& rejection) { clients_.writes().on_rejected(rejection.round); },
       [&](const cluster::read_index_request& request) {
         background_.on_requests();
-        leader_.on_message(from, request);
+        if (clients_.lease().confirm_read())
+          leader_.send_read_index(from, request.id, applier_.commit());
+        else
+          leader_.on_message(from, request);
       },
       [&](const cluster::read_index_response& response) {
         time_.observe(response.log_time, now());
@@ -372,8 +379,13 @@ void server_router::send_to_consensus() {
   if (const auto update = time_.take_clock_update())
     send(actors_->raft, *update);
   send_to_peers();
-  if (auto reads = leader_.take_reads(); !reads.ids.empty())
+  if (auto reads = leader_.take_reads(); !reads.empty())
     send(actors_->raft, std::move(reads));
+  if (leader_.is_ready() && clients_.lease().needs_renewal()) {
+    const auto id = leader_.next_read_id();
+    clients_.lease().begin_renewal(id);
+    send(actors_->raft, raft::renew_lease{id});
+  }
   if (auto proposals = leader_.take_proposals(); !proposals.requests.empty())
     send(actors_->raft, std::move(proposals));
   if (time_.take_expiry_request())
@@ -391,6 +403,8 @@ std::shared_ptr<const redis::node_status> server_router::make_status() {
   auto status = std::make_shared<redis::node_status>(monitor_.status());
   status->cluster.write_latency = clients_.write_latency();
   status->cluster.apply_latency = applier_.latency();
+  status->cluster.read_consistency = context_.state.keyspace().state().settings->read_consistency();
+  status->cluster.lease_reads = clients_.lease().confirmed_reads();
   status->loading = loading_.status();
   status->stats.counters.stale_reads = clients_.stale_read_count();
   status->stats.disk_available = disk_.local_available();

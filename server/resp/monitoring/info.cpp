@@ -248,6 +248,7 @@ void raft_section(const info_source& source, section_writer add) {
   add("raft_cluster", status.name)("raft_node_id", status.id)("raft_term", status.term)("raft_leader",
                                                                                         leader);
   add("raft_applied_index", status.applied_index);
+  add("raft_read_consistency", to_string(status.read_consistency))("raft_lease_reads", status.lease_reads);
   add("raft_unready_reason", unready_reason(status, source.server && source.server->node().loading()));
   add("raft_write_limit_reason", write_limit_reason(status));
   add("raft_write_usec", format_percentiles(status.write_latency))("raft_apply_usec",

@@ -180,6 +180,7 @@ void add_log(metrics_writer& out, const cluster_status& status) {
   out.latency("log_sync_duration_seconds",
               "Time to sync a batch of log entries to disk.")(status.sync_latency);
   out.counter("slow_log_syncs_total", "Total log syncs that took more than a second.")(slow_syncs(status));
+  out.counter("lease_reads_total", "Total reads and read indexes served under a lease.")(status.lease_reads);
 }
 
 } // namespace

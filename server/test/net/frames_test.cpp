@@ -80,7 +80,7 @@ TEST_CASE("frames: every frame type matches its golden bytes") {
       {router_frame{cluster::forward_request{2, {raft::entry_data("w")}}},
        "13000000 03 01 0200000000000000 01000000 0100000077"},
       {router_frame{cluster::forward_rejected{2}}, "0a000000 03 02 0200000000000000"},
-      {router_frame{cluster::read_index_request{2}}, "0a000000 03 03 0200000000000000"},
+      {router_frame{cluster::read_index_request{2, {3}}}, "12000000 03 03 0200000000000000 0300000000000000"},
       {router_frame{cluster::read_index_response{2, {3}, {4}}},
        "1a000000 03 04 0200000000000000 0300000000000000 0400000000000000"},
       {router_frame{cluster::clock_request{{duration(2)}}}, "0a000000 03 0a 0200000000000000"},

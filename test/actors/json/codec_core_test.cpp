@@ -50,7 +50,7 @@ class round_trip_checker {
 
 /// Runs proposals under message loss, crashes, leadership transfers and compaction.
 void run_with_faults(std::uint64_t seed, round_trip_checker& checker) {
-  core_cluster group(cluster_size, {}, seed);
+  core_cluster group(cluster_size, {.lease = 0ms, .on_demand_lease = 60ms, .promise_time = 75ms}, seed);
   const auto chance = [&](unsigned percent) { return group.rng() % 100 < percent; };
   group.should_drop = [&](const auto& packet) {
     checker.check(packet);
@@ -69,6 +69,7 @@ void run_with_faults(std::uint64_t seed, round_trip_checker& checker) {
       continue;
     }
     group.step(*leader, raft::propose{{make_put(fmt::format("v{}\n", i))}});
+    group.step(*leader, raft::renew_lease{static_cast<std::uint64_t>(i)});
     if (chance(5)) {
       group.step(*leader, raft::transfer_leadership{id_of(node_index)});
     }

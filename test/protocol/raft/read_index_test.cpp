@@ -138,6 +138,36 @@ TEST_CASE("a ReadIndex round is retried after message loss") {
   CHECK(group.run_until([&] { return group[leader].reads.size() == 1; }, 100ms));
 }
 
+TEST_CASE("a follower's request of the current term confirms its read if the two nodes are a quorum") {
+  auto node = make_leader(without_lease());
+  node.step(raft::read_index{{}, {{7, id_of(1), node->term()}}});
+  CHECK(node.sent() == 0);
+  REQUIRE(node.effects.ready_reads.size() == 1);
+  CHECK(node.effects.ready_reads.front().until == never);
+}
+
+TEST_CASE("any other request of a follower needs a ReadIndex round") {
+  raft::configuration members = voters(3);
+  raft::forwarded_read read{7, id_of(1), {1}};
+  SUBCASE("an earlier term") { read.term = {0}; }
+  SUBCASE("a later term") { read.term = {2}; }
+  SUBCASE("five voters") { members = voters(5); }
+  SUBCASE("a stranger") { read.from = id_of(9); }
+  core_fixture node(members, without_lease());
+  node.become_leader();
+  node.step(raft::read_index{{}, {read}});
+  CHECK(node.effects.ready_reads.empty());
+  CHECK(node.sent() > 0);
+}
+
+TEST_CASE("pitfall 19: a follower's request confirms no read before the no-op is committed") {
+  core_fixture node(3, without_lease(), make_stored_state(1, no_replica, {1, 1}));
+  node.campaign();
+  node.receive(1, vote_reply{{2}, true, {}});
+  node.step(raft::read_index{{}, {{7, id_of(1), {2}}}});
+  CHECK(node.effects.ready_reads.empty());
+}
+
 // ---- the lease
 
 TEST_CASE("pitfall 21: a lease starts at the send time of the acknowledged message") {

@@ -214,6 +214,7 @@ schedule generate_schedule(std::uint64_t seed, const schedule_options& options) 
   schedule plan;
   plan.seed = seed;
   plan.target = options.target;
+  plan.read_consistency = options.read_consistency;
   plan.target->choose_setup(setup_rng, plan);
   plan.setup.durable = plan.setup.durable || options.durable;
   random_source clock_rng(seed, clock_rng_stream);

@@ -97,9 +97,10 @@ struct schedule {
   const chaos::target* target = &replica_target();
   std::uint64_t seed = 0;
   cluster_options setup;
-  std::any settings;           ///< the target's own configuration, beyond `setup`
-  duration request_timeout{0}; ///< after this long a node fails a request; 0: it never does
-  duration fault_phase{0};     ///< faults and requests are spread over this period
+  std::any settings;            ///< the target's own configuration, beyond `setup`
+  duration request_timeout{0};  ///< after this long a node fails a request; 0: it never does
+  duration fault_phase{0};      ///< faults and requests are spread over this period
+  std::string read_consistency; ///< see `schedule_options`
   std::vector<fault> faults;
   std::vector<planned_request> requests;
 };
@@ -110,6 +111,8 @@ struct schedule_options {
   duration fault_phase{0};     ///< 0: random
   bool durable = false;        ///< use virtual disks, and also crash during writes
   const chaos::target* target = &replica_target();
+  /// For servers: the value of this setting throughout the run. Empty: it is random, and may change.
+  std::string read_consistency = {};
 };
 
 /// Deterministic for a given seed and options.

@@ -20,6 +20,10 @@ void lease_checker::record_messages(const replica_view& replica,
     if (std::holds_alternative<timeout_now>(message))
       transferees_.try_emplace({to, replica.core.term() + 1}, false);
     auto& state = replicas_[replica.id];
+    if (const auto* promise = std::get_if<lease_promise>(&message)) {
+      state.promised_until = replica.local_time() + replica.core.settings().promise_time;
+      state.promised_term = promise->term;
+    }
     if (const auto acknowledged = raft::responded_message_id(message);
         acknowledged && *acknowledged > state.acknowledged) {
       state.acknowledged = *acknowledged;
@@ -33,8 +37,10 @@ void lease_checker::on_send(const replica_view& replica, replica_id to, const pe
     if (const auto transferee = transferees_.find({replica.id, request->term});
         transferee != transferees_.end())
       transferee->second = request->transfer;
+    check_promise(replica, replica.id, request->term);
   } else if (const auto* reply = std::get_if<vote_reply>(&message); reply && reply->granted) {
     check_vote(replica, to, reply->term);
+    check_promise(replica, to, reply->term);
   } else if (const auto* rejected = std::get_if<append_rejected>(&message);
              std::holds_alternative<append_accepted>(message) ||
              std::holds_alternative<snapshot_reply>(message) ||
@@ -74,13 +80,26 @@ void lease_checker::check_vote(const replica_view& replica, replica_id candidate
     return;
   if (state.released != message_id{} && state.sticky_message <= state.released)
     return;
-  if (const auto transferee = transferees_.find({candidate, term});
-      transferee != transferees_.end() && transferee->second)
+  if (is_transferee(candidate, term))
     return;
   report_(fmt::format("leader stickiness: {} votes for {} in term {}, {} us before its promise to the leader "
                       "of term {} expires",
                       to_string(replica.id), to_string(candidate), term.value,
                       (state.sticky_until - local_now).count() / 1000, state.sticky_term.value));
+}
+
+void lease_checker::check_promise(const replica_view& replica, replica_id candidate, term_number term) {
+  const auto& state = replicas_[replica.id];
+  const auto local_now = replica.local_time();
+  if (state.promised_term < term && local_now < state.promised_until && !is_transferee(candidate, term))
+    report_(fmt::format("a lease promise is kept: {} votes for {} in term {}, {} us too early",
+                        to_string(replica.id), to_string(candidate), term.value,
+                        (state.promised_until - local_now).count() / 1000));
+}
+
+bool lease_checker::is_transferee(replica_id candidate, term_number term) const {
+  const auto transferee = transferees_.find({candidate, term});
+  return transferee != transferees_.end() && transferee->second;
 }
 
 /// At most one replica may hold a lease at any instant. Leases are in local time, so convert them to true

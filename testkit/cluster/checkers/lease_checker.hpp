@@ -9,6 +9,7 @@ namespace troupe::testkit {
 
 /// Checks leader leases and the leader stickiness they depend on (Raft thesis, sections 4.2.3 and 6.4.1).
 /// Uses true time and observed messages instead of trusting the replicas' own bookkeeping.
+/// On-demand leases depend on each `lease_promise` instead.
 class lease_checker {
  public:
   /// Returns the expiry of a router's read lease in true time, or the distant past if it has none.
@@ -37,12 +38,17 @@ class lease_checker {
     message_id released;       ///< the latest leader message that arrived on a connection that has closed
     std::map<replica_id, message_id> received; ///< the latest leader message, by sender
     instant lease_until = distant_past;        ///< in true time; leaders only
+    /// The end of the latest `lease_promise` in local time, and its term. A closed connection releases none.
+    instant promised_until = distant_past;
+    term_number promised_term;
   };
 
   void record_messages(const replica_view& replica, const std::vector<raft::outgoing>& messages);
   void record_stickiness(const replica_view& replica, replica_id leader);
   void check_lease(const replica_view& replica);
   void check_vote(const replica_view& replica, replica_id candidate, term_number term);
+  void check_promise(const replica_view& replica, replica_id candidate, term_number term);
+  bool is_transferee(replica_id candidate, term_number term) const;
   instant lease_expiry(replica_id id) const;
 
   std::map<replica_id, lease_state> replicas_;
