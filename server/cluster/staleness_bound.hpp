@@ -9,13 +9,13 @@ namespace troupe::cluster {
 
 /// While stale reads are enabled, the node keeps confirming its state with a linearizable read. Once one has
 /// succeeded, the state includes every write that was acknowledged before that read began. Times are on this
-/// node's monotonic clock.
+/// node's monotonic clock, except that `boot_time` also counts the time for which the machine was suspended.
 class staleness_bound {
  public:
   explicit staleness_bound(duration max_age) : max_age_(max_age) {}
 
   /// Whether the state includes every write that was acknowledged at least `max_age` ago.
-  bool holds(instant now) const { return now < holds_until_; }
+  bool holds(instant boot_time) const { return boot_time < holds_until_; }
   /// Whether no confirmation has succeeded for `max_age`, although the node has been trying.
   /// @param not_before  time before this does not count
   bool is_overdue(instant now, instant not_before = {}) const {
@@ -31,9 +31,9 @@ class staleness_bound {
   }
   /// When the caller must begin a confirmation.
   instant next_confirmation() const { return is_enabled_ && !is_confirming_ ? next_confirmation_ : never; }
-  void begin_confirmation(instant now) {
+  void begin_confirmation(instant now, instant boot_time) {
     is_confirming_ = true;
-    began_at_ = now;
+    began_at_ = boot_time;
     trying_since_ = std::min(trying_since_, now);
     next_confirmation_ = now + max_age_ / confirmations_per_max_age;
   }
@@ -51,9 +51,9 @@ class staleness_bound {
   duration max_age_;
   bool is_enabled_ = false;
   bool is_confirming_ = false;
-  instant began_at_; ///< of the latest confirmation
+  instant began_at_; ///< the boot time of the latest confirmation
   instant next_confirmation_;
-  instant holds_until_;
+  instant holds_until_;          ///< in boot time
   instant trying_since_ = never; ///< when the first confirmation after the last successful one began
 };
 

@@ -14,6 +14,7 @@ troupe_test(test_cluster UNIT
     cluster/log_payload_test.cpp
     cluster/members_test.cpp
     cluster/read_lease_test.cpp
+    cluster/staleness_bound_test.cpp
     cluster/sessions_test.cpp
     disk/added_field_test.cpp
     disk/data_loss_test.cpp

@@ -27,6 +27,10 @@ std::string_view no_effect_error(const router_context& context) {
   return context.is_forming() ? forming_error : cluster_down_error;
 }
 
+instant boot_time(const router_context& context) {
+  return context.host.boot_clock ? context.host.boot_clock() : context.now();
+}
+
 } // namespace
 
 client_service::client_service(const router_context& context, server_state_machine& state,
@@ -228,16 +232,16 @@ void client_service::renew_staleness_bound() {
   if (staleness_.next_confirmation() == never || context_.now() < staleness_.next_confirmation())
     return;
   const auto now = context_.now();
-  staleness_.begin_confirmation(now);
+  staleness_.begin_confirmation(now, boot_time(context_));
   start_read({cluster::requesters::confirmation{}, 0, cluster::read_barrier{}}, now);
 }
 
 bool client_service::try_stale_read(const cluster::pending_request& request) {
   if (!can_read() || !state_.keyspace().state().settings->allows_stale_reads())
     return false;
-  if (const auto now = context_.now(); !staleness_.holds(now)) {
+  if (!staleness_.holds(boot_time(context_))) {
     // A slow script or disk delays the confirmation, although the leader is there.
-    if (!staleness_.is_overdue(now - context_.timeout_extension, busy_.last_delay()))
+    if (!staleness_.is_overdue(context_.now() - context_.timeout_extension, busy_.last_delay()))
       return false;
     complete(request.from, store::result::error(too_stale_error));
     return true;
