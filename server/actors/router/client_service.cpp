@@ -132,10 +132,10 @@ void client_service::complete(const cluster::requester& from, store::result resu
 }
 
 void client_service::on_leader_changed() {
-  if (!context_.has_leader())
-    return;
-  writes_.on_new_leader();
+  // The request names this node's term as its confirmation. Raft may have left that term before it was sent.
   reads_.abandon_request();
+  if (context_.has_leader())
+    writes_.on_new_leader();
 }
 
 // ---- reads
