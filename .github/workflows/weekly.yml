@@ -19,6 +19,7 @@ jobs:
           - scripts/run chaos --runs 20000 --jobs 2 --durable
           - scripts/run chaos --runs 20000 --jobs 2 --server
           - scripts/faults 1200
+          - TROUPE_READ_CONSISTENCY=lease scripts/faults 600
           - scripts/faults --limits 600
           - scripts/bench speed --rounds 1 --seconds 0.2
           - scripts/package
