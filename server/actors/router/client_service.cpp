@@ -27,6 +27,10 @@ std::string_view no_effect_error(const router_context& context) {
   return context.is_forming() ? forming_error : cluster_down_error;
 }
 
+instant boot_time(const router_context& context) {
+  return context.host.boot_clock ? context.host.boot_clock() : context.now();
+}
+
 } // namespace
 
 client_service::client_service(const router_context& context, server_state_machine& state,
@@ -128,10 +132,10 @@ void client_service::complete(const cluster::requester& from, store::result resu
 }
 
 void client_service::on_leader_changed() {
-  if (!context_.has_leader())
-    return;
-  writes_.on_new_leader();
+  // The request names this node's term as its confirmation. Raft may have left that term before it was sent.
   reads_.abandon_request();
+  if (context_.has_leader())
+    writes_.on_new_leader();
 }
 
 // ---- reads
@@ -164,23 +168,22 @@ void client_service::start_read(cluster::pending_request request, instant arrive
 }
 
 bool client_service::try_lease_read(const cluster::pending_request& request) {
-  if (!lease_until_ || !can_read())
+  if (!lease_.may_be_valid() || !can_read())
     return false;
   const auto time = time_.log_time();
   if (needs_expiry(request, time))
     return false;
   auto result = read(request, time);
-  if (context_.now() >= *lease_until_) { // checked after the read, during which the lease may have expired
-    lease_until_.reset();
+  if (!lease_.confirm_read())
     return false;
-  }
   complete(request.from, std::move(result));
   return true;
 }
 
 void client_service::request_read_index(std::uint64_t id) {
   read_index_sent_at_ = context_.now();
-  output.push(to_router{context_.soft_state.leader, cluster::read_index_request{id}});
+  output.push(
+      to_router{context_.soft_state.leader, cluster::read_index_request{id, context_.soft_state.term}});
 }
 
 void client_service::on_read_index(const cluster::read_index_response& response) {
@@ -229,16 +232,16 @@ void client_service::renew_staleness_bound() {
   if (staleness_.next_confirmation() == never || context_.now() < staleness_.next_confirmation())
     return;
   const auto now = context_.now();
-  staleness_.begin_confirmation(now);
+  staleness_.begin_confirmation(now, boot_time(context_));
   start_read({cluster::requesters::confirmation{}, 0, cluster::read_barrier{}}, now);
 }
 
 bool client_service::try_stale_read(const cluster::pending_request& request) {
   if (!can_read() || !state_.keyspace().state().settings->allows_stale_reads())
     return false;
-  if (const auto now = context_.now(); !staleness_.holds(now)) {
+  if (!staleness_.holds(boot_time(context_))) {
     // A slow script or disk delays the confirmation, although the leader is there.
-    if (!staleness_.is_overdue(now - context_.timeout_extension, busy_.last_delay()))
+    if (!staleness_.is_overdue(context_.now() - context_.timeout_extension, busy_.last_delay()))
       return false;
     complete(request.from, store::result::error(too_stale_error));
     return true;
@@ -317,7 +320,7 @@ void client_service::before_snapshot_load() {
   responses_.add_events_skipped();
   exports_.on_snapshot_load();
   staleness_.revoke(); // the snapshot may contain writes that a waiting read must not see
-  lease_until_.reset();
+  lease_.revoke();
 }
 
 void client_service::after_snapshot_load() {
