@@ -3,6 +3,7 @@
 #include "protocol/raft/quorum_value.hpp"
 
 #include <algorithm>
+#include <limits>
 #include <tuple>
 
 namespace troupe::raft {
@@ -44,16 +45,25 @@ bool can_advance_quorum(const leader_view& leader, const progress& peer) {
          !(expects_all_entries(leader, peer) && expects_read_round(leader, peer));
 }
 
+/// Lower is better. `minimal_quorum` rotates, so that its messages double as heartbeats. Otherwise the
+/// follower that responded last is asked again: it is known to be alive, and responds sooner than one that
+/// has been idle.
+std::uint64_t turn_of(const leader_view& leader, const progress& peer) {
+  return leader.options.replication == replication_mode::minimal_quorum
+             ? peer.last_sequence.value
+             : std::numeric_limits<std::uint64_t>::max() - peer.acked_sequence.value;
+}
+
 } // namespace
 
-/// Picks the least recently used follower. Late followers come last, ordered by retry count. Disconnected
+/// Picks the follower whose turn it is. Late followers come last, ordered by retry count. Disconnected
 /// ones come just before them, or reads would wait for the crashed former leader.
 std::optional<replica_id> replication_policy::next_quorum_recipient(const leader_view& leader) {
   if (!needs_more_followers(leader))
     return std::nullopt;
   const auto rank = [&](const progress& peer) {
     return std::tuple{peer.is_late(leader.now, leader.options), leader.disconnected.contains(peer.id),
-                      peer.retries, peer.last_sequence};
+                      peer.retries, turn_of(leader, peer)};
   };
   const progress* best = nullptr;
   for (const auto& peer : leader.followers) {

@@ -138,6 +138,20 @@ TEST_CASE("a ReadIndex round is retried after message loss") {
   CHECK(group.run_until([&] { return group[leader].reads.size() == 1; }, 100ms));
 }
 
+TEST_CASE("a leader that streams to all followers keeps confirming reads with the same one") {
+  auto opts = without_lease();
+  opts.replication = raft::replication_mode::all_followers;
+  auto node = make_leader(opts);
+  node.step(raft::read_index{{1}});
+  const std::size_t recipient = node.sent<append_request>(1).empty() ? 2 : 1;
+  for (std::uint64_t id = 2; id < 5; ++id) {
+    node.accept({recipient});
+    node.step(raft::read_index{{id}});
+    CHECK(node.sent() == 1);
+    CHECK(node.sent<append_request>(recipient).size() == 1);
+  }
+}
+
 TEST_CASE("a follower's request of the current term confirms its read if the two nodes are a quorum") {
   auto node = make_leader(without_lease());
   node.step(raft::read_index{{}, {{7, id_of(1), node->term()}}});
