@@ -63,7 +63,7 @@ std::optional<actors::sync_result> background_storage::sync(sync_callback on_don
 }
 
 bool background_storage::should_be_quick(const batch& pending) const {
-  static const std::size_t max_bytes = getenv("QB") ? std::stoul(getenv("QB")) : 4 << 10;
+  constexpr std::size_t max_bytes = 4 << 10; // with 50 clients, larger limits were up to 12 % slower
   return was_quick_ && pending.records.size() <= max_bytes && pending.snapshots.empty() &&
          pending.received_parts.empty();
 }
