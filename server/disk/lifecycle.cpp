@@ -219,9 +219,11 @@ std::vector<lifecycle::request> lifecycle::on_tick(instant now) {
     return due;
   const auto& contacts = bootstrap_->contacts();
   next_request_at_.resize(contacts.size(), now);
+  last_request_at_.resize(contacts.size());
   for (std::size_t contact = 0; contact < contacts.size(); ++contact)
     if (next_request_at_[contact] <= now) {
       next_request_at_[contact] = never;
+      last_request_at_[contact] = now;
       due.push_back({contact, contacts[contact].member, bootstrap_->request_for(contact)});
     }
   report_wait(now);
@@ -231,7 +233,8 @@ std::vector<lifecycle::request> lifecycle::on_tick(instant now) {
 void lifecycle::on_response(std::size_t contact, cluster::bootstrap_response response, instant now) {
   if (phase_ != phase::bootstrapping)
     return;
-  next_request_at_.at(contact) = now + 150ms;
+  // A join takes three requests, and one to a distant member has already taken longer than the interval.
+  next_request_at_.at(contact) = last_request_at_.at(contact) + 150ms;
   bootstrap_->on_response(contact, std::move(response));
   advance_bootstrap(now);
 }

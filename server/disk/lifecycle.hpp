@@ -147,6 +147,7 @@ class lifecycle {
 
   std::optional<cluster::bootstrapper> bootstrap_;
   std::vector<instant> next_request_at_; ///< by contact; `never` while a request is pending
+  std::vector<instant> last_request_at_; ///< by contact
   instant started_at_;
   instant logged_at_;
   std::string logged_wait_;
