@@ -275,7 +275,7 @@ write_random_bytes() {
     printf '\r\n'
   done | redis-cli -p $port --pipe >/dev/null
 }
-has_all_keys() { [ "$(cli "$1" dbsize)" = 400 ]; }
+has_all_keys() { info "$1" db0 | grep -q '^keys=400,'; }
 has_snapshot() { [ -n "$(find "$work_dir/$1" -maxdepth 1 -name 'snapshot-*' ! -name '*.new')" ]; }
 
 # add_node NUMBER LABEL
@@ -283,7 +283,9 @@ add_node() {
   began=$(now)
   run_node "$1" "$members,node$1=127.0.0.1:$((port + 10010 + $1))"
   await has_all_keys "$1"
-  report_time "$2" "$began"
+  report_time "$2, until the new node has the data" "$began"
+  await serves "$1"
+  report_time "$2, until it serves reads" "$began"
 }
 
 run_transfer() {
@@ -296,11 +298,11 @@ run_transfer() {
   await serves 0
   write_random_bytes
   grow_cluster
-  add_node 3 "from the log, until the new node serves reads"
+  add_node 3 "from the log"
   ! has_snapshot 3 || { echo "node3 was sent a snapshot" >&2 && exit 1; }
   for n in 0 1 2; do cli $n bgsave >/dev/null; done
   for n in 0 1 2; do await has_snapshot $n; done
-  add_node 4 "from a snapshot, until the new node serves reads"
+  add_node 4 "from a snapshot"
   has_snapshot 4 || { echo "node4 was not sent a snapshot" >&2 && exit 1; }
 }
 
