@@ -31,6 +31,16 @@ instant boot_time(const router_context& context) {
   return context.host.boot_clock ? context.host.boot_clock() : context.now();
 }
 
+/// Reads that still wait when their client's next write is applied are served at once, however large their
+/// replies. Backpressure acts only between entries, so a batch has room for only one such write.
+constexpr std::size_t weight_after_read = cluster::max_batch_writes / 2 + 1;
+
+/// Whether the client's latest request is a read that has not been served.
+bool follows_read(const cluster::requester& from, cluster::outbox& writes, const cluster::read_queue& reads) {
+  const auto* const earlier = writes.last_write_of(from);
+  return earlier != nullptr ? !earlier->reads.empty() : reads.has_read_of(from);
+}
+
 } // namespace
 
 client_service::client_service(const router_context& context, server_state_machine& state,
@@ -68,7 +78,9 @@ void client_service::submit(cluster::store_request request, instant now) {
 
 void client_service::start(cluster::pending_request request, instant now) {
   if (!server_state_machine::is_read(request.operation)) {
-    const auto kind = store::classify_write(request.operation);
+    auto kind = store::classify_write(request.operation);
+    if (follows_read(request.from, writes_.outbox(), reads_))
+      kind.batch_weight = std::max(kind.batch_weight, weight_after_read);
     if (const auto level = disk_.cluster_level(); level > kind.tolerated)
       return complete(request.from, store::result::error(no_space_error(level)));
     return writes_.outbox().add(std::move(request), now, kind);

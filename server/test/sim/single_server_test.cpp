@@ -77,8 +77,21 @@ TEST_CASE("virtual server: pipelined writes share an entry, and the reads betwee
                                 "-WRONGTYPE Operation against a key holding the wrong kind of value\r\n"
                                 ":2\r\n$1\r\n2\r\n:3\r\n");
   CHECK(std::ranges::any_of(cluster.committed(), [](const raft::entry_ptr& entry) {
-    return troupe::cluster::decode_writes(*entry).size() == 4;
+    return troupe::cluster::decode_writes(*entry).size() == 3;
   }));
+}
+
+TEST_CASE("virtual server: the reads between pipelined writes are subject to backpressure") {
+  // One reply exhausts the router's window, and a second one without a pause would be dropped.
+  server_fixture cluster({.replicas = 3, .server = {.max_client_reply_batch_bytes = 50'000}});
+  const auto node = cluster.follower();
+  REQUIRE(cluster.call(node, "SETRANGE k 39999 x") == ":40000\r\n");
+  const auto client = cluster.submit(node, "GET k\r\nINCR n\r\nGET k\r\nINCR n\r\nGET k\r\nINCR n");
+  std::string replies;
+  cluster.run_until([&] { return (replies += cluster.read(client)).ends_with(":3\r\n"); },
+                    cluster.now() + 5s);
+  CHECK(replies.ends_with(":3\r\n"));
+  CHECK(replies.find("-ERR") == std::string::npos);
 }
 
 TEST_CASE("virtual server: the trace has every request and reply, consistent with the log") {
