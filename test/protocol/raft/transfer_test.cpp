@@ -38,7 +38,7 @@ raft::stored_state state_with_evicted_entries(std::uint64_t count) {
   auto state = make_stored_state(1, no_replica);
   const auto source = std::make_shared<entry_store>();
   for (std::uint64_t index = 1; index <= count; ++index) {
-    state.entries.push_back(make_log_entry(1, index, std::string(chunk_bytes * 3 / 4, 'v')));
+    state.entries.push_back(make_log_entry(1, index, std::string(chunk_bytes * 3 / 8, 'v')));
     source->add(state.entries.back());
   }
   state.source = source;
