@@ -242,19 +242,21 @@ TEST_CASE_FIXTURE(space_fixture, "background storage: retries a stalled batch be
   using enum disk::background_storage::sync_mode;
   auto mode = worker;
   SUBCASE("on the worker") {}
-  SUBCASE("inline") { mode = caller; }
+  SUBCASE("inline") { mode = adaptive; }
   leave_free(0);
   {
     std::counting_semaphore<> done{0};
-    actors::sync_result result;
+    std::optional<actors::sync_result> result;
     disk::background_storage storage(
         *log, [&] { done.release(); }, mode);
     const auto sync = [&] {
-      if (auto at_once = storage.sync([&](const auto& outcome) { result = outcome; }))
-        return *at_once;
-      done.acquire();
-      storage.deliver_result();
-      return result;
+      storage.sync([&](const auto& outcome) { result = outcome; });
+      storage.run_quick_sync([](const auto& call) { call(); });
+      if (!result) {
+        done.acquire();
+        storage.deliver_result();
+      }
+      return std::exchange(result, std::nullopt).value();
     };
     storage.apply(write_of(1, std::string(segment_bytes, 'v')));
     CHECK(sync().is_full);
