@@ -16,9 +16,9 @@ using namespace std::chrono_literals;
 
 constexpr std::string_view count_key = "count", brief_key = "count: brief";
 
-/// Returns nullopt for an error. The count is the last value of the reply.
+/// Returns nullopt for an error or an aborted transaction. The count is the last value of the reply.
 std::optional<std::int64_t> count_in(std::string_view reply) {
-  if (reply.empty() || reply.starts_with('-') || reply.find("\n-") != reply.npos)
+  if (reply.empty() || reply.starts_with('-') || reply.starts_with("*-1") || reply.find("\n-") != reply.npos)
     return std::nullopt;
   return resp::leading_number(reply.starts_with(':') ? reply.substr(1) : resp::last_bulk(reply));
 }
@@ -44,11 +44,12 @@ class count_reader {
   explicit count_reader(conversation& self) : self_(self), client_(self.context.cluster, self.node) {
     change_session(select_reserved_database);
     set_mode(true);
+    set_watching(self_.rng.bernoulli(0.25));
   }
 
   redis_client& client() { return client_; }
 
-  void send_read() { expect({"GET", count_key}, !is_readonly_); }
+  void send_read() { expect({"GET", count_key}, is_linearizable()); }
   void send_random_step() {
     switch (self_.rng.below(16)) {
     case 0:
@@ -60,17 +61,18 @@ class count_reader {
     case 3:
       client_.send({"MULTI"});
       client_.send({"GET", count_key});
+      is_watching_ = false;
       return expect({"EXEC"}, true);
     case 4:
-      return read_while_watching();
+      return set_watching(!is_watching_);
     case 5:
-      return expect({"EVAL_RO", "return redis.call('get', KEYS[1])", "1", count_key}, !is_readonly_);
+      return expect({"EVAL_RO", "return redis.call('get', KEYS[1])", "1", count_key}, is_linearizable());
     case 6:
     case 7:
       client_.send({"SET", brief_key, "1", "PX", "1"});
       [[fallthrough]];
     case 8:
-      return expect({"MGET", brief_key, count_key}, !is_readonly_);
+      return expect({"MGET", brief_key, count_key}, is_linearizable());
     default:
       return send_read();
     }
@@ -87,7 +89,7 @@ class count_reader {
         continue;
       if (*count < latest_)
         report("a connection's reads never go back in time", *count, latest_);
-      else if (*count < expected.at_least && (!expected.watch || replies[*expected.watch] == "+OK\r\n"))
+      else if (*count < expected.at_least)
         report("a read sees all previously acknowledged writes", *count, expected.at_least);
       latest_ = *count;
     }
@@ -98,26 +100,25 @@ class count_reader {
   struct expectation {
     std::size_t position; ///< among the replies
     std::int64_t at_least;
-    std::optional<std::size_t> watch{}; ///< the position of a WATCH that must have succeeded
   };
 
   void set_mode(bool is_readonly) {
     is_readonly_ = is_readonly;
     if (is_readonly || self_.rng.bernoulli(0.7))
       return change_session({is_readonly ? "READONLY" : "READWRITE"});
+    is_watching_ = false;
     change_session({"RESET"});
     change_session(select_reserved_database);
+  }
+  void set_watching(bool is_watching) {
+    is_watching_ = is_watching;
+    change_session(is_watching ? command{"WATCH", "count: absent"} : command{"UNWATCH"});
   }
   void change_session(const command& request) { session_changes_.push_back(client_.send(request)); }
   void expect(const command& request, bool must_be_current) {
     expected_.push_back({client_.send(request), must_be_current ? self_.context.acknowledged_count : 0});
   }
-  void read_while_watching() {
-    const auto watch = client_.send({"WATCH", count_key});
-    expect({"GET", count_key}, true);
-    expected_.back().watch = watch;
-    client_.send({"UNWATCH"});
-  }
+  bool is_linearizable() const { return !is_readonly_ || is_watching_; }
   void report(std::string_view guarantee, std::int64_t count, std::int64_t at_least) {
     self_.context.cluster.add_violation(fmt::format("{}: r{} read {} from {}, expected at least {}",
                                                     guarantee, self_.request.number, count,
@@ -127,6 +128,7 @@ class count_reader {
   conversation& self_;
   redis_client client_;
   bool is_readonly_ = false;
+  bool is_watching_ = false;
   std::int64_t latest_ = 0;
   std::vector<expectation> expected_;
   std::vector<std::size_t> session_changes_; ///< positions among the replies

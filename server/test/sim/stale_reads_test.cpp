@@ -212,7 +212,8 @@ TEST_CASE_FIXTURE(readonly_fixture, "a cached stale value is invalidated when th
 TEST_CASE_FIXTURE(readonly_fixture, "a stale read does not confirm a login that has been revoked") {
   const auto admin = connect(primary);
   isolate({replica});
-  REQUIRE(ask(admin, "CONFIG SET requirepass secret", 100ms) == ok);
+  send(admin, "CONFIG SET requirepass secret\r\n");
+  REQUIRE(await_reply(admin) == ok);
   const auto intruder = connect_readonly(replica);
   REQUIRE(ask(intruder, "GET k") == bulk("old"));
   ask(intruder, "SET k stolen");
@@ -226,7 +227,8 @@ TEST_CASE_FIXTURE(readonly_fixture, "revoked permissions allow stale reads, but 
   REQUIRE(ask(admin, "ACL SETUSER app on >secret +@all ~* &*", 100ms) == ok);
   REQUIRE(ask(reader, "AUTH app secret", 100ms) == ok);
   isolate({replica});
-  REQUIRE(ask(admin, "ACL SETUSER app -@all", 100ms) == ok);
+  send(admin, "ACL SETUSER app -@all\r\n");
+  REQUIRE(await_reply(admin) == ok);
   CHECK(ask(reader, "GET k") == bulk("old"));
   ask(reader, "SET k stolen\r\nCLIENT PAUSE 600000");
   heal();
