@@ -29,7 +29,6 @@ struct renewing_leader : core_fixture {
 /// Replica 0, which follows replica 1 and has made no promise.
 struct lease_follower : core_fixture {
   lease_follower() : core_fixture(3, on_demand_options()) {
-    advance(100ms);
     receive(1, make_append(1, 1, {}, 0, entries_with_terms({1})));
   }
   void make_promise() {
@@ -131,11 +130,13 @@ TEST_CASE("a follower does not campaign during its promise, even if its election
 }
 
 TEST_CASE("a promise outlasts a restart, even one that loses the term") {
-  core_fixture node(3, on_demand_options());
-  node.advance(74ms);
-  CHECK_FALSE(votes_for_third(node));
-  node.advance(1ms);
-  CHECK(votes_for_third(node));
+  const instant started_at{10s};
+  raft::core node(id_of(0), voters(3), on_demand_options(), started_at);
+  const raft::received request{id_of(2), make_vote_request(2, {1, 1})};
+  node.step(started_at + 74ms, request);
+  CHECK(node.voted_for() == no_replica);
+  node.step(started_at + 75ms, request);
+  CHECK(node.voted_for() == id_of(2));
 }
 
 TEST_CASE("a leadership transfer releases a promise") {
