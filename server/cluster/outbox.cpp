@@ -6,9 +6,12 @@
 namespace troupe::cluster {
 
 void outbox::add(pending_request&& request, instant now, write_class kind) {
-  const auto bytes = size_of(request.operation);
-  waiting_.push_back({.request = std::move(request), .bytes = bytes, .arrived_at = now, .kind = kind});
-  if (const auto client = client_of(waiting_.back().request.from))
+  auto& added = waiting_.emplace_back(); // built in place, because an operation is slow to move
+  added.bytes = size_of(request.operation);
+  added.request = std::move(request);
+  added.arrived_at = now;
+  added.kind = kind;
+  if (const auto client = client_of(added.request.from))
     last_by_client_.insert_or_assign(*client, std::prev(waiting_.end()));
 }
 
