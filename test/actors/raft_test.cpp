@@ -552,9 +552,9 @@ TEST_CASE("raft: tracing can start and stop with messages queued, and each trace
   for (const auto& records : recordings) {
     REQUIRE(records.size() == 3);
     CHECK(records[0].event == "begin");
-    CHECK(records[1].content == R"({"ids":[2]})");
+    CHECK(records[1].content == R"({"ids":[2],"forwarded":[]})");
     CHECK(trace::parse(records[1].raft)["role"].text == "leader");
-    CHECK(records[2].content == R"({"ids":[3]})");
+    CHECK(records[2].content == R"({"ids":[3],"forwarded":[]})");
     CHECK(records[2].raft.empty());
   }
   CHECK(recordings[1][1].id > recordings[0][2].id);
