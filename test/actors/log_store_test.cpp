@@ -102,7 +102,8 @@ TEST_CASE("log store: a storage error stops the replica without acknowledging th
   env.run();
   CHECK(env.stop_reasons == std::vector<std::string>{"storage failure: no space left"});
   CHECK(env.none_sent<write_done>());
-  CHECK(std::count(env.disk.calls.begin(), env.disk.calls.end(), "apply 2") == 0);
+  env.send_write(3, {{}, {}, {}, {no_op(3, 1)}});
+  CHECK(env.disk.calls == std::vector<std::string>{"apply 1", "apply 2", "sync"});
 }
 
 TEST_CASE("log store: writes that arrive during a sync share the next sync") {

@@ -31,7 +31,7 @@ TEST_CASE("disk log: records are encoded as length, checksum, code and fields") 
                                   "01"
                                   "0200000000000000"
                                   "4000000000000000"},
-      {raft::hard_state{{2}, {0xA1}}, "0b000000"
+      {raft::hard_state{{2}, {0xA1}}, "0c000000"
                                       "4c397be6"
                                       "02"
                                       "0200000000000000"
@@ -74,11 +74,11 @@ TEST_CASE("disk log: records are encoded as length, checksum, code and fields") 
 TEST_CASE("disk log: segment headers and snapshot files have a stable encoding") {
   CHECK(hex(disk::segment_header(2, {0xA1}, 600)) ==
         "54524f5550454c47"
-        "0b000000"
+        "0c000000"
         "a1000000"
         "0200000000000000"
         "5802000000000000"
-        "9e7d83dd"
+        "27ab58f4"
         "00000000000000000000000000000000000000000000000000000000");
   // Without data, because the compressed bytes depend on the version of zstd.
   test::disk_fixture env;
@@ -87,7 +87,7 @@ TEST_CASE("disk log: segment headers and snapshot files have a stable encoding")
       std::static_pointer_cast<const disk::snapshot_file>(stager.write({{3}, 0, "", true}).data);
   data->publish({{3}, {2}, {{{0}, {1}, {2}}, {}}, data, {7}});
   CHECK(hex(env.disk.read(disk::snapshot_name({{3}, {2}}))) == "54524f555045534e"
-                                                               "0b000000"
+                                                               "0c000000"
                                                                "00000000"
                                                                "26000000"
                                                                "12ce7dab"
