@@ -99,7 +99,7 @@ TEST_CASE_FIXTURE(loss_cluster,
   beta.restart();
   CHECK(call_until_served(alpha, "LLEN list") == ":30");
   beta.await_log("warning: node alpha (id 0001) has lost data; its new id is 0004");
-  CHECK(std::filesystem::exists(alpha.data_dir() + "/damaged-0001/log-0000000000000001"));
+  CHECK(std::filesystem::exists(alpha.data_dir() + "/damaged-0001/identity"));
   await_three_voters(alpha);
 }
 
