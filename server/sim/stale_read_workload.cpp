@@ -162,7 +162,7 @@ task run_stale_reads(conversation self) {
     const auto pause = uniform(self.rng, 0ms, only_reads ? 400ms : 50ms);
     co_await delay(cluster, pause);
   }
-  is_done = true;
+  is_done = true; // NOLINT(clang-analyzer-deadcode.DeadStores): the writer reads it
   while (!writer.is_done())
     co_await delay(cluster, 100ms);
 }
