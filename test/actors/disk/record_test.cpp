@@ -31,7 +31,7 @@ TEST_CASE("disk log: records are encoded as length, checksum, code and fields") 
                                   "01"
                                   "0200000000000000"
                                   "4000000000000000"},
-      {raft::hard_state{{2}, {0xA1}}, "0c000000"
+      {raft::hard_state{{2}, {0xA1}}, "0b000000"
                                       "4c397be6"
                                       "02"
                                       "0200000000000000"
