@@ -85,6 +85,18 @@ class chaos_run {
     return 20 * schedule_.setup.raft.election_timeout_max + retries * max_retry_interval + 10s;
   }
 
+  /// Waits for another period whenever earlier requests have completed. A probe queues behind them, and each
+  /// slow script among them takes a commit of its own, which lasts seconds if all disks are slow.
+  bool await_probes() {
+    for (;;) {
+      const auto pending = driver_->pending_requests();
+      if (wait_for([&] { return driver_->pending_probes() == 0; }, cluster_.now() + liveness_timeout(30)))
+        return true;
+      if (driver_->pending_requests() >= pending)
+        return false;
+    }
+  }
+
   /// The majority must serve requests while one fault persists. Clients may need many retries to reach a
   /// healthy node.
   void check_availability(const std::set<replica_id>& faulty) {
@@ -93,8 +105,7 @@ class chaos_run {
     const auto start_time = cluster_.now();
     driver_->submit_probes(faulty);
     // A pending membership change may since have made the faulty nodes necessary for a quorum.
-    if (!wait_for([&] { return driver_->pending_probes() == 0; }, start_time + liveness_timeout(30)) &&
-        cluster_.has_quorum_without(faulty))
+    if (!await_probes() && cluster_.has_quorum_without(faulty))
       fail(fmt::format("majority stays available: {} requests pending {:.1f} s after all but one fault ended",
                        driver_->pending_probes(), seconds_since(start_time)));
   }
