@@ -35,7 +35,7 @@ void loop_deputy::stand_by() {
   std::unique_lock lock(mutex_);
   while (!is_stopping_) {
     const auto seen = calls_;
-    if (changed_.wait_for(lock, patience, [this] { return is_stopping_; }) || calls_ != seen)
+    if (changed_.wait_for(lock, takeover_timeout, [this] { return is_stopping_; }) || calls_ != seen)
       continue;
     if (is_blocked_)
       take_over(lock);

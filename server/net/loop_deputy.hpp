@@ -15,7 +15,7 @@ namespace troupe::network {
 class loop_deputy {
  public:
   /// The deputy takes over after one to two times this. It sleeps while there are no calls.
-  static constexpr std::chrono::milliseconds patience{5};
+  static constexpr std::chrono::milliseconds takeover_timeout{5};
 
   /// @param loop  must outlive this object
   explicit loop_deputy(event_loop& loop) : loop_(loop) {}

@@ -6,7 +6,7 @@
 
 namespace troupe::network {
 
-/// Admits one log line per topic and minute, for a limited number of topics, because strangers choose them.
+/// Admits one log line per topic and minute. Unauthenticated peers choose the topics, so those are limited.
 class log_limiter {
  public:
   using time_point = std::chrono::steady_clock::time_point;

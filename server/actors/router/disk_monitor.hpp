@@ -1,6 +1,6 @@
 #pragma once
 
-// Judges the disk space of this node and of the cluster. See docs/decisions/0037-default-limits.md.
+// Monitors the disk space of this node and of the cluster. See docs/decisions/0037-default-limits.md.
 
 #include "server/actors/router/cluster_monitor.hpp"
 #include "server/cluster/disk_level.hpp"

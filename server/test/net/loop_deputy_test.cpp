@@ -85,7 +85,7 @@ TEST_CASE("loop deputy: a loop can be stopped during a stalled call") {
   loop.block();
   CHECK(loop.running_thread() != std::thread::id());
   const std::jthread releaser([&loop] {
-    std::this_thread::sleep_for(4 * troupe::network::loop_deputy::patience);
+    std::this_thread::sleep_for(4 * troupe::network::loop_deputy::takeover_timeout);
     loop.release.release();
   });
   loop.thread.stop();
