@@ -166,7 +166,7 @@ TEST_CASE("any other request of a follower needs a ReadIndex round") {
   SUBCASE("an earlier term") { read.term = {0}; }
   SUBCASE("a later term") { read.term = {2}; }
   SUBCASE("five voters") { members = voters(5); }
-  SUBCASE("a stranger") { read.from = id_of(9); }
+  SUBCASE("not a member") { read.from = id_of(9); }
   core_fixture node(members, without_lease());
   node.become_leader();
   node.step(raft::read_index{{}, {read}});
