@@ -9,6 +9,7 @@
 #include <charconv>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
+#include <map>
 #include <memory>
 #include <set>
 
@@ -28,6 +29,8 @@ constexpr std::size_t max_events_after_reply = 6;
 
 struct explain_options {
   std::string id;
+  bool is_event = false;
+  std::string client;
   std::vector<std::string> files;
 };
 
@@ -44,7 +47,7 @@ void print_path(const trace::timeline& timeline, const std::vector<const trace_r
   while (first + 1 < path.size() && path[first]->begin < since)
     ++first;
   if (first > 0)
-    fmt::print("  ({} earlier causes omitted; see explain #{})\n", first, path[first]->id);
+    fmt::print("  ({} earlier causes omitted; see explain --event {})\n", first, path[first]->id);
   for (std::size_t i = first; i < path.size(); ++i)
     fmt::print("  {}\n", format_step(timeline, *path[i], i == 0 ? path[i]->begin : path[i - 1]->begin));
   const auto from = std::max(since, path.front()->begin);
@@ -84,28 +87,57 @@ exit_status explain_event(const trace::timeline& timeline, const trace_record& r
 
 // ---- requests
 
-bool mentions_mid(const trace_record& record, const std::string& mid) {
+/// A server numbers the requests of each connection, so there a MID alone may match several.
+struct request_id {
+  std::string mid;
+  std::string client; ///< empty: any
+
+  bool matches(const trace::value& id) const {
+    return id["MID"].text == mid && (client.empty() || id["client"].text == client);
+  }
+  bool occurs_in(const trace::value& node) const {
+    return matches(node) ||
+           std::ranges::any_of(node.members, [this](const auto& member) { return occurs_in(member.val); }) ||
+           std::ranges::any_of(node.items, [this](const auto& item) { return occurs_in(item); });
+  }
+};
+
+bool mentions_request(const trace_record& record, const request_id& request) {
   if (record.kind == event_kind::network)
-    return record.mid == mid;
-  const auto has_mid = [&](const trace::value& item) { return item["id"]["MID"].text == mid; };
+    return record.mid == request.mid &&
+           (request.client.empty() || record.from == request.client || record.to == request.client);
+  const auto has_mid = [&](const trace::value& item) { return request.matches(item["id"]); };
   if (record.type == "request_batch")
     return std::ranges::any_of(trace::requests_in(record), has_mid);
   if (record.type == "response_batch")
     return std::ranges::any_of(trace::replies_in(record), has_mid);
   // A substring search rules out most records without parsing.
-  return record.content.find(mid) != record.content.npos &&
-         mentions(trace::parse(record.content), "MID", mid);
+  return record.content.find(request.mid) != record.content.npos &&
+         request.occurs_in(trace::parse(record.content));
+}
+
+/// The command of each client of a server that has sent a request with this id.
+std::map<std::string, std::string> commands_by_client(const trace::timeline& timeline, const request_id& id) {
+  std::map<std::string, std::string> commands;
+  for (const auto& record : timeline.records())
+    if (record.type == "request_batch")
+      for (const auto& request : trace::requests_in(record))
+        if (id.matches(request["id"]))
+          commands.emplace(request["id"]["client"].text, request["command"].print());
+  return commands;
 }
 
 /// The records that mention one of the MIDs, and the network events that they caused, in order.
 std::vector<const trace_record*> related_records(const trace::timeline& timeline,
-                                                 const std::vector<std::string>& mids) {
+                                                 const std::vector<std::string>& mids,
+                                                 const std::string& client) {
   std::vector<const trace_record*> related;
   std::set<std::uint64_t> message_ids;
   for (const auto& record : timeline.records()) {
     const bool is_effect = record.kind == event_kind::network && message_ids.contains(record.cause);
-    if (!is_effect && std::none_of(mids.begin(), mids.end(),
-                                   [&record](const auto& mid) { return mentions_mid(record, mid); }))
+    if (!is_effect && std::none_of(mids.begin(), mids.end(), [&](const auto& mid) {
+          return mentions_request(record, {mid, client});
+        }))
       continue;
     related.push_back(&record);
     if (record.kind == event_kind::message)
@@ -132,12 +164,12 @@ void print_records(const trace::timeline& timeline, const std::vector<const trac
 
 /// Prints the causal path from this attempt to each of its replies.
 void print_reply_paths(const trace::timeline& timeline, const std::vector<const trace_record*>& related,
-                       const std::string& mid) {
+                       const request_id& request) {
   const auto sent = std::find_if(related.begin(), related.end(),
-                                 [&mid](const auto* record) { return mentions_mid(*record, mid); });
+                                 [&](const auto* record) { return mentions_request(*record, request); });
   for (const auto* record : related)
     for (const auto& reply : trace::replies_in(*record)) {
-      if (reply["id"]["MID"].text != mid)
+      if (!request.matches(reply["id"]))
         continue;
       fmt::print("causal path to {}:\n", reply["type"].text);
       print_path(timeline, timeline.path_to(*record), (*sent)->begin);
@@ -164,33 +196,52 @@ void print_last_seen(const trace::timeline& timeline, const std::vector<const tr
                  record->to, format_step(timeline, *record, record->begin));
 }
 
-exit_status explain_request(const trace::timeline& timeline, const std::string& mid) {
-  const auto mids = attempts_of(timeline, mid);
-  const auto related = related_records(timeline, mids);
-  if (related.empty()) {
-    fmt::print("no event or request matches {}\n", mid);
-    return not_found;
-  }
+/// Returns false if the trace has no such request.
+bool explain_request(const trace::timeline& timeline, const request_id& request) {
+  const auto mids = attempts_of(timeline, request.mid);
+  const auto related = related_records(timeline, mids, request.client);
+  if (related.empty())
+    return false;
   if (mids.size() > 1)
     fmt::print("the client sent it {} times, as {}\n", mids.size(), fmt::join(mids, ", "));
   fmt::print("related events:\n");
   print_records(timeline, related);
   for (const auto& attempt : mids)
-    print_reply_paths(timeline, related, attempt);
+    print_reply_paths(timeline, related, {attempt, request.client});
   if (std::none_of(related.begin(), related.end(), [](const auto* record) { return is_ok_reply(*record); }))
     print_last_seen(timeline, related);
-  return success;
+  return true;
 }
 
-exit_status explain(const explain_options& options) {
-  const auto timeline = read_timeline(options.files);
-  const auto digits = options.id.substr(options.id.starts_with('#') ? 1 : 0);
+const trace_record* find_event(const trace::timeline& timeline, std::string_view digits) {
+  digits.remove_prefix(digits.starts_with('#') ? 1 : 0);
   std::uint64_t id = 0;
   const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), id);
-  if (error == std::errc() && end == digits.data() + digits.size())
-    if (const auto* record = timeline.find(id))
-      return explain_event(timeline, *record);
-  return explain_request(timeline, options.id);
+  return error == std::errc() && end == digits.data() + digits.size() ? timeline.find(id) : nullptr;
+}
+
+/// A number can be both a server's request id and an event id. The request comes first.
+exit_status explain(const explain_options& options) {
+  const auto timeline = read_timeline(options.files);
+  const auto* const event = options.client.empty() ? find_event(timeline, options.id) : nullptr;
+  const request_id request{options.id, options.client};
+  if (!options.is_event) {
+    const auto commands = commands_by_client(timeline, request);
+    if (event && !commands.empty())
+      fmt::print("{0} is also the id of an event; for that, use explain --event {0}\n", options.id);
+    if (commands.size() > 1) {
+      fmt::print("{} clients sent a request {}; choose one with:\n", commands.size(), options.id);
+      for (const auto& [client, command] : commands)
+        fmt::print("  --client {}  {}\n", client, ellipsize(command, max_description_bytes));
+      return bad_input;
+    }
+    if (explain_request(timeline, request))
+      return success;
+  }
+  if (event)
+    return explain_event(timeline, *event);
+  fmt::print("no event or request matches {}\n", options.id);
+  return not_found;
 }
 
 } // namespace
@@ -199,6 +250,9 @@ void add_explain(CLI::App& app, exit_status& status) {
   auto options = std::make_shared<explain_options>();
   auto* command = app.add_subcommand("explain", "Show the causes and effects of an event or request");
   command->add_option("id", options->id, "Request MID or event id")->required();
+  auto* event = command->add_flag("--event", options->is_event, "The id is that of an event");
+  command->add_option("--client", options->client, "The client, if several sent a request with this MID")
+      ->excludes(event);
   command->add_option("files", options->files, "Trace files of one run")->required();
   command->callback([options, &status] { status = explain(*options); });
 }

@@ -129,7 +129,7 @@ troupe_test(test_server_process IO_BOUND
     app/server_test.cpp
     app/tls_test.cpp
   LIBRARIES troupe_child_process troupe_test_keyspace troupe_frames OpenSSL::SSL
-  RUNS troupe-check troupe-server sync_logger)
+  RUNS troupe-check troupe-server troupe-trace sync_logger)
 add_dependencies(test_server_process troupe-server-tools)
 add_library(sync_logger MODULE app/sync_logger.cpp)
 

@@ -2,6 +2,7 @@
 
 #include "server/peer/frames.hpp"
 #include "server/test/app/process_cluster.hpp"
+#include "server/test/app/server_support.hpp"
 
 #include <fmt/format.h>
 
@@ -355,6 +356,32 @@ TEST_CASE("cluster: TROUPE TRACE writes one file per node, and the files merge i
   CHECK(follower.wait() == "exited with status 0");
   follower.start({"--name", "beta"}); // the trace file does not prevent a restart
   CHECK(redis_client(follower.port()).call("PING") == "+PONG");
+}
+
+TEST_CASE("cluster: explain tells a request from an event and from another client's request") {
+  server_process node;
+  node.start({});
+  redis_client tracer(node.port());
+  REQUIRE(tracer.call("SET a 1") == "+OK");
+  std::jthread clients([&](const std::stop_token& stop) {
+    while (!stop.stop_requested()) // each connection numbers its requests from the start
+      for (redis_client writer(node.port()); const auto* const command : {"SET a 1", "SET b 1", "SET c 1"})
+        CHECK(writer.call(command) == "+OK");
+  });
+  REQUIRE(tracer.call("TROUPE TRACE 1") == "*1");
+  clients = {};
+  const auto explain = [&](const std::string& arguments) {
+    return run_shell_command(
+        fmt::format("{} explain {} {}/trace-0001.jsonl", TROUPE_TRACE, arguments, node.data_dir()));
+  };
+  CHECK(explain("--event 2").output.starts_with("causes of #2:"));
+  const auto choice = explain("2").output;
+  const auto begin = choice.find("--client ");
+  REQUIRE_MESSAGE(begin != choice.npos, choice);
+  const auto chosen = explain(choice.substr(begin, choice.find("  ", begin) - begin) + " 2");
+  CHECK(chosen.status == 0);
+  CHECK(chosen.output.find("causal path to") == chosen.output.rfind("causal path to"));
+  CHECK(chosen.contains("related events:"));
 }
 
 TEST_CASE("cluster: a password reaches no file, and protects a node that restarts without a quorum") {
