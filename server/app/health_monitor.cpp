@@ -15,12 +15,18 @@ namespace {
 
 /// Twice the default limit of a script.
 constexpr auto max_status_age = 10s;
+/// The status is due every second. With an older one, the dashboard would show a health that nobody knows.
+constexpr auto max_healthy_status_age = 3s;
+/// Longer than an ordinary election.
+constexpr auto min_logged_failure = 2s;
 
 } // namespace
 
 void health_monitor::set_waiting(std::string reason) {
   const std::lock_guard lock(mutex_);
   unready_reason_ = std::move(reason);
+  set_unavailable(unready_reason_, redis::write_failure::not_serving);
+  history_ = {};
   status_at_.reset();
   node_metrics_.clear();
   slow_syncs_ = 0;
@@ -37,7 +43,11 @@ void health_monitor::on_status(redis::server_state& clients) {
   const auto& node = clients.node();
   const auto skew = std::chrono::milliseconds(host_.wall_clock().ms) - clients.unix_time();
   auto text = http_ ? redis::metrics(clients) : std::string();
+  auto problems = redis::find_problems(clients);
   const std::lock_guard lock(mutex_);
+  metrics_.problems = std::move(problems);
+  if (http_)
+    history_.record(clients, metrics_.problems, host_.wall_clock());
   unready_reason_ = redis::unready_reason(node.get_cluster_status(), node.loading().has_value());
   status_at_ = clock::now();
   node_metrics_ = std::move(text);
@@ -62,8 +72,13 @@ void health_monitor::check_environment(const credentials& files) {
     metrics_.certificate_expiry[role] = validity.end;
     check_expiry(role, validity);
   }
-  if (status_at_ && clock::now() - *status_at_ > max_status_age)
+  const auto status_age = status_at_ ? clock::now() - *status_at_ : clock::duration::zero();
+  if (status_age > max_healthy_status_age)
+    set_unavailable(fmt::format("the node has been busy for {} s", status_age / 1s),
+                    redis::write_failure::busy);
+  if (status_age > max_status_age)
     unready_reason_ = fmt::format("the node has been busy for more than {} s", max_status_age.count());
+  check_writes();
   publish();
 }
 
@@ -72,9 +87,44 @@ void health_monitor::publish() {
     return;
   const auto reason = is_draining_ ? "the node is shutting down" : unready_reason_;
   metrics_.is_ready = reason.empty();
+  if (is_draining_)
+    set_unavailable(reason, redis::write_failure::not_serving);
+  http_->publish("/live.json", "application/json", history_.json(metrics_));
   http_->publish("/metrics", "text/plain; version=0.0.4; charset=utf-8",
                  node_metrics_ + redis::metrics(metrics_));
   http_->publish_probe("/readyz", reason);
+}
+
+void health_monitor::set_unavailable(const std::string& reason, redis::write_failure failure) {
+  metrics_.problems = {{reason, failure, redis::health::unavailable}};
+}
+
+void health_monitor::check_writes() {
+  const auto& problems = metrics_.problems;
+  if (problems.empty() || !problems.front().failure) {
+    failing_since_.reset();
+    if (std::exchange(has_logged_failure_, false))
+      host_.log(actors::log_level::info, "writes succeed again");
+    return;
+  }
+  // A node that starts, loads or stops logs its own progress.
+  if (is_draining_ || problems.front().failure == redis::write_failure::not_serving) {
+    failing_since_.reset();
+    return;
+  }
+  failing_since_ = failing_since_.value_or(clock::now());
+  if (clock::now() - *failing_since_ < min_logged_failure)
+    return;
+  // After "writes succeed again", the log must not stay silent about the next failure.
+  const bool is_new = !std::exchange(has_logged_failure_, true);
+  for (const auto& found : problems) {
+    if (!found.failure)
+      break;
+    const auto topic = fmt::format("writes {}", static_cast<int>(*found.failure));
+    if (is_new)
+      muted_until_.erase(topic);
+    warn(topic, 1min, "writes fail: " + found.text);
+  }
 }
 
 void health_monitor::check_replication(const redis::cluster_status& status) {

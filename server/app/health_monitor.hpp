@@ -1,7 +1,8 @@
 #pragma once
-// /readyz, /metrics, and the warnings about conditions that need an operator.
+// /readyz, /metrics, /live.json, and the warnings about conditions that need an operator.
 
 #include "server/app/credentials.hpp"
+#include "server/app/status_history.hpp"
 #include "server/net/http_server.hpp"
 #include "server/resp/monitoring/metrics.hpp"
 #include "server/resp/node_status.hpp"
@@ -35,6 +36,8 @@ class health_monitor {
 
   // These need `mutex_`.
   void publish();
+  void set_unavailable(const std::string& reason, redis::write_failure failure);
+  void check_writes();
   void check_replication(const redis::cluster_status& status);
   void check_agreement(const redis::cluster_status& status);
   void check_disk_space();
@@ -51,6 +54,9 @@ class health_monitor {
   std::optional<clock::time_point> status_at_; ///< nullopt while the node has no actors
   std::string node_metrics_;                   ///< as of then
   redis::health_metrics metrics_;
+  status_history history_;
+  std::optional<clock::time_point> failing_since_; ///< nullopt while writes succeed
+  bool has_logged_failure_ = false;
   std::uint64_t used_memory_ = 0;
   std::uint64_t slow_syncs_ = 0;
   std::map<std::string, clock::time_point> muted_until_; ///< by topic

@@ -17,7 +17,6 @@
 #include "server/app/saved_users.hpp"
 #include "server/app/script_stall_guard.hpp"
 #include "server/app/shutdown_latch.hpp"
-#include "server/app/status_history.hpp"
 #include "server/net/actor_thread.hpp"
 #include "server/peer/tcp_transport.hpp"
 #include "server/resp/limits.hpp"
@@ -178,7 +177,6 @@ class running_server {
   network::tcp_sockets sockets_;
   std::uint16_t sentinel_port_ = 0;
   network::http_server* const http_ = services_.http(); ///< may be null
-  status_history history_;
   std::shared_ptr<actors::running_script> script_ = std::make_shared<actors::running_script>();
   script_stall_guard stall_guard_{*script_, std::bind_front(&running_server::on_script_stall, this)};
   std::optional<actors::server> server_;
@@ -344,10 +342,6 @@ void running_server::on_status(redis::server_state& clients) {
   const auto& status = clients.node().get_cluster_status();
   if (node_.must_record_open_gate(status.has_caught_up, status.is_forming))
     update_directory([this](auto& files) { node_.record_open_gate(files); }); // the next start tries again
-  if (!http_)
-    return;
-  history_.record(status, host_.wall_clock());
-  http_->publish("/live.json", "application/json", history_.json());
 }
 
 bool running_server::run() {

@@ -3,7 +3,7 @@
 #include "actors/json/writer.hpp"
 #include "server/app/logging.hpp"
 #include "server/app/login_options.hpp"
-#include "server/resp/monitoring/readiness.hpp"
+#include "server/resp/monitoring/problems.hpp"
 #include "server/store/ascii.hpp"
 #include "server/store/numbers.hpp"
 
@@ -16,9 +16,7 @@ namespace troupe::app {
 
 namespace {
 
-/// The values are the exit statuses.
-enum class verdict : unsigned char { healthy, degraded, unavailable };
-constexpr std::array<std::string_view, 3> verdict_names{"healthy", "degraded", "unavailable"};
+using verdict = redis::health;
 
 struct member_status {
   std::string name, address, role, state, disk, checksum;
@@ -65,22 +63,6 @@ member_status parse_member(std::string_view line) {
           store::parse_integer(fields["lag"])};
 }
 
-void judge_member(const member_status& member, cluster_report& report) {
-  const auto degrade = [&](std::string_view problem) {
-    report.add_problem(verdict::degraded, fmt::format("{} {}", member.name, problem));
-  };
-  if (member.state != "online")
-    degrade("is " + member.state);
-  else if (member.role == "joining")
-    degrade("is still joining");
-  else if (std::cmp_greater(member.lag.value_or(0), redis::max_healthy_lag))
-    degrade(fmt::format("lags by {} entries", *member.lag));
-  if (!member.disk.empty() && member.disk != "ok")
-    degrade(member.disk == "low" ? "is low on disk space" : "has a full disk");
-  if (member.checksum == "mismatch")
-    degrade("has a different checksum");
-}
-
 /// Throws std::runtime_error if the node does not reply.
 void examine(const migration::endpoint& node, cluster_report& report) {
   using namespace std::chrono_literals;
@@ -91,21 +73,19 @@ void examine(const migration::endpoint& node, cluster_report& report) {
   if (info.is_error())
     client.fail(info.text);
   auto fields = parse_fields(info.text, '\n', ':');
-  if (!fields.contains("raft_members"))
+  if (!fields.contains("raft_health"))
     client.fail("not the client port of a Troupe node");
   report.cluster = fields["raft_cluster"];
   report.leader = fields["raft_leader"];
   report.term = store::parse_integer(fields["raft_term"]).value_or(0);
   report.applied_index = store::parse_integer(fields["raft_applied_index"]).value_or(0);
   for (std::size_t n = 0; fields.contains(fmt::format("raft_member{}", n)); ++n)
-    judge_member(report.members.emplace_back(parse_member(fields[fmt::format("raft_member{}", n)])), report);
-  for (const auto& [name, link] : fields)
-    if (name.starts_with("raft_broken_link"))
-      report.add_problem(verdict::degraded, fmt::format("the link {} is broken", link));
-  if (const auto& reason = fields["raft_unready_reason"]; !reason.empty())
-    report.add_problem(report.leader.empty() ? verdict::unavailable : verdict::degraded, reason);
-  if (const auto& reason = fields["raft_write_limit_reason"]; !reason.empty())
-    report.add_problem(verdict::degraded, reason);
+    report.members.push_back(parse_member(fields[fmt::format("raft_member{}", n)]));
+  const auto severity = fields["raft_health"] == redis::health_name(verdict::unavailable)
+                            ? verdict::unavailable
+                            : verdict::degraded;
+  for (std::size_t n = 0; fields.contains(fmt::format("raft_problem{}", n)); ++n)
+    report.add_problem(severity, fields[fmt::format("raft_problem{}", n)]);
   if (report.health == verdict::unavailable)
     return;
   // Only a read proves that the leader still has a quorum. A monitoring user may not be allowed to.
@@ -134,7 +114,7 @@ void print_members(const cluster_report& report) {
 void print_text(const cluster_report& report) {
   if (!report.members.empty())
     print_members(report);
-  fmt::print("{}", verdict_names.at(static_cast<std::size_t>(report.health)));
+  fmt::print("{}", redis::health_name(report.health));
   if (report.term > 0)
     fmt::print(" (term {}, applied index {})", report.term, report.applied_index);
   fmt::print("\n");
@@ -159,7 +139,7 @@ void print_json(const cluster_report& report) {
   std::string text;
   json::json_writer out(text);
   out.start_object();
-  out.member("health", verdict_names.at(static_cast<std::size_t>(report.health)));
+  out.member("health", redis::health_name(report.health));
   out.key("problems");
   out.start_array();
   for (const auto& problem : report.problems)
@@ -204,9 +184,9 @@ void add_status_command(CLI::App& app, int& status) {
   const auto arguments = std::make_shared<status_arguments>();
   arguments->node.name = "127.0.0.1:6379";
   auto* command = app.add_subcommand("status", "Shows the health of a cluster, as one of its nodes sees it");
-  command->footer(
-      "Exit status: 0 if the cluster is healthy; 1 if it serves clients, but a member has a problem; "
-      "2 if it is unavailable through this node, or on error.");
+  command->footer("Exit status: 0 if the cluster is healthy; 1 if it serves reads, but writes fail or a "
+                  "member has a problem; "
+                  "2 if it is unavailable through this node, or on error.");
   command->add_option("NODE", arguments->node.name, "HOST:PORT of any node")->capture_default_str();
   command->add_flag("--json", arguments->as_json, "print one JSON object instead of a table");
   add_login_options(*command, arguments->node, "", "the node");

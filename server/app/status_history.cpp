@@ -1,7 +1,7 @@
 #include "server/app/status_history.hpp"
 
-#include "actors/json/writer.hpp"
 #include "protocol/host_port.hpp"
+#include "server/resp/server_state.hpp"
 
 #include <fmt/format.h>
 
@@ -67,12 +67,18 @@ void add_member(json::json_writer& json, const member& node, const redis::cluste
   add_number(json, "lag", node.lag);
   add_number(json, "clients", node.last_report.clients);
   add_number(json, "memory", node.last_report.memory);
+  json.member("is_stalled", node.is_stalled);
+  json.member("disk", to_string(node.disk));
+  if (node.last_report.disk_available != UINT64_MAX)
+    add_number(json, "disk_available", node.last_report.disk_available);
   add_number(json, "round_trip_us", to_microseconds(node.traffic.round_trip));
 }
 
 } // namespace
 
-void status_history::record(const redis::cluster_status& current, wall_time time) {
+void status_history::record(redis::server_state& server, std::span<const redis::problem> problems,
+                            wall_time time) {
+  const auto& current = server.node().get_cluster_status();
   time_ = time;
   const bool is_member = std::any_of(current.members.begin(), current.members.end(),
                                      [&](const auto& node) { return node.id == current.id; });
@@ -80,6 +86,8 @@ void status_history::record(const redis::cluster_status& current, wall_time time
     return;
   if (!members_.empty())
     detect_events(current);
+  detect_write_failure(problems);
+  add_local_sample(server);
   leader_ = leader_name(current);
   terms_.push_back(current.term);
   keep_latest(terms_, max_samples);
@@ -92,6 +100,37 @@ void status_history::record(const redis::cluster_status& current, wall_time time
   }
   members_ = std::move(members);
   latest_ = current;
+}
+
+void status_history::add_local_sample(redis::server_state& server) {
+  constexpr double p99 = 0.99;
+  const auto syncs = server.node().get_cluster_status().sync_latency.since(latest_.sync_latency);
+  const auto errors = server.statistics().errors;
+  const auto earlier_errors = errors < errors_ ? 0 : errors_; // CONFIG RESETSTAT resets the counter
+  local_samples_.push_back({errors - earlier_errors, syncs.quantile(0.5), syncs.quantile(p99)});
+  keep_latest(local_samples_, max_samples);
+  errors_ = errors;
+  error_counts_ = redis::error_counts(server);
+  stats_ = server.node().get_stats();
+}
+
+void status_history::detect_write_failure(std::span<const redis::problem> problems) {
+  const auto failure = problems.empty() ? std::nullopt : problems.front().failure;
+  // A start is no incident, and elections have events of their own.
+  if (failure == failure_ || failure == redis::write_failure::not_serving ||
+      failure == redis::write_failure::no_leader)
+    return;
+  failure_ = failure;
+  if (failure)
+    add_event("warning", problems.front().text);
+  else
+    add_event("recovery", "writes succeed again");
+}
+
+void status_history::add_event(std::string kind, std::string text) {
+  events_.push_front({time_, std::move(kind), std::move(text)});
+  if (events_.size() > max_events)
+    events_.pop_back();
 }
 
 void status_history::add_sample(member_history& history, const member& current) const {
@@ -120,8 +159,6 @@ void status_history::detect_events(const redis::cluster_status& current) {
     if (std::none_of(members_.begin(), members_.end(),
                      [&](const auto& history) { return history.latest.id == node.id; }))
       add_event("member", fmt::format("{} joined", node.name));
-  while (events_.size() > max_events)
-    events_.pop_back();
 }
 
 void status_history::detect_events(member_history& before, const member& current) {
@@ -138,11 +175,42 @@ void status_history::detect_events(member_history& before, const member& current
   }
 }
 
-std::string status_history::json() const {
+void status_history::write_local(json::json_writer& json, const redis::health_metrics& health) const {
+  std::uint64_t keys = 0;
+  for (const auto& database : stats_.keyspace)
+    keys += database.keys;
+  add_number(json, "keys", keys);
+  add_number(json, "memory", stats_.used_memory);
+  add_number(json, "maxmemory", stats_.maxmemory);
+  add_number(json, "resident_memory", stats_.resident_memory);
+  if (health.disk && stats_.disk_available != UINT64_MAX) {
+    json.key("disk");
+    json.object([&] {
+      add_number(json, "total", health.disk->total_bytes);
+      add_number(json, "available", stats_.disk_available);
+      add_number(json, "reserve", stats_.disk_reserve);
+    });
+  }
+  json.member("errors_by_code", error_counts_);
+  add_numbers(json, "errors", local_samples_, [](const auto& sample) { return sample.errors; });
+  add_numbers(json, "sync_median_us", local_samples_,
+              [](const auto& sample) { return to_microseconds(sample.sync_p50); });
+  add_numbers(json, "sync_tail_us", local_samples_,
+              [](const auto& sample) { return to_microseconds(sample.sync_p99); });
+}
+
+std::string status_history::json(const redis::health_metrics& health) const {
   std::string text;
   json::json_writer json(text);
   json.start_object();
   json.member("cluster", latest_.name);
+  json.member("health", redis::health_name(redis::overall_health(health.problems)));
+  json.member("problems", health.problems, [&](const redis::problem& found) {
+    json.member("text", found.text);
+    json.member("affects_writes", found.failure.has_value());
+  });
+  json.key("local");
+  json.object([&] { write_local(json, health); });
   add_number(json, "time", static_cast<std::uint64_t>(time_.ms));
   add_number(json, "span", max_samples);
   add_numbers(json, "terms", terms_, [](std::uint64_t term) { return term; });

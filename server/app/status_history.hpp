@@ -1,9 +1,11 @@
 #pragma once
+#include "actors/json/writer.hpp"
 #include "protocol/types.hpp"
-#include "server/resp/node_status.hpp"
+#include "server/resp/monitoring/metrics.hpp"
 
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -14,9 +16,9 @@ namespace troupe::app {
 class status_history {
  public:
   /// Adds a sample. Call once per second.
-  void record(const redis::cluster_status& current, wall_time time);
+  void record(redis::server_state& server, std::span<const redis::problem> problems, wall_time time);
   /// The body of /live.json, which app/web/src/live reads. Before the first sample, the member list is empty.
-  std::string json() const;
+  std::string json(const redis::health_metrics& health) const;
 
  private:
   /// One member's samples, one per second.
@@ -26,21 +28,33 @@ class status_history {
     std::string roles{};             ///< one letter per sample
     std::deque<cluster::status_report> reports{};
   };
+  /// What only this node knows about one second.
+  struct local_sample {
+    std::uint64_t errors = 0;
+    duration sync_p50{0}; ///< 0: there was no sync
+    duration sync_p99{0};
+  };
   struct event {
     wall_time time;
-    std::string kind; ///< `leader`, `member` or `warning`
+    std::string kind; ///< `leader`, `member`, `warning` or `recovery`
     std::string text;
   };
 
+  void add_local_sample(redis::server_state& server);
+  void detect_write_failure(std::span<const redis::problem> problems);
+  void write_local(json::json_writer& json, const redis::health_metrics& health) const;
   void detect_events(const redis::cluster_status& current);
   void detect_events(member_history& before, const redis::cluster_status::member& current);
   void add_sample(member_history& history, const redis::cluster_status::member& current) const;
-  void add_event(std::string kind, std::string text) {
-    events_.push_front({time_, std::move(kind), std::move(text)});
-  }
+  void add_event(std::string kind, std::string text);
 
   wall_time time_;
   redis::cluster_status latest_;
+  redis::node_stats stats_;
+  std::map<std::string, std::uint64_t> error_counts_; ///< by code
+  std::uint64_t errors_ = 0;                          ///< their sum
+  std::optional<redis::write_failure> failure_;       ///< of the last event about writes
+  std::deque<local_sample> local_samples_;
   std::string leader_;                  ///< the leader's name; empty if there is none
   std::deque<std::uint64_t> terms_;     ///< one per sample
   std::vector<member_history> members_; ///< in member order

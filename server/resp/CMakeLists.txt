@@ -41,6 +41,7 @@ troupe_library(troupe_redis INSTALL
     monitoring/info.cpp
     monitoring/metrics.cpp
     monitoring/monitor_feed.cpp
+    monitoring/problems.cpp
     monitoring/readiness.cpp
     monitoring/slow_log.cpp
     monitoring/statistics.cpp

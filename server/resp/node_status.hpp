@@ -105,6 +105,10 @@ struct cluster_status {
   bool is_forming = false; ///< this node refuses writes until the nodes in `--initial-cluster` have joined
   /// This node has not been ready yet, and cannot exchange messages with a voter that the leader reaches.
   bool is_awaiting_links = false;
+  bool is_commit_stalled =
+      false; ///< for several seconds, the leader has committed none of its stored entries
+  duration longest_write_wait{
+      0}; ///< of this node's writes that have not been applied, even if they timed out
   /// The names of two running members, of which `to` receives nothing from `from`.
   struct link {
     std::string from, to;

@@ -28,6 +28,11 @@ class client_service {
   cluster::read_lease& lease() { return lease_; }
   /// Latency of writes, from arrival until they are applied here.
   const histogram& write_latency() const { return write_latency_; }
+  /// For how long the oldest forwarded write has waited to be applied; 0 if there is none.
+  duration longest_write_wait() const {
+    return writes_.outbox().has_in_flight() ? context_.now() - writes_.outbox().front().arrived_at
+                                            : duration(0);
+  }
   /// The reads that have been served without a read index because their client accepts stale ones.
   std::uint64_t stale_read_count() const { return stale_read_count_; }
   /// False while the front end cannot take the replies and events of further entries.

@@ -54,6 +54,7 @@ redis::node_status cluster_monitor::current_status() const {
   cluster.has_caught_up = context_.has_session();
   cluster.is_forming = context_.is_forming();
   cluster.topology = context_.setup.topology;
+  cluster.is_commit_stalled = commit_stall_.is_stalled();
   describe_links(cluster);
   return {node_stats(), std::move(cluster), context_.request_timeout()};
 }
@@ -261,6 +262,14 @@ void cluster_monitor::detect_stalls() {
   std::erase_if(stalls_, [&](const auto& stall) { return !reachable.contains(stall.first); });
   for (const auto& [id, index] : reachable)
     stalls_[id].observe(index, highest);
+  // If the disks of a majority hang, nothing is applied anywhere, so no member lags.
+  const auto leader = context_.soft_state.leader;
+  if (context_.is_leader())
+    commit_stall_.observe(local_report_.applied, local_report_.stored);
+  else if (is_reachable(leader))
+    commit_stall_.observe(peers_.at(leader).report.applied, peers_.at(leader).report.stored);
+  else
+    commit_stall_ = {};
 }
 
 void cluster_monitor::on_report(replica_id from, const std::string& address,

@@ -77,6 +77,7 @@ class cluster_monitor {
   std::map<replica_id, cluster::traffic_stats> traffic_;
   std::map<replica_id, state_checksum> checksums_;       ///< the latest from each peer
   std::map<replica_id, cluster::stall_detector> stalls_; ///< of this node and the reachable ones
+  cluster::stall_detector commit_stall_; ///< compares what the leader has applied with what it has stored
   cluster::link_monitor links_;
   bool has_been_ready_ = false;
   cluster::status_report local_report_;

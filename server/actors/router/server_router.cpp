@@ -402,6 +402,7 @@ void server_router::send_to_peers() {
 std::shared_ptr<const redis::node_status> server_router::make_status() {
   auto status = std::make_shared<redis::node_status>(monitor_.status());
   status->cluster.write_latency = clients_.write_latency();
+  status->cluster.longest_write_wait = clients_.longest_write_wait();
   status->cluster.apply_latency = applier_.latency();
   status->cluster.read_consistency = context_.state.keyspace().state().settings->read_consistency();
   status->cluster.lease_reads = clients_.lease().confirmed_reads();

@@ -3,6 +3,7 @@
 
 #include "server/resp/connection/connection.hpp"
 #include "server/resp/limits.hpp"
+#include "server/resp/monitoring/problems.hpp"
 #include "server/resp/monitoring/readiness.hpp"
 #include "server/resp/text.hpp"
 #include "server/resp/version.hpp"
@@ -251,6 +252,10 @@ void raft_section(const info_source& source, section_writer add) {
   add("raft_read_consistency", to_string(status.read_consistency))("raft_lease_reads", status.lease_reads);
   add("raft_unready_reason", unready_reason(status, source.server && source.server->node().loading()));
   add("raft_write_limit_reason", write_limit_reason(status));
+  const auto problems = source.server ? find_problems(*source.server) : find_problems(status, false);
+  add("raft_health", health_name(overall_health(problems)));
+  for (std::size_t n = 0; n < problems.size(); ++n)
+    add(fmt::format("raft_problem{}", n), problems[n].text);
   add("raft_write_usec", format_percentiles(status.write_latency))("raft_apply_usec",
                                                                    format_percentiles(status.apply_latency));
   add("raft_log_sync_usec", format_percentiles(status.sync_latency))("raft_members", status.members.size());

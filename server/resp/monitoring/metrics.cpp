@@ -34,6 +34,11 @@ class metric {
                    escaped(label_value), value);
     return *this;
   }
+  /// A constant sample that only carries its labels.
+  void info(std::string_view cluster_name, std::string_view node) const {
+    fmt::format_to(std::back_inserter(out_), "troupe_{}{{raft_cluster=\"{}\",node=\"{}\"}} 1\n", name_,
+                   escaped(cluster_name), escaped(node));
+  }
   void operator()(const histogram& samples) const {
     constexpr unsigned min_exponent = 4; // 16 us
     for (auto exponent = min_exponent; exponent < histogram::max_exponent; ++exponent)
@@ -104,6 +109,9 @@ void add_clients(metrics_writer& out, server_state& server) {
   out.counter("sent_bytes_total", "Total bytes sent to clients.")(counters.output_bytes);
   out.counter("stale_reads_total", "Total reads of READONLY connections served without asking the leader.")(
       server.node().get_stats().counters.stale_reads);
+  const auto errors = out.counter("errors_total", "Total error replies, by error code.");
+  for (const auto& [code, count] : error_counts(server))
+    errors("code", code, count);
   out.latency("request_duration_seconds",
               "Command latency, from arrival to reply.")(server.recorder().latency());
 }
@@ -185,9 +193,22 @@ void add_log(metrics_writer& out, const cluster_status& status) {
 
 } // namespace
 
+std::map<std::string, std::uint64_t> error_counts(server_state& server) {
+  // Prometheus misses the first increase of a counter that does not start at 0.
+  std::map<std::string, std::uint64_t> counts{
+      {"CLUSTERDOWN", 0}, {"ERR", 0}, {"NOSPACE", 0}, {"OOM", 0}, {"TIMEOUT", 0}};
+  for (const auto& [code, count] : server.statistics().errors_by_code) {
+    const bool is_word = !code.empty() && code.find_first_not_of("ABCDEFGHIJKLMNOPQRSTUVWXYZ_") == code.npos;
+    counts[is_word ? code : std::string("other")] += count;
+  }
+  return counts;
+}
+
 std::string metrics(server_state& server) {
   const auto status = server.node().get_cluster_status();
   metrics_writer writer;
+  writer.gauge("info", "The names of this node and of its cluster.")
+      .info(status.name, server.settings().name);
   add_process(writer, server, server.node().get_stats());
   add_clients(writer, server);
   add_commands(writer, server);
@@ -200,6 +221,16 @@ std::string metrics(server_state& server) {
 std::string metrics(const health_metrics& health) {
   metrics_writer out;
   out.gauge("ready", "Whether /readyz succeeds.")(health.is_ready ? 1 : 0);
+  out.gauge("health",
+            "0: healthy, 1: degraded, 2: unavailable.")(static_cast<int>(overall_health(health.problems)));
+  const auto failing =
+      out.gauge("writes_failing", "Whether writes through this node fail or hang for this reason.");
+  for (std::size_t n = 0; n < write_failure_names.size(); ++n) {
+    const auto has_reason = [n](const problem& found) {
+      return found.failure == static_cast<write_failure>(n);
+    };
+    failing("reason", write_failure_names[n], std::ranges::any_of(health.problems, has_reason) ? 1 : 0);
+  }
   out.gauge("clock_skew_seconds", "This node's clock minus cluster time.")(health.clock_skew_seconds);
   out.gauge("credentials_reload_successful",
             "Whether the certificate and password files on disk are in use.")(

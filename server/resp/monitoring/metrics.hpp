@@ -1,6 +1,8 @@
 #pragma once
 // The contents of the /metrics endpoint.
 
+#include "server/resp/monitoring/problems.hpp"
+
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -8,10 +10,12 @@
 
 namespace troupe::redis {
 
-class server_state;
-
 /// Formats the node's metrics in the Prometheus text exposition format 0.0.4.
 std::string metrics(server_state& server);
+
+/// The number of error replies by code. A script can make up any code, so one that is not a word in capitals
+/// counts as `other`.
+std::map<std::string, std::uint64_t> error_counts(server_state& server);
 
 /// What the process observes outside its actors.
 struct health_metrics {
@@ -20,6 +24,7 @@ struct health_metrics {
     std::uint64_t total_bytes = 0;
   };
   bool is_ready = false;
+  std::vector<problem> problems{};
   bool is_reload_successful = true;
   double clock_skew_seconds = 0;                            ///< this node's clock minus cluster time
   std::optional<disk_space> disk{};                         ///< of the data directory

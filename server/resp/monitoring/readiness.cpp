@@ -32,16 +32,20 @@ bool is_cut_off_from_leader(const cluster_status& status, const cluster_status::
 
 } // namespace
 
+/// A voter forgets a silent leader by itself. The reports stop also while the leader runs a script.
+bool has_leader_contact(const cluster_status& status, const cluster_status::member& self) {
+  const auto leader = std::ranges::find(status.members, true, &cluster_status::member::is_leader);
+  return leader != status.members.end() && (self.role == "voter" || leader->is_reachable);
+}
+
 std::string unready_reason(const cluster_status& status, bool is_loading) {
   const auto& members = status.members;
   const auto self = std::ranges::find(members, status.id, &cluster_status::member::id);
-  const auto leader = std::ranges::find(members, true, &cluster_status::member::is_leader);
   if (is_loading)
     return "the node is loading its data";
   if (self == members.end() || self->role == "joining")
     return "the node is not a member of a cluster";
-  // A voter forgets a silent leader by itself. The reports stop also while the leader runs a script.
-  if (leader == members.end() || (self->role != "voter" && !leader->is_reachable))
+  if (!has_leader_contact(status, *self))
     return "the node has no contact with a leader";
   if (!status.has_caught_up)
     return "the node has not caught up since its start";

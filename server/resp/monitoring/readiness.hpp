@@ -8,6 +8,8 @@ namespace troupe::redis {
 /// A node that trails the most advanced one by more entries is lagging.
 inline constexpr std::uint64_t max_healthy_lag = 10'000;
 
+bool has_leader_contact(const cluster_status& status, const cluster_status::member& self);
+
 /// Why clients should avoid this node; empty if it is ready. The text contains no name or address, because
 /// /readyz needs no authentication.
 std::string unready_reason(const cluster_status& status, bool is_loading);

@@ -21,6 +21,7 @@ void statistics_recorder::update_rates(monotonic_micros elapsed) {
 
 void statistics_recorder::reset() {
   statistics_ = {};
+  last_error_times_.clear();
   statistics_.keyspace_at_reset = server_.node().get_stats().counters;
   command_rate_ = input_rate_ = output_rate_ = {};
   for (auto* command : server_.commands().all())
@@ -90,6 +91,12 @@ void statistics_recorder::count_error(const cluster::outcomes::failed& failure,
       !counts.contains(code))
     code = "ERRORSTATS_OVERFLOW";
   ++counts[std::string(code)];
+  last_error_times_[std::string(code)] = server_.now();
+}
+
+std::optional<monotonic_micros> statistics_recorder::last_error_time(std::string_view code) const {
+  const auto found = last_error_times_.find(code);
+  return found == last_error_times_.end() ? std::nullopt : std::optional(found->second);
 }
 
 } // namespace troupe::redis

@@ -7,6 +7,7 @@
 
 #include <array>
 #include <map>
+#include <optional>
 
 namespace troupe::redis {
 
@@ -40,6 +41,8 @@ class statistics_recorder {
   std::uint64_t output_bytes_per_second() const { return output_rate_.per_second; }
   /// Command latency from arrival to reply, since startup. CONFIG RESETSTAT does not reset it.
   const histogram& latency() const { return latency_; }
+  /// When a reply last had this error code; nullopt if none had since CONFIG RESETSTAT.
+  std::optional<monotonic_micros> last_error_time(std::string_view code) const;
   redis::slow_log& slow_log() { return slow_log_; }
 
  private:
@@ -57,6 +60,7 @@ class statistics_recorder {
 
   server_state& server_;
   server_statistics statistics_;
+  std::map<std::string, monotonic_micros, std::less<>> last_error_times_; ///< by code
   redis::slow_log slow_log_;
   rate command_rate_, input_rate_, output_rate_;
   histogram latency_;

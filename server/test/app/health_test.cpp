@@ -116,7 +116,31 @@ TEST_CASE("health: status and /readyz follow the quorum, and /livez does not") {
   await([&] { return probe(observer, "/readyz") == "503 the node has no contact with a leader\n"; });
   CHECK(probe(observer, "/livez") == "200 ok\n");
   CHECK(status_of(observer).status == 2);
+  beta.await_log("warning: writes fail: the node has no contact with a leader");
   CHECK(status_of(alpha, "--json").contains(R"({"health":"unavailable")"));
+}
+
+TEST_CASE("health: status, the dashboard, the metrics and the log all say why writes fail") {
+  server_process node;
+  node.start({"--http-port", "0"});
+  const auto serves = [&](const std::string& path, std::string_view text) {
+    return node.http_get(path).find(text) != std::string::npos;
+  };
+  redis_client client(node.port());
+  REQUIRE(client.call("SET a 1") == "+OK");
+  await([&] { return serves("/live.json", R"("health":"healthy","problems":[],"local":{"keys":1,)"); });
+  REQUIRE(client.call("CONFIG SET maxmemory 1") == "+OK");
+  REQUIRE(client.call("SET b 1").starts_with("-OOM"));
+  const auto status = status_of(node);
+  CHECK(status.status == 1);
+  CHECK(status.contains("the data exceeds maxmemory"));
+  node.await_log("warning: writes fail: the data exceeds maxmemory");
+  await(
+      [&] { return serves("/live.json", R"("degraded","problems":[{"text":"the data exceeds maxmemory)"); });
+  await([&] { return serves("/metrics", R"(troupe_writes_failing{reason="maxmemory"} 1)"); });
+  REQUIRE(client.call("CONFIG SET maxmemory 0") == "+OK");
+  node.await_log("writes succeed again");
+  await([&] { return status_of(node).status == 0; });
 }
 
 TEST_CASE("health: the peers report a node whose topology or data differs") {
@@ -161,6 +185,8 @@ TEST_CASE("health: a node that waits to found a cluster is live, but not ready")
   await([&] { return probe(node, "/readyz") == "503 This node is not a member of a cluster yet\n"; });
   CHECK(probe(node, "/livez") == "200 ok\n");
   CHECK(status_of(node).status == 2);
+  CHECK(node.http_get("/live.json").find(R"("unavailable","problems":[{"text":"This node is not a member)") !=
+        std::string::npos);
 }
 
 TEST_CASE_FIXTURE(rotation_fixture, "health: credentials reload on SIGHUP, and when their files change") {

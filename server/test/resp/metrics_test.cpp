@@ -109,6 +109,69 @@ TEST_CASE("metrics: commands are counted and timed by name") {
   CHECK(value_of(text, "troupe_connected_clients") == "1");
 }
 
+TEST_CASE("metrics: errors are counted by code, and a made-up code cannot break the format") {
+  redis_fixture fixture;
+  fixture.send("SET a 1\r\nGET a\r\n");
+  fixture.reply("-OOM no room\r\n");
+  fixture.reply("-\xff\" made up\r\n");
+  fixture.report_status();
+  const auto text = redis::metrics(fixture.server);
+  CHECK(value_of(text, R"(troupe_errors_total{code="OOM"})") == "1");
+  CHECK(value_of(text, R"(troupe_errors_total{code="TIMEOUT"})") == "0");
+  CHECK(value_of(text, R"(troupe_errors_total{code="other"})") == "1");
+}
+
+TEST_CASE("a refused write is a problem for five seconds, even if the status shows no cause") {
+  redis_fixture fixture;
+  fixture.status.id = "1";
+  fixture.status.has_caught_up = true;
+  fixture.status.members.assign(1, {});
+  auto& self = fixture.status.members.front();
+  self.id = "1";
+  self.role = "voter";
+  self.is_leader = self.is_reachable = true;
+  fixture.report_status();
+  fixture.send("SET a 1\r\nSET a 1\r\n");
+  fixture.reply("-ERR the client's fault\r\n");
+  CHECK(redis::find_problems(fixture.server).empty());
+  fixture.reply("-OOM no room\r\n");
+  const auto problems = redis::find_problems(fixture.server);
+  REQUIRE(problems.size() == 1);
+  CHECK(problems.front().text == "commands failed with OOM in the last 5 s");
+  fixture.advance(5s);
+  CHECK(redis::find_problems(fixture.server).empty());
+}
+
+TEST_CASE("metrics: each reason for which writes fail has its label") {
+  redis::cluster_status status;
+  status.id = "1";
+  status.has_caught_up = true;
+  auto& self = status.members.emplace_back();
+  self.id = "1";
+  self.role = "voter";
+  self.is_leader = self.is_reachable = true;
+  CHECK(redis::find_problems(status, false).empty());
+  const auto check = [&](const std::string& reason, const char* health, bool is_loading = false) {
+    INFO(reason);
+    const auto text =
+        redis::metrics(redis::health_metrics{.problems = redis::find_problems(status, is_loading)});
+    CHECK(value_of(text, "troupe_writes_failing{reason=\"" + reason + "\"}") == "1");
+    CHECK(value_of(text, R"(troupe_writes_failing{reason="paused"})") == "0");
+    CHECK(value_of(text, "troupe_health") == std::string(health));
+  };
+  check("not_serving", "2", true);
+  status.is_out_of_memory = true;
+  check("maxmemory", "1");
+  status.disk = cluster::disk_level::low;
+  check("disk_space", "1");
+  status.is_commit_stalled = true;
+  check("stalled", "1");
+  status.is_forming = true;
+  check("forming", "1");
+  self.is_leader = false;
+  check("no_leader", "2");
+}
+
 TEST_CASE("metrics: each node has its own samples, with an escaped label") {
   redis_fixture fixture;
   auto& status = fixture.status;

@@ -115,6 +115,45 @@ TEST_CASE("limits: maxmemory follows the smallest node, unless it is set") {
   cluster.run_for(3s);
   CHECK(cluster.set(node_c, 1).starts_with("-OOM"));
   CHECK(cluster.info(node_c, "raft_write_limit_reason").starts_with("the data exceeds maxmemory"));
+  CHECK(cluster.info(node_b, "raft_health") == "degraded");
+  CHECK(cluster.info(node_b, "raft_problem0").starts_with("the data exceeds maxmemory"));
+}
+
+TEST_CASE("health: every node is degraded while the disks of a majority hang") {
+  loaded_cluster cluster;
+  const auto leader = cluster.elect();
+  cluster.run_for(10s);
+  for (const auto id : cluster.ids()) {
+    CHECK(cluster.info(id, "raft_health") == "healthy");
+    if (id != leader)
+      cluster.set_storage_latency(id, 60s);
+  }
+  CHECK(cluster.set(leader, 1).starts_with("-TIMEOUT"));
+  cluster.run_for(10s);
+  for (const auto id : cluster.ids())
+    CHECK(cluster.info(id, "raft_health") != "healthy");
+}
+
+TEST_CASE("health: a lone node is degraded until its disk responds again") {
+  server_fixture node(testkit::server_cluster_options{.replicas = 1});
+  node.run_for(3s);
+  const auto id = node.ids().front();
+  REQUIRE(node.call(id, "SET a 1") == "+OK\r\n");
+  node.set_storage_latency(id, 30s);
+  CHECK(node.call(id, "SET a 2").starts_with("-TIMEOUT"));
+  node.run_for(10s);
+  CHECK(node.call(id, "INFO raft").find("raft_problem0:a write has waited for ") != std::string::npos);
+  node.set_storage_latency(id, 1ms);
+  node.run_for(60s);
+  CHECK(node.call(id, "INFO raft").find("raft_health:healthy") != std::string::npos);
+}
+
+TEST_CASE("health: a pause is a problem while it lasts") {
+  loaded_cluster cluster;
+  REQUIRE(cluster.call(node_a, "CLIENT PAUSE 3000 WRITE") == "+OK\r\n");
+  CHECK(cluster.info(node_a, "raft_problem0") == "CLIENT PAUSE holds back writes");
+  cluster.run_for(10s);
+  CHECK(cluster.info(node_a, "raft_health") == "healthy");
 }
 
 TEST_CASE("limits: the nodes take their snapshots in turns") {

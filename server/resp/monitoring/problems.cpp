@@ -1,0 +1,115 @@
+#include "server/resp/monitoring/problems.hpp"
+
+#include "server/resp/connection/connection.hpp"
+#include "server/resp/monitoring/readiness.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace troupe::redis {
+
+namespace {
+
+/// How long a write may wait before it counts as stalled, and how long a refusal is reported.
+constexpr std::chrono::seconds problem_window{5};
+
+/// The cases are in the order of `unready_reason`. The remaining ones do not make writes fail.
+problem unready_problem(const cluster_status& status, bool is_loading, std::string reason) {
+  const auto self = std::ranges::find(status.members, status.id, &cluster_status::member::id);
+  if (is_loading || self == status.members.end() || self->role == "joining")
+    return {std::move(reason), write_failure::not_serving, health::unavailable};
+  if (!has_leader_contact(status, *self))
+    return {std::move(reason), write_failure::no_leader, health::unavailable};
+  if (!status.has_caught_up)
+    return {std::move(reason), write_failure::not_serving};
+  if (status.is_forming)
+    return {std::move(reason), write_failure::forming};
+  return {std::move(reason)};
+}
+
+/// Empty if writes make progress.
+std::string stall_reason(const cluster_status& status) {
+  if (status.is_commit_stalled)
+    return "the leader cannot commit: a majority has stopped storing entries";
+  if (status.longest_write_wait < problem_window)
+    return {};
+  return fmt::format("a write has waited for {} s: a disk or the link to the leader has stalled",
+                     status.longest_write_wait / std::chrono::seconds(1));
+}
+
+void add_member_problems(const cluster_status::member& member, std::vector<problem>& problems) {
+  const auto add = [&](std::string_view text) {
+    problems.push_back({fmt::format("{} {}", member.name, text)});
+  };
+  if (!member.is_reachable)
+    add("is unreachable");
+  else if (member.last_report.is_loading)
+    add("is loading its data");
+  else if (member.role == "joining")
+    add("is still joining");
+  else if (member.is_stalled)
+    add("is stalled");
+  else if (member.lag > max_healthy_lag)
+    add(fmt::format("lags by {} entries", member.lag));
+  if (member.disk != cluster::disk_level::ok)
+    add(member.disk == cluster::disk_level::low ? "is low on disk space" : "has a full disk");
+  if (!member.checksum_matches.value_or(true))
+    add("has a different checksum");
+}
+
+/// Errors can have a cause that the status does not show, such as one write that is too large for the memory
+/// that is left, or a condition that comes and goes between two samples.
+void add_recent_refusals(server_state& server, std::vector<problem>& problems) {
+  for (const auto& [code, failure] :
+       {std::pair{"OOM", write_failure::maxmemory}, std::pair{"NOSPACE", write_failure::disk_space},
+        std::pair{"TIMEOUT", write_failure::stalled}}) {
+    const auto time = server.recorder().last_error_time(code);
+    if (time && server.now() - *time < problem_window &&
+        std::ranges::count(problems, std::optional(failure), &problem::failure) == 0)
+      problems.push_back(
+          {fmt::format("commands failed with {} in the last {} s", code, problem_window.count()), failure});
+  }
+}
+
+} // namespace
+
+std::vector<problem> find_problems(const cluster_status& status, bool is_loading) {
+  std::vector<problem> problems;
+  if (auto reason = unready_reason(status, is_loading); !reason.empty())
+    problems.push_back(unready_problem(status, is_loading, std::move(reason)));
+  if (auto reason = stall_reason(status); !reason.empty() && overall_health(problems) != health::unavailable)
+    problems.push_back({std::move(reason), write_failure::stalled});
+  if (auto reason = write_limit_reason(status); !reason.empty())
+    problems.push_back({std::move(reason), status.disk == cluster::disk_level::ok
+                                               ? write_failure::maxmemory
+                                               : write_failure::disk_space});
+  for (const auto& member : status.members)
+    add_member_problems(member, problems);
+  for (const auto& [from, to] : status.broken_links)
+    problems.push_back({fmt::format("the link {} -> {} is broken", from, to)});
+  std::ranges::stable_partition(problems, [](const problem& found) { return found.failure.has_value(); });
+  return problems;
+}
+
+std::vector<problem> find_problems(server_state& server) {
+  auto problems = find_problems(server.node().get_cluster_status(), server.node().loading().has_value());
+  if (server.is_paused(true))
+    problems.push_back({"CLIENT PAUSE holds back writes", write_failure::paused});
+  if (server.connections().size() >= server.settings().max_clients)
+    problems.push_back(
+        {"the node has reached maxclients: new connections are refused", write_failure::maxclients});
+  if (overall_health(problems) != health::unavailable)
+    add_recent_refusals(server, problems);
+  std::ranges::stable_partition(problems, [](const problem& found) { return found.failure.has_value(); });
+  return problems;
+}
+
+health overall_health(std::span<const problem> problems) {
+  auto worst = health::healthy;
+  for (const auto& found : problems)
+    worst = std::max(worst, found.severity);
+  return worst;
+}
+
+} // namespace troupe::redis
