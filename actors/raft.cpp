@@ -25,7 +25,8 @@ std::string describe(const raft::soft_state& state) {
   }
   if (state.leader == no_replica)
     return fmt::format("term {}: became follower, leader unknown", state.term.value);
-  return fmt::format("term {}: became follower of {}", state.term.value, to_string(state.leader));
+  // Raft knows no names, so the user of this actor logs who the leader is.
+  return fmt::format("term {}: became follower", state.term.value);
 }
 
 } // namespace

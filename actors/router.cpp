@@ -53,6 +53,9 @@ router::behavior_type router::make_behavior() {
       },
       [this](const role_changed& change) {
         soft_state_ = change.soft_state;
+        if (soft_state_.role == raft::role_kind::follower && soft_state_.leader != no_replica)
+          host_.log(log_level::info, fmt::format("term {}: the leader is {}", soft_state_.term.value,
+                                                 to_string(soft_state_.leader)));
         lease_until_.reset();
         drain_parked(soft_state_.leader);
         flush_to_raft();

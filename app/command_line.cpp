@@ -54,6 +54,15 @@ void reject_empty_values(CLI::App& app) {
     reject_empty_values(*command);
 }
 
+/// The options of a default action are many, and would push the subcommands off the screen.
+class subcommands_first_formatter : public CLI::Formatter {
+ public:
+  std::string make_help(const CLI::App* app, std::string name, CLI::AppFormatMode mode) const override {
+    return make_description(app) + make_usage(app, std::move(name)) + make_positionals(app) +
+           make_subcommands(app, mode) + make_groups(app, mode) + '\n' + make_footer(app);
+  }
+};
+
 /// Throws an error that lists the valid subcommands, unless `arg` is an option.
 void reject_subcommand(const CLI::App& app, const std::string& arg) {
   std::string known;
@@ -87,6 +96,7 @@ bool parse_command_line(CLI::App& app, int argc, char** argv) {
 
 bool parse_default_command(CLI::App& app, int argc, char** argv) {
   app.require_subcommand(0, 1);
+  app.formatter(std::make_shared<subcommands_first_formatter>());
   for (auto* command : app.get_subcommands({}))
     command->preparse_callback([&app, command](std::size_t) {
       for (auto* option : app.get_options()) {

@@ -278,6 +278,7 @@ class chaos_session {
     try_write(write_errors_, [&] {
       write_html_report(format(header) + trace::print(buffer.records()),
                         options_.trace.empty() ? header.scenario : options_.trace, options_.html);
+      fmt::print("wrote {}\n", options_.html);
     });
     return outcome;
   }

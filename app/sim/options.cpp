@@ -72,7 +72,8 @@ std::optional<options> parse_options(CLI::App& app, int argc, char** argv) {
                  "Number of parallel runs; with --real, more than one increases latency")
       ->check(CLI::Range(std::size_t{1}, max_jobs));
   app.add_flag("--durable", result.durable, "Store logs on disk; with --real, in temporary directories");
-  app.add_flag("--verbose", result.verbose, "Print events even without a terminal");
+  app.add_flag("--verbose", result.verbose,
+               "Print events even without a terminal, and list every lost request and duplicate reply");
   app.add_option("--trace", result.trace,
                  "Write a message trace of a single run, for troupe-trace. With --real, the file contains "
                  "the network traffic, and each troupe-replica writes FILE.ID");

@@ -64,7 +64,7 @@ void print_summary(const run_results& outcome, const options& options) {
   const bool colour = use_colour(STDOUT_FILENO);
   const auto rows = summarize(results);
   fmt::print("{}{}{}", format_table(rows, colour), format_distributions(rows),
-             format_problems(results, colour));
+             format_problems(results, colour, options.verbose));
   if (options.mode == run_mode::virtual_time)
     fmt::print("{}(latencies, and so their tiers, are modelled)\n", format_hash(results));
   if (outcome.stopped)
@@ -96,6 +96,10 @@ exit_status simulate(const options& options) {
   if (report.is_open() && !(report << format_json(outcome) << std::flush))
     throw usage_error(fmt::format("{}: {}", options.json, std::strerror(errno)));
   outcome.write_recording(); // after the grades, because it can be slow or fail
+  if (options.json != "-")
+    for (const auto& path : {options.json, options.trace, options.html})
+      if (!path.empty())
+        fmt::print("wrote {}\n", path);
   if (outcome.stopped)
     return interrupted;
   const bool passed = std::all_of(outcome.results.begin(), outcome.results.end(),

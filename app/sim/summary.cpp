@@ -1,5 +1,6 @@
 #include "app/sim/summary.hpp"
 
+#include "app/command_line.hpp"
 #include "testkit/course/history_hash.hpp"
 
 #include <algorithm>
@@ -94,6 +95,14 @@ std::string format_row(const scenario_summary& row, int width, bool colour) {
                      tiers ? std::to_string(sum_of(*tiers)) : "-");
 }
 
+std::string format_verdict(const std::vector<run_result>& results, bool colour) {
+  const auto failed = std::ranges::count_if(results, [](const auto& run) { return !run.verdict.passed(); });
+  const auto runs = app::pluralize(results.size(), "run");
+  return (failed == 0 ? colourize(runs + " passed", green, colour)
+                      : colourize(fmt::format("{} of {} failed", failed, runs), red, colour)) +
+         '\n';
+}
+
 } // namespace
 
 std::vector<scenario_summary> summarize(const std::vector<run_result>& results) {
@@ -156,12 +165,12 @@ std::string format_hash(const std::vector<run_result>& results) {
   return fmt::format("history {:016x}\n", results.size() == 1 ? *results.front().hash : combined.value());
 }
 
-std::string format_problems(const std::vector<run_result>& results, bool colour) {
-  const bool brief = results.size() > max_detailed_runs;
+std::string format_problems(const std::vector<run_result>& results, bool colour, bool is_verbose) {
   std::string text;
   std::size_t lost_with_replica = 0;
   std::size_t duplicates = 0;
   for (const auto& result : results) {
+    const bool brief = !is_verbose && (result.verdict.passed() || results.size() > max_detailed_runs);
     const auto run = fmt::format("{} (seed {})", result.plan.scenario->name, result.plan.seed);
     for (const auto& check : result.verdict.failed_checks)
       text += fmt::format("{} {}: {}\n", run, colourize("failed", red, colour), check);
@@ -184,12 +193,11 @@ std::string format_problems(const std::vector<run_result>& results, bool colour)
                             error.count > 1 ? fmt::format(" ({} times)", error.count) : "");
     }
   }
-  if (lost_with_replica > 0)
-    text += fmt::format("{} requests were never answered, sent just before their replica was killed\n",
-                        lost_with_replica);
-  if (duplicates > 0)
-    text += fmt::format("{} duplicate replies\n", duplicates);
-  return text;
+  if (lost_with_replica > 0 || duplicates > 0)
+    text += fmt::format("requests sent to a replica just as it was killed: {}; duplicate replies: {} "
+                        "(--verbose lists them)\n",
+                        lost_with_replica, duplicates);
+  return text + format_verdict(results, colour);
 }
 
 } // namespace troupe::sim

@@ -34,8 +34,9 @@ int tier_sum(const std::vector<scenario_summary>& rows);
 std::string format_table(const std::vector<scenario_summary>& rows, bool colour);
 /// Metric distributions of the scenarios that ran more than once.
 std::string format_distributions(const std::vector<scenario_summary>& rows);
-/// One line per failed check, unanswered request and replica error.
-std::string format_problems(const std::vector<run_result>& results, bool colour);
+/// One line per failed check, unanswered request and replica error, and then the verdict. What the faults of
+/// a scenario make unavoidable is only counted for a run that passed, unless `is_verbose`.
+std::string format_problems(const std::vector<run_result>& results, bool colour, bool is_verbose);
 
 /// A line with the combined event hash of all virtual runs; empty if there are none.
 std::string format_hash(const std::vector<run_result>& results);

@@ -33,8 +33,10 @@ add_executable(troupe-server  addresses.cpp
   waiting_node.cpp
   certificates.cpp
   certificate_checks.cpp
+  config_file.cpp
   credentials.cpp
   health_monitor.cpp
+  option_hints.cpp
   parameter_options.cpp
   process_services.cpp
   redis_conf.cpp

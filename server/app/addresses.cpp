@@ -3,9 +3,12 @@
 #include "server/app/listeners.hpp"
 #include "server/cluster/bootstrap.hpp"
 
+#include <boost/asio/ip/address.hpp>
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <charconv>
+#include <sstream>
 
 namespace troupe::app {
 
@@ -51,7 +54,68 @@ cluster::listed_member parse_listed_member(std::string_view entry) {
   return {std::string(name), to_string(address)};
 }
 
+asio::ip::address parse_bind_address(const std::string& text) {
+  boost::system::error_code error;
+  auto address = asio::ip::make_address(text, error);
+  if (error)
+    throw usage_error(fmt::format("--bind {}: expected an IP address, such as 127.0.0.1, or 0.0.0.0 for all "
+                                  "interfaces. A port belongs in --port, and a host name in --advertise",
+                                  text));
+  return address;
+}
+
+/// Only a node's own entry can be checked before any peer has answered.
+void reject_listed_client_port(const server_arguments& args, const host_port& listed) {
+  const auto& clients = args.clients;
+  if (listed.port == clients.port || listed == clients.advertised)
+    throw usage_error(fmt::format(
+        "--initial-cluster lists {} with its client port {}. List each node's peer port: its --peer-port, "
+        "which by default is its client port + 10000",
+        clients.name, listed.port));
+}
+
 } // namespace
+
+std::vector<std::string> split_bind_addresses(const std::vector<std::string>& values) {
+  std::vector<std::string> addresses;
+  for (const auto& value : values) {
+    std::istringstream words(value);
+    for (std::string word; words >> word;) {
+      word.erase(0, word.starts_with('-') ? 1 : 0);
+      addresses.push_back(word == "*" ? "0.0.0.0" : word == "::*" ? "::" : word);
+    }
+  }
+  return addresses;
+}
+
+std::vector<std::string> parse_bind_addresses(const std::vector<std::string>& values) {
+  std::vector<asio::ip::address> listed;
+  for (const auto& text : split_bind_addresses(values))
+    listed.push_back(parse_bind_address(text));
+  if (listed.empty())
+    throw usage_error("--bind: expected an IP address");
+  const asio::ip::address any_v4 = asio::ip::address_v4::any(), any_v6 = asio::ip::address_v6::any();
+  const auto is_listed = [&listed](const auto& address) { return std::ranges::count(listed, address) > 0; };
+  if (is_listed(any_v6) && std::ranges::none_of(listed, &asio::ip::address::is_v4))
+    listed.push_back(any_v4);
+  std::vector<std::string> addresses;
+  for (const auto& address : listed) {
+    const bool is_covered = !address.is_unspecified() && is_listed(address.is_v4() ? any_v4 : any_v6);
+    if (!is_covered && std::ranges::count(addresses, address.to_string()) == 0)
+      addresses.push_back(address.to_string());
+  }
+  return addresses;
+}
+
+CLI::Validator port_validator() {
+  const auto check = [](const std::string& text) {
+    std::uint16_t port = 0;
+    const auto* const end = text.data() + text.size();
+    const auto [stop, error] = std::from_chars(text.data(), end, port);
+    return error == std::errc() && stop == end ? std::string() : text + " is not a port from 0 to 65535";
+  };
+  return {check, ""};
+}
 
 host_port parse_reachable_address(std::string_view source, std::string_view text) {
   const auto address = parse_host_port(text);
@@ -106,8 +170,10 @@ void complete_advertised_addresses(server_arguments& args) {
   auto& client = args.clients.advertised;
   auto& peer = args.clients.advertised_peer;
   for (const auto& [name, address] : args.initial_cluster)
-    if (name == args.clients.name && peer.host.empty())
+    if (name == args.clients.name && peer.host.empty()) {
       peer = parse_reachable_address("--initial-cluster", address);
+      reject_listed_client_port(args, peer);
+    }
   if (lacks_peer_certificates(args, peer.host))
     throw usage_error(
         fmt::format("the peer address {} is not loopback, so it requires --peer-certs", peer.host));

@@ -14,6 +14,19 @@ host_port parse_reachable_address(std::string_view source, std::string_view text
 /// @throws usage_error
 std::vector<cluster::listed_member> parse_initial_cluster(const std::vector<std::string>& entries);
 
+/// Also accepts the notation of Redis: spaces between addresses, `-` before an optional one, and the
+/// wildcards
+/// `*` and `::*`. Does not validate them.
+std::vector<std::string> split_bind_addresses(const std::vector<std::string>& values);
+
+/// The addresses of `--bind`, such that each needs a socket of its own. `::` includes IPv4 unless an IPv4
+/// address is listed.
+/// @throws usage_error
+std::vector<std::string> parse_bind_addresses(const std::vector<std::string>& values);
+
+/// A validator for a port to listen on.
+CLI::Validator port_validator();
+
 /// Adds --advertise and its relatives.
 void add_advertise_options(CLI::App& app, server_arguments& args);
 

@@ -3,8 +3,9 @@
 #include "app/command_line.hpp"
 #include "server/app/addresses.hpp"
 #include "server/app/certificates.hpp"
+#include "server/app/config_file.hpp"
+#include "server/app/option_hints.hpp"
 #include "server/app/parameter_options.hpp"
-#include "server/app/redis_conf.hpp"
 #include "server/app/resources.hpp"
 #include "server/cluster/bootstrap.hpp"
 
@@ -93,23 +94,88 @@ void validate_timeouts(const actors::server_timeouts& timeouts) {
                     timeouts.election.count(), timeouts.heartbeat.count()));
 }
 
-void add_startup_options(CLI::App& app, server_arguments& args, std::vector<std::string>& initial_cluster) {
+/// The values of options that need more work before they fit into `server_arguments`.
+struct raw_options {
+  std::string log_level = "info";
+  std::string log_format = "text";
+  std::string topology;
+  tls_files tls;
+  std::string peer_certificates;
+  std::vector<std::string> initial_cluster;
+};
+
+void add_node_options(CLI::App& app, server_arguments& args) {
   app.add_option("--data", args.data_dir, "data directory; created if necessary")->envname("TROUPE_DATA");
+  app.add_option("--port", args.clients.port, "client port; 0: any free port")
+      ->envname("TROUPE_PORT")
+      ->check(port_validator())
+      ->capture_default_str();
+  app.add_option("--bind", args.bind, "addresses to listen on; 0.0.0.0 and :: mean all interfaces")
+      ->envname("TROUPE_BIND")
+      ->delimiter(',')
+      ->capture_default_str();
+  app.add_option("--password-file", args.password_file,
+                 "file whose first line is the password of user default, until the cluster has one. Without "
+                 "it, the variable TROUPE_PASSWORD can hold the password itself")
+      ->envname("TROUPE_PASSWORD_FILE");
+  app.add_option("--maxmemory", args.clients.limits.maxmemory,
+                 "cluster-wide memory limit for data, such as 500MB or 4GB, unless the cluster already has "
+                 "one; CONFIG SET changes it. The default follows from the memory of the smallest node")
+      ->envname("TROUPE_MAXMEMORY")
+      ->transform(size_in_bytes());
+}
+
+void add_cluster_options(CLI::App& app, server_arguments& args, raw_options& raw) {
+  app.add_option("--name", args.clients.name, "node name, unique within the cluster")
+      ->envname("TROUPE_NAME")
+      ->capture_default_str();
   app.add_option(
-         "--initial-cluster", initial_cluster,
+         "--initial-cluster", raw.initial_cluster,
          "the members that found the cluster together; afterwards the contacts through which a node with "
          "an empty directory joins. Give all nodes the same list, at every start. Without it, the node "
          "is alone and accepts no peers")
       ->envname("TROUPE_INITIAL_CLUSTER")
       ->type_name("NAME=HOST:PEERPORT,...")
       ->delimiter(',');
+  app.add_option("--peer-certs", raw.peer_certificates,
+                 "directory with NAME.pem, NAME.key and ca.pem from `troupe-server certificates`; without "
+                 "it, the peer port is loopback only")
+      ->envname("TROUPE_PEER_CERTS");
+  app.add_option("--peer-port", args.peer_port, "port for peer traffic (default: --port + 10000)")
+      ->envname("TROUPE_PEER_PORT")
+      ->check(port_validator());
+  app.add_option(
+         "--topology", raw.topology,
+         "how the cluster appears to clients: standalone (one primary behind any address), sentinel or "
+         "cluster; default: sentinel with --sentinel-port, else standalone")
+      ->envname("TROUPE_TOPOLOGY")
+      ->check(CLI::IsMember({"standalone", "sentinel", "cluster"}).description(""));
+  app.add_option("--sentinel-port", args.sentinel_port,
+                 "port for the Redis Sentinel protocol; the master name is mymaster")
+      ->envname("TROUPE_SENTINEL_PORT")
+      ->check(port_validator());
 }
 
-usage_error removed_error(std::string_view name) {
-  return usage_error(
-      fmt::format("{} has been removed. For a lone node, --data DIR creates or reopens the directory. To "
-                  "found or join a cluster, add --initial-cluster NAME=HOST:PEERPORT,... on every node",
-                  name));
+void add_monitoring_options(CLI::App& app, server_arguments& args, raw_options& raw) {
+  app.add_option("--http-port", args.http_port,
+                 "port for /livez, /readyz, the dashboard and Prometheus /metrics; remote clients need a "
+                 "password or a certificate, except for the first two")
+      ->envname("TROUPE_HTTP_PORT")
+      ->check(port_validator());
+  app.add_option("--log-level", raw.log_level, "error, warning, info or debug")
+      ->envname("TROUPE_LOG_LEVEL")
+      ->check(CLI::IsMember({"error", "warning", "info", "debug"}))
+      ->capture_default_str();
+  app.add_option("--log-format", raw.log_format, "text, or json for one object per line")
+      ->envname("TROUPE_LOG_FORMAT")
+      ->check(CLI::IsMember({"text", "json"}))
+      ->capture_default_str();
+  app.add_option("--checksum-interval", args.checksum_interval_s,
+                 "how often the nodes compare checksums of their data; 0: never")
+      ->envname("TROUPE_CHECKSUM_INTERVAL")
+      ->check(uint64_validator())
+      ->type_name("SECONDS")
+      ->capture_default_str();
 }
 
 /// These are hidden options, so that the error also covers the configuration file and the environment.
@@ -136,22 +202,22 @@ void add_tls_options(CLI::App& app, tls_files& tls) {
   key->needs(certificate);
 }
 
-void add_port_options(CLI::App& app, server_arguments& args, std::string& topology) {
-  app.add_option("--peer-port", args.peer_port, "port for peer traffic (default: --port + 10000)")
-      ->envname("TROUPE_PEER_PORT");
-  app.add_option(
-         "--topology", topology,
-         "how the cluster appears to clients: standalone (one primary behind any address), sentinel or "
-         "cluster; default: sentinel with --sentinel-port, else standalone")
-      ->envname("TROUPE_TOPOLOGY")
-      ->check(CLI::IsMember({"standalone", "sentinel", "cluster"}).description(""));
-  app.add_option("--sentinel-port", args.sentinel_port,
-                 "port for the Redis Sentinel protocol; the master name is mymaster")
-      ->envname("TROUPE_SENTINEL_PORT");
-  app.add_option("--http-port", args.http_port,
-                 "port for /livez, /readyz, the dashboard and Prometheus /metrics; remote clients need a "
-                 "password or a certificate, except for the first two")
-      ->envname("TROUPE_HTTP_PORT");
+void add_server_options(CLI::App& app, server_arguments& args, raw_options& raw) {
+  const auto begin_group = [&app](const std::string& name) { app.option_defaults()->group(name); };
+  reject_removed_options(app);
+  add_node_options(app, args);
+  begin_group("Cluster");
+  add_cluster_options(app, args, raw);
+  begin_group("Addresses behind NAT or a proxy");
+  add_advertise_options(app, args);
+  begin_group("TLS for clients");
+  add_tls_options(app, raw.tls);
+  begin_group("Monitoring");
+  add_monitoring_options(app, args, raw);
+  begin_group("Timeouts and history");
+  add_timeout_options(app, args.timeouts);
+  add_retention_options(app, args.retention);
+  begin_group("Options");
 }
 
 void validate_startup_options(const server_arguments& args) {
@@ -160,8 +226,12 @@ void validate_startup_options(const server_arguments& args) {
   if (!args.initial_cluster.empty() && !cluster::is_valid_member_name(args.clients.name))
     throw usage_error("--name: a name has 1 to 255 characters and no spaces");
   // Otherwise a member that has lost its list and its disk would come back as a second cluster.
-  if (args.initial_cluster.empty() && args.peer_tls)
-    throw usage_error("--peer-certs requires --initial-cluster: without it, a node accepts no peers");
+  for (const auto& [name, is_given] : {std::pair("--peer-certs", args.peer_tls.has_value()),
+                                       {"--peer-port", args.peer_port.has_value()},
+                                       {"--advertise-peer", !args.clients.advertised_peer.host.empty()}})
+    if (is_given && args.initial_cluster.empty())
+      throw usage_error(
+          fmt::format("{} requires --initial-cluster: without it, a node accepts no peers", name));
 }
 
 /// For a service named `troupe` or `troupe-http`, Kubernetes and Docker links set variables such as
@@ -181,7 +251,56 @@ void ignore_service_links(const CLI::App& app) {
   }
 }
 
+/// Redis's --loglevel applies unless --log-level is given.
+actors::log_level chosen_log_level(const CLI::App& app, const raw_options& raw) {
+  using enum actors::log_level;
+  static const std::map<std::string, actors::log_level> levels{
+      {"nothing", error}, {"error", error},   {"warning", warning}, {"notice", info},
+      {"info", info},     {"verbose", debug}, {"debug", debug}};
+  const bool is_from_redis = app.count("--log-level") == 0 && app.count("--loglevel") > 0;
+  const auto name = is_from_redis ? app.get_option("--loglevel")->as<std::string>() : raw.log_level;
+  if (!levels.contains(name))
+    throw usage_error(fmt::format("--loglevel {}: expected error, warning, info or debug", name));
+  return levels.at(name);
+}
+
+std::string server_password(const std::string& path) {
+  try {
+    // The parser has put TROUPE_PASSWORD_FILE into the option.
+    return find_password(path == environment_value("TROUPE_PASSWORD_FILE") ? "" : path, "TROUPE_PASSWORD");
+  } catch (const usage_error& error) {
+    throw usage_error(fmt::format("--password-file: {}", error.what()));
+  }
+}
+
+void complete_arguments(server_arguments& args, const raw_options& raw, const parameter_options& parameters) {
+  validate_timeouts(args.timeouts);
+  args.bind = parse_bind_addresses(args.bind);
+  args.log_format = raw.log_format == "json" ? log_format::json : log_format::text;
+  if (raw.topology == "cluster")
+    args.clients.topology = redis::topology::cluster;
+  else if (raw.topology == "sentinel" || (raw.topology.empty() && args.sentinel_port))
+    args.clients.topology = redis::topology::sentinel;
+  args.clients.password = server_password(args.password_file);
+  args.clients.is_durable = !args.data_dir.empty();
+  args.initial_settings = parameters.apply(args.clients);
+  if (const auto maxmemory = args.clients.limits.maxmemory; maxmemory > 0)
+    args.initial_settings.push_back({std::string(store::maxmemory_limit.name), std::to_string(maxmemory)});
+  if (!raw.tls.certificate.empty())
+    args.tls = raw.tls;
+  if (!raw.peer_certificates.empty())
+    args.peer_tls = certificate_files(raw.peer_certificates, args.clients.name);
+  args.initial_cluster = parse_initial_cluster(raw.initial_cluster);
+  validate_startup_options(args);
+  complete_advertised_addresses(args);
+}
+
 } // namespace
+
+std::string environment_value(const std::string& variable) {
+  const char* const value = std::getenv(variable.c_str());
+  return value != nullptr ? value : "";
+}
 
 std::string read_password(const std::string& path) {
   if (path.empty())
@@ -193,102 +312,37 @@ std::string read_password(const std::string& path) {
   return text;
 }
 
+std::string find_password(const std::string& path, const std::string& variable) {
+  if (!path.empty())
+    return read_password(path);
+  const auto file = environment_value(variable + "_FILE");
+  auto password = environment_value(variable);
+  if (file.empty())
+    return password;
+  if (!password.empty())
+    throw usage_error(fmt::format("both {0} and {0}_FILE are set: unset one of them", variable));
+  return read_password(file);
+}
+
 std::optional<server_arguments> parse_server_arguments(CLI::App& app, int argc, char** argv) {
   server_arguments args;
   args.clients.name = host_name();
   args.clients.max_client_memory = default_client_memory(process_memory_limit());
   args.bind = {"127.0.0.1", "::1"};
-  std::string level = "info";
-  std::string format = "text";
-  std::string topology;
-  tls_files tls;
-  std::string peer_certificates;
-  std::vector<std::string> initial_cluster;
-
-  app.footer("Without a subcommand, runs the server:\n"
-             "  troupe-server                              keeps all data in memory\n"
-             "  troupe-server --data DIR                   a lone node; creates or reopens DIR\n"
-             "  troupe-server --data DIR --name NAME --initial-cluster NAME=HOST:PEERPORT,...\n"
-             "                                             founds, joins or reopens, as needed");
-  reject_removed_options(app);
-  add_startup_options(app, args, initial_cluster);
-  app.add_option("--port", args.clients.port, "client port; 0: any free port")
-      ->envname("TROUPE_PORT")
-      ->capture_default_str();
-  app.add_option("--bind", args.bind, "addresses to listen on; 0.0.0.0 and :: mean all interfaces")
-      ->envname("TROUPE_BIND")
-      ->delimiter(',')
-      ->capture_default_str();
-  add_advertise_options(app, args);
-  app.add_option("--name", args.clients.name, "node name, unique within the cluster")
-      ->envname("TROUPE_NAME")
-      ->capture_default_str();
-  app.add_option("--password-file", args.password_file,
-                 "file whose first line is the password of user default, until the cluster has one")
-      ->envname("TROUPE_PASSWORD_FILE");
-  add_tls_options(app, tls);
-  add_port_options(app, args, topology);
-  app.add_option("--peer-certs", peer_certificates,
-                 "directory with NAME.pem, NAME.key and ca.pem from `troupe-server certificates`; without "
-                 "it, the peer port is loopback only")
-      ->envname("TROUPE_PEER_CERTS");
-  app.add_option("--maxmemory", args.clients.limits.maxmemory,
-                 "cluster-wide memory limit for data, such as 500MB or 4GB, unless the cluster already has "
-                 "one; CONFIG SET changes it. The default follows from the memory of the smallest node")
-      ->envname("TROUPE_MAXMEMORY")
-      ->transform(size_in_bytes());
-  add_timeout_options(app, args.timeouts);
-  add_retention_options(app, args.retention);
-  app.add_option("--log-level", level, "error, warning, info or debug")
-      ->envname("TROUPE_LOG_LEVEL")
-      ->check(CLI::IsMember({"error", "warning", "info", "debug"}))
-      ->capture_default_str();
-  app.add_option("--log-format", format, "text, or json for one object per line")
-      ->envname("TROUPE_LOG_FORMAT")
-      ->check(CLI::IsMember({"text", "json"}))
-      ->capture_default_str();
-  app.add_option("--checksum-interval", args.checksum_interval_s,
-                 "how often the nodes compare checksums of their data; 0: never")
-      ->envname("TROUPE_CHECKSUM_INTERVAL")
-      ->type_name("SECONDS")
-      ->capture_default_str();
+  raw_options raw;
+  config_file config(app);
+  add_server_options(app, args, raw);
   const parameter_options parameters(app);
-  if (argc > 1 && std::string_view(argv[1]) == "init")
-    throw removed_error("init");
-  reject_redis_conf(app, argc > 1 ? argv[1] : "");
-  // CLI11 reads the environment only after the configuration file.
-  const char* config_env = std::getenv("TROUPE_CONFIG");
-  const std::string file = config_env != nullptr ? config_env : "";
-  app.set_config("--config", file, "configuration file with lines such as: port = 6379", !file.empty())
-      ->envname("TROUPE_CONFIG");
-  app.allow_config_extras(CLI::config_extras_mode::error); // never ignore a misspelt password-file
+  explain_unknown_arguments(app);
   ignore_service_links(app);
-  if (!parse_default_command(app, argc, argv))
-    return std::nullopt;
-
-  static const std::map<std::string, actors::log_level> levels{{"error", actors::log_level::error},
-                                                               {"warning", actors::log_level::warning},
-                                                               {"info", actors::log_level::info},
-                                                               {"debug", actors::log_level::debug}};
-  validate_timeouts(args.timeouts);
-  args.log_level = levels.at(level);
-  args.log_format = format == "json" ? log_format::json : log_format::text;
-  if (topology == "cluster")
-    args.clients.topology = redis::topology::cluster;
-  else if (topology == "sentinel" || (topology.empty() && args.sentinel_port))
-    args.clients.topology = redis::topology::sentinel;
-  args.clients.password = read_password(args.password_file);
-  args.clients.is_durable = !args.data_dir.empty();
-  args.initial_settings = parameters.apply(args.clients);
-  if (const auto maxmemory = args.clients.limits.maxmemory; maxmemory > 0)
-    args.initial_settings.push_back({std::string(store::maxmemory_limit.name), std::to_string(maxmemory)});
-  if (!tls.certificate.empty())
-    args.tls = tls;
-  if (!peer_certificates.empty())
-    args.peer_tls = certificate_files(peer_certificates, args.clients.name);
-  args.initial_cluster = parse_initial_cluster(initial_cluster);
-  validate_startup_options(args);
-  complete_advertised_addresses(args);
+  try {
+    if (!parse_default_command(app, argc, argv))
+      return std::nullopt;
+    args.log_level = chosen_log_level(app, raw);
+    complete_arguments(args, raw, parameters);
+  } catch (const usage_error& error) {
+    throw usage_error(config.with_origin(error.what(), {argv, static_cast<std::size_t>(argc)}));
+  }
   return args;
 }
 

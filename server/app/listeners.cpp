@@ -3,7 +3,6 @@
 #include "app/command_line.hpp"
 #include "server/app/addresses.hpp"
 
-#include <boost/asio/ip/address.hpp>
 #include <fmt/format.h>
 
 #include <cerrno>
@@ -15,24 +14,34 @@ namespace {
 /// The default peer port is the client port plus this offset.
 constexpr std::uint16_t peer_port_offset = 10'000;
 
+std::string_view listen_advice(int error) {
+  switch (error) {
+  case EADDRINUSE:
+    return ". Stop the program that uses the port, or choose another one";
+  case EADDRNOTAVAIL:
+    return ". --bind takes addresses of this machine; an address that is mapped to it belongs in --advertise";
+  case EACCES:
+    return ". Ports below 1024 need the capability CAP_NET_BIND_SERVICE";
+  default:
+    return "";
+  }
+}
+
 } // namespace
 
 std::uint16_t listen_on(const std::vector<std::string>& addresses, std::uint16_t port,
                         const std::function<std::uint16_t(const std::string&, std::uint16_t)>& listen) {
   for (const auto& address : addresses) {
-    boost::system::error_code parse_error;
-    asio::ip::make_address(address, parse_error);
-    if (parse_error)
-      throw usage_error(fmt::format("--bind {}: invalid IP address", address));
     try {
       port = listen(address, port);
     } catch (const boost::system::system_error& error) {
       const auto code = error.code().value();
-      const bool has_no_ipv6 = address == "::1" && (code == EADDRNOTAVAIL || code == EAFNOSUPPORT);
+      const bool has_no_ipv6 =
+          (address == "::1" || address == "::") && (code == EADDRNOTAVAIL || code == EAFNOSUPPORT);
       if (has_no_ipv6 && &address != &addresses.front()) // as in many containers
         continue;
-      throw usage_error(
-          fmt::format("cannot listen on {}, port {}: {}", address, port, error.code().message()));
+      throw usage_error(fmt::format("cannot listen on {}, port {}: {}{}", address, port,
+                                    error.code().message(), listen_advice(code)));
     }
   }
   return port;

@@ -12,6 +12,7 @@ struct location_arguments {
   std::string user;
   std::string password_file;
   tls_files tls;
+  std::string password_variable; ///< such as TROUPE_PASSWORD; see `find_password`
 
   /// Whether `name` is not `HOST:PORT`.
   bool is_path() const;
@@ -19,7 +20,11 @@ struct location_arguments {
   migration::endpoint server() const;
 };
 
-/// @param prefix  prepended to the option names
+/// The client address of a node on this machine that was started with the same environment.
+std::string local_node_address();
+
+/// Every subcommand that connects to a server adds these, so that all take their credentials the same way.
+/// @param prefix  empty or `from-`; prepended to the option names, and part of the password's variable
 /// @param label  what the help calls the server
 void add_login_options(CLI::App& app, location_arguments& server, const std::string& prefix,
                        const std::string& label);

@@ -65,7 +65,13 @@ bool log_as_json(const CLI::App& app, const std::string& error) {
 
 int run(int argc, char** argv) {
   using namespace troupe::app;
-  CLI::App app("A Raft-replicated, Redis-compatible key-value store.", "troupe-server");
+  CLI::App app("A Raft-replicated, Redis-compatible key-value store.\n\n"
+               "Without a subcommand, runs the server:\n"
+               "  troupe-server                              keeps all data in memory\n"
+               "  troupe-server --data DIR                   a lone node; creates or reopens DIR\n"
+               "  troupe-server --data DIR --name NAME --initial-cluster NAME=HOST:PEERPORT,...\n"
+               "                                             founds, joins or reopens, as needed\n",
+               "troupe-server");
   int status = 0;
   add_status_command(app, status);
   add_backup_commands(app, status);

@@ -27,6 +27,22 @@ std::string help_group(const redis::parameter_description& parameter) {
              : "Parameters of CONFIG SET for the cluster, unless it has them already";
 }
 
+constexpr std::string_view needs_data_advice =
+    "add --data DIR, and every write is on disk before it is acknowledged";
+
+/// Adds the remedy for a parameter that accepts only one value.
+std::string explain_problem(std::string_view name, const std::string& problem,
+                            const redis::settings& config) {
+  if (name == "appendonly")
+    return std::string(config.is_durable ? "a node with --data always keeps a log: remove one of the two"
+                                         : needs_data_advice);
+  if (name == "appendfsync")
+    return problem + ", because a write is on disk before it is acknowledged: remove the setting";
+  if (name == "maxmemory-policy")
+    return problem + ", because Troupe never evicts a key: remove the setting, and give cached keys a TTL";
+  return name == "acl-pubsub-default" || name == "tcp-keepalive" ? problem + ": remove the setting" : problem;
+}
+
 } // namespace
 
 parameter_options::parameter_options(CLI::App& app) {
@@ -34,19 +50,21 @@ parameter_options::parameter_options(CLI::App& app) {
     const std::string name(parameter.initial.name);
     if (app.get_option_no_throw("--" + name) != nullptr)
       continue;
-    options_.push_back(app.add_option("--" + name)
-                           ->envname(environment_variable(name))
-                           ->type_name("VALUE")
-                           ->default_str(parameter.initial.value)
-                           ->group(help_group(parameter))
-                           ->allow_extra_args(parameter.initial.value.find(' ') != std::string::npos)
-                           ->join(' ') // the configuration file splits a value at spaces
-                           ->transform([](const std::string& value) {
-                             return value.empty() ? std::string(empty_value) : value;
-                           }));
+    options_.push_back(
+        app.add_option("--" + name)
+            ->envname(environment_variable(name))
+            ->type_name("VALUE")
+            ->default_str(parameter.initial.value)
+            ->group(help_group(parameter))
+            ->allow_extra_args(name == "save" || parameter.initial.value.find(' ') != std::string::npos)
+            ->join(' ') // the configuration file splits a value at spaces
+            ->transform(
+                [](const std::string& value) { return value.empty() ? std::string(empty_value) : value; }));
   }
   const auto reject = [](const std::string&) {
-    throw usage_error("--requirepass would show the password to all local users: use --password-file FILE");
+    throw usage_error(
+        "--requirepass is not supported, because command lines and configuration files are often "
+        "readable by all local users: set TROUPE_PASSWORD, or use --password-file FILE");
   };
   app.add_option_function<std::string>("--requirepass", reject)->envname("TROUPE_REQUIREPASS")->group("");
 }
@@ -61,7 +79,9 @@ std::vector<cluster::setting> parameter_options::apply(redis::settings& config) 
     if (value == empty_value)
       value.clear();
     if (const auto problem = check_parameter(config, name, value); !problem.empty())
-      throw usage_error(fmt::format("--{} {}: {}", name, value, problem));
+      throw usage_error(fmt::format("--{} {}: {}", name, value, explain_problem(name, problem, config)));
+    if (name == "save" && !value.empty() && !config.is_durable)
+      throw usage_error(fmt::format("--save {}: {}", value, needs_data_advice));
     const std::string_view args[] = {name, value};
     auto changes = redis::parse_changes(config, args);
     redis::apply_changes(config, changes.local);

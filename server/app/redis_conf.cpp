@@ -1,5 +1,6 @@
 #include "server/app/redis_conf.hpp"
 
+#include "server/app/addresses.hpp"
 #include "server/app/parameter_options.hpp"
 #include "server/store/ascii.hpp"
 
@@ -47,18 +48,6 @@ directive_map parse_directives(const std::string& text) {
   return directives;
 }
 
-/// In Redis, `-` marks an optional address, and `*` and `::*` are the wildcards.
-std::string translate_addresses(std::string_view list) {
-  std::vector<std::string_view> addresses;
-  while (!list.empty()) {
-    auto address = store::take_until(list, ' ');
-    address.remove_prefix(address.starts_with('-') ? 1 : 0);
-    if (!address.empty())
-      addresses.push_back(address == "*" ? "0.0.0.0" : address == "::*" ? "::" : address);
-  }
-  return fmt::format("bind = {}", fmt::join(addresses, ","));
-}
-
 /// Returns a line of Troupe's configuration file, or an empty string if the directive needs none.
 std::string translate(const CLI::App& app, const std::string& name, const std::string& value) {
   static const std::map<std::string_view, std::string_view> templates{
@@ -66,6 +55,7 @@ std::string translate(const CLI::App& app, const std::string& name, const std::s
       {"dbfilename", "# dbfilename: load it with `troupe-server import {}`"},
       {"dir", "data = {}/troupe"},
       {"logfile", "# logfile: Troupe logs to standard error"},
+      {"loglevel", "loglevel = {}"},
       {"replicaof", "# replicaof: see --initial-cluster"},
       {"requirepass", "password-file = FILE  # put the password of requirepass in its first line"},
       {"slaveof", "# slaveof: see --initial-cluster"},
@@ -77,7 +67,7 @@ std::string translate(const CLI::App& app, const std::string& name, const std::s
   if (const auto found = templates.find(name); found != templates.end())
     return fmt::format(fmt::runtime(found->second), value);
   if (name == "bind")
-    return translate_addresses(value);
+    return fmt::format("bind = {}", fmt::join(split_bind_addresses({value}), ","));
   if (name == "cluster-enabled")
     return store::equals_ignore_case(value, "yes") ? "topology = cluster" : "";
   const auto parameters = redis::settable_parameters();
@@ -90,7 +80,9 @@ std::string translate(const CLI::App& app, const std::string& name, const std::s
   return parameter->has_effect && !value.empty() ? fmt::format("{} = {}", name, value) : "";
 }
 
-void reject_directives(const CLI::App& app, const std::string& path, const std::string& text) {
+} // namespace
+
+void reject_redis_conf(const CLI::App& app, const std::string& path, const std::string& text) {
   auto directives = parse_directives(text);
   if (directives.empty())
     return;
@@ -112,44 +104,15 @@ void reject_directives(const CLI::App& app, const std::string& path, const std::
                   path));
 }
 
-class checked_config : public CLI::ConfigTOML {
- public:
-  explicit checked_config(const CLI::App& app) : app_(app) {}
-
-  std::vector<CLI::ConfigItem> from_config(std::istream& input) const override {
-    std::ostringstream text;
-    text << input.rdbuf();
-    reject_directives(app_, app_.get_config_ptr()->as<std::string>(), text.str());
-    std::istringstream copy(text.str());
-    auto items = CLI::ConfigTOML::from_config(copy);
-    // CLI11 joins only adjacent lines of one name, and would ignore the others.
-    std::vector<std::string>* first = nullptr;
-    for (auto& item : items)
-      if (item.name == repeatable_name && first != nullptr)
-        first->insert(first->end(), item.inputs.begin(), item.inputs.end());
-      else if (item.name == repeatable_name)
-        first = &item.inputs;
-    return items;
-  }
-
- private:
-  const CLI::App& app_;
-};
-
-} // namespace
-
-void reject_redis_conf(CLI::App& app, const std::string& first_argument) {
-  app.config_formatter(std::make_shared<checked_config>(app));
-  const auto is_named = [&](const CLI::App* command) { return command->get_name() == first_argument; };
+void reject_file_argument(const CLI::App& app, const std::string& argument) {
   std::error_code error;
-  if (first_argument.starts_with('-') || !app.get_subcommands(is_named).empty() ||
-      !std::filesystem::is_regular_file(first_argument, error))
+  if (!std::filesystem::is_regular_file(argument, error))
     return;
   constexpr std::uintmax_t max_bytes = 1 << 20; // a larger file is something else, such as a dump
-  if (std::filesystem::file_size(first_argument, error) <= max_bytes)
-    reject_directives(app, first_argument, read_file(first_argument));
-  throw usage_error(fmt::format("{0} is not a subcommand; if it is a configuration file, use --config {0}",
-                                first_argument));
+  if (std::filesystem::file_size(argument, error) <= max_bytes)
+    reject_redis_conf(app, argument, read_file(argument));
+  throw usage_error(
+      fmt::format("{0} is not a subcommand; if it is a configuration file, use --config {0}", argument));
 }
 
 } // namespace troupe::app

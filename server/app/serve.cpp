@@ -154,6 +154,8 @@ class running_server {
   void on_script_stall();
   void on_users_changed(const redis::user_directory& users);
   void log_startup();
+  void log_leader(const redis::cluster_status& status);
+  void warn_without_password(const store::user_table& users);
   void run_loops();
   void shut_down();
 
@@ -177,6 +179,8 @@ class running_server {
   network::tcp_sockets sockets_;
   std::uint16_t sentinel_port_ = 0;
   network::http_server* const http_ = services_.http(); ///< may be null
+  std::string logged_leader_;
+  bool lacks_password_ = false;
   std::shared_ptr<actors::running_script> script_ = std::make_shared<actors::running_script>();
   script_stall_guard stall_guard_{*script_, std::bind_front(&running_server::on_script_stall, this)};
   std::optional<actors::server> server_;
@@ -285,6 +289,7 @@ void running_server::on_data_loss(replica_id member, const std::string& evidence
 }
 
 void running_server::on_users_changed(const redis::user_directory& users) {
+  warn_without_password(*users.table());
   if (http_)
     http_->set_users(users.table());
   const auto& current = users.replicated();
@@ -337,9 +342,32 @@ void running_server::log_startup() {
                        args.tls ? " --tls" : "", args.clients.port));
 }
 
+/// Raft knows only ids, and a new member may learn the leader's name long after the election.
+void running_server::log_leader(const redis::cluster_status& status) {
+  const auto leader = std::ranges::find_if(status.members, &redis::cluster_status::member::is_leader);
+  if (leader == status.members.end() || leader->name.empty() || status.members.size() == 1)
+    return;
+  const auto line = fmt::format("term {}: the leader is {} (id {})", status.term, leader->name, leader->id);
+  if (std::exchange(logged_leader_, line) != line)
+    host_.log(log_level::info, line);
+}
+
+/// The cluster may have a password although the command line has none.
+void running_server::warn_without_password(const store::user_table& users) {
+  const auto& user = *users.default_user();
+  const bool is_lacking = user.is_enabled && user.has_nopass && !is_protected(arguments_) &&
+                          !std::ranges::all_of(arguments_.bind, is_loopback_host);
+  if (!std::exchange(lacks_password_, is_lacking) && is_lacking)
+    host_.log(log_level::warning,
+              "no password is set, so clients from outside this machine or container are refused. Start the "
+              "server with TROUPE_PASSWORD or TROUPE_PASSWORD_FILE (docker run -e TROUPE_PASSWORD=...), or "
+              "send CONFIG SET requirepass from inside");
+}
+
 void running_server::on_status(redis::server_state& clients) {
   services_.health().on_status(clients);
   const auto& status = clients.node().get_cluster_status();
+  log_leader(status);
   if (node_.must_record_open_gate(status.has_caught_up, status.is_forming))
     update_directory([this](auto& files) { node_.record_open_gate(files); }); // the next start tries again
 }

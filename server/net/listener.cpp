@@ -3,6 +3,7 @@
 #include "server/net/paced_executor.hpp"
 
 #include <boost/asio/ip/address.hpp>
+#include <boost/asio/ip/v6_only.hpp>
 
 #include <utility>
 
@@ -11,8 +12,14 @@ namespace troupe::network {
 listener::listener(asio::io_context& io, const std::string& address, std::uint16_t port,
                    std::function<void(asio::ip::tcp::socket)> on_accept,
                    std::function<void(boost::system::error_code)> on_error)
-    : acceptor_(io, {asio::ip::make_address(address), port}), retry_timer_(io),
-      on_accept_(std::move(on_accept)), on_error_(std::move(on_error)) {
+    : acceptor_(io), retry_timer_(io), on_accept_(std::move(on_accept)), on_error_(std::move(on_error)) {
+  const asio::ip::tcp::endpoint endpoint(asio::ip::make_address(address), port);
+  acceptor_.open(endpoint.protocol());
+  acceptor_.set_option(asio::socket_base::reuse_address(true));
+  if (endpoint.address().is_v6() && endpoint.address().is_unspecified()) // leaves IPv4 to another listener
+    acceptor_.set_option(asio::ip::v6_only(true));
+  acceptor_.bind(endpoint);
+  acceptor_.listen();
   // With either default, a synchronous accept could block.
   acceptor_.non_blocking(true);
   acceptor_.set_option(asio::socket_base::enable_connection_aborted(true));

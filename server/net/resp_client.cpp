@@ -51,7 +51,8 @@ resp_client::resp_client(asio::io_context& io, std::string address, const creden
     auth.insert(auth.begin() + 1, login.user);
   // Without a password, PING detects whether the server requires one.
   if (const auto reply = call(login.password.empty() ? arg_list{"PING"} : auth); reply.is_error())
-    fail(reply.text);
+    fail(reply.text.starts_with("NOAUTH") ? reply.text + " No password was given for this server: see --help"
+                                          : reply.text);
   may_be_wrong_port_ = false;
 }
 

@@ -7,7 +7,9 @@ void peer_exchange::send(const frame& request, std::function<void(result<frame>)
   append_frame(request_, request);
   deadline_timer_.async_wait([self = shared_from_this()](boost::system::error_code cancelled) {
     if (!cancelled)
-      self->finish(std::string("timed out"));
+      self->finish(std::string(self->has_reached_listener()
+                                   ? "timed out after connecting: is this its peer port, not its client port?"
+                                   : "timed out"));
   });
   dialer_->start(names_,
                  [self = shared_from_this()](std::unique_ptr<stream> established, const std::string& error) {

@@ -119,6 +119,7 @@ troupe_test(test_server_process IO_BOUND
     app/address_test.cpp
     app/bootstrap_test.cpp
     app/cluster_test.cpp
+    app/command_line_test.cpp
     app/data_loss_test.cpp
     app/health_test.cpp
     app/import_test.cpp

@@ -380,3 +380,13 @@ TEST_CASE("file descriptor exhaustion is reported") {
   }
   CHECK(rejected > 5);
 }
+
+TEST_CASE("a run that passed ends with its verdict and its files, and lists lost requests only on demand") {
+  const scratch_dir dir;
+  const auto brief = simulate(dir, {"crash-4", "--seed", "4268205989", "--html", dir.path("run.html")});
+  CHECK(contains(brief.out, "\n1 run passed\n"));
+  CHECK(contains(brief.out, "\nwrote " + dir.path("run.html") + "\n"));
+  CHECK_FALSE(contains(brief.out, "answered"));
+  const auto verbose = simulate(dir, {"crash-4", "--seed", "4268205989", "--verbose"});
+  CHECK(contains(verbose.out, "was never answered"));
+}

@@ -36,7 +36,7 @@ void add_import(CLI::App& app, int& status) {
   auto* command = app.add_subcommand(
       "import",
       "Copies keys and functions from an RDB file, Redis 5 or later, or Valkey, then verifies them");
-  arguments->target.name = "127.0.0.1:6379";
+  arguments->target.name = local_node_address();
   command->footer("Exit status: 0 if the target equals the source, 1 if not, 2 on error.");
   command->add_option("SOURCE", arguments->source.name, "an RDB file, or HOST:PORT of a server; not modified")
       ->required();

@@ -25,10 +25,10 @@ std::optional<std::string_view> client_limits::check_admission(const connection&
   std::string_view error;
   if (const auto& user = *server_.node().users().table()->default_user();
       user.is_enabled && user.has_nopass && !new_client.access().login().is_trusted())
-    error =
-        "DENIED No password is set, so only loopback connections are accepted. To accept remote "
-        "clients, use CONFIG SET requirepass, or start the server with --password-file, or with --tls-cert, "
-        "--tls-key and --tls-ca.";
+    error = "DENIED No password is set, so only loopback connections are accepted. To accept remote "
+            "clients, use CONFIG SET requirepass, or start the server with TROUPE_PASSWORD, with "
+            "--password-file, "
+            "or with --tls-cert, --tls-key and --tls-ca.";
   else if (server_.connections().size() > server_.settings().max_clients &&
            !evict_unused_connection(new_client)) {
     error = "ERR max number of clients reached";

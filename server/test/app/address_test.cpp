@@ -95,11 +95,12 @@ TEST_CASE("addresses: a join that the cluster cannot connect back to changes not
 }
 
 TEST_CASE("addresses: an unusable address is rejected at startup") {
-  for (const auto& [arguments, error] : {std::pair("--advertise 0.0.0.0", "a wildcard is only for --bind"),
-                                         {"--advertise-peer '[0::0]:1'", "a wildcard is only for --bind"},
-                                         {"--advertise host:0", "--advertise host:0: expected a host name"},
-                                         {"--advertise-peer 10.0.0.1", "requires --peer-certs"},
-                                         {"--advertise-http-port 1", "requires --http-port"}}) {
+  for (const auto& [arguments, error] :
+       {std::pair("--advertise 0.0.0.0", "a wildcard is only for --bind"),
+        {"--advertise-peer '[0::0]:1'", "a wildcard is only for --bind"},
+        {"--advertise host:0", "--advertise host:0: expected a host name"},
+        {"--data d --initial-cluster a=a:1,b=b:1 --advertise-peer 10.0.0.1", "requires --peer-certs"},
+        {"--advertise-http-port 1", "requires --http-port"}}) {
     const auto result = run_server_command(arguments, "timeout 60");
     CHECK_MESSAGE(result.contains(error), result.output);
   }

@@ -150,6 +150,7 @@ TEST_CASE("starting: a removed option names its replacement, wherever it is give
                                             {data + " --config " + home / "join.conf", ""},
                                             {data + " --config " + home / "bootstrap.conf", ""},
                                             {data, "TROUPE_JOIN=127.0.0.1:6379"},
+                                            {data + " init", ""},
                                             {"init " + home / "data", ""}}) {
     const auto result = run_server_command(arguments, variable + " timeout 60");
     INFO(result.output);

@@ -1,0 +1,20 @@
+#pragma once
+// Explains the arguments that troupe-server does not know: typing errors, and the habits of Redis users.
+
+#include "app/command_line.hpp"
+
+namespace troupe::app {
+
+/// What to do instead of an option that `command` lacks, such as `did you mean --port?`.
+/// @param name  without leading dashes
+/// @param dashes  what precedes the options that the advice names: `--`, or nothing in a configuration file
+std::string advise_on_option(const CLI::App& command, std::string_view name, std::string_view dashes);
+
+/// The error for one of the earlier ways to start a node.
+usage_error removed_error(std::string_view name);
+
+/// Makes the parser throw a usage_error with advice for the first unknown argument of `app` or a subcommand.
+/// Call it after the subcommands have been added.
+void explain_unknown_arguments(CLI::App& app);
+
+} // namespace troupe::app

@@ -1,0 +1,156 @@
+// What troupe-server makes of passwords, typing errors and the habits of Redis users.
+
+#include "server/test/app/process_cluster.hpp"
+#include "server/test/app/server_support.hpp"
+
+namespace troupe::test::command_line_test {
+
+/// Checks that the server exits with a single line that contains `expected`, and returns it.
+std::string check_rejected(const std::string& arguments, const std::string& expected,
+                           const std::string& variables = "") {
+  const auto result = run_server_command(arguments, variables + " timeout 60");
+  INFO(arguments, " printed ", result.output);
+  CHECK(result.status == 2);
+  CHECK(result.contains(expected));
+  CHECK(std::ranges::count(result.output, '\n') == 1);
+  return result.output;
+}
+
+bool has_logged(const server_process& node, std::string_view text) {
+  return std::ranges::any_of(node.lines, [text](const auto& line) { return line.find(text) != line.npos; });
+}
+
+TEST_CASE("command line: the server and every subcommand take the password from the same variables") {
+  const temp_directory home;
+  std::ofstream(home / "password") << "secret\n";
+  std::string variable = "TROUPE_PASSWORD=secret";
+  SUBCASE("the password itself") {}
+  SUBCASE("a file") { variable = "TROUPE_PASSWORD_FILE=" + home / "password"; }
+  server_process source, node;
+  source.start({}, {"/usr/bin/env", "TROUPE_PASSWORD=other"});
+  node.start({}, {"/usr/bin/env", variable});
+  CHECK(redis_client(node.port()).call("SET k v").starts_with("-NOAUTH"));
+  const auto from = join_address(source), to = join_address(node);
+  for (const auto& arguments :
+       {"status " + to, std::string("status"), fmt::format("backup {} {}", to, home / "backup"),
+        fmt::format("import {} --to {}", from, to), fmt::format("compare {} {}", from, to)}) {
+    const auto result = run_server_command(
+        arguments, fmt::format("{} TROUPE_FROM_PASSWORD=other TROUPE_PORT={}", variable, node.port()));
+    CHECK_MESSAGE(result.status == 0, arguments, " printed ", result.output);
+  }
+  // The source may belong to somebody else, so it is not sent the target's password.
+  CHECK(run_server_command(fmt::format("compare {0} {0}", to), variable).contains("No password was given"));
+}
+
+TEST_CASE("command line: --password-file overrides the variables, which exclude each other") {
+  const temp_directory home;
+  const auto file = home / "password";
+  std::ofstream(file) << "secret\n";
+  server_process node;
+  node.start({"--password-file", file}, {"/usr/bin/env", "TROUPE_PASSWORD=wrong"});
+  const auto status = "status " + join_address(node);
+  CHECK(run_server_command(status + " --password-file " + file, "TROUPE_PASSWORD=wrong").status == 0);
+  for (const auto& arguments : {std::string("--port 0"), status})
+    check_rejected(arguments, "unset one of them", "TROUPE_PASSWORD=secret TROUPE_PASSWORD_FILE=" + file);
+}
+
+TEST_CASE("command line: a node that refuses remote clients says how to set a password") {
+  server_process node;
+  node.start({"--bind", "0.0.0.0"});
+  node.await_log("docker run -e TROUPE_PASSWORD=");
+  REQUIRE(redis_client(node.port()).call("CONFIG SET requirepass secret") == "+OK");
+  node.signal(SIGTERM);
+  node.wait();
+  node.start({"--bind", "0.0.0.0"});
+  REQUIRE(redis_client(node.port()).call("AUTH secret") == "+OK");
+  node.signal(SIGTERM);
+  node.wait();
+  CHECK_FALSE(has_logged(node, "no password"));
+}
+
+TEST_CASE("command line: a typing error or a habit from Redis gets the cause and the remedy") {
+  for (const auto& [arguments, expected] :
+       {std::pair("--appendonly yes", "--appendonly yes: add --data DIR"),
+        {"--save 60 1", "--save 60 1: add --data DIR"},
+        {"--appendfsync everysec", "remove the setting"},
+        {"--dir data", "unknown option --dir: the data directory is --data"},
+        {"--replicaof host 6379", "--initial-cluster"},
+        {"--cluster-announce-ip 10.0.0.1", "--advertise"},
+        {"--prot 1", "did you mean --port?"},
+        {"--password_file=x", "did you mean --password-file?"},
+        {"--port 70000", "70000 is not a port"},
+        {"--bind localhost", "expected an IP address"},
+        {"--peer-port 1", "--peer-port requires --initial-cluster"},
+        {"--advertise-peer host", "--advertise-peer requires --initial-cluster"},
+        {"--data d --name a --initial-cluster a=a:6379,b=b:6379", "lists a with its client port 6379"},
+        {"redis-server --port 0", "leave it out"},
+        {"stauts", "did you mean status?"},
+        {"status --jsno", "did you mean --json?"},
+        {"status -p 7001", "HOST:PORT"},
+        {"status a:1 b:1", "unexpected argument b:1"}})
+    check_rejected(arguments, expected);
+}
+
+TEST_CASE("command line: an error does not repeat a password") {
+  const temp_directory home;
+  std::ofstream(home / "server.conf") << "port = 0\nrequirepass hunter2\n";
+  for (const std::string arguments :
+       {"--requirepass hunter2", "--password=hunter2", "status -a hunter2", "status redis://:hunter2@host:1"})
+    CHECK(check_rejected(arguments, "TROUPE_PASSWORD").find("hunter2") == std::string::npos);
+  CHECK(check_rejected("--config " + home / "server.conf", ":2: ").find("hunter2") == std::string::npos);
+}
+
+TEST_CASE("command line: an error names the line or the variable that caused it") {
+  const temp_directory home;
+  const auto file = home / "server.conf";
+  for (const auto& [line, expected] :
+       {std::pair("prot = 1", "unknown setting prot: did you mean port?"),
+        {"dir = data", "unknown setting dir: the data directory is data"},
+        {"port 7000", "expected `port = VALUE`"},
+        {"port: 7000", "expected `port = VALUE`"},
+        {"[server]", "there are no sections"},
+        {"timeout = 2", "timeout is already set in line 2"},
+        {"port = x", "--port: x is not a port"},
+        {"appendonly = yes", "--appendonly yes: add --data DIR"},
+        {"password-file = /no/such", "--password-file: /no/such: No such file"},
+        {"heartbeat-interval = 900", "--election-timeout (900 ms) must be"}}) {
+    std::ofstream(file) << "# comment\ntimeout = 1\n\nbind = [127.0.0.1,\n  127.0.0.2]\n" << line << '\n';
+    check_rejected("--config " + file, fmt::format("{}:6: {}", file, expected));
+  }
+  std::ofstream(file) << "port = 0\n";
+  check_rejected("--port x --config " + file, "troupe-server: --port: x is not");
+  check_rejected("--config " + file, "troupe-server: TROUPE_HTTP_PORT: --http-port", "TROUPE_HTTP_PORT=x");
+  check_rejected("--dir x", "troupe-server: unknown option", "TROUPE_DATA=" + home.path());
+}
+
+TEST_CASE("command line: --bind takes overlapping addresses, and the notation of Redis") {
+  const std::vector<std::string> ways[] = {
+      {"--bind", "0.0.0.0", "::"}, {"--bind", "* -::*"}, {"--bind", "127.0.0.1,0.0.0.0,0.0.0.0"}};
+  for (const auto& options : ways) {
+    server_process node;
+    node.start(options);
+    REQUIRE(node.port() != 0);
+    CHECK(redis_client(node.port()).call("PING") == "+PONG");
+  }
+}
+
+TEST_CASE("command line: the options of a typical redis-server work") {
+  server_process node;
+  node.start({"--save", "60", "1", "--appendonly", "yes", "--loglevel", "verbose"});
+  CHECK(redis_client(node.port()).call("SET k v") == "+OK");
+  const auto quiet = run_server_command("--port 0 --bind 0.0.0.0 --loglevel warning", "timeout 1");
+  CHECK_FALSE(quiet.contains("info:"));
+}
+
+TEST_CASE("command line: --help lists the subcommands before the options") {
+  const auto help = run_server_command("--help").output;
+  CHECK(help.find("\nSubcommands:") < help.find("\n  --"));
+}
+
+TEST_CASE("command line: the log names the leader") {
+  server_process first, second;
+  form_cluster({{first, "alpha"}, {second, "beta"}});
+  second.await_log("the leader is alpha (id ");
+}
+
+} // namespace troupe::test::command_line_test
