@@ -1,6 +1,7 @@
 # A three-node cluster on one machine, on the ports 7001 to 7003:
 #
 #   docker compose --file deploy/compose.yaml up --build --wait
+#   docker compose --file deploy/compose.yaml exec alpha troupe-server status
 #   export REDISCLI_AUTH=$(docker compose --file deploy/compose.yaml exec -T alpha cat /run/troupe/password)
 #   redis-cli -p 7001 troupe members
 #
