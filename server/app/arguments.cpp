@@ -154,6 +154,10 @@ void add_cluster_options(CLI::App& app, server_arguments& args, raw_options& raw
                  "port for the Redis Sentinel protocol; the master name is mymaster")
       ->envname("TROUPE_SENTINEL_PORT")
       ->check(port_validator());
+  app.add_flag("--rejoin-after-removal", args.rejoins_after_removal,
+               "after TROUPE REMOVE, wait instead of exiting; at the next start, rename the data directory "
+               "to DIR.removed and join as a new member")
+      ->envname("TROUPE_REJOIN_AFTER_REMOVAL");
 }
 
 void add_monitoring_options(CLI::App& app, server_arguments& args, raw_options& raw) {

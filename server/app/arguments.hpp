@@ -33,9 +33,10 @@ struct server_arguments {
   std::string data_dir;                                                        ///< empty: in-memory storage
   disk::retention_options retention{std::chrono::hours(24)};
   std::vector<cluster::listed_member> initial_cluster; ///< empty for a lone node
-  std::string password_file;                           ///< the source of `clients.password`; may be empty
-  std::vector<cluster::setting> initial_settings;      ///< see `server_router_options`
-  std::uint32_t checksum_interval_s = 3'600;           ///< 0: never
+  bool rejoins_after_removal = false;
+  std::string password_file;                      ///< the source of `clients.password`; may be empty
+  std::vector<cluster::setting> initial_settings; ///< see `server_router_options`
+  std::uint32_t checksum_interval_s = 3'600;      ///< 0: never
   actors::log_level log_level = actors::log_level::info;
   app::log_format log_format = log_format::text;
 };

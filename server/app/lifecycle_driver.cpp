@@ -1,11 +1,16 @@
 #include "server/app/lifecycle_driver.hpp"
 
+#include "actors/disk/durable_paths.hpp"
 #include "actors/disk/posix_file_system.hpp"
 #include "server/app/saved_users.hpp"
 #include "server/app/shutdown_latch.hpp"
 #include "server/app/waiting_node.hpp"
 #include "server/peer/exchange.hpp"
 #include "server/store/command_info.hpp"
+
+#include <fmt/format.h>
+
+#include <filesystem>
 
 namespace troupe::app {
 
@@ -151,6 +156,27 @@ std::optional<disk::serving_node> open_data_directory(server_arguments& argument
     services.health().set_waiting("the node is starting");
   }
   return std::nullopt;
+}
+
+void set_aside_removed_directory(const std::string& directory, const actors::host& host) {
+  const disk::posix_file_system locked(directory, disk::posix_file_system::access::exclusive);
+  const auto path = std::filesystem::canonical(directory).string();
+  const auto target = path + ".removed";
+  std::error_code error;
+  std::filesystem::remove_all(target, error);
+  if (!error)
+    std::filesystem::rename(path, target, error);
+  if (error)
+    throw usage_error(
+        fmt::format("this node was removed from its cluster, and cannot rename {} to {}: {}. With "
+                    "--rejoin-after-removal, --data must be a subdirectory of a writable volume",
+                    path, target, error.message()));
+  disk::create_private_directories(path);
+  host.log(
+      actors::log_level::warning,
+      fmt::format(
+          "this node was removed from its cluster, and joins it as a new member; its old files are in {}",
+          target));
 }
 
 } // namespace troupe::app

@@ -16,4 +16,9 @@ class shutdown_latch;
 std::optional<disk::serving_node> open_data_directory(server_arguments& arguments, process_services& services,
                                                       shutdown_latch& shutdown);
 
+/// Renames the data directory of a removed member to `DIR.removed`, which replaces an earlier one. The rename
+/// is atomic, so after a crash the node has either all of its old files or none.
+/// @throws usage_error, disk_error
+void set_aside_removed_directory(const std::string& directory, const actors::host& host);
+
 } // namespace troupe::app

@@ -126,14 +126,27 @@ disk::serving_node in_memory_node() {
   return {{self, {self}, fmt::format("{:08x}{:08x}", random(), random())}, {}, true};
 }
 
+enum class stop_reason : unsigned char {
+  signal,
+  data_loss,
+  // The last two need `--rejoin-after-removal`. Without it, the router ends the process.
+  removed_while_running,
+  removed_before_start,
+};
+
+bool is_removal_notice(const cluster::link_event& event) {
+  const auto* const received = std::get_if<cluster::from_peer>(&event);
+  return received != nullptr && std::holds_alternative<cluster::removed_notice>(received->message);
+}
+
 /// All components of a node, declared in dependency order. The calling thread runs the client sockets, the
 /// client network actor and the router. Raft, the log store and the peers have their own, so that a slow
 /// command does not delay heartbeats.
 class running_server {
  public:
   running_server(server_arguments args, disk::serving_node node, process_services& services);
-  /// Runs until shutdown. Returns true if the node stopped because it detected data loss.
-  bool run();
+  /// Runs until the node stops.
+  stop_reason run();
   /// The arguments that reopen the same directory on the same client and peer ports.
   server_arguments restart_arguments() const;
 
@@ -151,12 +164,14 @@ class running_server {
   void on_status(redis::server_state& clients);
   void on_members_changed(const std::vector<cluster::peer_info>& members);
   void on_data_loss(replica_id member, const std::string& evidence);
+  void on_removed();
   void on_script_stall();
   void on_users_changed(const redis::user_directory& users);
   void log_startup();
   void log_leader(const redis::cluster_status& status);
   void warn_without_password(const store::user_table& users);
   void run_loops();
+  void drain_clients(stop_reason reason);
   void shut_down();
 
   server_arguments arguments_;
@@ -168,6 +183,8 @@ class running_server {
   network::actor_thread consensus_;
   bool is_running_ = false;    ///< destructors still run queued handlers, which must not use the actors
   bool has_lost_data_ = false; ///< belongs to the consensus thread
+  bool has_caught_up_ = false;
+  std::optional<stop_reason> drain_reason_;
   network::tcp_transport transport_;
   disk::serving_node node_;
   const disk::log_identity& identity_ = node_.identity();
@@ -209,8 +226,16 @@ running_server::running_server(server_arguments args, disk::serving_node node, p
 }
 
 void running_server::on_peer_events(std::vector<cluster::link_event> events) {
+  if (!is_running_)
+    return;
+  if (arguments_.rejoins_after_removal && std::erase_if(events, is_removal_notice) > 0)
+    asio::post(loop_.io(), [this] { on_removed(); });
+  server_->receive(std::move(events));
+}
+
+void running_server::on_removed() {
   if (is_running_)
-    server_->receive(std::move(events));
+    drain_clients(has_caught_up_ ? stop_reason::removed_while_running : stop_reason::removed_before_start);
 }
 
 server_arguments running_server::restart_arguments() const {
@@ -368,22 +393,30 @@ void running_server::on_status(redis::server_state& clients) {
   services_.health().on_status(clients);
   const auto& status = clients.node().get_cluster_status();
   log_leader(status);
+  has_caught_up_ = has_caught_up_ || status.has_caught_up;
   if (node_.must_record_open_gate(status.has_caught_up, status.is_forming))
     update_directory([this](auto& files) { node_.record_open_gate(files); }); // the next start tries again
 }
 
-bool running_server::run() {
+void running_server::drain_clients(stop_reason reason) {
+  if (drain_reason_)
+    return;
+  drain_reason_ = reason;
+  sockets_.stop_listening();
+  server_->drain();
+}
+
+stop_reason running_server::run() {
   signals_.async_wait([this](boost::system::error_code cancelled, int) {
     if (cancelled)
       return;
     host_.log(log_level::info, "shutting down: draining client requests");
     services_.health().set_draining();
-    sockets_.stop_listening();
-    server_->drain();
+    drain_clients(stop_reason::signal);
   });
   run_loops();
   shut_down();
-  return has_lost_data_;
+  return has_lost_data_ ? stop_reason::data_loss : drain_reason_.value_or(stop_reason::signal);
 }
 
 void running_server::run_loops() {
@@ -417,26 +450,51 @@ void running_server::shut_down() {
   storage_.mark_clean_shutdown(host_);
 }
 
+/// Opens the directory, and serves until the node stops.
+stop_reason run_once(server_arguments& args, process_services& services, shutdown_latch& shutdown) {
+  services.health().set_waiting("the node is starting");
+  auto node = args.data_dir.empty() ? in_memory_node() : open_data_directory(args, services, shutdown);
+  if (!node)
+    return stop_reason::signal;
+  args.clients.password = services.password();
+  try {
+    running_server server(args, std::move(*node), services);
+    args = server.restart_arguments();
+    shutdown.arm();
+    return server.run();
+  } catch (const disk::log_damaged& damage) {
+    disk::posix_file_system files(args.data_dir, disk::posix_file_system::access::exclusive);
+    disk::lifecycle::on_log_damaged(files, damage);
+    return stop_reason::data_loss;
+  }
+}
+
+/// A supervisor would restart a node that exits, which would then join again at once.
+void wait_after_removal(process_services& services, shutdown_latch& shutdown) {
+  services.health().set_waiting("the node was removed from its cluster");
+  services.host().log(log_level::warning, "this node was removed from the cluster, and waits to be stopped. "
+                                          "At its next start, it joins as a new member");
+  shutdown.wait();
+}
+
 void run_node(server_arguments args, const actors::host& host) {
   process_services services(args, host);
   adjust_open_files_limit(args.clients, args.sentinel_port ? 2 : 1, host);
   shutdown_latch shutdown;
   while (!shutdown.is_set()) {
-    services.health().set_waiting("the node is starting");
-    auto node = args.data_dir.empty() ? in_memory_node() : open_data_directory(args, services, shutdown);
-    if (!node)
-      break;
-    args.clients.password = services.password();
+    auto reason = stop_reason::removed_before_start;
     try {
-      running_server server(args, std::move(*node), services);
-      args = server.restart_arguments();
-      shutdown.arm();
-      if (!server.run())
-        break;
-    } catch (const disk::log_damaged& damage) {
-      disk::posix_file_system files(args.data_dir, disk::posix_file_system::access::exclusive);
-      disk::lifecycle::on_log_damaged(files, damage);
+      reason = run_once(args, services, shutdown);
+    } catch (const disk::member_removed&) { // a damaged node learns this when it asks for a new id
+      if (!args.rejoins_after_removal)
+        throw;
     }
+    if (reason == stop_reason::signal)
+      return;
+    if (reason == stop_reason::removed_while_running)
+      return wait_after_removal(services, shutdown);
+    if (reason == stop_reason::removed_before_start)
+      set_aside_removed_directory(args.data_dir, host);
   }
 }
 

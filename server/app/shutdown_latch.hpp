@@ -25,6 +25,8 @@ class shutdown_latch {
     io_.poll();
     return is_set_;
   }
+  /// Blocks until the latch is set. Precondition: it is armed.
+  void wait() { io_.run(); }
 
  private:
   asio::io_context io_;

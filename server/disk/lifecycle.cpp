@@ -321,8 +321,8 @@ void lifecycle::on_rejoin_response(const cluster::rejoin_response& response) {
   if (phase_ != phase::rejoining)
     return;
   if (response.was_removed)
-    throw start_refused(describe_old_member() + " was removed from its cluster: to add it again, start it "
-                                                "with an empty data directory");
+    throw member_removed(describe_old_member() + " was removed from its cluster: to add it again, start it "
+                                                 "with an empty data directory");
   rejoin_->new_id = response.new_id;
   if (response.new_id != no_replica)
     finish_rejoin();

@@ -24,6 +24,11 @@ struct start_refused : disk_error {
   using disk_error::disk_error;
 };
 
+/// The directory belongs to a member that was removed from its cluster.
+struct member_removed : start_refused {
+  using start_refused::start_refused;
+};
+
 struct lifecycle_options {
   std::string name;
   std::vector<cluster::listed_member> list; ///< `--initial-cluster`; empty for a lone node
@@ -119,7 +124,7 @@ class lifecycle {
   /// This node's old identity, and the members that it remembers.
   const peer_list& known_peers() const { return known_peers_; }
   /// Does nothing in other phases.
-  /// @throws start_refused if the node was removed from its cluster; disk_error
+  /// @throws member_removed, disk_error
   void on_rejoin_response(const cluster::rejoin_response& response);
 
  private:

@@ -298,6 +298,7 @@ constexpr parameter parameters[] = {
      }},
     {"daemonize", [](const settings&) -> std::string { return "no"; }},
     {"databases", [](const settings&) { return std::to_string(database_count); }},
+    {"draining", get_flag<&settings::is_draining>, set_flag<&settings::is_draining>},
     {"latency-tracking", get_flag<&settings::tracks_latency>, set_flag<&settings::tracks_latency>,
      scope::cluster},
     {"latency-tracking-info-percentiles", get_percentiles, set_percentiles, scope::cluster},

@@ -43,6 +43,8 @@ struct settings {
   /// the listener.
   host_port advertised{}, advertised_peer{};
   bool is_durable = false; ///< the node has a data directory
+  /// The node serves as usual but reports that it is not ready, so that load balancers stop using it.
+  bool is_draining = false;
   std::uint64_t max_clients = 10'000;
   /// The upper bound for `max_clients`, imposed by the operating system.
   std::uint64_t max_clients_limit = std::numeric_limits<std::uint32_t>::max();

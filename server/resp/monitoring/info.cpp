@@ -250,7 +250,10 @@ void raft_section(const info_source& source, section_writer add) {
                                                                                         leader);
   add("raft_applied_index", status.applied_index);
   add("raft_read_consistency", to_string(status.read_consistency))("raft_lease_reads", status.lease_reads);
-  add("raft_unready_reason", unready_reason(status, source.server && source.server->node().loading()));
+  const bool is_draining = source.server && source.server->settings().is_draining;
+  add("raft_unready_reason", is_draining
+                                 ? std::string(draining_reason)
+                                 : unready_reason(status, source.server && source.server->node().loading()));
   add("raft_write_limit_reason", write_limit_reason(status));
   const auto problems = source.server ? find_problems(*source.server) : find_problems(status, false);
   add("raft_health", health_name(overall_health(problems)));

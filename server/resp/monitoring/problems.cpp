@@ -94,6 +94,8 @@ std::vector<problem> find_problems(const cluster_status& status, bool is_loading
 
 std::vector<problem> find_problems(server_state& server) {
   auto problems = find_problems(server.node().get_cluster_status(), server.node().loading().has_value());
+  if (server.settings().is_draining)
+    problems.push_back({std::string(draining_reason)});
   if (server.is_paused(true))
     problems.push_back({"CLIENT PAUSE holds back writes", write_failure::paused});
   if (server.connections().size() >= server.settings().max_clients)

@@ -14,6 +14,9 @@ bool has_leader_contact(const cluster_status& status, const cluster_status::memb
 /// /readyz needs no authentication.
 std::string unready_reason(const cluster_status& status, bool is_loading);
 
+/// The reason of a node whose parameter `draining` is set.
+inline constexpr std::string_view draining_reason = "the node is draining: CONFIG SET draining no ends that";
+
 /// The warning for a member that is stalled or lags, with the likely cause; empty if it is current.
 std::string lag_warning(const cluster_status& status, const cluster_status::member& member);
 

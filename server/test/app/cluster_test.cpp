@@ -101,6 +101,42 @@ TEST_CASE("cluster: a wiped node rejoins under its name, and a removed node exit
   CHECK(redis_client(second.port()).get("a") == "1");
 }
 
+TEST_CASE("cluster: with --rejoin-after-removal, a removed node stays out until its next start") {
+  three_node_cluster servers({"--rejoin-after-removal", "--http-port", "0"});
+  server_process &first = servers.nodes[0], &third = servers.nodes[2];
+  const auto is_ready = [&] { return third.http_get("/readyz").ends_with("\r\nok\n"); };
+  REQUIRE(redis_client(first.port()).call("SET a 1") == "+OK");
+  await(is_ready);
+
+  SUBCASE("it is running") {
+    REQUIRE(redis_client(first.port()).call("TROUPE REMOVE gamma") == "+OK");
+    third.await_log("waits to be stopped");
+    CHECK(third.http_get("/readyz").ends_with("the node was removed from its cluster\n"));
+    CHECK(third.http_get("/livez").ends_with("\r\nok\n"));
+    CHECK(members(first).size() == 2);
+    third.signal(SIGTERM);
+    CHECK(third.wait() == "exited with status 0");
+  }
+  SUBCASE("it is stopped") {
+    third.kill();
+    REQUIRE(redis_client(first.port()).call("TROUPE REMOVE gamma") == "+OK");
+  }
+  SUBCASE("it is damaged") {
+    third.kill();
+    std::filesystem::remove(third.data_dir() + "/identity");
+    REQUIRE(redis_client(first.port()).call("TROUPE REMOVE gamma") == "+OK");
+  }
+  await([&] { return voters(first) == 2; });
+  REQUIRE(redis_client(first.port()).call("SET b 2") == "+OK");
+
+  third.start({"--name", "gamma", "--rejoin-after-removal", "--http-port", "0"});
+  third.await_log("joins it as a new member");
+  await([&] { return voters(first) == 3; });
+  await(is_ready);
+  CHECK(redis_client(third.port()).get("b") == "2");
+  CHECK(std::filesystem::exists(third.data_dir() + ".removed/peers"));
+}
+
 TEST_CASE("cluster: a running node's name cannot be reused, and a node with data joins no other cluster") {
   server_process first, second, other, third;
   form_cluster({{first, "alpha"}, {second, "beta"}});

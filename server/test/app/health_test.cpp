@@ -143,6 +143,20 @@ TEST_CASE("health: status, the dashboard, the metrics and the log all say why wr
   await([&] { return status_of(node).status == 0; });
 }
 
+TEST_CASE("health: a draining node is not ready but serves, and the other nodes stay ready") {
+  three_node_cluster servers({"--http-port", "0"});
+  const auto &drained = servers.nodes[0], &other = servers.nodes[1];
+  await([&] { return probe(drained, "/readyz") == "200 ok\n"; });
+  redis_client client(drained.port());
+  REQUIRE(client.call("CONFIG SET draining yes") == "+OK");
+  await([&] { return probe(drained, "/readyz").starts_with("503 the node is draining"); });
+  CHECK(status_of(drained).contains("the node is draining"));
+  CHECK(client.call("INCR counter") == ":1");
+  await([&] { return probe(other, "/readyz") == "200 ok\n"; });
+  REQUIRE(client.call("CONFIG SET draining no") == "+OK");
+  await([&] { return probe(drained, "/readyz") == "200 ok\n"; });
+}
+
 TEST_CASE("health: the peers report a node whose topology or data differs") {
   three_node_cluster servers;
   auto& [alpha, beta, gamma] = servers.nodes;
