@@ -49,18 +49,54 @@ test("the dashboard fits a phone screen and supports dark mode", async () => {
   await page.close();
 });
 
+test("the dashboard shows the keys, memory and disk against their limits, sync time and errors", async () => {
+  const [alpha] = cluster.servers;
+  const { page, errors } = await openPage(browser, alpha.url);
+  for (const command of ["FLUSHALL", "MSET a 1 b 2 c 3", "CONFIG SET maxmemory 100mb", "LPUSH a 1"]) await sendCommand(alpha, command);
+  await waitForText(page, "[data-tile=memory] .value", "B of 100 MB");
+  await waitForText(page, "[data-tile=errors]", "WRONGTYPE 1");
+  assert.equal(await text(page, "[data-tile=keys] .value"), "3");
+  assert.equal(await text(page, "[data-tile=errors] .value"), "1");
+  assert.match(await text(page, "[data-tile=disk]"), /B free.*writes need \d/);
+  assert.match(await text(page, "[data-tile=sync] .value"), /^[\d.]+ [µm]?s$/);
+  assert.equal(await page.getAttribute("#verdict", "data-state"), "ok", "a client's mistake is no problem of the cluster");
+  assert.deepEqual(errors, []);
+  await page.close();
+});
+
+for (const [cause, remedy, reason] of [
+  ["CONFIG SET maxmemory 1", "CONFIG SET maxmemory 0", "the data exceeds maxmemory"],
+  ["CLIENT PAUSE 60000 WRITE", "CLIENT UNPAUSE", "CLIENT PAUSE holds back writes"],
+])
+  test(`the dashboard is red and gives the reason after ${cause}`, async () => {
+    const [alpha] = cluster.servers;
+    const { page } = await openPage(browser, alpha.url);
+    await sendCommand(alpha, cause);
+    await waitForText(page, "#problems", reason);
+    assert.equal(await text(page, "#verdict"), "✕ degraded: writes fail");
+    assert.match(await page.title(), /^✕/);
+    await waitForText(page, "#events", reason);
+    await sendCommand(alpha, remedy);
+    await waitForText(page, "#verdict", "✓ alpha is leader");
+    assert.equal(await text(page, "#problems"), "");
+    await page.close();
+  });
+
 test("the dashboard reports a leader crash, and links to peers when its own node is down", async () => {
   const { page } = await openPage(browser, cluster.servers[1].url);
   await waitForText(page, "#verdict", "alpha is leader");
   cluster.kill("alpha");
-  await waitForText(page, "#verdict", "! alpha is unreachable");
+  await waitForText(page, "#problems", "alpha is unreachable");
+  await waitForText(page, "#verdict", "! degraded");
   await waitForText(page, "#events", "alpha is unreachable");
   await waitForText(page, "#events", "became leader at term");
   assert.equal(await cell(page, "alpha", "role"), "unreachable");
   cluster.kill("beta");
   await waitForText(page, "#failure", "beta has not responded for");
+  assert.equal(await text(page, "#verdict"), "✕ no response");
   assert.match(await text(page, "#failure"), /gamma$/);
   await page.click("#failure a:text('gamma')");
-  await waitForText(page, "#verdict", "✕ no leader");
+  await waitForText(page, "#verdict", "✕ unavailable");
+  await waitForText(page, "#problems", "no contact with a leader");
   await page.close();
 });

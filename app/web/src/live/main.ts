@@ -2,6 +2,7 @@
 
 import { find } from "../ui/dom";
 import { onThemeChange } from "../ui/theme";
+import { renderCapacity } from "./capacity";
 import { renderEvents, renderHeader, renderNodes, showConnectionError } from "./panels";
 import type { ClusterStatus } from "./status";
 import { HistoryCharts } from "./history";
@@ -13,12 +14,18 @@ const charts = new HistoryCharts();
 let latest: ClusterStatus | undefined;
 let lastResponseTime = Date.now();
 
+function drawCharts(): void {
+  if (latest && latest.servers.length > 0) charts.draw(latest);
+}
+
 function show(status: ClusterStatus): void {
   latest = status;
   renderHeader(status);
+  find("main").hidden = status.servers.length === 0;
+  renderCapacity(status);
   renderNodes(status);
   renderEvents(status);
-  charts.draw(status);
+  drawCharts();
   document.body.dataset.ready = "true";
 }
 
@@ -41,9 +48,10 @@ async function poll(): Promise<void> {
 /** Suspends polling while the tab is hidden. */
 function whenVisible(action: () => Promise<void>): void {
   if (!document.hidden) return void action();
+  document.title = "Troupe"; // the tab must not show a verdict that nobody updates
   document.addEventListener("visibilitychange", () => whenVisible(action), { once: true });
 }
 
-onThemeChange(() => latest && charts.draw(latest));
-new ResizeObserver(() => latest && charts.draw(latest)).observe(find("#history"));
+onThemeChange(drawCharts);
+new ResizeObserver(drawCharts).observe(find("#history"));
 void poll();

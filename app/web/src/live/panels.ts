@@ -5,17 +5,27 @@ import { element, find } from "../ui/dom";
 import { nodeColour } from "./history";
 import { isReachable, isLeader, type ClusterStatus, type NodeStatus } from "./status";
 
-export function renderHeader(status: ClusterStatus): void {
-  const self = status.servers.find((node) => node.is_self);
-  const unreachable = status.servers.filter((node) => !isReachable(node)).map((node) => node.name);
-  const leader = status.servers.find(isLeader);
+const marks = { ok: "✓", warning: "!", error: "✕" };
+
+function showVerdict(state: keyof typeof marks, text: string, name: string | undefined): void {
   const container = find("#verdict");
+  container.dataset.state = state;
+  const verdict = `${marks[state]} ${text}`;
+  if (container.textContent !== verdict) container.textContent = verdict; // a screen reader announces each change
+  document.title = `${state === "ok" ? "" : `${marks[state]} `}${name ? `${name} · ` : ""}Troupe`;
+}
+
+/** The node decides on the health. The page adds no rule of its own, so that it agrees with `status` and the alerts. */
+export function renderHeader(status: ClusterStatus): void {
+  const self = status.servers.find((node) => node.is_self)?.name;
+  const leader = status.servers.find(isLeader)?.name;
   const total = status.servers.length;
-  if (!leader) [container.dataset.state, container.textContent] = ["error", "✕ no leader: writes are blocked"];
-  else if (unreachable.length > 0) [container.dataset.state, container.textContent] = ["warning", `! ${unreachable.join(", ")} ${unreachable.length > 1 ? "are" : "is"} unreachable; ${leader.name} is leader`];
-  else [container.dataset.state, container.textContent] = ["ok", `✓ ${leader.name} is leader${total > 1 ? `, all ${total} nodes are reachable` : ", single-node cluster"}`];
-  find("#summary").textContent = `reported by ${self?.name ?? "this node"} · term ${status.terms.at(-1) ?? "?"}`;
-  document.title = `${leader ? "" : "✕ "}${self?.name ?? "Troupe"} · Troupe`;
+  if (status.health === "unavailable") showVerdict("error", "unavailable", self);
+  else if (status.problems.some((problem) => problem.affects_writes)) showVerdict("error", "degraded: writes fail", self);
+  else if (status.health === "degraded") showVerdict("warning", leader ? `degraded: ${leader} is leader` : "degraded", self);
+  else showVerdict("ok", `${leader} is leader, ${total > 1 ? `all ${total} nodes are reachable` : "single-node cluster"}`, self);
+  find("#summary").textContent = self ? `reported by ${self} · term ${status.terms.at(-1)}` : "";
+  find("#problems").replaceChildren(...status.problems.map((problem) => element("li", problem.affects_writes ? "error" : "warning", problem.text)));
 }
 
 /** The URL of a peer's dashboard, if known. */
@@ -51,9 +61,11 @@ export function renderNodes(status: ClusterStatus): void {
       return container;
     };
     const ifReachable = (text: string) => (reachable ? text : "–");
+    const disk = cell("disk", "disk free", ifReachable(node.disk_available === undefined ? "–" : formatBytes(node.disk_available)));
+    disk.classList.toggle("low", node.disk !== "ok");
     row.append(
       header,
-      cell("role", "", reachable ? (isLeader(node) ? "leader" : node.role) : "unreachable"),
+      cell("role", "", reachable ? (isLeader(node) ? "leader" : node.role) : node.is_stalled ? "stalled" : "unreachable"),
       cell("commands", "requests/s", ifReachable(formatCount(last(node.commands)))),
       cell("p50", "p50", ifReachable(time(last(node.median_us)))),
       cell("p99", "p99", ifReachable(time(last(node.tail_us)))),
@@ -61,6 +73,7 @@ export function renderNodes(status: ClusterStatus): void {
       cell("lag", "lag", ifReachable(formatCount(node.lag))),
       cell("clients", "clients", ifReachable(formatCount(node.clients))),
       cell("memory", "memory", ifReachable(formatBytes(node.memory))),
+      disk,
       cell("round_trip", "round trip", ifReachable(time(node.round_trip_us))),
     );
     return row;
@@ -85,8 +98,10 @@ export function renderEvents(status: ClusterStatus): void {
 /** Reports a failed poll and links to the dashboards of the peers. */
 export function showConnectionError(latest: ClusterStatus | undefined, seconds: number): void {
   const container = find("#failure");
-  const self = latest?.servers.find((node) => node.is_self)?.name ?? "This node";
-  container.replaceChildren(`${self} has not responded for ${seconds} s. `);
+  const self = latest?.servers.find((node) => node.is_self)?.name;
+  showVerdict("error", "no response", self);
+  find("#problems").replaceChildren();
+  container.replaceChildren(`${self ?? "This node"} has not responded for ${seconds} s. `);
   const peers = (latest?.servers ?? []).filter((node) => isReachable(node) && dashboardUrl(node));
   peers.forEach((node, i) => container.append(i === 0 ? "Try " : " or ", nodeLink(node)));
   container.hidden = false;

@@ -20,6 +20,11 @@ export interface NodeStatus {
   clients: number;
   memory: number;
   round_trip_us: number;
+  /** It responds, but lags and makes no progress. */
+  is_stalled: boolean;
+  disk: "ok" | "low" | "full" | "exhausted";
+  /** In bytes; absent if unknown or unlimited. */
+  disk_available?: number;
   // One sample per second, oldest first:
   /** One letter per sample: L leader, F follower, N learner, x unreachable or stalled. */
   roles: string;
@@ -30,17 +35,46 @@ export interface NodeStatus {
 
 export interface ClusterEvent {
   time: number;
-  kind: "leader" | "member" | "warning";
+  kind: "leader" | "member" | "warning" | "recovery";
   text: string;
+}
+
+export interface Problem {
+  text: string;
+  /** Whether some or all writes through the reporting node fail or hang because of it. */
+  affects_writes: boolean;
+}
+
+/** What only the reporting node knows. Sizes are in bytes. */
+export interface LocalStatus {
+  keys: number;
+  memory: number;
+  /** 0 if unlimited. */
+  maxmemory: number;
+  resident_memory: number;
+  /** With less than `reserve` available, the node is low on space. Absent without a data directory. */
+  disk?: { total: number; available: number; reserve: number };
+  /** Since the start, or since CONFIG RESETSTAT. */
+  errors_by_code: Record<string, number>;
+  // One sample per second, oldest first:
+  errors: number[];
+  /** 0 if there was no sync. */
+  sync_median_us: number[];
+  sync_tail_us: number[];
 }
 
 export interface ClusterStatus {
   cluster: string;
+  /** The verdict of `troupe-server status`. */
+  health: "healthy" | "degraded" | "unavailable";
+  problems: Problem[];
+  local: LocalStatus;
   /** Unix time in milliseconds. */
   time: number;
   /** The maximum number of samples. */
   span: number;
   terms: number[];
+  /** Empty until the node is a member and has loaded its data. */
   servers: NodeStatus[];
   events: ClusterEvent[];
 }
