@@ -3,6 +3,7 @@
 import { causalCone, type CausalCone } from "./model/causal_cone";
 import { elections, failures, electionSpan, type Bookmark } from "./model/bookmarks";
 import { Trace } from "./model/trace";
+import { bestViews, readableSpan } from "./model/views";
 import { formatTime, formatRoughDuration } from "./format";
 import { Details, titleOf } from "./ui/details";
 import { find } from "./ui/dom";
@@ -20,6 +21,7 @@ import { Timeline } from "./ui/timeline";
 import { StatePanel } from "./ui/states";
 import { operationAt } from "./ui/operations";
 import { onThemeChange } from "./ui/theme";
+import { ViewButtons } from "./ui/views";
 import { fromFragment, toFragment, ViewStore } from "./view";
 
 const gutterWidth = 76;
@@ -27,6 +29,7 @@ const gutterWidth = 76;
 async function main(): Promise<void> {
   const trace = await Trace.read((name) => document.getElementById(name)!.textContent!);
   const violation = firstViolation(trace);
+  const views = bestViews(trace, violation);
   const store = new ViewStore({
     from: trace.first, to: trace.last, cursor: violation?.time ?? trace.last, selected: -1, expanded: new Set(), query: "",
   });
@@ -44,7 +47,7 @@ async function main(): Promise<void> {
     store.set({ cursor: bookmark.time, selected: bookmark.row });
     timeline.show(bookmark.time - bookmark.span / 2, bookmark.time + bookmark.span / 2);
   };
-  const jumpToViolation = () => violation && jumpTo(violation);
+  const jumpToViolation = () => violation && jumpTo(views[0]);
   renderHeader(trace, jumpToViolation);
 
   const details = new Details(trace, select, violation);
@@ -54,6 +57,7 @@ async function main(): Promise<void> {
   const plots = new Plots(trace, gutterWidth);
   const panel = new StatePanel(trace);
   const player = new Player(store, timeline);
+  const viewButtons = new ViewButtons(views, timeline, jumpTo);
   const bookmarks = new BookmarkControls(find("#bookmarks"), () => store.current.cursor, jumpTo);
   const toElection = bookmarks.add("Elections", "e", elections(trace));
   const toFailure = bookmarks.add("Failures", "f", failures(trace));
@@ -74,6 +78,7 @@ async function main(): Promise<void> {
     if (changed.has("from") || changed.has("to")) {
       plots.draw(view, timeline.width, timeline.theme, theme !== timeline.theme);
       theme = timeline.theme;
+      viewButtons.draw(view);
       find("#span").textContent = formatRoughDuration(view.to - view.from);
     }
     plots.drawCursor(view, timeline.width);
@@ -107,8 +112,20 @@ async function main(): Promise<void> {
     timeline.show(store.current.from, store.current.to);
   };
   if (location.hash.length > 1) loadFragment();
-  else timeline.show(...timeline.fullRange());
+  else {
+    if (trace.replicas.length === 1) store.set({ expanded: new Set([0]) }); // its messages are between its actors
+    jumpTo(views[0]);
+  }
   addEventListener("hashchange", loadFragment);
+
+  find("#zoom-in").addEventListener("click", () => timeline.zoomBy(2));
+  find("#zoom-out").addEventListener("click", () => timeline.zoomBy(0.5));
+  find("#too-many button").addEventListener("click", () => {
+    const { from, to, cursor } = store.current;
+    const centre = cursor >= from && cursor <= to ? cursor : (from + to) / 2;
+    const span = readableSpan(trace, centre, to - from);
+    timeline.show(centre - span / 2, centre + span / 2);
+  });
 
   listenToPointer(trace, store, timeline, select);
   const stepBy = (by: 1 | -1) => {

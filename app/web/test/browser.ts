@@ -47,6 +47,11 @@ export async function press(page: Page, ...keys: string[]): Promise<void> {
   await waitForRender(page);
 }
 
+export async function showView(page: Page, name: string): Promise<void> {
+  await page.click(`#views button:text-is("${name}")`);
+  await waitForRender(page);
+}
+
 export async function text(page: Page, selector: string): Promise<string> {
   return ((await page.locator(selector).first().textContent()) ?? "").trim();
 }

@@ -17,8 +17,8 @@ const crash = killed.records.find((r) => r.event === "crash")!;
 const vote = killed.records.find((r) => r.content?.message?.type === "vote_request" && r.raft?.voted_for && r.begin > crash.at)!;
 const voted_s = vote.begin / 1e9 - 1; // the virtual clock starts at one second
 
-const whole = await openPage(browser, `${killed.url}#from=0&to=37.2&at=${(voted_s + 0.3).toFixed(1)}`, size);
-await whole.page.screenshot({ path: join(folder, "run.png") });
+const opening = await openPage(browser, killed.url, size);
+await opening.page.screenshot({ path: join(folder, "run.png") });
 
 const expanded = `&expanded=${Number(vote.replica)}`;
 const election = await openPage(browser, viewUrl(killed.url, voted_s, 0.0016, expanded), size);
@@ -26,7 +26,7 @@ await goTo(election.page, viewUrl(killed.url, voted_s, 0.0016, `${expanded}&even
 await election.page.screenshot({ path: join(folder, "election.png") });
 
 const violation = await openPage(browser, withWrongEntry(killed).url, size, "dark");
-await press(violation.page, "v", "-", "2");
+await press(violation.page, "-", "2");
 await violation.page.screenshot({ path: join(folder, "violation.png") });
 
 // Run a cluster for 90 seconds, during which the leader is killed and restarted.
@@ -41,7 +41,7 @@ const generateLoad = async (n: number, pause_ms: number) => {
 setTimeout(() => cluster.kill("alpha"), 40_000);
 setTimeout(() => void cluster.restart("alpha"), 65_000);
 await Promise.all([0, 1, 2].flatMap((n) => [generateLoad(n, 4 + 6 * n), generateLoad(n, 9)]));
-const live = await openPage(browser, cluster.servers[1].url, { width: 1280, height: 720 });
+const live = await openPage(browser, cluster.servers[1].url, { width: 1280, height: 840 });
 await live.page.screenshot({ path: join(folder, "live.png") });
 cluster.stop();
 await browser.close();

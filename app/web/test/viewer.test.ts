@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import type { Browser } from "playwright-core";
-import { viewUrl, countCrosses, goTo, opacity, openBrowser, openPage, countPixels, press, waitForRender, stateOf, text } from "./browser";
+import { viewUrl, countCrosses, goTo, opacity, openBrowser, openPage, countPixels, press, showView, waitForRender, stateOf, text } from "./browser";
 import { runScenario, withWrongReply, withWrongEntry, type Report } from "./reports";
 
 let browser: Browser;
@@ -49,6 +49,52 @@ test("a report is self-contained and shows the run summary and the verdict", asy
   await page.close();
 });
 
+test("a report opens on the first election after a fault, with its arrows", async () => {
+  for (const report of [killed, partitioned]) {
+    const { page } = await openPage(browser, report.url);
+    assert.equal(await text(page, "#views [aria-pressed=true]"), "Failover");
+    assert.match(await text(page, "#caption"), /is leader at term 2 \(last fault: (\d+ killed|part_hard .*)\)$/);
+    assert.equal(await page.isVisible("#too-many"), false);
+    assert.ok((await countCrosses(page, "error")) >= 2, "the vote requests to the old leader are lost");
+    await page.close();
+  }
+});
+
+test("a report opens on its violation, or else on the first election if it has no other", async () => {
+  for (const [report, name] of [[wrongEntry, "Violation"], [runScenario("simple-1", 7), "First election"]] as const) {
+    const { page } = await openPage(browser, report.url);
+    assert.equal(await text(page, "#views [aria-pressed=true]"), name);
+    assert.equal(await page.isVisible("#too-many"), false);
+    await page.close();
+  }
+});
+
+test("buttons lead to the best views, and from the whole run back to the arrows", async () => {
+  const { page } = await openPage(browser, killed.url);
+  for (const [name, caption] of [["First election", /term 1$/], ["A write", /SET/], ["A read", /GET/], ["Whole run", /^$/]] as const) {
+    await showView(page, name);
+    assert.equal(await text(page, "#views [aria-pressed=true]"), name);
+    assert.match(await text(page, "#caption"), caption);
+    assert.equal(await page.isVisible("#too-many"), name === "Whole run");
+  }
+  await page.click("#too-many button");
+  await waitForRender(page);
+  assert.equal(await page.isVisible("#too-many"), false);
+  assert.equal(await page.locator("#views [aria-pressed=true]").count(), 0);
+  await page.close();
+});
+
+test("the overview either has the scale of the time axis, or a funnel to it", async () => {
+  const { page } = await openPage(browser, killed.url);
+  const extent = async (selector: string) => (({ x, width }) => [Math.round(x), Math.round(width)])((await page.locator(selector).boundingBox())!);
+  assert.equal(await page.isVisible("#funnel polygon"), true);
+  assert.deepEqual(await extent("#funnel polygon"), await extent("#lanes"));
+  await showView(page, "Whole run");
+  assert.equal(await page.isVisible("#funnel polygon"), false);
+  assert.deepEqual(await extent("#overview canvas"), await extent("#lanes"));
+  await page.close();
+});
+
 test("the state panel matches the trace before and after a leader crash", async () => {
   const leaderRecord = (term: number) => find(killed, (r) => r.raft?.role === "leader" && (r.raft.term ?? term) === term && secondsOf(r) > (term - 1) * 10);
   const crash = find(killed, (r) => r.event === "crash");
@@ -78,7 +124,7 @@ test("the state panel shows each replica's latest state at the cursor", async ()
 });
 
 test("the log matrix ends at the leader's last index", async () => {
-  const { page } = await openPage(browser, killed.url);
+  const { page } = await openPage(browser, viewUrl(killed.url, secondsOf(killed.records.at(-1)!)));
   const last = killed.records.reduce((max, r) => Math.max(max, r.raft?.last_index ?? 0), 0);
   assert.match(await text(page, "#matrix-range"), new RegExp(`to ${last} of ${last}$`));
   await press(page, "[");
@@ -276,6 +322,7 @@ test("lanes expand into actors, and the mouse wheel zooms in", async () => {
   await press(page, "a", "a");
   assert.ok((await height()) > collapsed);
   const canvas = (await page.locator("#lanes").boundingBox())!;
+  await showView(page, "Whole run");
   const before = await text(page, "#span");
   await page.mouse.move(canvas.x + 300, canvas.y + 100);
   await page.mouse.wheel(0, -400);
@@ -295,11 +342,11 @@ test("the copy button copies the replay command", async () => {
 test("all controls are reachable by keyboard", async () => {
   const { page } = await openPage(browser, killed.url);
   const reached = new Set<string>();
-  for (let i = 0; i < 30; ++i) {
+  for (let i = 0; i < 40; ++i) {
     await page.keyboard.press("Tab");
     reached.add(await page.evaluate(() => { const e = document.activeElement!; return e.id || e.getAttribute("aria-label") || (e as HTMLElement).dataset.replica || e.tagName; }));
   }
-  for (const name of ["copy", "link", "theme", "show-help", "play", "speed", "Elections", "Failures", "search", "lanes", "0"]) assert.ok(reached.has(name), `${name} in ${[...reached].join()}`);
+  for (const name of ["copy", "link", "theme", "show-help", "zoom-in", "play", "speed", "Elections", "Failures", "search", "lanes", "0"]) assert.ok(reached.has(name), `${name} in ${[...reached].join()}`);
   await page.evaluate(() => (document.activeElement as HTMLElement).blur());
   await press(page, "?");
   assert.equal(await page.locator("#help").isVisible(), true);

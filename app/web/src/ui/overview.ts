@@ -1,15 +1,19 @@
-// A minimap of the whole run: leaders, faults and the visible range.
+// A minimap of the whole run: leaders, faults and the visible range. It is as wide as the time axis, so that both have
+// the same scale when the whole run is shown. Otherwise a funnel leads from the visible range to the axis.
 
 import { brushX, type BrushBehavior, type D3BrushEvent } from "d3-brush";
 import { scaleLinear } from "d3-scale";
 import { select } from "d3-selection";
+import { formatRoughDuration } from "../format";
 import type { Trace } from "../model/trace";
 import type { View } from "../view";
 import { fillRole } from "./bands";
+import { find } from "./dom";
 import type { Timeline } from "./timeline";
 import { hatch } from "./theme";
 
 const height = 44;
+const funnelHeight = 24;
 const leaderTop = 4;
 const leaderHeight = 16;
 
@@ -26,6 +30,7 @@ export class Overview {
     private readonly timeline: Timeline,
     private readonly violation: number,
   ) {
+    find("#run-length").textContent = formatRoughDuration(trace.last - trace.first);
     this.brush = brushX().on("brush end", (event: D3BrushEvent<unknown>) => {
       if (this.isSyncing || !event.sourceEvent || !event.selection) return;
       const [left, right] = event.selection as [number, number];
@@ -34,13 +39,16 @@ export class Overview {
   }
 
   draw(view: View, changed: Set<keyof View>): void {
-    const width = this.canvas.parentElement!.clientWidth;
+    const { width } = this.timeline;
     if (width !== this.width || changed.has("expanded")) this.resize(width);
     if (!changed.has("from") && !changed.has("to")) return;
     const [first, last] = this.timeline.fullRange();
     this.canvas.parentElement!.classList.toggle("whole", view.to - view.from >= (last - first) * 0.999);
+    const left = this.x(view.from);
+    const right = Math.max(this.x(view.to), left + 3);
+    find("#funnel polygon").setAttribute("points", `${left},0 ${right},0 ${width},${funnelHeight} 0,${funnelHeight}`);
     this.isSyncing = true;
-    this.svg.select<SVGGElement>("g").call(this.brush.move, [this.x(view.from), Math.max(this.x(view.to), this.x(view.from) + 3)]);
+    this.svg.select<SVGGElement>("g").call(this.brush.move, [left, right]);
     this.isSyncing = false;
   }
 

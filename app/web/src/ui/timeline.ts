@@ -61,12 +61,17 @@ export class Timeline {
     return [this.trace.first - this.margin, this.trace.last + this.margin];
   }
 
-  /** Shows this range, clamped to the trace. */
-  show(from: number, to: number): void {
+  /** The nearest range that can be shown. */
+  clamp(from: number, to: number): [number, number] {
     const [first, last] = this.fullRange();
     const length = Math.min(Math.max(to - from, minSpan_ns), last - first);
     const start = Math.min(Math.max(from, first), last - length);
-    this.store.set({ from: start, to: start + length });
+    return [start, start + length];
+  }
+
+  show(wantedFrom: number, wantedTo: number): void {
+    const [from, to] = this.clamp(wantedFrom, wantedTo);
+    this.store.set({ from, to });
     this.syncZoom();
   }
 
