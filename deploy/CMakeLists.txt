@@ -20,6 +20,8 @@ foreach(program IN LISTS programs) # bash loads completions by command name
 endforeach()
 add_to_package(FILES troupe.service DESTINATION /lib/systemd/system)
 add_to_package(FILES server.conf DESTINATION /etc/troupe)
+add_to_package(FILES grafana/troupe.json DESTINATION share/troupe/grafana)
+add_to_package(FILES prometheus/alerts.yaml DESTINATION share/troupe/prometheus)
 add_to_package(FILES ${PROJECT_SOURCE_DIR}/CHANGELOG.md DESTINATION share/doc/troupe)
 add_to_package(FILES ${PROJECT_SOURCE_DIR}/LICENSE DESTINATION share/doc/troupe RENAME copyright)
 install(FILES ${PROJECT_SOURCE_DIR}/LICENSE DESTINATION share/doc/troupe-dev RENAME copyright COMPONENT troupe-dev

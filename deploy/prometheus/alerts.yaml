@@ -8,6 +8,22 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "No node of {{ $labels.job }} has a leader."
+      # One node that starts or has no leader is not ready, so clients use the others.
+      - alert: TroupeWritesFailing
+        expr: |
+          max by (namespace, job, reason) (troupe_writes_failing{reason!~"not_serving|no_leader"}) == 1
+          or min by (namespace, job, reason) (troupe_writes_failing{reason="not_serving"}) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Writes to {{ $labels.job }} fail: {{ $labels.reason }}. troupe-server status has the details."
+      # Finds failures that come and go between two scrapes, and clients that stay with a node that is not ready.
+      - alert: TroupeCommandsFailing
+        expr: sum by (namespace, job, code) (rate(troupe_errors_total{code=~"OOM|NOSPACE|TIMEOUT|CLUSTERDOWN"}[5m])) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Clients of {{ $labels.job }} keep getting {{ $labels.code }} errors."
       - alert: TroupeNodeDown
         expr: up{job=~".*troupe.*"} == 0
         for: 3m

@@ -14,6 +14,37 @@ tests:
         exp_alerts:
           - exp_labels: {job: troupe, severity: critical}
             exp_annotations: {summary: "No node of troupe has a leader."}
+  - name: writes fail if one node refuses them, but not if one node starts or is cut off
+    interval: 1m
+    input_series:
+      - {series: 'troupe_writes_failing{job="troupe", instance="a", reason="maxmemory"}', values: 0x9 1x9 0x10}
+      - {series: 'troupe_writes_failing{job="troupe", instance="a", reason="no_leader"}', values: 1x30}
+      - {series: 'troupe_writes_failing{job="troupe", instance="a", reason="not_serving"}', values: 0x19 1x10}
+      - {series: 'troupe_writes_failing{job="troupe", instance="b", reason="not_serving"}', values: 1x30}
+    alert_rule_test:
+      - {alertname: TroupeWritesFailing, eval_time: 9m}
+      - alertname: TroupeWritesFailing
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {job: troupe, reason: maxmemory, severity: critical}
+            exp_annotations: {summary: "Writes to troupe fail: maxmemory. troupe-server status has the details."}
+      - alertname: TroupeWritesFailing
+        eval_time: 22m
+        exp_alerts:
+          - exp_labels: {job: troupe, reason: not_serving, severity: critical}
+            exp_annotations: {summary: "Writes to troupe fail: not_serving. troupe-server status has the details."}
+  - name: lasting timeouts are reported, but neither one burst nor a client's mistakes
+    interval: 1m
+    input_series:
+      - {series: 'troupe_errors_total{job="troupe", instance="a", code="TIMEOUT"}', values: 0 50x19 51+1x20}
+      - {series: 'troupe_errors_total{job="troupe", instance="a", code="ERR"}', values: 0+9x40}
+    alert_rule_test:
+      - {alertname: TroupeCommandsFailing, eval_time: 14m}
+      - alertname: TroupeCommandsFailing
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {job: troupe, code: TIMEOUT, severity: warning}
+            exp_annotations: {summary: "Clients of troupe keep getting TIMEOUT errors."}
   - name: a cluster whose nodes are all down is unavailable
     interval: 1m
     input_series:

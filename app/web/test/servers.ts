@@ -1,6 +1,6 @@
 // A cluster of troupe-server processes for the dashboard tests.
 
-import { spawn, type ChildProcess } from "node:child_process";
+import { execFileSync, spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { connect, createServer, type AddressInfo } from "node:net";
@@ -44,7 +44,7 @@ export function sendCommand(server: ServerProcess, command: string): Promise<str
   });
 }
 
-async function freePorts(count: number): Promise<number[]> {
+export async function freePorts(count: number): Promise<number[]> {
   const listeners = Array.from({ length: count }, () => createServer().listen(0, "127.0.0.1"));
   await Promise.all(listeners.map((listener) => once(listener, "listening")));
   const ports = listeners.map((listener) => (listener.address() as AddressInfo).port);
@@ -58,10 +58,16 @@ export class Cluster {
   private readonly directory = mkdtempSync(join(tmpdir(), "troupe-live-"));
   readonly servers: ServerProcess[] = [];
   private peerPorts: number[] = [];
+  private peerOptions: string[] = [];
 
   /** Starts three nodes. They grow from alpha, one at a time, so that alpha leads and the ids are in order. */
-  static async start(): Promise<Cluster> {
+  static async start({ hasCertificates = false } = {}): Promise<Cluster> {
     const cluster = new Cluster();
+    if (hasCertificates) {
+      const certificates = join(cluster.directory, "certificates");
+      execFileSync(program, ["certificates", certificates, ...names], { stdio: "ignore" });
+      cluster.peerOptions = ["--peer-certs", certificates];
+    }
     cluster.peerPorts = await freePorts(names.length);
     const lone = (await startServer(cluster.directory, "alpha", [])).process;
     lone.kill("SIGKILL");
@@ -73,7 +79,7 @@ export class Cluster {
 
   private startMember(n: number, listed: number): Promise<ServerProcess> {
     const list = names.slice(0, listed).map((name, i) => `${name}=127.0.0.1:${this.peerPorts[i]}`);
-    return startServer(this.directory, names[n], ["--peer-port", String(this.peerPorts[n]), "--initial-cluster", list.join()]);
+    return startServer(this.directory, names[n], ["--peer-port", String(this.peerPorts[n]), "--initial-cluster", list.join(), ...this.peerOptions]);
   }
 
   kill(name: string): void {
