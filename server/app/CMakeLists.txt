@@ -54,17 +54,22 @@ add_executable(troupe-server  addresses.cpp
   saved_users.cpp
   recover.cpp
   entry_summary.cpp
+  import/command_keys.cpp
   import/command_stream.cpp
   import/comparison.cpp
   import/connection.cpp
+  import/expiry_table.cpp
   import/follower.cpp
   import/import.cpp
   import/importer.cpp
   import/key_commands.cpp
+  import/omissions.cpp
   import/replica_link.cpp
   import/replication.cpp
   import/snapshot.cpp
+  import/source_reader.cpp
   import/spool_file.cpp
+  import/stale_keys.cpp
   import/target_writer.cpp
   import/translation.cpp
   ${CMAKE_CURRENT_BINARY_DIR}/live_page.cpp)

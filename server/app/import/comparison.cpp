@@ -1,7 +1,6 @@
 #include "server/app/import/comparison.hpp"
 
 #include "app/command_line.hpp"
-#include "protocol/quote.hpp"
 #include "protocol/stable_hasher.hpp"
 #include "server/resp/text.hpp"
 #include "server/store/commands/hyperloglogs.hpp"
@@ -9,15 +8,28 @@
 #include <fmt/format.h>
 
 #include <bit>
+#include <map>
 
 namespace troupe::app::migration {
 
 namespace {
 
-constexpr std::chrono::seconds max_clock_skew(5);
+constexpr std::int64_t never_ms = INT64_MAX;
+constexpr std::int64_t max_clock_skew_ms = 5'000;
 /// `scan_snapshot` computes expiry times from TTLs.
 constexpr std::int64_t expiry_tolerance_ms = 1'000;
 constexpr std::size_t max_differences_shown = 100;
+
+/// Times are Unix times, or `never_ms`.
+struct key_digest {
+  std::string_view type;
+  /// Excludes expired fields, the times of deliveries and consumers, and the encoding of a HyperLogLog.
+  std::uint64_t value = 0;
+  std::uint64_t field_expiries = 0;
+  std::uint64_t stream_counters = 0; ///< see snapshot::has_stream_counters
+  std::int64_t expires_at_ms = never_ms;
+  std::int64_t vanishes_at_ms = never_ms; ///< earlier if all fields of a hash expire earlier
+};
 
 template <class... Parts>
 std::uint64_t hash_of(const Parts&... parts) {
@@ -56,7 +68,6 @@ struct value_digester {
     std::int64_t last_expiry_ms = 0;
     fields.for_each([&](const store::hash::entry& entry) {
       const auto expiry_ms = entry.expires_at == max_wall_time ? never_ms : entry.expires_at.ms;
-      digest.first_field_expiry_ms = std::min(digest.first_field_expiry_ms, expiry_ms);
       last_expiry_ms = std::max(last_expiry_ms, expiry_ms);
       if (expiry_ms > horizon_ms)
         digest.value += hash_of(entry.field, entry.value);
@@ -96,25 +107,25 @@ struct value_digester {
 
 class comparer {
  public:
-  comparer(const snapshot& first, const snapshot& second, extra_data extra)
-      : first_(first), second_(second), extra_(extra),
+  comparer(const snapshot& first, const snapshot& second, extra_data extra, const key_visitor& on_unequal)
+      : first_(first), second_(second), extra_(extra), on_unequal_(on_unequal),
         compares_counters_(first.has_stream_counters() && second.has_stream_counters()) {}
 
-  comparison run() {
-    first_.read(
+  bool run() {
+    const auto first = first_.read(
         "Comparing",
         [this](const key_record& record) {
-          unmatched_.keys.insert_or_assign({record.database, record.key}, digest_of(record));
+          unmatched_keys_.insert_or_assign({record.database, record.key}, digest_of(record));
         },
-        [this](const library_record& library) { unmatched_.libraries.insert(library.code); });
-    second_.read(
+        [this](const library_record& library) { unmatched_libraries_.insert(library.code); });
+    const auto second = second_.read(
         "Comparing", [this](const key_record& record) { match(record); },
         [this](const library_record& library) { match(library); });
+    report_unreadable(first, first_);
+    report_unreadable(second, second_);
     report_unmatched();
     print_summary();
-    matched_.keys.merge(unmatched_.keys);
-    matched_.libraries.merge(unmatched_.libraries);
-    return {std::move(matched_), differences_ == 0};
+    return differences_ == 0;
   }
 
  private:
@@ -127,27 +138,32 @@ class comparer {
 
   void match(const key_record& record) {
     const auto digest = digest_of(record);
-    auto node = unmatched_.keys.extract({record.database, record.key});
-    if (node.empty()) {
-      if (extra_ == extra_data::differs && digest.vanishes_at_ms > horizon_ms_)
-        report(describe_key(record.database, record.key), "is only in " + second_.name);
-      return;
+    const key_name name{record.database, record.key};
+    const auto node = unmatched_keys_.extract(name);
+    if (!node.empty()) {
+      ++matched_keys_;
+      if (const auto problem = difference(node.mapped(), digest); !problem.empty())
+        report_key(name, problem);
+    } else if (extra_ == extra_data::differs && digest.vanishes_at_ms > horizon_ms_) {
+      report_key(name, "is only in " + second_.name);
+    } else {
+      on_unequal_(name);
     }
-    if (const auto problem = difference(node.mapped(), digest); !problem.empty())
-      report(describe_key(record.database, record.key), problem);
-    matched_.keys.insert(std::move(node));
   }
   void match(const library_record& library) {
-    if (auto node = unmatched_.libraries.extract(library.code))
-      matched_.libraries.insert(std::move(node));
-    else if (extra_ == extra_data::differs)
+    if (unmatched_libraries_.erase(library.code) == 0 && extra_ == extra_data::differs)
       report_library(library.code, second_);
   }
+  void report_unreadable(const snapshot_summary& summary, const snapshot& owner) {
+    for (const auto& omitted : summary.omissions)
+      if (omitted.loses_data)
+        report(omitted.subject, fmt::format("cannot be read in {}: {}", owner.name, omitted.reason));
+  }
   void report_unmatched() {
-    for (const auto& [name, digest] : unmatched_.keys)
+    for (const auto& [name, digest] : unmatched_keys_)
       if (digest.vanishes_at_ms > horizon_ms_)
-        report(describe_key(name.first, name.second), "is only in " + first_.name);
-    for (const auto& code : unmatched_.libraries)
+        report_key(name, "is only in " + first_.name);
+    for (const auto& code : unmatched_libraries_)
       report_library(code, first_);
   }
 
@@ -167,10 +183,12 @@ class comparer {
     return {};
   }
 
-  /// The first line of a library has its name.
+  void report_key(const key_name& name, const std::string& problem) {
+    on_unequal_(name);
+    report(describe_key(name.database, name.key), problem);
+  }
   void report_library(std::string_view code, const snapshot& owner) {
-    report("function library " + quote_bytes(code.substr(0, code.find('\n'))),
-           "has this code only in " + owner.name);
+    report(describe_library(code), "has this code only in " + owner.name);
   }
   void report(const std::string& subject, const std::string& problem) {
     if (++differences_ <= max_differences_shown)
@@ -182,28 +200,28 @@ class comparer {
     if (differences_ > 0)
       fmt::print("Verification failed: {}.\n", pluralize(differences_, "difference"));
     else
-      fmt::print("Verified: {} compared, no difference.\n", pluralize(matched_.keys.size(), "key"));
+      fmt::print("Verified: {} compared, no difference.\n", pluralize(matched_keys_, "key"));
   }
 
   const snapshot& first_;
   const snapshot& second_;
   extra_data extra_;
+  const key_visitor& on_unequal_;
   bool compares_counters_;
   std::int64_t horizon_ms_ = expiry_horizon_ms();
-  dataset_digest unmatched_; ///< of the first snapshot
-  dataset_digest matched_;
+  std::map<key_name, key_digest> unmatched_keys_; ///< of the first snapshot
+  std::set<std::string> unmatched_libraries_;     ///< the code of those in the first snapshot
+  std::uint64_t matched_keys_ = 0;
   std::uint64_t differences_ = 0;
 };
 
 } // namespace
 
-std::int64_t expiry_horizon_ms() {
-  const auto horizon = std::chrono::system_clock::now() + max_clock_skew;
-  return std::chrono::duration_cast<std::chrono::milliseconds>(horizon.time_since_epoch()).count();
-}
+std::int64_t expiry_horizon_ms() { return unix_now_ms() + max_clock_skew_ms; }
 
-comparison compare_snapshots(const snapshot& first, const snapshot& second, extra_data extra) {
-  return comparer(first, second, extra).run();
+bool compare_snapshots(const snapshot& first, const snapshot& second, extra_data extra,
+                       const key_visitor& on_unequal) {
+  return comparer(first, second, extra, on_unequal).run();
 }
 
 } // namespace troupe::app::migration

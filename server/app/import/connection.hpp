@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -13,6 +14,13 @@ namespace troupe::app::migration {
 using network::resp_reply;
 using arg_list = network::resp_client::arg_list;
 using reply_list = network::resp_client::reply_list;
+
+struct key_name {
+  std::uint64_t database = 0;
+  std::string key;
+
+  friend auto operator<=>(const key_name&, const key_name&) = default;
+};
 
 /// A server, and how to log in.
 struct endpoint {
@@ -45,9 +53,19 @@ class connection {
   network::resp_client client_;
 };
 
+/// The value of a field in a reply to INFO; empty if it is absent.
+std::string find_info_field(const std::string& reply, const std::string& name);
+/// The Unix time in a reply to TIME.
+std::int64_t parse_time_ms(const resp_reply& reply);
+std::optional<std::uint64_t> parse_unsigned(std::string_view text);
+/// The Unix time on this machine.
+std::int64_t unix_now_ms();
+
 /// The command's name and first arguments, abridged for a message: `SET "key" ...`.
 std::string describe(const arg_list& command);
 /// `database 0, "key"`
 std::string describe_key(std::uint64_t database, std::string_view key);
+/// Shows the first line of the code, which has the name.
+std::string describe_library(std::string_view code);
 
 } // namespace troupe::app::migration

@@ -1,101 +1,277 @@
 #include "server/app/import/follower.hpp"
 
 #include "app/command_line.hpp"
-#include "server/app/import/translation.hpp"
-#include "server/store/ascii.hpp"
+#include "server/app/import/comparison.hpp"
+#include "server/resp/node_status.hpp"
 
 namespace troupe::app::migration {
 
 namespace {
 
-/// Leaves a margin for clock skew.
-constexpr auto max_follow_lag = follow_expiry_delay - std::chrono::hours(1);
+/// Covers the differences between the target's nodes, and the drift of the clocks during an import.
+constexpr std::chrono::milliseconds target_clock_margin(1'000);
+/// No command of the stream is older than this once the target has caught up, whatever the clocks say.
+constexpr std::chrono::milliseconds expiry_retention = std::chrono::hours(24);
+
+constexpr std::size_t keys_per_copy = 500;
+constexpr std::chrono::milliseconds min_copy_pause(200), max_copy_pause(10'000);
+
+/// The cut-over ends once the source has accepted no write for this long, or after that many attempts.
+constexpr std::chrono::milliseconds quiet_period(250);
+constexpr int max_quiet_attempts = 4;
 
 bool affects_other_keys(const arg_list& args) {
-  return args[0] == "FLUSHALL" || args[0] == "FLUSHDB" || args[0] == "SWAPDB" ||
-         (args[0] == "FUNCTION" && args.size() > 1 && store::equals_ignore_case(args[1], "FLUSH"));
+  return is_one_of(args[0], {"FLUSHALL", "FLUSHDB", "SWAPDB"}) ||
+         (args[0] == "FUNCTION" && args.size() > 1 && is_one_of(args[1], {"FLUSH"}));
 }
 
-bool changes_data(const replicated_command& command, const dataset_digest& source) {
-  const auto& args = command.args;
-  // PFCOUNT is replicated because it caches its result in the value.
-  for (const char* name : {"PING", "REPLCONF", "MULTI", "EXEC", "PUBLISH", "SPUBLISH", "SCRIPT", "PFCOUNT"})
-    if (args[0] == name)
-      return false;
-  const auto key = args.size() > 1 ? source.keys.find({command.database, args[1]}) : source.keys.end();
-  if (key == source.keys.end())
-    return true;
-  if ((args[0] == "DEL" || args[0] == "UNLINK") && args.size() == 2)
-    return key->second.vanishes_at_ms > expiry_horizon_ms();
-  return args[0] != "HDEL" || key->second.first_field_expiry_ms > expiry_horizon_ms();
+bool is_client_write(const replicated_command& command, const expiry_table& expiries) {
+  return is_write(command.args) && !expiries.is_expiry(command, expiry_horizon_ms());
 }
 
 } // namespace
 
-void follower::catch_up(std::uint64_t offset) {
-  while (stream_.offset() < offset)
-    step(offset);
-  target_.drain();
-  link_.set_applied(target_.confirmed());
+follower::follower(const context& parts)
+    : parts_(parts), target_clock_lead_(parts.target.measure_clock_lead() + target_clock_margin) {}
+
+void follower::step() {
+  // Copying replays the stream as well, and a backlog of keys must not wait for a quiet source.
+  if (parts_.stale.size() < keys_per_copy || steady::now() < next_copy_)
+    replay_some(UINT64_MAX);
+  copy_stale_keys_if_due();
+  if (parts_.link.lag().bytes == 0)
+    parts_.stale.expiries().prune(unix_now_ms() - expiry_retention.count());
 }
 
-void follower::step(std::uint64_t limit) {
-  while (auto command = stream_.next(limit))
-    apply(std::move(*command));
+std::optional<replicated_command> follower::cut_over() {
+  for (int attempt = 0; attempt <= max_quiet_attempts; ++attempt) {
+    if (attempt > 0)
+      std::this_thread::sleep_for(quiet_period);
+    last_write_.reset();
+    const auto end = parts_.source.position();
+    check_history(end);
+    replay_until(end.offset);
+    parts_.target.drain();
+    // Writers that have not stopped can make keys stale as fast as they are copied.
+    for (auto left = parts_.stale.size() / keys_per_copy + 2; left > 0 && parts_.stale.size() > 0; --left)
+      copy(read_stale_keys());
+    if (attempt > 0 && !last_write_ && parts_.stale.size() == 0)
+      break;
+  }
+  if (!last_write_)
+    for (const auto& key : parts_.stale.next(SIZE_MAX))
+      give_up(key.name, "it kept changing during the cut-over");
+  return last_write_;
+}
+
+// ---- replaying commands
+
+void follower::replay_until(std::uint64_t offset) {
+  while (parts_.stream.offset() < offset)
+    replay_some(offset);
+}
+
+void follower::replay_some(std::uint64_t limit) {
+  while (auto command = parts_.stream.next(limit))
+    accept(std::move(*command));
   if (!is_in_transaction_)
-    target_.mark(stream_.offset());
-  if (stream_.offset() >= limit)
+    parts_.target.mark(parts_.stream.offset());
+  if (parts_.stream.offset() >= limit)
     return;
-  if (!link_.has_unread())
-    target_.drain();
-  link_.set_applied(target_.confirmed());
+  if (!parts_.link.has_unread())
+    parts_.target.drain();
+  parts_.link.set_applied(parts_.target.confirmed());
   report_lag();
-  stream_.feed(link_.read());
+  parts_.stream.feed(parts_.link.read());
 }
 
-void follower::apply(replicated_command command) {
+void follower::accept(replicated_command command) {
   const auto& name = command.args[0];
-  if (is_target_shared_ && affects_other_keys(command.args))
+  if (parts_.is_target_shared && affects_other_keys(command.args))
     throw std::runtime_error(
         fmt::format("cannot replicate {} with --add: it would affect the target's other data", name));
   if (name == "MULTI" || name == "EXEC") {
     is_in_transaction_ = name == "MULTI";
   } else if (name == "PING") { // keeps the connection to the target from idling
-    queued_.push_back({0, {"PING"}});
+    unsent_.push_back({0, std::move(command.args)});
   } else if (name != "REPLCONF") {
     ++applied_commands_;
-    const auto database = command.database;
-    translate(std::move(command), follow_expiry_delay, [this, database](arg_list chunk) {
-      queued_.push_back({database, std::move(chunk)});
-    });
+    enqueue(command);
   }
-  if (!is_in_transaction_)
-    commit();
+  if (is_in_transaction_)
+    return;
+  commit();
+  parts_.target.mark(parts_.stream.offset());
+}
+
+void follower::enqueue(const replicated_command& command) {
+  std::vector<replicated_command> chunks;
+  auto leaves = staleness::value;
+  try {
+    leaves = translate(command, [&](arg_list chunk) {
+      chunks.push_back({command.database, std::move(chunk)});
+    });
+  } catch (const std::runtime_error&) {
+    chunks = {command};
+  }
+  for (auto& chunk : chunks) {
+    auto keys = keys_of(chunk);
+    const bool uses_database = !keys || !keys->written.empty() || chunk.args[0] == "FLUSHDB";
+    const bool is_sent =
+        keys && leaves != staleness::value && (!uses_database || chunk.database < redis::database_count);
+    if (is_sent)
+      unsent_.push_back({uses_database ? chunk.database : 0, chunk.args});
+    if (!keys)
+      keys = parts_.source.keys_of(chunk);
+    if (is_write(chunk.args))
+      unrecorded_.push_back({std::move(chunk), std::move(*keys), is_sent ? leaves : staleness::value});
+  }
 }
 
 void follower::commit() {
-  const auto first = queued_.size() > 1 ? describe(queued_.front().args) : "";
-  if (!target_.send_transaction(std::exchange(queued_, {})))
+  const auto first = unsent_.size() > 1 ? describe(unsent_.front().args) : "";
+  if (!parts_.target.send_transaction(std::exchange(unsent_, {})))
     fmt::print(stderr, "Applying a command or transaction above 16 MB in several steps: {}\n", first);
-  target_.mark(stream_.offset());
+  parts_.target.then([this, transaction = std::exchange(unrecorded_, {})](const auto& error) mutable {
+    record(transaction, error);
+  });
+}
+
+/// One rejected command may have aborted the whole transaction.
+void follower::record(std::vector<replayed_command>& transaction, const target_writer::rejection& error) {
+  // The DEL of a hash that follows the HDEL of its expired fields is recognized only while they are known.
+  const auto write = std::ranges::find_if(transaction, [this](const replayed_command& replayed) {
+    return is_client_write(replayed.command, parts_.stale.expiries());
+  });
+  const auto now_ms = unix_now_ms() + target_clock_lead_.count();
+  for (auto& replayed : transaction) {
+    if (error)
+      replayed.leaves = staleness::value;
+    if (replayed.leaves == staleness::value && replayed.keys.written.empty())
+      parts_.omissions.add({"the command " + describe(replayed.command.args),
+                            error.value_or("Troupe cannot execute it, and the source names no key for it")});
+    else
+      parts_.stale.record(replayed, now_ms);
+  }
+  if (write != transaction.end())
+    last_write_ = std::move(write->command);
+}
+
+// ---- copying stale keys
+
+/// A key that is large and often stale must leave most of the time to the stream.
+void follower::copy_stale_keys_if_due() {
+  const auto began = steady::now();
+  if (parts_.stale.size() == 0 || began < next_copy_)
+    return;
+  std::vector<key_reading> readings;
+  try {
+    readings = read_stale_keys();
+  } catch (const std::runtime_error& error) { // the link decides when the source is lost for good
+    fmt::print(stderr, "{}. Trying again later.\n", error.what());
+    next_copy_ = steady::now() + max_copy_pause;
+    return;
+  }
+  copy(readings);
+  const auto pause =
+      std::clamp<steady::duration>(4 * (steady::now() - began), min_copy_pause, max_copy_pause);
+  next_copy_ = parts_.stale.size() >= keys_per_copy ? began : steady::now() + pause;
+}
+
+std::vector<key_reading> follower::read_stale_keys() {
+  auto readings = parts_.source.read(parts_.stale.next(keys_per_copy));
+  for (const auto& reading : readings)
+    if (reading.refusal.empty())
+      check_history(reading.position);
+  return readings;
+}
+
+/// Each key is written at the point of the stream at which it was read, so later commands apply to it once.
+void follower::copy(const std::vector<key_reading>& readings) {
+  for (const auto& reading : readings) {
+    if (!reading.refusal.empty()) {
+      give_up(reading.key.name, "it has to be read again, which the source refuses: " + reading.refusal);
+      continue;
+    }
+    replay_until(reading.position.offset);
+    if (reading.key.part == staleness::value || !reading.exists)
+      copy_value(reading);
+    else
+      copy_metadata(reading);
+  }
+  parts_.target.drain();
+  parts_.link.set_applied(parts_.target.confirmed());
+  copied_keys_ += readings.size();
+  report_lag();
+}
+
+void follower::copy_value(const key_reading& reading) {
+  const auto& name = reading.key.name;
+  std::shared_ptr<key_record> copied;
+  target_writer::rejection problem;
+  try {
+    if (reading.exists) {
+      copied = std::make_shared<key_record>(decode_key(name, reading.payload));
+      copied->expires_at_ms = reading.expires_at_ms;
+      check_storable(*copied);
+    }
+  } catch (const std::runtime_error& error) {
+    problem = error.what();
+  }
+  if (copied && !problem)
+    write_key(*copied, [&](arg_list command) { parts_.target.send(name.database, std::move(command)); });
+  else if (name.database < redis::database_count)
+    parts_.target.send(name.database, {"DEL", name.key});
+  parts_.target.then([this, name, copied, problem](const auto& error) {
+    if (const auto& reason = problem ? problem : error)
+      give_up(name, *reason);
+    else if (copied)
+      parts_.stale.set_copied(*copied);
+    else
+      parts_.stale.set_deleted(name);
+  });
+}
+
+/// The updates are recorded like the source's commands, because the key may expire before they arrive.
+void follower::copy_metadata(const key_reading& reading) {
+  const auto& name = reading.key.name;
+  parts_.target.then([this, name](const auto&) { parts_.stale.set_metadata_copied(name); });
+  auto updates = reading.group_updates;
+  if (reading.expires_at_ms)
+    updates.push_back({"PEXPIREAT", name.key, std::to_string(*reading.expires_at_ms)});
+  for (const auto& update : updates) {
+    parts_.target.send(name.database, update);
+    parts_.target.then([this, name, update](const auto& error) {
+      parts_.stale.record({{name.database, update}, {{}, {name}}, error ? staleness::value : staleness::none},
+                          unix_now_ms() + target_clock_lead_.count());
+    });
+  }
+}
+
+void follower::give_up(const key_name& name, const std::string& reason) {
+  parts_.omissions.add({describe_key(name.database, name.key), reason});
+  parts_.stale.set_different(name);
+}
+
+void follower::check_history(const replication_position& position) const {
+  if (position.id != parts_.link.received().id || position.offset < parts_.stream.offset())
+    throw std::runtime_error("the source has restarted or failed over");
 }
 
 void follower::report_lag() {
-  const auto lag = link_.lag();
-  if (lag.age > max_follow_lag)
-    throw std::runtime_error(fmt::format("the target lags by more than {} hours", max_follow_lag.count()));
-  progress_.report([&] {
-    return fmt::format("Following: {} applied; the lag is {}, {:.1f} s",
-                       pluralize(applied_commands_, "command"), pluralize(lag.bytes, "byte"),
-                       lag.age.count());
+  progress_.report([this] {
+    const auto lag = parts_.link.lag();
+    return fmt::format("Following: {} applied, {} read again; the lag is {}, {:.1f} s, {} to read",
+                       pluralize(applied_commands_, "command"), pluralize(copied_keys_, "key"),
+                       pluralize(lag.bytes, "byte"), lag.age.count(), pluralize(parts_.stale.size(), "key"));
   });
 }
 
 std::optional<replicated_command> find_write(replica_link& link, command_stream& stream, std::uint64_t end,
-                                             const dataset_digest& source) {
+                                             const expiry_table& expiries) {
   while (true) {
     while (auto command = stream.next(end))
-      if (changes_data(*command, source))
+      if (is_client_write(*command, expiries))
         return command;
     if (stream.offset() >= end)
       return std::nullopt;

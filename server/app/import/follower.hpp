@@ -1,50 +1,72 @@
 #pragma once
 // Applies the source's replication stream to the target.
 
-#include "server/app/import/comparison.hpp"
+#include "server/app/import/omissions.hpp"
 #include "server/app/import/progress.hpp"
 #include "server/app/import/replica_link.hpp"
+#include "server/app/import/source_reader.hpp"
 #include "server/app/import/target_writer.hpp"
 
 namespace troupe::app::migration {
 
-/// A replica never expires a key itself, because a command that extends its TTL may be on the way. The target
-/// cannot be told to do the same, so its expiry times are later by this much until the cut-over. Meanwhile it
-/// deletes expired keys and fields when the source's DEL or HDEL arrives.
-inline constexpr std::chrono::hours follow_expiry_delay(24);
-
-/// All functions throw a std::runtime_error if a command cannot be applied or the stream ends.
+/// Replays each command, and copies a key again where that was not enough. The target has the source's expiry
+/// times throughout, so the cut-over has nothing to do but catch up. All functions throw a std::runtime_error
+/// if the target fails or the stream ends.
 class follower {
  public:
-  /// @param is_target_shared  the target has other data, which FLUSHALL and the like must not touch
-  follower(replica_link& link, command_stream& stream, target_writer& target, bool is_target_shared)
-      : link_(link), stream_(stream), target_(target), is_target_shared_(is_target_shared) {}
+  struct context {
+    replica_link& link;
+    command_stream& stream;
+    source_reader& source;
+    target_writer& target;
+    stale_keys& stale;
+    omission_log& omissions;
+    bool is_target_shared; ///< the target has other data, which FLUSHALL and the like must not touch
+  };
+
+  explicit follower(const context& parts);
 
   /// Applies what has arrived, or waits for a moment.
-  void step() { step(UINT64_MAX); }
-  /// Applies the stream up to the first end of a command at or after `offset`.
-  void catch_up(std::uint64_t offset);
+  void step();
+  /// Catches up with the source. Returns one of its latest writes if it does not become quiet.
+  std::optional<replicated_command> cut_over();
 
  private:
-  void step(std::uint64_t limit);
-  void apply(replicated_command command);
+  void replay_some(std::uint64_t limit);
+  /// Sends the stream up to the first end of a command at or after `offset`.
+  void replay_until(std::uint64_t offset);
+  void accept(replicated_command command);
+  void enqueue(const replicated_command& command);
   void commit();
+  void record(std::vector<replayed_command>& transaction, const target_writer::rejection& error);
+
+  void copy_stale_keys_if_due();
+  std::vector<key_reading> read_stale_keys();
+  void copy(const std::vector<key_reading>& readings);
+  void copy_value(const key_reading& reading);
+  void copy_metadata(const key_reading& reading);
+  void give_up(const key_name& name, const std::string& reason);
+
+  void check_history(const replication_position& position) const;
   void report_lag();
 
-  replica_link& link_;
-  command_stream& stream_;
-  target_writer& target_;
-  bool is_target_shared_;
+  context parts_;
+  /// At least what the target's clock is ahead of ours.
+  std::chrono::milliseconds target_clock_lead_;
   bool is_in_transaction_ = false;
-  std::vector<replicated_command> queued_; ///< the current transaction, or the chunks of one command
+  std::vector<replicated_command> unsent_;   ///< the current transaction, or the chunks of one command
+  std::vector<replayed_command> unrecorded_; ///< the same, and those that the target cannot execute
+  std::optional<replicated_command> last_write_;
+  steady::time_point next_copy_;
   std::uint64_t applied_commands_ = 0;
+  std::uint64_t copied_keys_ = 0;
   progress progress_;
 };
 
 /// Reads the stream up to `end` without applying it, and returns the first command that changes data. The
 /// deletion of what has expired does not count.
-/// @param source  the data at the stream's current offset
+/// @param expiries  as of the stream's current offset
 std::optional<replicated_command> find_write(replica_link& link, command_stream& stream, std::uint64_t end,
-                                             const dataset_digest& source);
+                                             const expiry_table& expiries);
 
 } // namespace troupe::app::migration

@@ -37,7 +37,8 @@ void add_import(CLI::App& app, int& status) {
       "import",
       "Copies keys and functions from an RDB file, Redis 5 or later, or Valkey, then verifies them");
   arguments->target.name = local_node_address();
-  command->footer("Exit status: 0 if the target equals the source, 1 if not, 2 on error.");
+  command->footer(
+      "Exit status: 0 if the target equals the source, 1 if not or if that is unknown, 2 on error.");
   command->add_option("SOURCE", arguments->source.name, "an RDB file, or HOST:PORT of a server; not modified")
       ->required();
   command->add_option("--to", arguments->target.name, "any node of the target cluster")
@@ -69,7 +70,7 @@ void add_compare(CLI::App& app, int& status) {
   add_login_options(*command, sides->first, "from-", "the source");
   command->callback([sides, &status] {
     const auto source = snapshot_of(sides->first);
-    status = compare_snapshots(source, snapshot_of(sides->second), extra_data::differs).is_equal ? 0 : 1;
+    status = compare_snapshots(source, snapshot_of(sides->second), extra_data::differs) ? 0 : 1;
   });
 }
 

@@ -1,6 +1,7 @@
 #include "server/app/import/importer.hpp"
 
 #include "app/command_line.hpp"
+#include "server/app/import/comparison.hpp"
 #include "server/app/import/follower.hpp"
 #include "server/app/import/key_commands.hpp"
 
@@ -69,20 +70,16 @@ void check_target(const import_options& options) {
                                   target->address()));
 }
 
-/// Reads the whole snapshot, so that an import that cannot succeed does not modify the target. Returns the
-/// database in which the replication stream starts.
-std::uint64_t check_snapshot(const snapshot& data) {
-  const auto summary = data.read("Checking", check_storable, [](const library_record&) {});
-  for (const auto& name : summary.skipped_modules)
-    fmt::print("Warning: the global data of the module type {} is not copied.\n", name);
-  return summary.stream_database;
-}
-
 // ---- steps
 
-void announce(const std::string& line) {
-  fmt::print("{}\n", line);
-  std::fflush(stdout);
+/// Runs a step without which the data is still copied. Returns false if it fails.
+bool run_optional(std::string_view purpose, const std::function<bool()>& step) {
+  try {
+    return step();
+  } catch (const std::runtime_error& error) {
+    announce(fmt::format("Warning: cannot {}: {}", purpose, error.what()));
+    return false;
+  }
 }
 
 /// Adds the state of the target to an error from `modify`.
@@ -93,134 +90,170 @@ void modifying_target(const import_options& options, const std::function<void(ta
   } catch (const std::runtime_error& error) {
     std::string_view reason = error.what();
     reason.remove_suffix(reason.ends_with('.') ? 1 : 0);
-    throw std::runtime_error(fmt::format("{}. The target is incomplete{}: import again with --replace",
-                                         reason,
-                                         options.follow ? ", and its TTLs may be a day too long" : ""));
+    throw std::runtime_error(
+        fmt::format("{}. The target is incomplete: import again with --replace", reason));
   }
 }
 
-void load(const snapshot& data, const import_options& options, target_writer& target) {
-  if (options.existing == existing_data::remove) {
-    target.send(0, {"FUNCTION", "FLUSH"});
-    target.send(0, {"FLUSHALL"});
-    target.drain();
-  }
-  const auto expiry_delay = options.follow ? follow_expiry_delay : std::chrono::hours(0);
-  std::uint64_t keys = 0;
-  data.read(
-      "Loading",
-      [&](const key_record& record) {
-        write_key(record, expiry_delay,
-                  [&](arg_list command) { target.send(record.database, std::move(command)); });
-        ++keys;
-      },
-      [&](const library_record& library) {
-        const auto reply = connection(options.target)->call({"FUNCTION", "LOAD", "REPLACE", library.code});
-        if (reply.is_error()) // the first line of a library has its name
-          throw std::runtime_error(fmt::format("cannot load the function library \"{}\": {}",
-                                               library.code.substr(0, library.code.find('\n')), reply.text));
-      });
-  target.drain();
-  announce(
-      fmt::format("Copied {} from {} to {}.", pluralize(keys, "key"), data.name, options.target.address));
-}
-
-comparison verify(const snapshot& expected, const import_options& options) {
-  return compare_snapshots(expected, take_snapshot(options.target),
-                           options.existing == existing_data::keep ? extra_data::allowed
-                                                                   : extra_data::differs);
-}
-
-/// An import from a server that accepts replicas.
-class live_import {
+class import_run {
  public:
-  live_import(const endpoint& source, const import_options& options,
-              std::unique_ptr<replica_connection> established, snapshot first)
-      : source_(source), options_(options), snapshot_(std::move(first)),
-        link_(source, std::move(established), *snapshot_->position),
-        stream_(snapshot_->position->offset, check_snapshot(*snapshot_)) {}
+  explicit import_run(const import_options& options) : options_(options) {}
 
-  bool run() {
-    modifying_target(options_, [this](target_writer& target) {
-      load(*snapshot_, options_, target);
-      if (options_.follow)
-        follow(target);
-    });
-    const auto result = verify(*snapshot_, options_);
-    return !has_later_writes(result.first) && result.is_equal;
+  bool from_file(const snapshot& file) {
+    check(file);
+    load(file);
+    return finish(run_optional("verify the copy", [&] { return verify(file); }));
+  }
+
+  /// Without a replication stream, only a second snapshot shows whether the source has changed.
+  bool from_snapshots(const endpoint& source, snapshot (*take)(const endpoint&)) {
+    {
+      const auto first = take(source);
+      check(first);
+      load(first);
+    }
+    return finish(run_optional("verify the copy", [&] { return verify(take(source)); }));
+  }
+
+  /// @param established  has just received `first`
+  bool from_master(const endpoint& source, std::unique_ptr<replica_connection> established,
+                   std::optional<snapshot> first) {
+    replica_link link(source, std::move(established), *first->position);
+    command_stream stream(first->position->offset, check(*first));
+    source_reader reader(source);
+    if (options_.follow)
+      check_key_reads(reader);
+    load(*first);
+    const bool is_verified = run_optional("verify the copy", [&] { return verify(*first); });
+    first.reset(); // frees its disk space
+    const bool is_current = options_.follow
+                                ? follow(link, stream, reader)
+                                : run_optional("check the source for later writes", [&] {
+                                    const auto end = reader.position().offset;
+                                    return check_quiet(find_write(link, stream, end, stale_.expiries()));
+                                  });
+    return finish(is_verified && is_current);
   }
 
  private:
-  /// Ends with the target at exactly the position of a new snapshot.
-  void follow(target_writer& target) {
-    snapshot_.reset(); // frees its disk space
-    announce("Following. To cut over, stop the source's writers, then press Ctrl-C or send SIGTERM.");
-    follower replica(link_, stream_, target, options_.existing == existing_data::keep);
-    while (cut_over_requested_at == 0)
-      replica.step();
-    replica.catch_up(link_.received().offset);
-    take_final_snapshot();
-    replica.catch_up(snapshot_->position->offset);
-    snapshot_->read(
-        "Setting the TTLs of",
-        [&target](const key_record& record) {
-          write_metadata(record, [&](arg_list command) { target.send(record.database, std::move(command)); });
+  /// Reads the whole snapshot, so that a corrupt one does not modify the target. Returns the database in
+  /// which the replication stream starts.
+  std::uint64_t check(const snapshot& data) {
+    const auto summary = data.read(
+        "Checking",
+        [&](const key_record& record) {
+          if (data.position)
+            stale_.expiries().assign(record);
         },
         [](const library_record&) {});
-    target.drain();
-    announce(fmt::format("Caught up with offset {}.", stream_.offset()));
+    for (const auto& name : summary.skipped_modules)
+      announce(fmt::format("Warning: the global data of the module type {} is not copied.", name));
+    for (const auto& omitted : summary.omissions)
+      omissions_.add(omitted);
+    return summary.stream_database;
   }
 
-  /// The source may share a snapshot that it has started earlier for another replica.
-  void take_final_snapshot() {
-    do {
-      snapshot_.emplace(replica_connection(source_, replica_connection::purpose::snapshot_only).full_sync());
-      if (snapshot_->position->id != link_.received().id)
-        throw std::runtime_error(source_.address + " has restarted or failed over during the cut-over");
-    } while (snapshot_->position->offset < stream_.offset());
+  static void check_key_reads(source_reader& reader) {
+    const auto reading = reader.read({stale_key{{0, "troupe-import"}, staleness::value}}).front();
+    if (!reading.refusal.empty())
+      announce("Warning: keys that have to be read again will be skipped, because the source answers: " +
+               reading.refusal);
   }
 
-  bool has_later_writes(const dataset_digest& copied) {
-    const auto end = std::strtoull(connection(source_).info_field("master_repl_offset").c_str(), nullptr, 10);
-    const auto write = find_write(link_, stream_, end, copied);
-    if (write)
-      announce(fmt::format("{} still has writers. The target lacks their writes from {} in database {} on.",
-                           source_.address, describe(write->args), write->database));
-    return write.has_value();
+  void load(const snapshot& data) {
+    modifying_target(options_, [&](target_writer& target) {
+      if (options_.existing == existing_data::remove) {
+        target.send(0, {"FUNCTION", "FLUSH"});
+        target.send(0, {"FLUSHALL"});
+        target.drain();
+      }
+      data.read(
+          "Loading", [&](const key_record& record) { load_key(record, target); },
+          [this](const library_record& library) { load_library(library); });
+      target.drain();
+    });
+    announce(fmt::format("Copied {} from {} to {}.", pluralize(loaded_keys_, "key"), data.name,
+                         options_.target.address));
   }
 
-  const endpoint& source_;
+  void load_key(const key_record& record, target_writer& target) {
+    try {
+      check_storable(record);
+    } catch (const std::runtime_error& error) {
+      return omissions_.add({describe_key(record.database, record.key), error.what()});
+    }
+    write_key(record, [&](arg_list command) { target.send(record.database, std::move(command)); });
+    target.then([this, name = key_name{record.database, record.key}](const auto& error) {
+      if (error)
+        omissions_.add({describe_key(name.database, name.key), *error});
+      else
+        ++loaded_keys_;
+    });
+  }
+
+  void load_library(const library_record& library) {
+    const auto reply = connection(options_.target)->call({"FUNCTION", "LOAD", "REPLACE", library.code});
+    if (reply.is_error())
+      omissions_.add({describe_library(library.code), reply.text});
+  }
+
+  bool verify(const snapshot& expected) {
+    const auto extra = options_.existing == existing_data::keep ? extra_data::allowed : extra_data::differs;
+    return compare_snapshots(expected, take_snapshot(options_.target), extra, [this](const key_name& name) {
+      if (options_.follow)
+        stale_.set_different(name);
+    });
+  }
+
+  /// Returns whether the target has all writes of the source.
+  bool follow(replica_link& link, command_stream& stream, source_reader& source) {
+    std::optional<replicated_command> late_write;
+    modifying_target(options_, [&](target_writer& target) {
+      follower replica(
+          {link, stream, source, target, stale_, omissions_, options_.existing == existing_data::keep});
+      announce("Following. To cut over, stop the source's writers, then press Ctrl-C or send SIGTERM.");
+      while (cut_over_requested_at == 0)
+        replica.step();
+      late_write = replica.cut_over();
+    });
+    announce(fmt::format("Caught up with offset {}.", stream.offset()));
+    return check_quiet(late_write);
+  }
+
+  static bool check_quiet(const std::optional<replicated_command>& late_write) {
+    if (late_write)
+      announce(fmt::format("The source still has writers, and the target lacks their latest writes. One has "
+                           "sent {} in database {}.",
+                           describe(late_write->args), late_write->database));
+    return !late_write;
+  }
+
+  bool finish(bool is_equal) const {
+    const bool is_complete = omissions_.summarize();
+    if (is_complete && !is_equal)
+      announce("The target is not known to equal the source. See the messages above.");
+    return is_complete && is_equal;
+  }
+
   const import_options& options_;
-  std::optional<snapshot> snapshot_;
-  replica_link link_;
-  command_stream stream_;
+  omission_log omissions_;
+  stale_keys stale_;
+  std::uint64_t loaded_keys_ = 0;
 };
-
-void copy_snapshot(const snapshot& data, const import_options& options) {
-  check_snapshot(data);
-  modifying_target(options, [&](target_writer& target) { load(data, options, target); });
-}
-
-/// Without a replication stream, only a second snapshot shows whether the source has changed.
-bool import_without_stream(const endpoint& source, snapshot (*take)(const endpoint&),
-                           const import_options& options) {
-  copy_snapshot(take(source), options);
-  return verify(take(source), options).is_equal;
-}
 
 } // namespace
 
 bool import_file(const snapshot& file, const import_options& options) {
   check_target(options);
-  copy_snapshot(file, options);
-  return verify(file, options).is_equal;
+  return import_run(options).from_file(file);
 }
 
 bool import_server(const endpoint& source, const import_options& options) {
   check_source(source, options.target);
   check_target(options);
+  import_run run(options);
   if (options.scan)
-    return import_without_stream(source, scan_snapshot, options);
+    return run.from_snapshots(source, scan_snapshot);
   if (options.follow)
     handle_cut_over_signals();
   auto replica = std::make_unique<replica_connection>(source, replica_connection::purpose::replicate);
@@ -230,9 +263,9 @@ bool import_server(const endpoint& source, const import_options& options) {
   } catch (const sync_refused&) { // Troupe, for one, still serves a snapshot
     if (options.follow)
       throw;
-    return import_without_stream(source, take_snapshot, options);
+    return run.from_snapshots(source, take_snapshot);
   }
-  return live_import(source, options, std::move(replica), std::move(*first)).run();
+  return run.from_master(source, std::move(replica), std::move(first));
 }
 
 } // namespace troupe::app::migration

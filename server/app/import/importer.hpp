@@ -15,7 +15,8 @@ struct import_options {
   bool scan = false;   ///< do not attach as a replica
 };
 
-// These return whether the target equals the source in the end. They throw if the import fails.
+// These return whether the target equals the source in the end. They skip what cannot be copied, with a
+// warning, and throw if the import cannot go on.
 
 bool import_file(const snapshot& file, const import_options& options);
 bool import_server(const endpoint& source, const import_options& options);

@@ -13,21 +13,17 @@ namespace troupe::app::migration {
 
 namespace {
 
-using std::chrono::milliseconds;
-
 constexpr std::size_t max_chunk_bytes = redis::mebibyte;
 constexpr std::size_t max_chunk_args = 10'000;
 /// A larger value is not encoded at all. RESTORE charges this size to `max-request-memory`.
 constexpr std::size_t max_restored_value_bytes = 32 * redis::mebibyte;
 
-void write_field_expiries(const std::string& key, const store::hash& fields, milliseconds delay,
-                          const command_sink& sink) {
+void write_field_expiries(const std::string& key, const store::hash& fields, const command_sink& sink) {
   if (!fields.has_expiries())
     return;
   fields.for_each([&](const store::hash::entry& entry) {
     if (entry.expires_at != max_wall_time)
-      sink({"HPEXPIREAT", key, std::to_string(postpone(entry.expires_at.ms, delay)), "FIELDS", "1",
-            std::string(entry.field)});
+      sink({"HPEXPIREAT", key, std::to_string(entry.expires_at.ms), "FIELDS", "1", std::string(entry.field)});
   });
 }
 
@@ -57,7 +53,6 @@ void write_group(const std::string& key, const std::string& name, const store::c
 /// Writes a value with the commands of its type. The key must not exist.
 struct value_chunks {
   const std::string& key;
-  milliseconds expiry_delay;
   const command_sink& sink;
 
   void operator()(const store::byte_string& bytes) const { write_string("SET", key, bytes, sink); }
@@ -83,7 +78,7 @@ struct value_chunks {
     chunk_writer out({"HSET", key}, sink);
     fields.for_each([&](const store::hash::entry& entry) { out.add({entry.field, entry.value}); });
     out.flush();
-    write_field_expiries(key, fields, expiry_delay, sink);
+    write_field_expiries(key, fields, sink);
   }
 
   /// The deleted messages that are still pending are added as placeholders, claimed, and deleted again.
@@ -127,16 +122,13 @@ struct value_chunks {
 };
 
 /// Returns nullopt if the value is too large.
-std::optional<arg_list> restore_command(const key_record& record, milliseconds expiry_delay) {
+std::optional<arg_list> restore_command(const key_record& record) {
   if (store::value_bytes(record.value) > max_restored_value_bytes)
     return std::nullopt;
-  // The times in a hash are expiry times; those in a stream are not.
-  const store::unix_offset shift{record.value.as<store::hash>() != nullptr ? expiry_delay.count() : 0};
   // 0 means that there is no TTL.
-  const auto expires_at =
-      record.expires_at_ms ? std::max<std::int64_t>(postpone(*record.expires_at_ms, expiry_delay), 1) : 0;
+  const auto expires_at = record.expires_at_ms ? std::max<std::int64_t>(*record.expires_at_ms, 1) : 0;
   arg_list command{"RESTORE", record.key, std::to_string(expires_at), "", "REPLACE", "ABSTTL"};
-  command[3] = store::rdb::encode_payload(record.value, store::rdb::dialect::portable, shift);
+  command[3] = store::rdb::encode_payload(record.value);
   return fits_in_request(command) ? std::optional(std::move(command)) : std::nullopt;
 }
 
@@ -153,46 +145,25 @@ bool fits_in_request(const arg_list& command) {
   return command.size() <= redis::max_args && size_of(command) <= redis::max_command_bytes;
 }
 
-std::int64_t postpone(std::int64_t time_ms, milliseconds delay) {
-  constexpr auto millennium_ms = std::int64_t{1} << 45; // half of the latest expiry time of a field
-  return time_ms < millennium_ms ? time_ms + delay.count() : time_ms;
-}
-
-void write_key(const key_record& record, milliseconds expiry_delay, const command_sink& sink) {
-  if (auto command = restore_command(record, expiry_delay))
+void write_key(const key_record& record, const command_sink& sink) {
+  if (auto command = restore_command(record))
     return sink(std::move(*command));
   const command_sink checked = [&](arg_list chunk) {
     if (!fits_in_request(chunk))
-      throw std::runtime_error(describe_key(record.database, record.key) +
-                               " has an element that exceeds the command size limit of 16 MB");
+      throw std::runtime_error("an element exceeds the command size limit of 16 MB");
     sink(std::move(chunk));
   };
   checked({"DEL", record.key});
-  record.value.visit(value_chunks{record.key, expiry_delay, checked});
+  record.value.visit(value_chunks{record.key, checked});
   if (record.expires_at_ms)
-    checked({"PEXPIREAT", record.key, std::to_string(postpone(*record.expires_at_ms, expiry_delay))});
+    checked({"PEXPIREAT", record.key, std::to_string(*record.expires_at_ms)});
 }
 
 void check_storable(const key_record& record) {
   if (record.database >= redis::database_count)
-    throw std::runtime_error(fmt::format("{} cannot be copied: Troupe has only the databases 0 to {}",
-                                         describe_key(record.database, record.key),
-                                         redis::database_count - 1));
+    throw std::runtime_error(fmt::format("Troupe has only the databases 0 to {}", redis::database_count - 1));
   if (record.key.size() + store::value_bytes(record.value) > max_chunk_bytes)
-    write_key(record, {}, [](const arg_list&) {});
-}
-
-void write_metadata(const key_record& record, const command_sink& sink) {
-  if (const auto* const fields = record.value.as<store::hash>())
-    write_field_expiries(record.key, *fields, {}, sink);
-  if (const auto* const stream = record.value.as<store::stream>()) {
-    if (!deleted_pending_ids(*stream).empty())
-      return write_key(record, {}, sink);
-    for (const auto& group : stream->groups())
-      write_group(record.key, std::string(group.key.view()), group.value, sink);
-  }
-  if (record.expires_at_ms)
-    sink({"PEXPIREAT", record.key, std::to_string(*record.expires_at_ms)});
+    write_key(record, [](const arg_list&) {});
 }
 
 void chunk_writer::add(std::span<const std::string_view> element) {

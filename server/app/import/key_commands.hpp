@@ -3,7 +3,6 @@
 
 #include "server/app/import/snapshot.hpp"
 
-#include <chrono>
 #include <initializer_list>
 
 namespace troupe::app::migration {
@@ -15,19 +14,11 @@ std::size_t size_of(const arg_list& command);
 /// Whether the command is within Troupe's limits.
 bool fits_in_request(const arg_list& command);
 
-/// Adds `delay` to an expiry time or a TTL in milliseconds, unless it is a millennium away.
-std::int64_t postpone(std::int64_t time_ms, std::chrono::milliseconds delay);
-
 /// Replaces the key: with RESTORE or, if it is too large for that, with the commands of its type. Throws a
 /// std::runtime_error if a single element is too large.
-/// @param expiry_delay  postpones the expiry of the key and its fields
-void write_key(const key_record& record, std::chrono::milliseconds expiry_delay, const command_sink& sink);
-/// Throws a std::runtime_error that names the key if Troupe cannot store it.
+void write_key(const key_record& record, const command_sink& sink);
+/// Throws a std::runtime_error with the reason if Troupe cannot store the key.
 void check_storable(const key_record& record);
-
-/// Sets what a replica does not copy exactly: expiry times, and the consumers and counters of stream groups.
-/// Precondition: the target has the key.
-void write_metadata(const key_record& record, const command_sink& sink);
 
 /// Spreads the elements of a variadic command over as many commands as they need.
 class chunk_writer {

@@ -3,7 +3,6 @@
 #include "server/app/import/progress.hpp"
 #include "server/resp/limits.hpp"
 #include "server/store/ascii.hpp"
-#include "server/store/numbers.hpp"
 
 namespace troupe::app::migration {
 
@@ -11,11 +10,6 @@ namespace {
 
 /// The default `repl-timeout` of Redis. A master sends a PING every ten seconds.
 constexpr std::chrono::seconds silence_timeout(60);
-
-std::optional<std::uint64_t> parse_unsigned(std::string_view text) {
-  const auto number = store::parse_integer(text);
-  return number && *number >= 0 ? std::optional(static_cast<std::uint64_t>(*number)) : std::nullopt;
-}
 
 /// `+FULLRESYNC id offset`
 std::optional<replication_position> parse_full_resync(std::string_view line) {

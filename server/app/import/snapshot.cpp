@@ -1,7 +1,7 @@
 #include "server/app/import/snapshot.hpp"
 
 #include "server/app/import/progress.hpp"
-#include "server/store/numbers.hpp"
+#include "server/store/rdb/skipped_key.hpp"
 
 #include <fmt/format.h>
 
@@ -16,8 +16,16 @@ constexpr std::size_t rdb_header_bytes = 9;
 /// `redis-cli --rdb -` cannot remove the mark that ends a diskless transfer.
 constexpr std::size_t leftover_mark_bytes = 40;
 
-std::uint64_t unsigned_reply(const resp_reply& reply) {
-  return static_cast<std::uint64_t>(store::parse_integer(reply.text).value_or(0));
+/// Returns nullopt at the end of the file.
+std::optional<store::rdb::file_record> next_storable(store::rdb::file_reader& reader,
+                                                     std::vector<omission>& skipped) {
+  while (true) {
+    try {
+      return reader.next();
+    } catch (const store::rdb::skipped_key& error) {
+      skipped.push_back({describe_key(error.database, error.key), error.what(), error.loses_data});
+    }
+  }
 }
 
 /// Assembles a file from DUMP payloads, each of which is a type byte, a value and a footer.
@@ -75,28 +83,29 @@ class payload_assembler {
 };
 
 /// Uses TIME and PTTL, because PEXPIRETIME needs Redis 7.
-void dump_keys(connection& server, std::uint64_t database, const arg_list& keys, payload_assembler& out) {
+void dump_keys(connection& server, std::uint64_t database, const arg_list& keys, payload_assembler& out,
+               std::vector<omission>& refused) {
   std::vector<arg_list> commands{{"TIME"}};
   for (const char* name : {"PTTL", "DUMP"})
     for (const auto& key : keys)
       commands.push_back({name, key});
   const auto replies = server.execute_all(commands);
-  for (std::size_t n = 0; n < replies.size(); ++n)
-    if (replies[n].is_error())
-      server->fail(fmt::format("database {}, {}: {}", database, describe(commands[n]), replies[n].text));
   const auto now_ms =
-      unsigned_reply(replies[0].elements.at(0)) * 1000 + unsigned_reply(replies[0].elements.at(1)) / 1000;
+      static_cast<std::uint64_t>(replies[0].is_error() ? unix_now_ms() : parse_time_ms(replies[0]));
   for (std::size_t n = 0; n < keys.size(); ++n) {
     const auto& ttl = replies[1 + n];
-    if (const auto& payload = replies[1 + keys.size() + n]; out.is_payload(payload)) // or else it is gone
-      out.add_key(keys[n],
-                  ttl.text.starts_with('-') ? std::nullopt : std::optional(now_ms + unsigned_reply(ttl)),
-                  payload.text);
+    const auto& payload = replies[1 + keys.size() + n];
+    const auto ttl_ms = parse_unsigned(ttl.text);
+    if (ttl.is_error() || payload.is_error())
+      refused.push_back({describe_key(database, keys[n]), ttl.is_error() ? ttl.text : payload.text});
+    else if (out.is_payload(payload)) // or else it is gone
+      out.add_key(keys[n], ttl_ms ? std::optional(now_ms + *ttl_ms) : std::nullopt, payload.text);
   }
   out.flush();
 }
 
-void dump_database(connection& server, std::uint64_t database, payload_assembler& out) {
+void dump_database(connection& server, std::uint64_t database, payload_assembler& out,
+                   std::vector<omission>& refused) {
   server.execute({"SELECT", std::to_string(database)});
   out.select(database);
   std::unordered_set<std::string> seen; // SCAN may return a key twice
@@ -109,7 +118,7 @@ void dump_database(connection& server, std::uint64_t database, payload_assembler
     for (const auto& key : found.elements.at(1).elements)
       if (seen.insert(key.text).second)
         keys.push_back(key.text);
-    dump_keys(server, database, keys, out);
+    dump_keys(server, database, keys, out, refused);
     scanning.report([&] {
       return fmt::format("Scanning {}: {} keys of database {}", server->address(), seen.size(), database);
     });
@@ -135,7 +144,8 @@ snapshot_summary snapshot::read(std::string_view activity,
       delivered += chunk.size();
       return chunk;
     });
-    while (const auto record = reader.next())
+    auto omissions = refused;
+    while (const auto record = next_storable(reader, omissions))
       if (const auto* const key = std::get_if<key_record>(&*record))
         on_key(*key);
       else
@@ -144,7 +154,8 @@ snapshot_summary snapshot::read(std::string_view activity,
       throw store::rdb::format_error(
           fmt::format("{} bytes follow the end of the snapshot, as in an append-only file", rest));
     auto fields = reader.aux_fields();
-    return {std::strtoull(fields["repl-stream-db"].c_str(), nullptr, 10), reader.skipped_modules()};
+    return {std::strtoull(fields["repl-stream-db"].c_str(), nullptr, 10), reader.skipped_modules(),
+            std::move(omissions)};
   } catch (const store::rdb::format_error& error) {
     throw std::runtime_error(fmt::format("{}: {}", name, error.what()));
   }
@@ -159,9 +170,9 @@ snapshot scan_snapshot(const endpoint& server) {
   if (const auto libraries = source->call({"FUNCTION", "DUMP"}); out.is_payload(libraries))
     out.add_libraries(libraries.text);
   else if (!libraries.text.starts_with("ERR unknown command"))
-    source->fail("FUNCTION DUMP: " + libraries.text);
+    result.refused.push_back({"every function library", libraries.text});
   for (const auto database : source.databases())
-    dump_database(source, database, out);
+    dump_database(source, database, out, result.refused);
   out.finish();
   return result;
 }

@@ -2,6 +2,7 @@
 // The data of a server at one moment, as an RDB file.
 
 #include "server/app/import/connection.hpp"
+#include "server/app/import/omissions.hpp"
 #include "server/app/import/spool_file.hpp"
 #include "server/store/rdb/file_reader.hpp"
 
@@ -23,14 +24,16 @@ struct replication_position {
 struct snapshot_summary {
   std::uint64_t stream_database = 0;     ///< selected where the replication stream continues
   std::set<std::string> skipped_modules; ///< they have data outside keys
+  std::vector<omission> omissions;       ///< what is missing from the file, or was skipped in it
 };
 
 struct snapshot {
   std::string name; ///< the path or the address, for messages
   spool_file file = {};
   std::optional<replication_position> position = {}; ///< if it was taken with PSYNC
+  std::vector<omission> refused = {};                ///< what the server did not let a scan read
 
-  /// Reads the whole file. Throws a std::runtime_error if it is corrupt or holds an unsupported type.
+  /// Reads the whole file. Throws a std::runtime_error if it is corrupt or holds an unknown type.
   /// @param activity  for progress lines: `Loading`
   snapshot_summary read(std::string_view activity, const std::function<void(const key_record&)>& on_key,
                         const std::function<void(const library_record&)>& on_library) const;

@@ -1,5 +1,6 @@
 #include "server/app/import/target_writer.hpp"
 
+#include "server/app/import/command_keys.hpp"
 #include "server/app/import/key_commands.hpp"
 #include "server/resp/limits.hpp"
 
@@ -18,6 +19,12 @@ constexpr std::size_t max_batches_in_flight = 4;
 /// An upper bound on what a command, and a SELECT before it, count towards the size limit of a transaction.
 std::size_t queued_size(const arg_list& command) { return 64 + 4 * command.size() + size_of(command); }
 
+/// Other errors, such as OOM, NOPERM and TIMEOUT, would hit the next command as well.
+bool is_rejection(std::string_view error) {
+  return is_one_of(error.substr(0, error.find(' ')),
+                   {"ERR", "WRONGTYPE", "NOGROUP", "BUSYGROUP", "INVALIDOBJ", "NOSCRIPT", "EXECABORT"});
+}
+
 } // namespace
 
 void target_writer::send(std::uint64_t database, arg_list command) {
@@ -35,22 +42,39 @@ bool target_writer::send_transaction(std::vector<replicated_command> commands) {
       send(command.database, std::move(command.args));
     return commands.size() <= 1;
   }
-  select(commands.front().database);
+  const auto first_database = commands.front().database;
+  select(first_database);
   add({"MULTI"});
   for (auto& command : commands) {
     select(command.database);
     add(std::move(command.args));
   }
   add({"EXEC"});
+  if (database_ != first_database) // an aborted transaction has not executed its SELECT
+    add({"SELECT", std::to_string(database_)});
   flush_if_full();
   return true;
+}
+
+void target_writer::then(reply_handler handler) {
+  batch_.handlers.emplace_back(batch_.commands.size(), std::move(handler));
+  flush_if_full();
 }
 
 void target_writer::drain() {
   flush();
   while (batches_in_flight_ > 0)
     target_->wait();
+  if (rejection_)
+    target_->fail(*rejection_);
   confirmed_ = marked_;
+}
+
+std::chrono::milliseconds target_writer::measure_clock_lead() {
+  drain();
+  const auto asked_at_ms = unix_now_ms();
+  const auto reply = target_->call({"TIME"});
+  return std::chrono::milliseconds(reply.is_error() ? 0 : parse_time_ms(reply) - asked_at_ms);
 }
 
 void target_writer::select(std::uint64_t database) {
@@ -59,43 +83,56 @@ void target_writer::select(std::uint64_t database) {
 }
 
 void target_writer::add(arg_list command) {
-  batch_bytes_ += size_of(command);
-  batch_.push_back(std::move(command));
+  batch_.bytes += size_of(command);
+  batch_.commands.push_back(std::move(command));
 }
 
 void target_writer::flush_if_full() {
-  if (batch_.size() >= max_batch_commands || batch_bytes_ >= max_batch_bytes)
+  if (std::max(batch_.commands.size(), batch_.handlers.size()) >= max_batch_commands ||
+      batch_.bytes >= max_batch_bytes)
     flush();
 }
 
 void target_writer::flush() {
-  if (batch_.empty())
-    return;
-  while (batches_in_flight_ >= max_batches_in_flight)
+  const auto sent = std::make_shared<batch>(std::exchange(batch_, {}));
+  // Handlers without commands wait for the earlier batches here, to keep their order.
+  while (batches_in_flight_ >= (sent->commands.empty() ? 1 : max_batches_in_flight))
     target_->wait();
-  const auto commands = std::make_shared<std::vector<arg_list>>(std::exchange(batch_, {}));
-  batch_bytes_ = 0;
+  if (sent->commands.empty())
+    return complete(*sent, {});
   ++batches_in_flight_;
-  target_->call(*commands, [this, commands, offset = marked_](const reply_list& replies) {
-    check(*commands, replies);
+  target_->call(sent->commands, [this, sent, offset = marked_](const reply_list& replies) {
+    complete(*sent, replies);
     confirmed_ = offset;
     --batches_in_flight_;
   });
 }
 
-void target_writer::check(const std::vector<arg_list>& commands, const reply_list& replies) {
-  const auto check_reply = [this](const arg_list& command, const resp_reply& reply) {
-    if (reply.is_error())
-      target_->fail(fmt::format("{}: {}", describe(command), reply.text));
-  };
-  for (std::size_t n = 0; n < commands.size(); ++n) {
-    check_reply(commands[n], replies[n]);
-    if (commands[n][0] != "EXEC")
+void target_writer::complete(const batch& sent, const reply_list& replies) {
+  auto handler = sent.handlers.begin();
+  for (std::size_t n = 0;; ++n) {
+    for (; handler != sent.handlers.end() && handler->first == n; ++handler)
+      handler->second(std::exchange(rejection_, std::nullopt));
+    if (n == sent.commands.size())
+      return;
+    check(sent.commands[n], replies[n]);
+    if (sent.commands[n][0] != "EXEC")
       continue;
     const auto& results = replies[n].elements;
     for (std::size_t queued = 0; queued < results.size(); ++queued)
-      check_reply(commands.at(n - results.size() + queued), results[queued]);
+      check(sent.commands.at(n - results.size() + queued), results[queued]);
   }
+}
+
+/// After a rejected SELECT, later commands would go to the wrong database.
+void target_writer::check(const arg_list& command, const resp_reply& reply) {
+  if (!reply.is_error())
+    return;
+  auto message = fmt::format("{}: {}", describe(command), reply.text);
+  if (!is_rejection(reply.text) || command[0] == "SELECT")
+    target_->fail(message);
+  if (!rejection_)
+    rejection_ = std::move(message);
 }
 
 } // namespace troupe::app::migration

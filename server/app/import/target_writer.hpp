@@ -3,13 +3,19 @@
 
 #include "server/app/import/command_stream.hpp"
 
+#include <functional>
+
 namespace troupe::app::migration {
 
 /// Uses one connection and never sends a command twice. Troupe executes the commands of a connection in order
-/// and exactly once, also across leader changes. An error reply or a lost connection is thrown by a later
-/// call, as a std::runtime_error that names the command.
+/// and exactly once, also across leader changes. A lost connection, or an error reply that concerns
+/// the target as a whole, such as OOM, is thrown by a later call, as a std::runtime_error.
 class target_writer {
  public:
+  /// The first error with which the target has rejected a command as such, and that command.
+  using rejection = std::optional<std::string>;
+  using reply_handler = std::function<void(const rejection&)>;
+
   explicit target_writer(const endpoint& target) : target_(target) {}
 
   /// Blocks while the pipeline is full.
@@ -17,8 +23,13 @@ class target_writer {
   /// Sends the commands as one transaction. If they exceed its size limit, sends them singly and returns
   /// false.
   bool send_transaction(std::vector<replicated_command> commands);
-  /// Waits for all replies.
+  /// Calls `handler` once the commands since the previous handler have been answered. Handlers run in order,
+  /// inside later calls, and must not use the writer.
+  void then(reply_handler handler);
+  /// Waits for all replies. Throws a rejection that no handler has received.
   void drain();
+  /// An upper bound on how far the target's clock is ahead of this machine's; 0 if it refuses TIME.
+  std::chrono::milliseconds measure_clock_lead();
 
   /// Labels the commands so far with a replication offset.
   void mark(std::uint64_t offset) { marked_ = offset; }
@@ -26,16 +37,23 @@ class target_writer {
   std::uint64_t confirmed() const { return confirmed_; }
 
  private:
+  struct batch {
+    std::vector<arg_list> commands;
+    std::vector<std::pair<std::size_t, reply_handler>> handlers; ///< each after that many commands
+    std::size_t bytes = 0;
+  };
+
   void select(std::uint64_t database);
   void add(arg_list command);
   void flush_if_full();
   void flush();
-  void check(const std::vector<arg_list>& commands, const reply_list& replies);
+  void complete(const batch& sent, const reply_list& replies);
+  void check(const arg_list& command, const resp_reply& reply);
 
   connection target_;
   std::uint64_t database_ = 0;
-  std::vector<arg_list> batch_;
-  std::size_t batch_bytes_ = 0;
+  batch batch_;
+  rejection rejection_; ///< since the last handler
   std::size_t batches_in_flight_ = 0;
   std::uint64_t marked_ = 0;
   std::uint64_t confirmed_ = 0;

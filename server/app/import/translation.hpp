@@ -6,8 +6,19 @@
 
 namespace troupe::app::migration {
 
-/// Postpones expiry times by `expiry_delay`, removes options that only a replica accepts, and splits a
-/// command that exceeds the size limit. Throws a std::runtime_error that names the command if it cannot.
-void translate(replicated_command command, std::chrono::milliseconds expiry_delay, const command_sink& sink);
+/// How much of a key has to be read from the source again.
+enum class staleness : unsigned char {
+  none,
+  metadata, ///< its expiry time, and the counters of a stream's groups
+  value,    ///< everything
+};
+
+/// Makes expiry times absolute and in milliseconds, removes conditions and options that Troupe lacks, and
+/// splits a command that exceeds the size limit. Passes on a command that it does not know. Returns what the
+/// result does not reproduce exactly. Throws a std::runtime_error if there is no translation.
+staleness translate(replicated_command command, const command_sink& sink);
+
+/// Decodes the output of DUMP. Throws a std::runtime_error if Troupe cannot store the value.
+key_record decode_key(const key_name& name, std::string_view payload);
 
 } // namespace troupe::app::migration

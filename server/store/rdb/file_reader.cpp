@@ -1,6 +1,7 @@
 #include "server/store/rdb/file_reader.hpp"
 
 #include "server/store/rdb/bytes.hpp"
+#include "server/store/rdb/skipped_key.hpp"
 #include "server/store/rdb/value_reader.hpp"
 
 #include <fmt/format.h>
@@ -19,6 +20,8 @@ class file_reader::parser {
       if (version_ == 0)
         read_magic();
       return has_ended_ ? std::nullopt : read_record();
+    } catch (const skipped_key&) {
+      throw;
     } catch (const format_error& error) {
       const auto where = has_key_         ? fmt::format("key {} in database {}", quote_key(key_), database_)
                          : key_count_ > 0 ? "after key " + quote_key(key_)
@@ -70,9 +73,46 @@ class file_reader::parser {
     key_ = in.string();
     has_key_ = true;
     ++key_count_;
-    expect(!has_module_metadata, "metadata of modules is not supported");
-    return key_record{database_, key_, expires_at_ms,
-                      read_value(in, type_code{code}, dialect_of(version_), {})};
+    key_record record{database_, key_, expires_at_ms, read_storable_value(type_code{code})};
+    if (has_module_metadata)
+      throw skipped_key("metadata of modules is not supported", database_, key_, true);
+    return record;
+  }
+
+  /// Consumes the value even if it throws `skipped_key`.
+  value read_storable_value(type_code type) {
+    constexpr type_code redis_array{28};
+    if (type == type_code::module_2) {
+      const auto name = module_name(in.length());
+      skip_module_data();
+      throw skipped_key(fmt::format("the module type '{}' is not supported", name), database_, key_, true);
+    }
+    if (type == redis_array && dialect_of(version_) == dialect::redis) {
+      skip_array();
+      throw skipped_key("arrays are not supported", database_, key_, true);
+    }
+    try {
+      return read_value(in, type, dialect_of(version_), {});
+    } catch (const empty_collection& error) {
+      throw skipped_key(error.what(), database_, key_, false);
+    }
+  }
+
+  /// An optional position for ARINSERT, and then an index, a tag and a value for each element.
+  void skip_array() {
+    enum tag : std::uint64_t { text, integer, float64, short_text };
+    auto count = in.length();
+    if (in.length() != 0)
+      in.length();
+    for (; count > 0; --count) {
+      in.length();
+      const auto kind = in.length();
+      expect(kind <= short_text, "invalid array element");
+      if (kind == integer || kind == float64)
+        in.int64();
+      else
+        in.string();
+    }
   }
 
   /// The opcodes that produce no record. Most are hints for sizing tables and for eviction.

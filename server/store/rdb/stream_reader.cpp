@@ -112,7 +112,7 @@ class stream_decoder {
     for (auto groups = in_.length(); groups > 0; --groups)
       read_group();
     if (type_ >= type_code::stream_4)
-      skip_idempotency_settings();
+      skip_idempotent_producers();
     return std::move(stream_);
   }
 
@@ -167,7 +167,7 @@ class stream_decoder {
     for (auto consumers = in_.length(); consumers > 0; --consumers)
       read_consumer(group, pending);
     if (type_ >= type_code::stream_5)
-      expect(in_.length() == 0, "pending entries that XNACK has released are not supported");
+      read_released_entries(group, pending);
     expect(group.pending().size() == pending.size(), "a pending entry has no consumer");
     stream_.add_group(name, std::move(group));
     in_.check_value_size(stream_.bytes());
@@ -193,25 +193,43 @@ class stream_decoder {
     const auto seen_time = read_time();
     expect(group.touch_consumer(name, seen_time), "duplicate consumer");
     group.set_active_time(name, type_ >= type_code::stream_3 ? read_optional_time(in_, offset_) : seen_time);
-    for (auto count = in_.length(); count > 0; --count) {
+    read_deliveries(group, name, in_.length(), pending);
+  }
+
+  /// XNACK leaves an entry pending without a consumer, for anyone to claim. Troupe has no such state, so the
+  /// entry goes to the consumer with the empty name, which is also what XPENDING of Redis shows.
+  void read_released_entries(consumer_group& group, const std::vector<pending_entry>& pending) {
+    const auto count = in_.length();
+    if (count > 0)
+      group.touch_consumer("", offset_.to_log(0));
+    read_deliveries(group, "", count, pending);
+  }
+
+  void read_deliveries(consumer_group& group, const std::string& consumer, std::uint64_t count,
+                       const std::vector<pending_entry>& pending) {
+    for (; count > 0; --count) {
       in_.poll();
       const auto id = parse_raw_id(in_.bytes(raw_id_bytes));
       const auto found = std::ranges::lower_bound(pending, id, {}, &pending_entry::id);
       expect(found != pending.end() && found->id == id, "a consumer's entry is not pending in its group");
       expect(!group.pending().find(id), "a pending entry has two consumers");
-      group.deliver(id, name, found->time, found->count);
+      group.deliver(id, consumer, found->time, found->count);
     }
     in_.check_value_size(stream_.bytes() + group.bytes());
   }
 
-  /// Every stream of Redis 8.6 has these. They are without effect unless XADD has recorded a producer.
-  void skip_idempotency_settings() {
+  /// Every stream of Redis 8.6 has this part. Only XADD IDMP uses it, which Troupe does not have.
+  void skip_idempotent_producers() {
     in_.length(); // duration
     in_.length(); // capacity
     for (auto producers = in_.length(); producers > 0; --producers) {
       in_.poll();
       in_.string();
-      expect(in_.length() == 0, "idempotent producers (XADD IDMP) are not supported");
+      for (auto messages = in_.length(); messages > 0; --messages) {
+        in_.poll();
+        in_.string();
+        read_id();
+      }
     }
     in_.length(); // two statistics
     in_.length();

@@ -1,6 +1,7 @@
 #include "server/store/rdb/value_reader.hpp"
 
 #include "server/store/numbers.hpp"
+#include "server/store/rdb/skipped_key.hpp"
 
 #include <fmt/format.h>
 
@@ -225,7 +226,8 @@ value read_any_value(input& in, type_code type, dialect origin, unix_offset offs
 value read_value(input& in, type_code type, dialect origin, unix_offset offset) {
   in.begin_value();
   auto result = read_any_value(in, type, origin, offset);
-  expect(!is_empty(result), "the collection is empty");
+  if (is_empty(result))
+    throw empty_collection();
   return result;
 }
 

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include <fstream>
+#include <thread>
 
 using namespace troupe::test;
 
@@ -86,8 +87,9 @@ class background_import {
     result_.status = WIFEXITED(status) ? WEXITSTATUS(status) : -1;
     return result_;
   }
+  void signal(int number) const { ::kill(process_, number); }
   command_result cut_over() {
-    ::kill(process_, SIGTERM);
+    signal(SIGTERM);
     return finish();
   }
 
@@ -117,6 +119,16 @@ struct import_fixture {
     return run_server_command("import " + arguments(from, options));
   }
   std::string call(const std::string& command) const { return redis_client(target.port()).call(command); }
+  command_result compare() const {
+    return run_server_command(fmt::format("compare {} {}", source.address, join_address(target)));
+  }
+  /// @param records  what follows a string `k`
+  std::string write_file(std::string_view records, std::string_view end = {"\xFF\0\0\0\0\0\0\0\0", 9}) const {
+    using namespace std::string_view_literals;
+    const auto path = directory / "dump.rdb";
+    std::ofstream(path) << "REDIS0012\x00\x01k\x01v"sv << records << end;
+    return path;
+  }
   void check_same_replies(std::initializer_list<const char*> commands) const {
     for (const auto* const command : commands)
       CHECK_MESSAGE(call(command) == source.call(command), std::string(command));
@@ -191,30 +203,68 @@ TEST_CASE("import: values above the command size limit keep their TTLs and group
                               "XACK stream g 1 2 4 6"});
 }
 
-TEST_CASE("import: a source that cannot be copied is reported before the target is modified") {
+TEST_CASE("import: a source that cannot be read is reported before the target is modified") {
   if (!is_installed())
     return;
   using namespace std::string_view_literals;
   import_fixture fixture;
   REQUIRE(fixture.call("SET old v") == "+OK");
-  const auto path = fixture.directory / "dump.rdb";
   const auto check_file = [&](std::string_view records, std::string_view end, std::string_view error) {
-    std::ofstream(path) << "REDIS0009\x00\x01k\x01v"sv << records << end;
-    check_import(fixture.run(path, "--replace"), 2, error);
+    check_import(fixture.run(fixture.write_file(records, end), "--replace"), 2, error);
   };
-  const auto no_checksum = "\xFF\0\0\0\0\0\0\0\0"sv;
   check_file("", "\xFFgarbage!", "checksum");
   check_file("\x00\x03top\x05v"sv, "", "'top'");
-  check_file("\xFE\x10\x00\x04high\x01v"sv, no_checksum, "database 16, \"high\"");
-  check_file("\x07\x04json\x81\x45\xE2\x52\x38\xDF\x91\x2C\x03\x00"sv, no_checksum, "'json'");
-  check_file(no_checksum, "*1\r\n$8\r\nFLUSHALL\r\n", "append-only");
-
-  fixture.source.script("redis.call('RPUSH', 'long', 'short', string.rep('x', 17 * 2^20))");
-  check_import(fixture.run(fixture.source.address, "--replace"), 2, "\"long\" has an element that exceeds");
+  check_file("\xFF\0\0\0\0\0\0\0\0"sv, "*1\r\n$8\r\nFLUSHALL\r\n", "append-only");
   fixture.source.run({"CONFIG SET requirepass secret"});
   check_import(fixture.run(fixture.source.address, "--replace"), 2, "NOAUTH");
   CHECK(fixture.call("EXISTS old") == ":1");
   CHECK(fixture.call("DBSIZE") == ":1");
+}
+
+TEST_CASE("import: an odd key or library is skipped with a warning, and the status says if data is lost") {
+  if (!is_installed())
+    return;
+  using namespace std::string_view_literals;
+  import_fixture fixture;
+  const auto check_file = [&](std::string_view record, int status, std::string_view warning) {
+    const auto path = fixture.write_file(fmt::format("{}{}", record, "\xFE\x00\x00\x01z\x01v"sv));
+    const auto result = fixture.run(path, "--replace");
+    check_import(result, status, warning);
+    check_import(result, status, status == 0 ? "Skipped 1 empty key" : "incomplete: it has skipped 1 item");
+    CHECK(fixture.call("EXISTS k z") == ":2");
+    CHECK(fixture.call("DBSIZE") == ":2");
+  };
+  for (const char type : {'\x01', '\x02', '\x04', '\x05', '\x12'})
+    check_file(fmt::format("{}{}", type, "\x01s\x00"sv), 0, "\"s\" is skipped: the collection is empty");
+  check_file("\xFE\x10\x00\x04high\x01v"sv, 1, "database 16, \"high\" is skipped");
+  check_file("\x07\x04json\x81\x45\xE2\x52\x38\xDF\x91\x2C\x03\x05\x01x\x00"sv, 1, "type 'ReJSON-RL'");
+  check_file("\x1C\x01r\x01\x01\x00\x00\x03\x01x"sv, 1, "\"r\" is skipped: arrays");
+  check_file("\xF5\x07#!js x\n"sv, 1, "function library \"#!js x\" is skipped");
+
+  fixture.source.script("redis.call('MSET', 'a', 1, 'b', 2);"
+                        "redis.call('RPUSH', 'long', 'short', string.rep('x', 17 * 2^20))");
+  check_import(fixture.run(fixture.source.address, "--replace"), 1, "\"long\" is skipped: an element");
+  CHECK(fixture.call("DBSIZE") == ":2");
+}
+
+TEST_CASE("import: an optional step that fails is a warning") {
+  if (!is_installed())
+    return;
+  import_fixture fixture;
+  fixture.source.run({"MSET k v secret v"});
+  SUBCASE("reading the functions") {
+    fixture.source.run({"ACL SETUSER default -function"});
+    check_import(fixture.run(fixture.source.address, "--scan"), 1, "every function library is skipped");
+  }
+  SUBCASE("reading one key") {
+    fixture.source.run({"ACL SETUSER default resetkeys ~k"});
+    check_import(fixture.run(fixture.source.address, "--scan"), 1, "\"secret\" is skipped: NOPERM");
+  }
+  SUBCASE("the verification") {
+    REQUIRE(fixture.call("ACL SETUSER default -psync -sync -scan") == "+OK");
+    check_import(fixture.run(fixture.source.address), 1, "cannot verify the copy");
+  }
+  CHECK(fixture.call("EXISTS k") == ":1");
 }
 
 TEST_CASE("import: a write that the source accepts after its snapshot is reported") {
@@ -227,10 +277,10 @@ TEST_CASE("import: a write that the source accepts after its snapshot is reporte
   await([&] { return fixture.source.client.execute({"INFO"}).find("state=online") != std::string::npos; });
   fixture.source.run({"SET late v"});
   REQUIRE(fixture.call("CLIENT UNPAUSE") == "+OK");
-  check_import(running.finish(), 1, "lacks their writes from SET \"late\"");
+  check_import(running.finish(), 1, "has sent SET \"late\"");
 }
 
-TEST_CASE("import: --follow applies every kind of write, and the cut-over sets the TTLs") {
+TEST_CASE("import: --follow applies every kind of write, with the exact TTL") {
   if (!is_installed())
     return;
   import_fixture fixture;
@@ -243,21 +293,163 @@ TEST_CASE("import: --follow applies every kind of write, and the cut-over sets t
   source.run({"MULTI", "INCR n", "SELECT 0", "INCR n", "EXEC", "SWAPDB 7 8", "PUBLISH channel message",
               "SET session v EX 1000", "SPOP set 10", "PFCOUNT hll", "XTRIM stream MAXLEN ~ 100 LIMIT 500",
               "XREADGROUP GROUP group reader COUNT 5 STREAMS stream >"});
-  // Redis does not replicate the second delivery of these messages, of which one is then deleted.
-  for (const std::string key : {"read", "trimmed"})
-    source.run({"XADD " + key + " 1 f v", "XGROUP CREATE " + key + " g 0",
-                "XREADGROUP GROUP g c STREAMS " + key + " >", "XREADGROUP GROUP g c STREAMS " + key + " 0"});
-  source.run({"XTRIM trimmed MAXLEN 0"});
+  source.run({"XADD trimmed 1 f v", "XGROUP CREATE trimmed g 0", "XREADGROUP GROUP g c STREAMS trimmed >",
+              "XTRIM trimmed MAXLEN 0"});
   source.execute({"SET", "large", std::string(17 << 20, 'x'), "EX", "1000"});
   source.execute({"RPUSH", "list", std::string(9 << 20, 'x'), std::string(9 << 20, 'y')});
   source.script("redis.call('RESTORE', 'copy', 1000000, redis.call('DUMP', 'hash'))");
   source.await_import();
   fixture.check_same_replies(
       {"DBSIZE", "SCARD set", "XLEN stream", "STRLEN large", "LLEN list", "FCALL f 0"});
-  for (const std::string key : {"session", "large", "copy"}) // they outlive any lag
-    CHECK(std::stol(fixture.call("TTL " + key).substr(1)) > 86'400);
-  check_import(running.cut_over(), 0, "Verified: 18 keys");
   fixture.check_same_replies({"PEXPIRETIME session", "PEXPIRETIME large", "PEXPIRETIME copy"});
+  check_import(running.cut_over(), 0, "Caught up");
+  check_import(fixture.compare(), 0, "Verified: 17 keys");
+}
+
+TEST_CASE("import: the cut-over neither takes a snapshot nor visits the keys that have not changed") {
+  if (!is_installed())
+    return;
+  import_fixture fixture;
+  auto& source = fixture.source;
+  source.script("for n = 1, 1000 do redis.call('SET', n, 'v', 'EX', 1000) end");
+  background_import running(fixture.arguments(source.address, "--follow"));
+  running.await_output("Verified: 1000 keys");
+  running.await_output("Following");
+  source.run({"ACL SETUSER default -psync -sync -scan -dump"});
+  REQUIRE(fixture.call("ACL SETUSER default -psync -sync -scan -restore -pexpireat") == "+OK");
+  source.run({"SET last v"});
+  check_import(running.cut_over(), 0, "Caught up");
+  fixture.check_same_replies({"DBSIZE", "PEXPIRETIME 1", "PEXPIRETIME 1000"});
+}
+
+TEST_CASE("import: --follow restores what the target has expired while its extension was on the way") {
+  if (!is_installed())
+    return;
+  import_fixture fixture;
+  auto& source = fixture.source;
+  background_import running(fixture.arguments(source.address, "--follow"));
+  running.await_output("Following");
+  source.run({"SET early v"});
+  source.await_import();
+  running.signal(SIGSTOP);
+  // Transactions keep the keys alive in the source, however slow the test is.
+  source.run({"MULTI", "SET extended v PX 200", "PEXPIRE extended 1000000", "SET counter 5 PX 200",
+              "INCR counter", "PERSIST counter", "SADD set a b", "PEXPIRE set 200", "SUNIONSTORE union set",
+              "RENAME set renamed", "MOVE renamed 3", "SWAPDB 3 4", "SELECT 4", "PERSIST renamed", "SELECT 0",
+              "SET gone 1 PX 200", "INCR gone", "EXEC"});
+  if (source.process.version() >= redis_version{7, 4} || source.process.is_valkey())
+    source.run({"MULTI", "HSET hash a 1 b 2", "HPEXPIRE hash 200 FIELDS 1 a", "HINCRBY hash a 1",
+                "HPEXPIRE hash 1000000 FIELDS 1 a", "HSETEX last PX 200 FIELDS 1 a 1", "EXPIRE last 1000",
+                "HSET last b 2", "EXEC"});
+  std::this_thread::sleep_for(std::chrono::milliseconds(500));
+  running.signal(SIGCONT);
+  source.run({"INCR counter"});
+  check_import(running.cut_over(), 0, "Caught up");
+  check_import(fixture.compare(), 0, "Verified");
+  fixture.check_same_replies({"PEXPIRETIME extended", "SCARD union", "INCR counter", "EXISTS gone"});
+}
+
+TEST_CASE("import: --follow copies a key again if the target cannot replay its command") {
+  if (!is_installed())
+    return;
+  import_fixture fixture;
+  auto& source = fixture.source;
+  REQUIRE(fixture.call("MSET text v number 5") == "+OK");
+  source.run({"PFADD dense a", "RPUSH list 2 1", "MSET weight:1 9 weight:2 8"});
+  background_import running(fixture.arguments(source.address, "--follow --add"));
+  running.await_output("Following");
+  source.run({"PFDEBUG TODENSE dense", "PFADD dense b", "MULTI", "INCR n", "INCR text", "EXEC", "INCR number",
+              "SORT list BY weight:* STORE sorted"});
+  for (int n = 0; n < 2'000; ++n) // the copies are made between these writes
+    source.run({"MULTI", "INCR n", "SORT list BY weight:* STORE sorted", "RPUSH sorted x", "EXEC"});
+  check_import(running.cut_over(), 0, "Caught up");
+  check_import(fixture.compare(), 0, "Verified: 8 keys");
+}
+
+TEST_CASE("import: --follow applies the writes that only newer sources have") {
+  if (!is_installed())
+    return;
+  import_fixture fixture;
+  auto& source = fixture.source;
+  background_import running(fixture.arguments(source.address, "--follow"));
+  running.await_output("Following");
+  // A source rejects those that it does not have. TROUPE_REDIS_SERVER selects the source.
+  const auto attempt = [&source](const std::vector<std::string>& commands) {
+    for (const auto& command : commands)
+      source.client.execute(import_args(command));
+  };
+  attempt({"SET k a",
+           "SET k b IFNE x",
+           "SET k c IFDNE 0000000000000000 GET",
+           "SET k d IFEQ c KEEPTTL",
+           "SET gone a",
+           "DELEX gone IFEQ a",
+           "DELIFEQ gone a",
+           "INCREX n BYINT 2 EX 1000",
+           "MSETEX 2 a 1 b 6 NX EX 1000",
+           "BITOP DIFF diff b a",
+           "BITOP ONE one a b",
+           "HSETEX h FNX EX 1000 FIELDS 2 a 1 b 2",
+           "HEXPIRE h 2000 GT FIELDS 1 a",
+           "HGETDEL h FIELDS 1 b",
+           "GEOADD geo 1 1 m",
+           "ZUNIONSTORE counts 1 geo AGGREGATE COUNT",
+           "GEOSEARCHSTORE found geo BYPOLYGON 3 0 0 3 0 0 3",
+           "XADD once IDMP p i * f v",
+           "XADD once IDMPAUTO p * f w",
+           "XCFGSET once IDMP-DURATION 1000",
+           "XADD once IDMP p j * f v"});
+  int count = 0;
+  for (const std::string mode : {"KEEPREF", "DELREF", "ACKED"})
+    for (const auto& change :
+         {"XDELEX {} " + mode + " IDS 4 1 2 4 6", "XACKDEL {} g " + mode + " IDS 4 1 2 4 6",
+          "XTRIM {} MAXLEN 1 " + mode, "XADD {} " + mode + " MAXLEN 2 7 f v",
+          std::string("XNACK {} g FAIL IDS 1 2")}) {
+      const auto key = fmt::format("stream{}", ++count);
+      for (int id = 1; id <= 6; ++id)
+        source.run({fmt::format("XADD {} {} f v", key, id)});
+      attempt({"XGROUP CREATE " + key + " g 0", "XREADGROUP GROUP g c COUNT 4 STREAMS " + key + " >",
+               "XGROUP CREATE " + key + " h 1", "XREADGROUP GROUP h c COUNT 1 STREAMS " + key + " >",
+               fmt::format(fmt::runtime(change), key)});
+    }
+  check_import(running.cut_over(), 0, "Caught up");
+  check_import(fixture.compare(), 0, "Verified");
+}
+
+TEST_CASE("import: the cut-over reports writers that have not stopped, but not keys that expire") {
+  if (!is_installed())
+    return;
+  import_fixture fixture;
+  auto& source = fixture.source;
+  background_import running(fixture.arguments(source.address, "--follow"));
+  running.await_output("Following");
+  SUBCASE("keys that expire") {
+    source.script("for n = 1, 1000 do redis.call('SET', n, 'v', 'PX', 5 * n);"
+                  "redis.pcall('HSETEX', 'h' .. n, 'PX', 5 * n, 'FIELDS', 1, 'f', 'v') end");
+    check_import(running.cut_over(), 0, "Caught up");
+  }
+  SUBCASE("a writer") {
+    const std::jthread writer([&source](const std::stop_token& stop) {
+      while (!stop.stop_requested())
+        source.client.execute({"INCR", "n"});
+    });
+    await([&] { return fixture.call("EXISTS n") == ":1"; });
+    check_import(running.cut_over(), 1, "still has writers");
+  }
+}
+
+TEST_CASE("import: --follow goes on after a key that it cannot copy") {
+  if (!is_installed())
+    return;
+  import_fixture fixture;
+  auto& source = fixture.source;
+  background_import running(fixture.arguments(source.address, "--follow"));
+  running.await_output("Following");
+  source.execute({"RPUSH", "long", std::string(17 << 20, 'x')});
+  running.await_output("\"long\" is skipped");
+  source.run({"SET later v"});
+  check_import(running.cut_over(), 1, "incomplete: it has skipped 1 item");
+  CHECK(fixture.call("EXISTS later") == ":1");
 }
 
 TEST_CASE("import: --follow applies each write once across a reconnection and a leader change") {
@@ -278,7 +470,7 @@ TEST_CASE("import: --follow applies each write once across a reconnection and a 
   cluster.nodes[0].kill();
   increment();
   running.await_output("partial resync");
-  check_import(running.cut_over(), 0, "Verified: 1 key");
+  check_import(running.cut_over(), 0, "Caught up");
   CHECK(redis_client(cluster.nodes[2].port()).get("n") == "3000");
 }
 
@@ -290,14 +482,10 @@ TEST_CASE("import: --follow stops when it cannot keep the target equal") {
   source.run({"PFADD k a", "CONFIG SET repl-backlog-size 16384"});
   background_import running(fixture.arguments(source.address, "--follow --add"));
   running.await_output("Following");
-  SUBCASE("an unknown command") {
-    source.run({"PFDEBUG TODENSE k"});
-    check_import(running.finish(), 2, "PFDEBUG");
-  }
-  SUBCASE("an error inside a transaction") {
-    REQUIRE(fixture.call("SET text v") == "+OK");
-    source.run({"MULTI", "INCR n", "INCR text", "EXEC"});
-    check_import(running.finish(), 2, "INCR \"text\": ERR");
+  SUBCASE("a full target") {
+    REQUIRE(fixture.call("CONFIG SET maxmemory 1") == "+OK");
+    source.run({"SET more v"});
+    check_import(running.finish(), 2, "OOM");
   }
   SUBCASE("a flush of a shared target") {
     source.run({"FLUSHALL"});
@@ -309,10 +497,6 @@ TEST_CASE("import: --follow stops when it cannot keep the target equal") {
       source.execute({"SET", "filler", std::string(20'000, 'x')});
     source.run({"EXEC"});
     check_import(running.finish(), 2, "repl-backlog-size");
-  }
-  SUBCASE("a write to the target") {
-    REQUIRE(fixture.call("PFADD k b") == ":1");
-    check_import(running.cut_over(), 1, "\"k\": has a different value");
   }
 }
 

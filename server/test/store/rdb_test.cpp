@@ -200,7 +200,7 @@ TEST_CASE("RDB: a corrupt payload gets an error that names the key, and changes 
       {"13" + node_hex + "01 0101 0101 0000 00 00", "entries added"},
       {group_hex + "00", "no consumer"},
       {group_hex + "01 0163" + time_hex + "02" + id_hex + id_hex, "two consumers"},
-      {"1a" + node_hex + "01 0101 0101 0000 01 00 0505 01 0170 01", "XADD IDMP"},
+      {"1a" + node_hex + "01 0101 0101 0000 01 00 0505 01 0170 01", "ends unexpectedly"},
       {"07 81 45e25238df912c03", "module type 'ReJSON-RL'"},
       {"1c 00", "unsupported type 28"},
   };
@@ -321,7 +321,7 @@ TEST_CASE("RDB: the file reader skips hints, and says where a file is wrong") {
   CHECK(std::get<rdb::key_record>(records[1]).expires_at_ms == 5'000);
   CHECK(file_error(start) == "after key 'k', at byte 56: the data ends unexpectedly");
   CHECK(file_error(start + from_hex("ff 0100000000000000")).ends_with("wrong checksum"));
-  CHECK(file_error(start + from_hex("07 026d0a 8145e25238df912c03")) ==
+  CHECK(file_error(start + from_hex("06 026d0a 8145e25238df912c03")) ==
         R"(key 'm\x0a' in database 2, at byte 69: the module type 'ReJSON-RL' is not supported)");
   CHECK(file_error("REDIS0099").ends_with("RDB version 99 is not supported"));
 }
