@@ -34,7 +34,7 @@ std::string stall_reason(const cluster_status& status) {
     return "the leader cannot commit: a majority has stopped storing entries";
   if (status.longest_write_wait < problem_window)
     return {};
-  return fmt::format("a write has waited for {} s: a disk or the link to the leader has stalled",
+  return fmt::format("a write has waited for {} s: a disk, a link or a script may be stuck",
                      status.longest_write_wait / std::chrono::seconds(1));
 }
 

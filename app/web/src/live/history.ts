@@ -30,6 +30,7 @@ export class HistoryCharts {
 
   draw(status: ClusterStatus): void {
     this.span = Math.min(status.span, Math.max(minute, ...status.servers.map((s) => s.roles.length)));
+    find("#history-span").textContent = `the last ${this.span} s`;
     const theme = readTheme();
     const width = find("#history").clientWidth;
     const gutter = parseFloat(getComputedStyle(document.documentElement).getPropertyValue("--gutter"));
@@ -63,7 +64,7 @@ export class HistoryCharts {
     const colour = (i: number) => theme.terms[i % theme.terms.length];
     const time: uPlot.Axis = {
       stroke: theme.muted, font: "11px system-ui", size: 18, gap: 4, grid: { stroke: theme.line, width: 1 }, ticks: { show: false },
-      splits: (u) => minutes(u.scales.x.min!), filter: (_, v) => v, values: (_, v) => v.map((s) => (s === 0 ? "now" : `${s / minute} min`)),
+      splits: (u) => timeTicks(u.scales.x.min!), filter: (_, v) => v, values: (_, v) => v.map((s) => (s === 0 ? "now" : s % minute === 0 ? `${s / minute} min` : `${s} s`)),
     };
     const line = (stroke: string, width: number): uPlot.Series => ({ stroke, width, points: { show: false, filter: isolatedSamples, size: 2 * width + 1, fill: stroke }, spanGaps: false });
     const plot = (id: string, y: uPlot.Scale, axis: uPlot.Axis, series: uPlot.Series[]) => {
@@ -111,8 +112,9 @@ function isolatedSamples(plot: uPlot, series: number): number[] {
 }
 
 /** Omits the leftmost tick, which would collide with the lowest label of the y axis. */
-function minutes(first: number): number[] {
-  return Array.from({ length: Math.ceil(-first / minute) }, (_, i) => -i * minute);
+function timeTicks(first: number): number[] {
+  const step = -first > 2 * minute ? minute : minute / 2;
+  return Array.from({ length: Math.ceil(-first / step) }, (_, i) => -i * step);
 }
 
 /** Rounds a range in microseconds outward to powers of ten. */
