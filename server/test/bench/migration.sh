@@ -1,9 +1,10 @@
 #!/bin/sh
 # Migrates a Redis under constant writes to three nodes, and back: scripts/bench migration [KEYS [SECONDS]]
 #
-# KEYS keys of all types (a million) are imported with --follow, and the writes continue for SECONDS (20) after the
-# load, with one leader change. After the cut-over, the export of `redis-cli --rdb` is loaded into a new Redis. Fails
-# unless `troupe-server compare` and Redis's own DEBUG DIGEST find it equal to the source.
+# KEYS keys of all types (a million), each with a TTL, are imported with --follow. Once the import has caught up, the
+# writes continue for SECONDS (20), with one leader change. After the cut-over, the export of `redis-cli --rdb` is
+# loaded into a new Redis. Fails unless `troupe-server compare` and Redis's own DEBUG DIGEST find it equal to the
+# source. REDIS_SERVER selects the source's program.
 # Direct usage: migration.sh TROUPE_SERVER [KEYS [SECONDS]]
 set -eu
 server=$1
@@ -24,7 +25,7 @@ fail() {
   exit 1
 }
 
-# Key k has the type k % 10. A tenth of the keys has a TTL, and one key in a thousand has 300 elements.
+# Key k has the type k % 10. One key in a thousand has 300 elements.
 populate() {
   awk -v keys="$keys" 'BEGIN {
     for (k = 0; k < keys; k++) {
@@ -40,7 +41,7 @@ populate() {
         else printf "PFADD k:%d %d\r\n", k, rand() * 1e6
       }
       if (type == 8) printf "XGROUP CREATE k:%d g 0\r\nXREADGROUP GROUP g c COUNT 1 STREAMS k:%d >\r\n", k, k
-      if (int(k / 10) % 10 == 1) printf "EXPIRE k:%d %d\r\n", k, 100000 + k
+      printf "EXPIRE k:%d %d\r\n", k, 100000 + k
     }
   }' | source_cli --pipe >/dev/null
 }
@@ -74,12 +75,20 @@ write_until_stopped() {
   done
 }
 
+await_output() {
+  until grep -q "$1" "$work_dir/import"; do
+    kill -0 "$importer" 2>/dev/null || fail "the import has failed"
+    sleep 0.1
+  done
+}
+
 start cluster
 mkdir "$work_dir/source" "$work_dir/copy"
 launch $source_port "$redis_server" --save "" --dir "$work_dir/source" --enable-debug-command yes \
   --repl-diskless-sync-delay 0
 populate
-report "keys in Redis" "$(source_cli dbsize)"
+report "source" "$("$redis_server" --version | cut -d ' ' -f 1-3)"
+report "its keys" "$(source_cli info keyspace | sed -n 's/^db0:\(keys=[0-9]*,expires=[0-9]*\).*/\1/p')"
 
 touch "$work_dir/writing" "$work_dir/import"
 write_until_stopped &
@@ -89,25 +98,25 @@ TMPDIR=$work_dir "$server" import 127.0.0.1:$source_port --to 127.0.0.1:$((port 
 importer=$!
 cluster_pids=$server_pids
 server_pids="$cluster_pids $writer $importer"
-until grep -q '^Following' "$work_dir/import"; do
-  kill -0 $importer 2>/dev/null || fail "the import has failed"
-  sleep 0.1
-done
-report_time "initial load" "$began"
+await_output '^Following'
+report_time "initial load, with verification" "$began"
+report "" "$(grep '^Verifi' "$work_dir/import")"
+began=$(now)
+await_output '^Following: .*, 0\.[0-9] s, [0-9]\{1,2\} key'
+report_time "catching up" "$began"
 sleep $((seconds / 2))
 redis-cli -p "$port" troupe transfer-leader node2 >/dev/null
 sleep $((seconds - seconds / 2))
 report "before the cut-over" "$(sed -n 's/^Following: //p' "$work_dir/import" | tail -n 1)"
 report "peak RSS of the import so far, MB" "$(awk '/^VmHWM/ { printf "%.0f", $2 / 1024 }' /proc/$importer/status)"
 
+began=$(now)
 rm "$work_dir/writing"
 wait $writer
-began=$(now)
 kill -TERM $importer
 wait $importer || fail "the cut-over has failed"
 server_pids=$cluster_pids
-report_time "cut-over, with verification" "$began"
-report "" "$(tail -n 1 "$work_dir/import")"
+report_time "cut-over, from stopping the writer to the exit" "$began"
 
 # DEBUG DIGEST counts expired keys until they are reclaimed, which SCAN does.
 sleep 1
