@@ -119,12 +119,14 @@ void follower::enqueue(const replicated_command& command) {
     const bool uses_database = !keys || !keys->written.empty() || chunk.args[0] == "FLUSHDB";
     const bool is_sent =
         keys && leaves != staleness::value && (!uses_database || chunk.database < redis::database_count);
+    const auto position = is_sent ? std::optional(unsent_.size()) : std::nullopt;
     if (is_sent)
       unsent_.push_back({uses_database ? chunk.database : 0, chunk.args});
     if (!keys)
       keys = parts_.source.keys_of(chunk);
     if (is_write(chunk.args))
-      unrecorded_.push_back({std::move(chunk), std::move(*keys), is_sent ? leaves : staleness::value});
+      unrecorded_.push_back(
+          {{std::move(chunk), std::move(*keys), is_sent ? leaves : staleness::value}, position});
   }
 }
 
@@ -132,29 +134,31 @@ void follower::commit() {
   const auto first = unsent_.size() > 1 ? describe(unsent_.front().args) : "";
   if (!parts_.target.send_transaction(std::exchange(unsent_, {})))
     fmt::print(stderr, "Applying a command or transaction above 16 MB in several steps: {}\n", first);
-  parts_.target.then([this, transaction = std::exchange(unrecorded_, {})](const auto& error) mutable {
-    record(transaction, error);
+  parts_.target.then([this, transaction = std::exchange(unrecorded_, {})](const auto& errors) mutable {
+    record(transaction, errors);
   });
 }
 
-/// One rejected command may have aborted the whole transaction.
-void follower::record(std::vector<replayed_command>& transaction, const target_writer::rejection& error) {
+void follower::record(std::vector<pending_command>& transaction, const target_writer::rejections& errors) {
   // The DEL of a hash that follows the HDEL of its expired fields is recognized only while they are known.
-  const auto write = std::ranges::find_if(transaction, [this](const replayed_command& replayed) {
-    return is_client_write(replayed.command, parts_.stale.expiries());
+  const auto write = std::ranges::find_if(transaction, [this](const pending_command& pending) {
+    return is_client_write(pending.replayed.command, parts_.stale.expiries());
   });
   const auto now_ms = unix_now_ms() + target_clock_lead_.count();
-  for (auto& replayed : transaction) {
-    if (error)
+  for (auto& [replayed, position] : transaction) {
+    const auto error = position ? errors.find(*position) : errors.end();
+    if (error != errors.end())
       replayed.leaves = staleness::value;
     if (replayed.leaves == staleness::value && replayed.keys.written.empty())
       parts_.omissions.add({"the command " + describe(replayed.command.args),
-                            error.value_or("Troupe cannot execute it, and the source names no key for it")});
+                            error != errors.end()
+                                ? error->second
+                                : "Troupe cannot execute it, and the source names no key for it"});
     else
       parts_.stale.record(replayed, now_ms);
   }
   if (write != transaction.end())
-    last_write_ = std::move(write->command);
+    last_write_ = std::move(write->replayed.command);
 }
 
 // ---- copying stale keys
@@ -208,7 +212,7 @@ void follower::copy(const std::vector<key_reading>& readings) {
 void follower::copy_value(const key_reading& reading) {
   const auto& name = reading.key.name;
   std::shared_ptr<key_record> copied;
-  target_writer::rejection problem;
+  std::optional<std::string> problem;
   try {
     if (reading.exists) {
       copied = std::make_shared<key_record>(decode_key(name, reading.payload));
@@ -222,9 +226,9 @@ void follower::copy_value(const key_reading& reading) {
     write_key(*copied, [&](arg_list command) { parts_.target.send(name.database, std::move(command)); });
   else if (name.database < redis::database_count)
     parts_.target.send(name.database, {"DEL", name.key});
-  parts_.target.then([this, name, copied, problem](const auto& error) {
-    if (const auto& reason = problem ? problem : error)
-      give_up(name, *reason);
+  parts_.target.then([this, name, copied, problem](const auto& errors) {
+    if (problem || !errors.empty())
+      give_up(name, problem ? *problem : errors.begin()->second);
     else if (copied)
       parts_.stale.set_copied(*copied);
     else
@@ -241,9 +245,10 @@ void follower::copy_metadata(const key_reading& reading) {
     updates.push_back({"PEXPIREAT", name.key, std::to_string(*reading.expires_at_ms)});
   for (const auto& update : updates) {
     parts_.target.send(name.database, update);
-    parts_.target.then([this, name, update](const auto& error) {
-      parts_.stale.record({{name.database, update}, {{}, {name}}, error ? staleness::value : staleness::none},
-                          unix_now_ms() + target_clock_lead_.count());
+    parts_.target.then([this, name, update](const auto& errors) {
+      parts_.stale.record(
+          {{name.database, update}, {{}, {name}}, errors.empty() ? staleness::none : staleness::value},
+          unix_now_ms() + target_clock_lead_.count());
     });
   }
 }

@@ -32,13 +32,18 @@ class follower {
   std::optional<replicated_command> cut_over();
 
  private:
+  struct pending_command {
+    replayed_command replayed;
+    std::optional<std::size_t> position; ///< among the commands that are sent, if it is one of them
+  };
+
   void replay_some(std::uint64_t limit);
   /// Sends the stream up to the first end of a command at or after `offset`.
   void replay_until(std::uint64_t offset);
   void accept(replicated_command command);
   void enqueue(const replicated_command& command);
   void commit();
-  void record(std::vector<replayed_command>& transaction, const target_writer::rejection& error);
+  void record(std::vector<pending_command>& transaction, const target_writer::rejections& errors);
 
   void copy_stale_keys_if_due();
   std::vector<key_reading> read_stale_keys();
@@ -54,8 +59,8 @@ class follower {
   /// At least what the target's clock is ahead of ours.
   std::chrono::milliseconds target_clock_lead_;
   bool is_in_transaction_ = false;
-  std::vector<replicated_command> unsent_;   ///< the current transaction, or the chunks of one command
-  std::vector<replayed_command> unrecorded_; ///< the same, and those that the target cannot execute
+  std::vector<replicated_command> unsent_;  ///< the current transaction, or the chunks of one command
+  std::vector<pending_command> unrecorded_; ///< the same, and those that the target cannot execute
   std::optional<replicated_command> last_write_;
   steady::time_point next_copy_;
   std::uint64_t applied_commands_ = 0;

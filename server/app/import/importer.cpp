@@ -183,9 +183,9 @@ class import_run {
       return omissions_.add({describe_key(record.database, record.key), error.what()});
     }
     write_key(record, [&](arg_list command) { target.send(record.database, std::move(command)); });
-    target.then([this, name = key_name{record.database, record.key}](const auto& error) {
-      if (error)
-        omissions_.add({describe_key(name.database, name.key), *error});
+    target.then([this, name = key_name{record.database, record.key}](const auto& errors) {
+      if (!errors.empty())
+        omissions_.add({describe_key(name.database, name.key), errors.begin()->second});
       else
         ++loaded_keys_;
     });

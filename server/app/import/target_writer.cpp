@@ -25,6 +25,25 @@ bool is_rejection(std::string_view error) {
                    {"ERR", "WRONGTYPE", "NOGROUP", "BUSYGROUP", "INVALIDOBJ", "NOSCRIPT", "EXECABORT"});
 }
 
+/// The commands that the writer adds to those of its caller.
+bool is_framing(const arg_list& command) { return is_one_of(command[0], {"SELECT", "MULTI", "EXEC"}); }
+
+/// The reply to each command. For one that was queued, that is its part of the reply to EXEC.
+std::vector<const resp_reply*> final_replies(const std::vector<arg_list>& commands,
+                                             const reply_list& replies) {
+  std::vector<const resp_reply*> result(commands.size());
+  std::size_t first_queued = 0;
+  for (std::size_t n = 0; n < commands.size(); ++n) {
+    result[n] = &replies[n];
+    if (commands[n][0] == "MULTI")
+      first_queued = n + 1;
+    for (auto queued = first_queued; commands[n][0] == "EXEC" && queued < n; ++queued)
+      if (!replies[queued].is_error() && !is_framing(commands[queued]))
+        result[queued] = replies[n].is_error() ? &replies[n] : &replies[n].elements.at(queued - first_queued);
+  }
+  return result;
+}
+
 } // namespace
 
 void target_writer::send(std::uint64_t database, arg_list command) {
@@ -65,8 +84,8 @@ void target_writer::drain() {
   flush();
   while (batches_in_flight_ > 0)
     target_->wait();
-  if (rejection_)
-    target_->fail(*rejection_);
+  if (!rejections_.empty())
+    target_->fail(rejections_.begin()->second);
   confirmed_ = marked_;
 }
 
@@ -109,30 +128,28 @@ void target_writer::flush() {
 }
 
 void target_writer::complete(const batch& sent, const reply_list& replies) {
+  const auto results = final_replies(sent.commands, replies);
   auto handler = sent.handlers.begin();
-  for (std::size_t n = 0;; ++n) {
-    for (; handler != sent.handlers.end() && handler->first == n; ++handler)
-      handler->second(std::exchange(rejection_, std::nullopt));
-    if (n == sent.commands.size())
-      return;
-    check(sent.commands[n], replies[n]);
-    if (sent.commands[n][0] != "EXEC")
-      continue;
-    const auto& results = replies[n].elements;
-    for (std::size_t queued = 0; queued < results.size(); ++queued)
-      check(sent.commands.at(n - results.size() + queued), results[queued]);
+  for (std::size_t n = 0; n <= sent.commands.size(); ++n) {
+    for (; handler != sent.handlers.end() && handler->first == n; ++handler) {
+      answered_ = 0;
+      handler->second(std::exchange(rejections_, {}));
+    }
+    if (n < sent.commands.size() && sent.commands[n][0] != "EXEC")
+      check(sent.commands[n], *results[n]);
   }
 }
 
-/// After a rejected SELECT, later commands would go to the wrong database.
+/// Without its SELECT or MULTI, a command would have another effect, so their errors are always thrown.
 void target_writer::check(const arg_list& command, const resp_reply& reply) {
-  if (!reply.is_error())
-    return;
-  auto message = fmt::format("{}: {}", describe(command), reply.text);
-  if (!is_rejection(reply.text) || command[0] == "SELECT")
-    target_->fail(message);
-  if (!rejection_)
-    rejection_ = std::move(message);
+  if (reply.is_error()) {
+    auto message = fmt::format("{}: {}", describe(command), reply.text);
+    if (is_framing(command) || !is_rejection(reply.text))
+      target_->fail(message);
+    rejections_.emplace(answered_, std::move(message));
+  }
+  if (!is_framing(command))
+    ++answered_;
 }
 
 } // namespace troupe::app::migration

@@ -4,6 +4,7 @@
 #include "server/app/import/command_stream.hpp"
 
 #include <functional>
+#include <map>
 
 namespace troupe::app::migration {
 
@@ -12,9 +13,10 @@ namespace troupe::app::migration {
 /// the target as a whole, such as OOM, is thrown by a later call, as a std::runtime_error.
 class target_writer {
  public:
-  /// The first error with which the target has rejected a command as such, and that command.
-  using rejection = std::optional<std::string>;
-  using reply_handler = std::function<void(const rejection&)>;
+  /// The errors of the commands that the target has rejected, by their position among those since the
+  /// previous handler. An aborted transaction rejects all its commands.
+  using rejections = std::map<std::size_t, std::string>;
+  using reply_handler = std::function<void(const rejections&)>;
 
   explicit target_writer(const endpoint& target) : target_(target) {}
 
@@ -53,7 +55,8 @@ class target_writer {
   connection target_;
   std::uint64_t database_ = 0;
   batch batch_;
-  rejection rejection_; ///< since the last handler
+  std::size_t answered_ = 0; ///< the caller's commands since the last handler
+  rejections rejections_;
   std::size_t batches_in_flight_ = 0;
   std::uint64_t marked_ = 0;
   std::uint64_t confirmed_ = 0;
