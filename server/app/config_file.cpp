@@ -51,6 +51,12 @@ bool is_setting(const CLI::App& app, const std::string& name) {
   return option != nullptr && option->get_configurable();
 }
 
+bool takes_one_value(const CLI::App& app, const std::string& name) {
+  const auto* const option = app.get_option_no_throw("--" + name);
+  return option != nullptr && option->get_items_expected_max() == 1 &&
+         option->get_multi_option_policy() == CLI::MultiOptionPolicy::Throw;
+}
+
 /// The names of the options that an error mentions, in order.
 std::vector<std::string> mentioned_options(const std::string& error) {
   std::vector<std::string> names;
@@ -70,7 +76,9 @@ class config_file::parser : public CLI::ConfigTOML {
   std::vector<CLI::ConfigItem> from_config(std::istream& input) const override {
     std::ostringstream text;
     text << input.rdbuf();
-    return file_.parse(text.str());
+    constexpr std::string_view byte_order_mark = "\xEF\xBB\xBF";
+    const auto bytes = text.str();
+    return file_.parse(bytes.substr(bytes.starts_with(byte_order_mark) ? byte_order_mark.size() : 0));
   }
 
  private:
@@ -108,6 +116,10 @@ std::vector<CLI::ConfigItem> config_file::parse(const std::string& text) {
       first->inputs.insert(first->inputs.end(), item.inputs.begin(), item.inputs.end());
     else
       items.push_back(std::move(item));
+  for (const auto& item : items)
+    if (item.inputs.size() > 1 && takes_one_value(app_, item.name))
+      throw usage_error(
+          fmt::format("--{} takes one value: put it in quotes if it contains a space or a comma", item.name));
   return items;
 }
 
@@ -126,12 +138,12 @@ std::string config_file::with_origin(const std::string& error, std::span<char* c
     return error;
   for (const auto& name : mentioned_options(error)) {
     const auto* const option = app_.get_option_no_throw(name);
-    if (option == nullptr || option->count() == 0)
+    const auto line = lines_.find(name.substr(2));
+    if (option == nullptr || (option->count() == 0 && line == lines_.end()))
       continue;
     const auto sets_option = [&name](std::string_view arg) { return arg.substr(0, arg.find('=')) == name; };
     if (std::ranges::any_of(command_line, sets_option))
       break;
-    const auto line = lines_.find(name.substr(2));
     return (line != lines_.end() ? position(line->second) : option->get_envname() + ": ") + error;
   }
   return error;

@@ -27,13 +27,14 @@ constexpr redis_habit server_habits[] = {
     {"appendfilename appenddirname aof- rdb- rdbchecksum no-appendfsync-on-rewrite",
      "remove it: Troupe manages its own files in {0}data"},
     {"p", "the client port is {0}port"},
+    {"v", "use --version"},
+    {"::1 ::* ::", "write this address of {0}bind without the dash"},
     {"host", "the addresses to listen on are {0}bind"},
     {"password pass", "set TROUPE_PASSWORD, or use {0}password-file"},
     {"protected-mode", "remote clients always have to log in: set TROUPE_PASSWORD, or use {0}password-file"},
     {"aclfile user", "create the users once with ACL SETUSER; the cluster stores them"},
     {"logfile syslog-", "Troupe logs to standard error; redirect that"},
-    {"daemonize pidfile supervised",
-     "Troupe stays in the foreground; run it under systemd or in a container"},
+    {"daemonize pidfile supervised", "remove it: Troupe stays in the foreground, for systemd or a container"},
     {"replica-announce- slave-announce- cluster-announce-",
      "the address that clients are told is {0}advertise"},
     {"replicaof slaveof masterauth masteruser primaryauth primaryuser",
@@ -120,10 +121,11 @@ std::string closest_word(std::string_view word, const std::vector<std::string>& 
   return distance(*closest) <= max_distance ? *closest : std::string();
 }
 
-std::vector<std::string> option_names(const CLI::App& command) {
+std::vector<std::string> option_names(const CLI::App& command, bool is_for_file) {
   std::vector<std::string> names;
   for (const auto* option : command.get_options())
-    names.insert(names.end(), option->get_lnames().begin(), option->get_lnames().end());
+    if (!is_for_file || option->get_configurable())
+      names.insert(names.end(), option->get_lnames().begin(), option->get_lnames().end());
   return names;
 }
 
@@ -178,7 +180,7 @@ std::string advise_on_option(const CLI::App& command, std::string_view name, std
   for (const auto& habit : habits_of(command))
     if (is_habit(habit, wanted))
       return fmt::format(fmt::runtime(habit.advice), dashes);
-  if (const auto known = closest_word(wanted, option_names(command)); !known.empty())
+  if (const auto known = closest_word(wanted, option_names(command, dashes.empty())); !known.empty())
     return fmt::format("did you mean {}{}?", dashes, known);
   return "see " + help_command(command);
 }
