@@ -139,8 +139,9 @@ bool expiry_table::may_have_missed(const key_name& name, const arg_list& command
   if (times == nullptr)
     return false;
   // A hash goes with its last field. A hash command creates it again, but without the TTL of the key.
+  // Any field may have been the last one, because the table can list fields that the hash does not have.
   if ((!is_hash_command(command) || is_due(name, INT64_MAX)) &&
-      std::ranges::all_of(*times, [now_ms](const auto& field) { return field.second <= now_ms; }))
+      std::ranges::any_of(*times, [now_ms](const auto& field) { return field.second <= now_ms; }))
     return true;
   if (!is_hash_command(command) || is_one_of(command[0], {"HSET", "HMSET"}))
     return false;
@@ -157,8 +158,9 @@ bool expiry_table::is_expiry(const replicated_command& command, std::int64_t now
     return false;
   const key_name name{command.database, args[1]};
   const auto* const times = fields_of(name);
+  const auto has_expired = [now_ms](const auto& field) { return field.second <= now_ms; };
   if (deletes_key)
-    return is_due(name, now_ms) || (times != nullptr && may_have_missed(name, args, now_ms));
+    return is_due(name, now_ms) || (times != nullptr && std::ranges::all_of(*times, has_expired));
   return times != nullptr && std::all_of(args.begin() + 2, args.end(), [&](const auto& field) {
            const auto known = times->find(field);
            return known != times->end() && known->second <= now_ms;

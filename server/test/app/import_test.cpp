@@ -349,6 +349,32 @@ TEST_CASE("import: --follow restores what the target has expired while its exten
   fixture.check_same_replies({"PEXPIRETIME extended", "SCARD union", "INCR counter", "EXISTS gone"});
 }
 
+TEST_CASE("import: --follow keeps the TTL of a hash whose last field the target has expired") {
+  if (!is_installed())
+    return;
+  import_fixture fixture;
+  auto& source = fixture.source;
+  if (source.client.execute(import_args("HSETEX replaced EX 1000 FIELDS 1 absent 1")).starts_with('-')) {
+    MESSAGE("skipped: the source has no HSETEX");
+    return;
+  }
+  background_import running(fixture.arguments(source.address, "--follow"));
+  running.await_output("Following");
+  // The stream gives each hash a long TTL for a field that it does not have in the end.
+  source.run({"SADD set m", "SUNIONSTORE replaced set", "SREM replaced m", "HSET replaced a 1",
+              "HSET expire a 1", "HEXPIRE expire 1000 FIELDS 2 a absent", "HSET getex a 1",
+              "HGETEX getex EX 1000 FIELDS 2 a absent"});
+  source.await_import();
+  running.signal(SIGSTOP);
+  for (const std::string key : {"replaced", "expire", "getex"})
+    source.run({"MULTI", "EXPIRE " + key + " 1000", "HPEXPIRE " + key + " 200 FIELDS 1 a",
+                "HSET " + key + " b 2", "EXEC"});
+  std::this_thread::sleep_for(std::chrono::milliseconds(500));
+  running.signal(SIGCONT);
+  check_import(running.cut_over(), 0, "Caught up");
+  fixture.check_same_replies({"PEXPIRETIME replaced", "PEXPIRETIME expire", "PEXPIRETIME getex"});
+}
+
 TEST_CASE("import: --follow copies a key again if the target cannot replay its command") {
   if (!is_installed())
     return;
