@@ -8,6 +8,9 @@ const inputTypes = ["datagram", "link_events"];
 /** The senders of a message that can link to another replica: only the first frame of a read links through `link_events`. */
 const inputSenders = ["transport", "peer_network"];
 
+/** More arrows would be unreadable. Above this limit, only lost messages are drawn. */
+export const maxArrows = 700;
+
 /** The delivery outcome, which determines how an arrow is drawn. */
 export enum DeliveryOutcome {
   arrived,

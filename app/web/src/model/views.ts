@@ -1,5 +1,6 @@
 // The views that explain a run best. The viewer opens on the first one.
 
+import { maxArrows } from "./arrows";
 import { elections, electionSpan, faultLabel, type Bookmark } from "./bookmarks";
 import { Outcome, type Operation } from "./operations";
 import type { Trace } from "./trace";
@@ -25,12 +26,17 @@ export function bestViews(trace: Trace, violation: Bookmark | undefined): NamedV
   ];
   const found = views.flatMap(([name, view]) => (view ? [{ ...view, name }] : []));
   if (found.length === 0) found.push({ name: "Messages", label: "The middle of the run", row: -1, time: middle(trace), span: trace.last - trace.first });
-  return found.map((view) => ({ ...view, span: readableSpan(trace, view.time, view.span) }));
+  // A violation is understood from what led to it, so it keeps as much of its range as can be drawn.
+  return found.map((view) => ({ ...view, span: readableSpan(trace, view.time, view.span, view.name === "Violation" ? maxArrows : maxReadableArrows) }));
 }
 
 /** The largest fraction of `span` around `time` in which arrows can be followed. */
-export function readableSpan(trace: Trace, time: number, span: number): number {
-  while (span > minSpan_ns && trace.arrows.countIn(time - span / 2, time + span / 2) > maxReadableArrows) span /= 1.25;
+export function readableSpan(trace: Trace, time: number, span: number, limit = maxReadableArrows): number {
+  const count = () => {
+    const from = Math.max(trace.first, Math.min(time - span / 2, trace.last - span)); // the view ends where the run does
+    return trace.arrows.countIn(from, from + span);
+  };
+  while (span > minSpan_ns && count() > limit) span /= 1.25;
   return span;
 }
 

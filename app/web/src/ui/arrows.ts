@@ -1,13 +1,10 @@
 // Draws messages as arrows.
 
-import { DeliveryOutcome, pathFraction, type Arrow } from "../model/arrows";
+import { DeliveryOutcome, maxArrows, pathFraction, type Arrow } from "../model/arrows";
 import { lowerBound } from "../model/sorted";
 import { endpointY, rowY } from "./layout";
 import type { Scene } from "./timeline";
 import { categoryColour, categoryOf } from "./theme";
-
-/** More arrows would be unreadable. Above this limit, only lost messages are drawn. */
-export const maxArrows = 700;
 
 export interface Line {
   x1: number;

@@ -1,9 +1,10 @@
 // Canvas composition and hit testing.
 
+import { maxArrows } from "../model/arrows";
 import type { CausalCone } from "../model/causal_cone";
 import { lowerBound } from "../model/sorted";
 import { Kind, actors } from "../model/records";
-import { drawArrows, lineOf, maxArrows } from "./arrows";
+import { drawArrows, lineOf } from "./arrows";
 import { drawBands, drawFaultShading, drawPartitionSides, drawFaultRows } from "./bands";
 import { drawEvents, drawGlyph } from "./events";
 import { actorY, rowY } from "./layout";
