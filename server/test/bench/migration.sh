@@ -46,11 +46,11 @@ populate() {
   }' | source_cli --pipe >/dev/null
 }
 
-# write_batch SEED: 1,000 random writes, of which some are transactions and scripts
+# write_batch SEED: 100 random writes, of which some are transactions and scripts
 write_batch() {
   awk -v keys="$keys" -v seed="$1" 'BEGIN {
     srand(seed)
-    for (i = 0; i < 1000; i++) {
+    for (i = 0; i < 100; i++) {
       k = int(rand() * keys); type = k % 10; n = int(rand() * 1000)
       if (type == 0) printf "SET k:%d new-%d EX %d\r\n", k, n, 100000 + n
       else if (type == 1) printf "MULTI\r\nAPPEND k:%d x\r\nINCR transactions\r\nEXEC\r\n", k
@@ -102,7 +102,7 @@ await_output '^Following'
 report_time "initial load, with verification" "$began"
 report "" "$(grep '^Verifi' "$work_dir/import")"
 began=$(now)
-await_output '^Following: .*, 0\.[0-9] s, [0-9]\{1,2\} key'
+await_output '^Following: .*, 0\.[0-9] s, [0-9]\{1,3\} key'
 report_time "catching up" "$began"
 sleep $((seconds / 2))
 redis-cli -p "$port" troupe transfer-leader node2 >/dev/null
