@@ -1,4 +1,4 @@
-# Network namespaces for real server processes. Sourced by scripts/faults and scripts/pods, after build.sh.
+# Network namespaces for real server processes. Sourced by scripts/faults, after build.sh.
 #
 # The functions keep their state in $work_dir, so that they also work in the commands that troupe-check starts.
 # TROUPE_BIN names a directory with troupe-server, troupe-check and troupe-server-tools, and skips the build.

@@ -1,6 +1,6 @@
-# The procedures are in docs/kubernetes.md.
+# The procedures are in docs/kubernetes.md and docs/kubernetes-backups.md.
 
-# 3 to 7 nodes, or 0 to stop the cluster. Run TROUPE REMOVE before you lower it.
+# 3 to 7 nodes; the chart adds and removes the members. 0 stops the pods and removes no member.
 replicas: 3
 
 # No image is published. Build deploy/Containerfile and push it to your registry.
@@ -21,6 +21,31 @@ topology: standalone
 
 # Further options of troupe-server, such as: ["--maxmemory=1GB", "--log-format=json"]
 extraArgs: []
+
+# How long a deleted pod keeps serving, while Services and load balancers stop sending it new connections.
+shutdownDelaySeconds: 5
+
+# The Service for clients.
+service:
+  type: ClusterIP # or NodePort or LoadBalancer. Outside clients need `topology: standalone`, and should use TLS
+  annotations: {}
+  nodePort: 0 # 0: any
+  externalTrafficPolicy: ""
+  loadBalancerClass: ""
+  loadBalancerSourceRanges: []
+
+# Only the nodes may then reach the peer port. The lists have the form of a NetworkPolicy's `from`; an empty one admits
+# nobody but the release's own pods.
+networkPolicy:
+  enabled: false
+  clients: [{podSelector: {}}] # default: the pods of this namespace
+  monitoring: [{namespaceSelector: {}}] # for the HTTP port; default: the pods of all namespaces
+
+# For the Prometheus Operator.
+serviceMonitor:
+  enabled: false
+  labels: {}
+  interval: 15s
 
 password:
   # A Secret with the key `password`. Default: a random password, which upgrades keep.
@@ -50,10 +75,28 @@ resources:
 # required: never two pods on one machine. preferred: also runs on fewer machines than pods.
 antiAffinity: preferred
 topologySpreadConstraints: []
+nodeAffinity: {}
+
+# These apply to the pods of Jobs too.
 nodeSelector: {}
 tolerations: []
 priorityClassName: ""
+serviceAccountName: "" # an existing one. No pod calls the Kubernetes API
+podLabels: {}
+commonLabels: {} # on all objects
+
+# Additions to the pods of the nodes, in the form of the pod specification.
 podAnnotations: {}
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
+extraContainers: []
+initContainers: []
+
+# The Jobs that scale, back up and restore.
+jobs:
+  podAnnotations: {} # turn off sidecar injection here, or the Jobs never complete
+  resources: {}
 
 # On OpenShift, which assigns the ids, set runAsUser, runAsGroup and fsGroup to null.
 podSecurityContext:
@@ -72,8 +115,16 @@ backup:
   existingClaim: ""
   size: 50Gi
   className: ""
-  resources: {}
+  # An rclone path, such as s3:my-bucket/troupe. Each backup is copied there. Nothing is ever deleted there.
+  remote: ""
 
 restore:
-  # A directory on the backup volume. A Job copies it to the first pod's volume. Requires replicas: 0.
+  # The name of a backup. Setting it REPLACES ALL DATA, after the backup is verified. Requires a stopped cluster.
   backup: ""
+  # The rclone path that holds it. Default: the backup volume.
+  remote: ""
+
+rclone:
+  image: docker.io/rclone/rclone:1.73.3
+  # A Secret whose keys become rclone's environment, such as RCLONE_CONFIG_S3_TYPE: docs/kubernetes-backups.md.
+  existingSecret: ""

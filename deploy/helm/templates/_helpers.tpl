@@ -1,6 +1,16 @@
+{{/*
+A group is one Raft cluster: a StatefulSet with its disruption budget, volumes and peer certificates. A template that
+"takes a group" is called with `dict "root" $ "group" NAME`. The others take the root context.
+*/}}
+
 {{/* At most 45 characters, so that the CronJob's name has at most 52. */}}
 {{- define "troupe.name" -}}
 {{- ternary .Release.Name (print .Release.Name "-troupe") (contains "troupe" .Release.Name) | trunc 45 | trimSuffix "-" -}}
+{{- end }}
+
+{{/* The names of the groups, separated by spaces. A release has one. */}}
+{{- define "troupe.groups" -}}
+{{ include "troupe.name" . }}
 {{- end }}
 
 {{- define "troupe.labels" -}}
@@ -8,13 +18,27 @@ app.kubernetes.io/name: troupe
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
+{{- with .Values.commonLabels }}
+{{ toYaml . }}
+{{- end }}
 {{- end }}
 
-{{/* Selects the nodes, but not the pods of backup and restore jobs. */}}
-{{- define "troupe.selector" -}}
+{{/* Selects all pods of the release. */}}
+{{- define "troupe.releaseSelector" -}}
 app.kubernetes.io/name: troupe
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end }}
+
+{{/* Selects the nodes, but not the pods of Jobs. */}}
+{{- define "troupe.selector" -}}
+{{ include "troupe.releaseSelector" . }}
 app.kubernetes.io/component: server
+{{- end }}
+
+{{/* Takes a group, and selects its nodes. */}}
+{{- define "troupe.groupSelector" -}}
+{{ include "troupe.selector" .root }}
+troupe/group: {{ .group }}
 {{- end }}
 
 {{- define "troupe.clientHost" -}}
@@ -25,17 +49,17 @@ app.kubernetes.io/component: server
 {{ include "troupe.name" . }}-peers.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
 {{- end }}
 
-{{/* Always the first three pods. Further pods join through them, and scaling restarts no pod. */}}
+{{/* Takes a group. Always its first three pods: further pods join through them, so scaling restarts no pod. */}}
 {{- define "troupe.initialCluster" -}}
 {{- range $ordinal := until 3 }}
-{{- $pod := printf "%s-%d" (include "troupe.name" $) $ordinal }}
-{{- if $ordinal }},{{ end }}{{ $pod }}={{ $pod }}.{{ include "troupe.podDomain" $ }}:16379
+{{- $pod := printf "%s-%d" $.group $ordinal }}
+{{- if $ordinal }},{{ end }}{{ $pod }}={{ $pod }}.{{ include "troupe.podDomain" $.root }}:16379
 {{- end }}
 {{- end }}
 
-{{/* The names of all pods that the schema allows. Each has a certificate, so that scaling changes no Secret. */}}
+{{/* Takes a group's name. All pods that the schema allows: each has a certificate, so scaling changes no Secret. */}}
 {{- define "troupe.possiblePods" -}}
-{{- range $ordinal := until 7 }}{{ if $ordinal }} {{ end }}{{ include "troupe.name" $ }}-{{ $ordinal }}{{ end }}
+{{- range $ordinal := until 7 }}{{ if $ordinal }} {{ end }}{{ $ }}-{{ $ordinal }}{{ end }}
 {{- end }}
 
 {{- define "troupe.passwordSecret" -}}
@@ -56,25 +80,74 @@ resources:
   requests: {storage: {{ .size }}}
 {{- end }}
 
+{{/* Takes `dict "root" $ "labels" YAML`. The chart's own labels take precedence, because selectors rely on them. */}}
+{{- define "troupe.podMetadata" -}}
+labels: {{- merge (fromYaml .labels) .root.Values.podLabels .root.Values.commonLabels | toYaml | nindent 2 }}
+{{- end }}
+
+{{/* The metadata of a Job's pod. */}}
+{{- define "troupe.jobPodMetadata" -}}
+{{- $labels := print (include "troupe.releaseSelector" .) "\napp.kubernetes.io/component: job" }}
+{{- include "troupe.podMetadata" (dict "root" . "labels" $labels) }}
+{{- with .Values.jobs.podAnnotations }}
+annotations: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- end }}
+
 {{/* The fields that all pods share. */}}
 {{- define "troupe.pod" -}}
 automountServiceAccountToken: false
 enableServiceLinks: false
 securityContext: {{- toYaml .Values.podSecurityContext | nindent 2 }}
-{{- range $field := list "imagePullSecrets" "nodeSelector" "tolerations" "priorityClassName" }}
+{{- range $field := list "imagePullSecrets" "nodeSelector" "tolerations" "priorityClassName" "serviceAccountName" }}
 {{- with get $.Values $field }}
 {{ $field }}: {{- toYaml . | nindent 2 }}
 {{- end }}
 {{- end }}
 {{- end }}
 
-{{/* The fields that all containers share. */}}
-{{- define "troupe.container" -}}
-image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
-imagePullPolicy: {{ .Values.image.pullPolicy }}
+{{- define "troupe.restrictedContainer" -}}
 terminationMessagePolicy: FallbackToLogsOnError
 securityContext:
   allowPrivilegeEscalation: false
   readOnlyRootFilesystem: true
   capabilities: {drop: [ALL]}
+{{- end }}
+
+{{/* The fields of a container with Troupe's image. */}}
+{{- define "troupe.container" -}}
+image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+imagePullPolicy: {{ .Values.image.pullPolicy }}
+{{ include "troupe.restrictedContainer" . }}
+{{- end }}
+
+{{/* The fields of a container that runs rclone, except for `args` and `volumeMounts`. */}}
+{{- define "troupe.rcloneContainer" -}}
+image: {{ quote .Values.rclone.image }}
+imagePullPolicy: {{ .Values.image.pullPolicy }}
+{{ include "troupe.restrictedContainer" . }}
+command: [rclone, --config=/dev/null, --verbose]
+{{- with .Values.rclone.existingSecret }}
+envFrom: [{secretRef: {name: {{ . }}}}]
+{{- end }}
+resources: {{- toYaml .Values.jobs.resources | nindent 2 }}
+{{- end }}
+
+{{/* The volumes and mounts with which a Job logs in to the nodes. */}}
+{{- define "troupe.loginVolumes" -}}
+- name: password
+  secret: {secretName: {{ include "troupe.passwordSecret" . }}, defaultMode: 0440}
+{{- with .Values.clientTLS.existingSecret }}
+- name: tls
+  secret:
+    secretName: {{ . }}
+    items: [{key: ca.crt, path: ca.crt}]
+{{- end }}
+{{- end }}
+
+{{- define "troupe.loginMounts" -}}
+- {name: password, mountPath: /run/troupe/password, readOnly: true}
+{{- if .Values.clientTLS.existingSecret }}
+- {name: tls, mountPath: /run/troupe/tls, readOnly: true}
+{{- end }}
 {{- end }}

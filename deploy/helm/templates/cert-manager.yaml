@@ -33,7 +33,8 @@ metadata:
   labels: {{- include "troupe.labels" . | nindent 4 }}
 spec:
   ca: {secretName: {{ $name }}-ca}
-{{- range $pod := splitList " " (include "troupe.possiblePods" .) }}
+{{- range $group := splitList " " (include "troupe.groups" .) }}
+{{- range $pod := splitList " " (include "troupe.possiblePods" $group) }}
 ---
 apiVersion: cert-manager.io/v1
 kind: Certificate
@@ -47,5 +48,6 @@ spec:
   usages: [digital signature, server auth, client auth]
   privateKey: {algorithm: ECDSA, size: 256, rotationPolicy: Always}
   issuerRef: {name: {{ $name }}-ca}
+{{- end }}
 {{- end }}
 {{- end }}

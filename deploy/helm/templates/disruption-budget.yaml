@@ -1,9 +1,12 @@
+{{- range $group := splitList " " (include "troupe.groups" .) }}
+---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: {{ include "troupe.name" . }}
-  labels: {{- include "troupe.labels" . | nindent 4 }}
+  name: {{ $group }}
+  labels: {{- include "troupe.labels" $ | nindent 4 }}
 spec:
   maxUnavailable: 1
   selector:
-    matchLabels: {{- include "troupe.selector" . | nindent 6 }}
+    matchLabels: {{- include "troupe.groupSelector" (dict "root" $ "group" $group) | nindent 6 }}
+{{- end }}

@@ -1,38 +1,46 @@
-{{- /* `lookup` keeps the generated values across upgrades. Under `helm template` it finds nothing. */}}
-{{- $name := include "troupe.name" . }}
-{{- if not .Values.password.existingSecret }}
+{{- /*
+A generated Secret is a hook that is rendered only while the Secret is missing. Helm therefore never updates or deletes
+it, and a rollback does not undo a rotation. Under `helm template`, `lookup` finds nothing.
+*/}}
+{{- define "troupe.generatedSecret" }}
 ---
 apiVersion: v1
 kind: Secret
 metadata:
-  name: {{ $name }}-password
-  labels: {{- include "troupe.labels" . | nindent 4 }}
-  annotations: {helm.sh/resource-policy: keep} # like the volumes
+  name: {{ .name }}
+  labels: {{- include "troupe.labels" .root | nindent 4 }}
+  annotations: {helm.sh/hook: "pre-install,pre-upgrade", helm.sh/hook-weight: "-1"}
 data:
-  {{- with lookup "v1" "Secret" .Release.Namespace (print $name "-password") }}
-  {{- toYaml .data | nindent 2 }}
-  {{- else }}
-  password: {{ randAlphaNum 32 | b64enc }}
-  {{- end }}
 {{- end }}
+
+{{- $name := include "troupe.name" . }}
+{{- if not (or .Values.password.existingSecret (lookup "v1" "Secret" .Release.Namespace (print $name "-password"))) }}
+{{- include "troupe.generatedSecret" (dict "root" . "name" (print $name "-password")) }}
+  password: {{ randAlphaNum 32 | b64enc }}
+{{- end }}
+
 {{- if not (or .Values.peerCertificates.existingSecret .Values.peerCertificates.certManager) }}
----
-apiVersion: v1
-kind: Secret
-metadata:
-  name: {{ $name }}-peers
-  labels: {{- include "troupe.labels" . | nindent 4 }}
-  annotations: {helm.sh/resource-policy: keep}
-data:
-  {{- with lookup "v1" "Secret" .Release.Namespace (print $name "-peers") }}
-  {{- toYaml .data | nindent 2 }}
-  {{- else }}
-  {{- $ca := genCA (print $name " CA") 3650 }}
+{{- $ca := dict }}
+{{- range $group := splitList " " (include "troupe.groups" .) }}
+{{- if not (lookup "v1" "Secret" $.Release.Namespace (print $group "-peers")) }}
+{{- /* No pod mounts the CA's Secret. It signs the certificates of a group whose Secret is missing. */}}
+{{- if not $ca }}
+{{- with lookup "v1" "Secret" $.Release.Namespace (print $name "-peer-ca") }}
+{{- $ca = buildCustomCert (get .data "ca.pem") (get .data "ca.key") }}
+{{- else }}
+{{- $ca = genCA (print $name " CA") 3650 }}
+{{- include "troupe.generatedSecret" (dict "root" $ "name" (print $name "-peer-ca")) }}
   ca.pem: {{ $ca.Cert | b64enc }}
-  {{- range $pod := splitList " " (include "troupe.possiblePods" .) }}
+  ca.key: {{ $ca.Key | b64enc }}
+{{- end }}
+{{- end }}
+{{- include "troupe.generatedSecret" (dict "root" $ "name" (print $group "-peers")) }}
+  ca.pem: {{ $ca.Cert | b64enc }}
+  {{- range $pod := splitList " " (include "troupe.possiblePods" $group) }}
   {{- $issued := genSignedCert $pod nil (list $pod) 3650 $ca }}
   {{ $pod }}.pem: {{ $issued.Cert | b64enc }}
   {{ $pod }}.key: {{ $issued.Key | b64enc }}
   {{- end }}
-  {{- end }}
+{{- end }}
+{{- end }}
 {{- end }}

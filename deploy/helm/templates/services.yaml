@@ -3,10 +3,19 @@ kind: Service
 metadata:
   name: {{ include "troupe.name" . }}
   labels: {{- include "troupe.labels" . | nindent 4 }}
+  {{- with .Values.service.annotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
 spec:
+  type: {{ .Values.service.type }}
+  {{- range $field := list "loadBalancerClass" "loadBalancerSourceRanges" "externalTrafficPolicy" }}
+  {{- with get $.Values.service $field }}
+  {{ $field }}: {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- end }}
   selector: {{- include "troupe.selector" . | nindent 4 }}
   ports:
-    - {name: redis, port: 6379, targetPort: redis}
+    - {name: redis, port: 6379, targetPort: redis{{ with .Values.service.nodePort }}, nodePort: {{ . }}{{ end }}}
     {{- if eq .Values.topology "sentinel" }}
     - {name: sentinel, port: 26379, targetPort: sentinel}
     {{- end }}
@@ -16,7 +25,9 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ include "troupe.name" . }}-peers
-  labels: {{- include "troupe.labels" . | nindent 4 }}
+  labels:
+    {{- include "troupe.labels" . | nindent 4 }}
+    app.kubernetes.io/component: peers
 spec:
   clusterIP: None
   publishNotReadyAddresses: true

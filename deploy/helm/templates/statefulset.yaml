@@ -1,41 +1,47 @@
-{{- $name := include "troupe.name" . }}
+{{- range $group := splitList " " (include "troupe.groups" .) }}
+{{- $selector := include "troupe.groupSelector" (dict "root" $ "group" $group) }}
+{{- with $ }}
 {{- $scheme := ternary "HTTP" "HTTPS" (empty .Values.clientTLS.existingSecret) }}
+---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ $name }}
+  name: {{ $group }}
   labels: {{- include "troupe.labels" . | nindent 4 }}
 spec:
   replicas: {{ .Values.replicas }}
-  serviceName: {{ $name }}-peers
+  serviceName: {{ include "troupe.name" . }}-peers
   # No pod is ready before its peers run, so starting them in order would never finish.
   podManagementPolicy: Parallel
   updateStrategy: {type: RollingUpdate}
   selector:
-    matchLabels: {{- include "troupe.selector" . | nindent 6 }}
+    matchLabels: {{- $selector | nindent 6 }}
   template:
     metadata:
-      labels: {{- include "troupe.selector" . | nindent 8 }}
+      {{- include "troupe.podMetadata" (dict "root" . "labels" $selector) | nindent 6 }}
       {{- with .Values.podAnnotations }}
       annotations: {{- toYaml . | nindent 8 }}
       {{- end }}
     spec:
       {{- include "troupe.pod" . | nindent 6 }}
-      terminationGracePeriodSeconds: 40 # a node drains its clients for at most 30 s
+      terminationGracePeriodSeconds: {{ add .Values.shutdownDelaySeconds 40 }} # a node drains its clients for at most 30 s
       affinity:
+        {{- with .Values.nodeAffinity }}
+        nodeAffinity: {{- toYaml . | nindent 10 }}
+        {{- end }}
         podAntiAffinity:
           {{- if eq .Values.antiAffinity "required" }}
           requiredDuringSchedulingIgnoredDuringExecution:
             - topologyKey: kubernetes.io/hostname
               labelSelector:
-                matchLabels: {{- include "troupe.selector" . | nindent 18 }}
+                matchLabels: {{- $selector | nindent 18 }}
           {{- else }}
           preferredDuringSchedulingIgnoredDuringExecution:
             - weight: 100
               podAffinityTerm:
                 topologyKey: kubernetes.io/hostname
                 labelSelector:
-                  matchLabels: {{- include "troupe.selector" . | nindent 20 }}
+                  matchLabels: {{- $selector | nindent 20 }}
           {{- end }}
       {{- with .Values.topologySpreadConstraints }}
       topologySpreadConstraints: {{- toYaml . | nindent 8 }}
@@ -47,8 +53,9 @@ spec:
           args:
             - --name=$(POD_NAME)
             - --advertise=$(POD_NAME).{{ include "troupe.podDomain" . }}
-            - --initial-cluster={{ include "troupe.initialCluster" . }}
+            - --initial-cluster={{ include "troupe.initialCluster" (dict "root" . "group" $group) }}
             - --data=/var/lib/troupe/data
+            - --rejoin-after-removal
             - {{ print "--bind=" .Values.bind | quote }}
             - --http-port=8080
             - --peer-certs=/run/troupe/peers
@@ -68,6 +75,9 @@ spec:
             - name: POD_NAME
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
+            {{- with .Values.extraEnv }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
           ports:
             - {name: redis, containerPort: 6379}
             - {name: peer, containerPort: 16379}
@@ -75,6 +85,10 @@ spec:
             {{- if eq .Values.topology "sentinel" }}
             - {name: sentinel, containerPort: 26379}
             {{- end }}
+          # Machines keep sending new connections to a deleted pod until they learn of the deletion.
+          lifecycle:
+            preStop:
+              exec: {command: [sleep, {{ quote .Values.shutdownDelaySeconds }}]}
           # A node verifies its files before it opens its ports.
           startupProbe:
             httpGet: {path: /livez, port: http, scheme: {{ $scheme }}}
@@ -99,13 +113,22 @@ spec:
             {{- if .Values.clientTLS.existingSecret }}
             - {name: tls, mountPath: /run/troupe/tls, readOnly: true}
             {{- end }}
+            {{- with .Values.extraVolumeMounts }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
+        {{- with .Values.extraContainers }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+      {{- with .Values.initContainers }}
+      initContainers: {{- toYaml . | nindent 8 }}
+      {{- end }}
       volumes:
         - name: peers
           {{- if .Values.peerCertificates.certManager }}
           projected:
             defaultMode: 0440
             sources:
-              {{- range $ordinal, $pod := splitList " " (include "troupe.possiblePods" .) }}
+              {{- range $ordinal, $pod := splitList " " (include "troupe.possiblePods" $group) }}
               - secret:
                   name: {{ $pod }}-peer
                   items:
@@ -117,7 +140,7 @@ spec:
               {{- end }}
           {{- else }}
           secret:
-            secretName: {{ .Values.peerCertificates.existingSecret | default (print $name "-peers") }}
+            secretName: {{ .Values.peerCertificates.existingSecret | default (print $group "-peers") }}
             defaultMode: 0440
           {{- end }}
         - name: password
@@ -126,6 +149,11 @@ spec:
         - name: tls
           secret: {secretName: {{ . }}, defaultMode: 0440}
         {{- end }}
+        {{- with .Values.extraVolumes }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
   volumeClaimTemplates:
     - metadata: {name: data}
       spec: {{- include "troupe.claimSpec" .Values.storage | nindent 8 }}
+{{- end }}
+{{- end }}
