@@ -81,7 +81,7 @@ TEST_CASE("stopping early by signal or --max-failures is reported") {
   runs.signal(SIGINT);
   CHECK(runs.wait() == 130);
   CHECK(mentions(runs.out(), "\ninterrupted after "));
-  CHECK(runs.out().ends_with(" of 100000 runs\n"));
+  CHECK(mentions(runs.out(), " of 100000 runs\nwrote "));
   rapidjson::Document report;
   report.Parse(troupe::test::contents(dir.path("report")));
   REQUIRE(report.IsObject());

@@ -64,7 +64,7 @@ TEST_CASE("troupe-sim scenario: --verbose prints statements, messages and role c
   CHECK(result.out.find("3: elect 1\n") != result.out.npos);
   CHECK(result.out.find("1 -> 2  append_request term 1 sequence 1 ") != result.out.npos);
   CHECK(result.out.find("1: term 1: became leader\n") != result.out.npos);
-  CHECK(result.out.find("3: term 1: became follower of 1\n") != result.out.npos); // the scenario's numbering
+  CHECK(result.out.find("3: term 1: the leader is 1\n") != result.out.npos); // the scenario's numbering
   CHECK(result.out.find("good.txt:\n") == result.out.npos);
 }
 
