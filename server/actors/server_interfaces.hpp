@@ -21,9 +21,11 @@ CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::to_peers)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::cluster::bootstrap_requested)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::cluster::bootstrap_response)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::cluster::from_peer)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::cluster::from_shard)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::cluster::notice_received)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::cluster::peer_disconnected)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::cluster::rejoin_requested)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::cluster::to_shard)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::redis::request_batch)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::redis::response_batch)
 
@@ -37,13 +39,13 @@ using client_network_actor =
 /// Owns the link to the peers, and passes their messages to the other actors.
 using peer_network_actor =
     peer_network_interface<link_events, to_peers, members_changed, send_notice, broadcast_status,
-                           rejoin_result, cluster::bootstrap_response>;
+                           rejoin_result, cluster::bootstrap_response, cluster::to_shard>;
 
 /// Orders, forwards and deduplicates requests, and owns the state machine.
 using server_router_actor =
     router_interface<redis::request_batch, cluster::from_peer, tick, snapshot_tick, response_credit,
                      client_stats, peer_stats, cluster::notice_received, cluster::peer_disconnected,
-                     cluster::rejoin_requested, cluster::bootstrap_requested, start>;
+                     cluster::rejoin_requested, cluster::bootstrap_requested, cluster::from_shard, start>;
 
 struct server_handles : consensus_handles {
   client_network_actor clients;

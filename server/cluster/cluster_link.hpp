@@ -7,6 +7,7 @@
 #include "server/cluster/bootstrap_messages.hpp"
 #include "server/cluster/messages.hpp"
 #include "server/cluster/rejoin.hpp"
+#include "server/cluster/shards/shard_messages.hpp"
 #include "server/cluster/status_report.hpp"
 
 #include <map>
@@ -79,7 +80,7 @@ struct id_superseded {
 
 /// What a link reports. A Raft message has passed `validate_message`.
 using link_event = std::variant<raft::received, from_peer, notice_received, peer_disconnected,
-                                rejoin_requested, id_superseded, bootstrap_requested>;
+                                rejoin_requested, id_superseded, bootstrap_requested, from_shard>;
 
 /// Carries messages between nodes. Messages to one peer may be lost, but not reordered. No function blocks.
 class cluster_link : public peer_link {
@@ -87,6 +88,8 @@ class cluster_link : public peer_link {
   using peer_link::send;
   virtual void send(replica_id to, message message) = 0;
   virtual void send(replica_id to, notice notice) = 0;
+  /// Sends to a node of another shard, and connects to it first if necessary.
+  virtual void send(to_shard envelope) = 0;
   /// Sends to all peers. Called once per second.
   /// @param checksum  not sent while its index is 0
   virtual void broadcast(const status_report& status, const state_checksum& checksum) = 0;

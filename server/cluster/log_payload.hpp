@@ -17,6 +17,7 @@
 #include "server/cluster/disk_level.hpp"
 #include "server/cluster/script_effects.hpp"
 #include "server/cluster/setting.hpp"
+#include "server/cluster/shards/shard_changes.hpp"
 
 namespace troupe::raft {
 struct entry;
@@ -249,10 +250,10 @@ struct found_cluster {
   static constexpr auto fields() { return std::tuple{field{"members", &found_cluster::members}}; }
 };
 
-using operation =
-    std::variant<run_command, run_transaction, watch_keys, get_settings, change_settings, script_effects,
-                 open_session, add_member, replace_member, update_address, remove_member, request_transfer,
-                 set_clock_offset, request_checksum, read_barrier, check_no_writes, found_cluster>;
+using operation = std::variant<run_command, run_transaction, watch_keys, get_settings, change_settings,
+                               script_effects, open_session, add_member, replace_member, update_address,
+                               remove_member, request_transfer, set_clock_offset, request_checksum,
+                               read_barrier, check_no_writes, found_cluster, change_shard, relay_publication>;
 
 /// Whether the operation applies to the cluster metadata instead of the keyspace.
 template <class Operation>
@@ -265,9 +266,9 @@ concept one_of_types = (std::is_same_v<T, Candidates> || ...);
 /// `store::authorize` does not compile. The two reads tell a client nothing, and the leader creates
 /// `script_effects` for a caller that it has authorized at the same position of the log.
 template <class Operation>
-concept internal_operation =
-    one_of_types<Operation, read_barrier, check_no_writes, script_effects, open_session, add_member,
-                 replace_member, update_address, set_clock_offset, found_cluster>;
+concept internal_operation = one_of_types<Operation, read_barrier, check_no_writes, script_effects,
+                                          open_session, add_member, replace_member, update_address,
+                                          set_clock_offset, found_cluster, change_shard, relay_publication>;
 
 /// Null unless the operation has an `origin`.
 const operation_origin* origin_of(const operation& op);

@@ -1,6 +1,8 @@
 #pragma once
 // What a reply means. The server decides by this; the reply's bytes are only for the client.
 
+#include "server/cluster/shards/slot_table.hpp"
+
 #include <cstdint>
 #include <map>
 #include <string>
@@ -46,11 +48,17 @@ struct scripts_checked {
   bool are_read_only = false;
 };
 
+/// The request has had no effect, because this shard does not serve the slot of its keys. The reply's bytes
+/// are a placeholder: only the client's node knows where to send the client.
+struct misdirected {
+  hash_slot slot = 0;
+};
+
 } // namespace outcomes
 
-using outcome =
-    std::variant<outcomes::succeeded, outcomes::failed, outcomes::transaction_aborted,
-                 outcomes::transaction_executed, outcomes::key_versions, outcomes::scripts_checked>;
+using outcome = std::variant<outcomes::succeeded, outcomes::failed, outcomes::transaction_aborted,
+                             outcomes::transaction_executed, outcomes::key_versions,
+                             outcomes::scripts_checked, outcomes::misdirected>;
 
 /// Returns null unless the whole request has failed.
 inline const outcomes::failed* failure_of(const outcome& result) {

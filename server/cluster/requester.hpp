@@ -33,13 +33,19 @@ struct barrier {};
 /// The read that renews the node's `staleness_bound`.
 struct confirmation {};
 
+/// A component of the router that needs to know whether its `change_shard` has passed its guard.
+struct shard_coordinator {
+  std::uint64_t id = 0;
+};
+
 /// The node itself, on its own or on a peer's behalf. Nobody waits: it sees the effect in the applied state.
 struct node {};
 
 } // namespace requesters
 
-using requester = std::variant<requesters::client, requesters::blocked_client, requesters::data_export,
-                               requesters::barrier, requesters::confirmation, requesters::node>;
+using requester =
+    std::variant<requesters::client, requesters::blocked_client, requesters::data_export, requesters::barrier,
+                 requesters::confirmation, requesters::shard_coordinator, requesters::node>;
 
 /// The command that a request belongs to, if there is one.
 inline std::optional<request_key> key_of(const requester& from) {

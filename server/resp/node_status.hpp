@@ -5,6 +5,7 @@
 #include "protocol/state_checksum.hpp"
 #include "server/cluster/disk_level.hpp"
 #include "server/cluster/status_report.hpp"
+#include "server/resp/topology/shard_view.hpp"
 #include "server/resp/topology/topology.hpp"
 #include "server/store/read_consistency.hpp"
 
@@ -129,6 +130,7 @@ struct node_status {
   /// How long a command waits while nothing commits, including the extension for high latency.
   duration request_timeout{0};
   std::optional<loading_status> loading = std::nullopt; ///< while set, clients get -LOADING
+  shard_view_ptr shards = nullptr;                      ///< null unless the topology is `sharded`
 };
 
 } // namespace troupe::redis

@@ -106,9 +106,9 @@ struct snapshot_request {
 };
 
 /// A `store_request` blocks if its operation is a `run_command` in the phase `first_attempt`.
-using request =
-    std::variant<cluster::store_request, status_request, read_barrier_request, trace_request, unblock_request,
-                 cancel_request, kill_request, export_request, continue_export, snapshot_request>;
+using request = std::variant<cluster::store_request, status_request, read_barrier_request, trace_request,
+                             unblock_request, cancel_request, kill_request, export_request, continue_export,
+                             snapshot_request, shard_request>;
 
 /// The commands that CLIENT PAUSE holds back.
 enum class pause_mode : std::uint8_t { none, writes, all };
@@ -255,7 +255,7 @@ struct keyspace_activity {
 using response = std::variant<store_reply, read_barrier_ended, request_blocked, status_ready, remote_script,
                               settings_changed, store::notification, store::publication,
                               store::messages_dropped, export_chunk, export_aborted, users_changed,
-                              request_denied, keyspace_activity, events_skipped>;
+                              request_denied, keyspace_activity, events_skipped, shards_changed>;
 
 struct response_batch {
   static constexpr std::string_view type_name = "response_batch";

@@ -4,6 +4,7 @@
 
 #include "protocol/random_source.hpp"
 #include "server/cluster/blocking_phase.hpp"
+#include "server/cluster/shards/shard_state.hpp"
 #include "server/store/acl/user_table.hpp"
 #include "server/store/command_info.hpp"
 #include "server/store/database.hpp"
@@ -56,6 +57,7 @@ struct keyspace_metadata {
   user_table_ptr users = user_table::initial();
   settings_ptr settings = std::make_shared<replicated_settings>();
   apply_limits limits; ///< a copy of those in `settings`
+  cluster::shard_state_ptr shard;
 };
 
 /// The state that all nodes agree on, and that a snapshot holds.

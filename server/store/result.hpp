@@ -90,8 +90,14 @@ struct command_executed {
 /// Some `command_executed` events were dropped because of their size.
 struct commands_omitted {};
 
-using event = std::variant<key_ready, all_keys_ready, notification, publication, messages_dropped,
-                           key_modified, all_keys_modified, command_executed, commands_omitted>;
+/// The keys of a slot have left for another shard, without events of their own.
+struct slot_released {
+  cluster::hash_slot slot = 0;
+};
+
+using event =
+    std::variant<key_ready, all_keys_ready, notification, publication, messages_dropped, key_modified,
+                 all_keys_modified, command_executed, commands_omitted, slot_released>;
 
 /// Bounds the memory of one entry's events. A subscriber that is sent this much at once is disconnected
 /// anyway.

@@ -17,16 +17,25 @@ enum class service : unsigned char {
   sentinel ///< serves Redis Sentinel discovery
 };
 
-/// Every node accepts writes in all three.
+/// Every node accepts writes in all of them.
 enum class topology : unsigned char {
   standalone, ///< every node looks like the same single primary
   sentinel,   ///< the same, but followers report themselves as replicas of the leader
-  cluster     ///< one shard of Redis Cluster; counts are per node, because cluster clients add them up
+  cluster,    ///< one shard of Redis Cluster; counts are per node, because cluster clients add them up
+  sharded     ///< one of several such shards, which serves only its own slots
 };
 
 /// The value of `--topology`.
 constexpr std::string_view topology_name(topology shape) {
-  return shape == topology::standalone ? "standalone" : shape == topology::sentinel ? "sentinel" : "cluster";
+  return shape == topology::standalone ? "standalone"
+         : shape == topology::sentinel ? "sentinel"
+         : shape == topology::cluster  ? "cluster"
+                                       : "sharded";
+}
+
+/// Whether clients see a Redis Cluster.
+constexpr bool is_redis_cluster(topology shape) {
+  return shape == topology::cluster || shape == topology::sharded;
 }
 
 /// The master name used in most Sentinel examples.
@@ -34,7 +43,7 @@ inline constexpr std::string_view sentinel_master_name = "mymaster";
 
 /// The `mode` of HELLO and INFO.
 constexpr std::string_view server_mode(service port, topology shape) {
-  return port == service::sentinel ? "sentinel" : shape == topology::cluster ? "cluster" : "standalone";
+  return port == service::sentinel ? "sentinel" : is_redis_cluster(shape) ? "cluster" : "standalone";
 }
 
 /// Where clients reach a node, and its condition.
