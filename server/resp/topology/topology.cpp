@@ -44,8 +44,8 @@ std::vector<const node_endpoint*> topology_view::other_sentinels() const {
   return found;
 }
 
-std::string topology_view::padded_id(std::string_view suffix) const {
-  return fmt::format("{:0<24}{:0>16}", cluster_name_, suffix.empty() ? "ffffffffffffffff" : suffix);
+std::string cluster_node_id(std::string_view cluster_name, std::string_view node) {
+  return fmt::format("{:0<24}{:0>16}", cluster_name, node.empty() ? "ffffffffffffffff" : node);
 }
 
 } // namespace troupe::redis

@@ -46,6 +46,11 @@ constexpr std::string_view server_mode(service port, topology shape) {
   return port == service::sentinel ? "sentinel" : is_redis_cluster(shape) ? "cluster" : "standalone";
 }
 
+/// The id of a node in CLUSTER NODES. It has 40 characters, as in Redis, survives restarts, and begins with
+/// the cluster's name, so the nodes of different shards never share one.
+/// @param node  its `replica_id` as text; empty for the id of the cluster itself
+std::string cluster_node_id(std::string_view cluster_name, std::string_view node);
+
 /// Where clients reach a node, and its condition.
 struct node_endpoint {
   std::string id{};
@@ -81,16 +86,13 @@ class topology_view {
   /// The reachable peers that have a Sentinel port.
   std::vector<const node_endpoint*> other_sentinels() const;
 
-  /// These have 40 characters, as in Redis, and survive restarts.
-  std::string cluster_id() const { return padded_id({}); }
-  std::string node_id(const node_endpoint& node) const { return padded_id(node.id); }
+  std::string cluster_id() const { return cluster_node_id(cluster_name_, {}); }
+  std::string node_id(const node_endpoint& node) const { return cluster_node_id(cluster_name_, node.id); }
   std::string run_id(const node_endpoint& node) const {
     return topology_ == topology::standalone ? cluster_id() : node_id(node);
   }
 
  private:
-  std::string padded_id(std::string_view suffix) const;
-
   topology topology_;
   std::string cluster_name_;
   std::vector<node_endpoint> nodes_;   ///< this node first
