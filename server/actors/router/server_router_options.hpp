@@ -42,6 +42,8 @@ struct server_router_options {
   duration max_staleness = server_timeouts{}.election;
   /// The highest command version that this node supports. Lowered to simulate an older binary.
   std::uint32_t max_command_version = store::latest_command_version;
+  /// The size of the chunks in which a slot moves. Lowered to simulate large slots with little data.
+  std::size_t slot_chunk_bytes = 256 << 10;
 };
 
 } // namespace troupe::actors

@@ -18,7 +18,8 @@ class slot_exporter {
   static constexpr std::size_t max_chunk_bytes = 256 << 10;
 
   /// Begins the first round. It must not outlive the keyspace, nor the load of a snapshot.
-  slot_exporter(keyspace_data& state, cluster::hash_slot slot);
+  /// @param chunk_bytes  1 to `max_chunk_bytes`
+  slot_exporter(keyspace_data& state, cluster::hash_slot slot, std::size_t chunk_bytes = max_chunk_bytes);
   ~slot_exporter();
   slot_exporter(const slot_exporter&) = delete;
   slot_exporter& operator=(const slot_exporter&) = delete;
