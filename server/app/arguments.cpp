@@ -126,14 +126,14 @@ void add_node_options(CLI::App& app, server_arguments& args) {
 }
 
 void add_cluster_options(CLI::App& app, server_arguments& args, raw_options& raw) {
-  app.add_option("--name", args.clients.name, "node name, unique within the cluster")
+  app.add_option("--name", args.clients.name, "node name, unique within the cluster and among all its shards")
       ->envname("TROUPE_NAME")
       ->capture_default_str();
   app.add_option(
          "--initial-cluster", raw.initial_cluster,
          "the members that found the cluster together; afterwards the contacts through which a node with "
          "an empty directory joins. Give all nodes the same list, at every start. Without it, the node "
-         "is alone and accepts no peers")
+         "is alone and accepts no other members")
       ->envname("TROUPE_INITIAL_CLUSTER")
       ->type_name("NAME=HOST:PEERPORT,...")
       ->delimiter(',');
@@ -144,12 +144,13 @@ void add_cluster_options(CLI::App& app, server_arguments& args, raw_options& raw
   app.add_option("--peer-port", args.peer_port, "port for peer traffic (default: --port + 10000)")
       ->envname("TROUPE_PEER_PORT")
       ->check(port_validator());
-  app.add_option(
-         "--topology", raw.topology,
-         "how the cluster appears to clients: standalone (one primary behind any address), sentinel or "
-         "cluster; default: sentinel with --sentinel-port, else standalone")
+  app.add_option("--topology", raw.topology,
+                 "how the cluster appears to clients: standalone (one primary behind any address), sentinel, "
+                 "cluster, or sharded (one shard of a Redis Cluster, which holds only the keys of its "
+                 "slots); default: "
+                 "sentinel with --sentinel-port, else standalone")
       ->envname("TROUPE_TOPOLOGY")
-      ->check(CLI::IsMember({"standalone", "sentinel", "cluster"}).description(""));
+      ->check(CLI::IsMember({"standalone", "sentinel", "cluster", "sharded"}).description(""));
   app.add_option("--sentinel-port", args.sentinel_port,
                  "port for the Redis Sentinel protocol; the master name is mymaster")
       ->envname("TROUPE_SENTINEL_PORT")
@@ -225,15 +226,19 @@ void add_server_options(CLI::App& app, server_arguments& args, raw_options& raw)
 }
 
 void validate_startup_options(const server_arguments& args) {
+  if (args.clients.topology == redis::topology::sharded && args.data_dir.empty())
+    throw usage_error("--topology sharded requires --data");
+  if (args.clients.topology == redis::topology::sharded && args.sentinel_port)
+    throw usage_error("--topology sharded excludes --sentinel-port: Sentinel clients cannot route by slot");
   if (!args.initial_cluster.empty() && args.data_dir.empty())
     throw usage_error("--initial-cluster requires --data");
-  if (!args.initial_cluster.empty() && !cluster::is_valid_member_name(args.clients.name))
+  if (args.has_peer_port() && !cluster::is_valid_member_name(args.clients.name))
     throw usage_error("--name: a name has 1 to 255 characters and no spaces");
   // Otherwise a member that has lost its list and its disk would come back as a second cluster.
   for (const auto& [name, is_given] : {std::pair("--peer-certs", args.peer_tls.has_value()),
                                        {"--peer-port", args.peer_port.has_value()},
                                        {"--advertise-peer", !args.clients.advertised_peer.host.empty()}})
-    if (is_given && args.initial_cluster.empty())
+    if (is_given && !args.has_peer_port())
       throw usage_error(
           fmt::format("{} requires --initial-cluster: without it, a node accepts no peers", name));
 }
@@ -283,6 +288,8 @@ void complete_arguments(server_arguments& args, const raw_options& raw, const pa
   args.log_format = raw.log_format == "json" ? log_format::json : log_format::text;
   if (raw.topology == "cluster")
     args.clients.topology = redis::topology::cluster;
+  else if (raw.topology == "sharded")
+    args.clients.topology = redis::topology::sharded;
   else if (raw.topology == "sentinel" || (raw.topology.empty() && args.sentinel_port))
     args.clients.topology = redis::topology::sentinel;
   args.clients.password = server_password(args.password_file);

@@ -172,8 +172,9 @@ void add_certificates_command(CLI::App& app, int& status) {
   command->add_option("DIR", arguments->directory, "output directory; an existing CA in it is reused")
       ->required();
   command->add_option("NAME", arguments->names, "node names, as in --name")->required();
-  command->footer("Writes ca.pem and ca.key, and NAME.pem and NAME.key for each server. Keep ca.key secret: "
-                  "it can sign further certificates.");
+  command->footer(
+      "Writes ca.pem and ca.key, and NAME.pem and NAME.key for each server. Keep ca.key secret: "
+      "it can sign further certificates. All shards of a cluster need the same CA: use the same DIR.");
   command->callback([arguments, &status] { status = make_certificates(*arguments); });
 }
 

@@ -78,7 +78,41 @@ std::string summarize_transaction(const cluster::run_transaction& transaction,
          count_omitted(transaction.commands.size(), limits);
 }
 
+std::string summarize_shard_change(const cluster::shard_change& change) {
+  const overloaded details{
+      [](const cluster::enable_slots& enable) { return ' ' + enable.name; },
+      [](const cluster::claim_slots& claim) { return ' ' + cluster::to_string(claim.ranges); },
+      [](const cluster::add_shard& add) { return ' ' + add.other.sender.name; },
+      [](const cluster::learn_slots& learn) { return " from " + learn.other.sender.name; },
+      [](const cluster::leave_cluster&) { return std::string(); },
+      [](const cluster::remove_shard& remove) { return ' ' + remove.name; },
+      [](const cluster::start_move& start) {
+        return fmt::format(" of slot {} to {}", start.slot, start.target);
+      },
+      [](const cluster::freeze_slot& freeze) { return fmt::format(" in move {}", freeze.id.value); },
+      [](const cluster::release_slot& release) { return fmt::format(" in move {}", release.id.value); },
+      [](const cluster::cancel_move& cancel) {
+        return fmt::format(" {}: {}", cancel.id.value, cancel.reason);
+      },
+      [](const cluster::import_chunk& chunk) {
+        return fmt::format(" {} of slot {} in move {} of {}", chunk.number, chunk.slot, chunk.id.value,
+                           chunk.source);
+      },
+      [](const cluster::acquire_slot& acquire) {
+        return fmt::format(" in move {} of {}", acquire.id.value, acquire.source);
+      },
+      [](const cluster::discard_import& discard) {
+        return fmt::format(" in move {} of {}", discard.id.value, discard.source);
+      },
+  };
+  return std::visit([&](const auto& step) { return std::string(step.type_name) + details(step); }, change);
+}
+
 std::string summarize_operation(const cluster::log_payload& payload, summary_limits limits) {
+  if (const auto* const shard = std::get_if<cluster::change_shard>(&payload.operation))
+    return summarize_shard_change(shard->change);
+  if (const auto* const relayed = std::get_if<cluster::relay_publication>(&payload.operation))
+    return "relay_publication " + quote_argument(relayed->channel, limits);
   if (const auto* const transaction = std::get_if<cluster::run_transaction>(&payload.operation))
     return summarize_transaction(*transaction, payload.database, limits);
   if (const auto* const script = std::get_if<cluster::script_effects>(&payload.operation))
@@ -89,6 +123,8 @@ std::string summarize_operation(const cluster::log_payload& payload, summary_lim
 bool is_keyspace_operation(const cluster::log_payload& payload) {
   if (const auto* const script = std::get_if<cluster::script_effects>(&payload.operation))
     return !script->effects.empty();
+  if (std::holds_alternative<cluster::change_shard>(payload.operation))
+    return false;
   return std::visit([]<class Operation>(const Operation&) { return !cluster::is_administrative<Operation>; },
                     payload.operation);
 }

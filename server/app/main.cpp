@@ -70,7 +70,9 @@ int run(int argc, char** argv) {
                "  troupe-server                              keeps all data in memory\n"
                "  troupe-server --data DIR                   a lone node; creates or reopens DIR\n"
                "  troupe-server --data DIR --name NAME --initial-cluster NAME=HOST:PEERPORT,...\n"
-               "                                             founds, joins or reopens, as needed\n",
+               "                                             founds, joins or reopens, as needed\n"
+               "  troupe-server --data DIR --topology sharded ...\n"
+               "                                             the same, as one of several shards\n",
                "troupe-server");
   int status = 0;
   add_status_command(app, status);

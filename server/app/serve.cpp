@@ -159,6 +159,7 @@ class running_server {
   actors::server_setup setup();
   actors::server_hooks hooks();
   void on_peer_events(std::vector<cluster::link_event> events);
+  bool refuse_new_member(const cluster::link_event& event);
   void record_trace(duration length, std::vector<replica_id> members,
                     const recording::done_callback& on_done);
   void on_status(redis::server_state& clients);
@@ -230,7 +231,21 @@ void running_server::on_peer_events(std::vector<cluster::link_event> events) {
     return;
   if (arguments_.rejoins_after_removal && std::erase_if(events, is_removal_notice) > 0)
     asio::post(loop_.io(), [this] { on_removed(); });
+  if (arguments_.initial_cluster.empty())
+    std::erase_if(events, std::bind_front(&running_server::refuse_new_member, this));
   server_->receive(std::move(events));
+}
+
+/// A shard of one node has a peer port only for the other shards. Returns whether the event was such a
+/// request.
+bool running_server::refuse_new_member(const cluster::link_event& event) {
+  const auto* const joiner = std::get_if<cluster::bootstrap_requested>(&event);
+  if (joiner != nullptr)
+    transport_.respond_to_bootstrap(
+        {joiner->request.directory, joiner->request.epoch,
+         cluster::cluster_exists{.cluster = identity_.cluster_name,
+                                 .refusal = "that node is alone: restart it with --initial-cluster"}});
+  return joiner != nullptr;
 }
 
 void running_server::on_removed() {
@@ -245,7 +260,7 @@ server_arguments running_server::restart_arguments() const {
 }
 
 void running_server::listen_for_peers() {
-  if (!arguments_.initial_cluster.empty())
+  if (arguments_.has_peer_port())
     app::listen_for_peers(transport_, arguments_);
   arguments_.clients.peer_port = transport_.port();
 }
