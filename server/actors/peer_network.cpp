@@ -16,6 +16,7 @@ peer_network::behavior_type peer_network::make_behavior() {
         for (auto& envelope : batch.messages)
           link_.send(envelope.to, std::move(envelope.message));
       },
+      [this](cluster::to_shard& envelope) { link_.send(std::move(envelope)); },
       [this](const broadcast_status& status) {
         link_.broadcast(status.report, status.checksum);
         send(actors_->router, peer_stats{link_.traffic()});
@@ -46,17 +47,22 @@ void peer_network::on_event(cluster::from_peer& message) {
                cluster::message(cluster::kill_response{kill->id, script_->kill(kill->kind, kill->origin)}));
   } else if (std::holds_alternative<cluster::to_clients>(message.message)) {
     send(actors_->clients, std::move(message));
-  } else if (!must_drop(message)) {
+  } else if (!std::holds_alternative<cluster::forward_request>(message.message) || !is_router_stalled()) {
     send(actors_->router, std::move(message));
   }
 }
 
-/// During a long script, retransmitted writes would pile up in the router's mailbox.
-bool peer_network::must_drop(const cluster::from_peer& message) {
+void peer_network::on_event(cluster::from_shard& message) {
+  if (!is_router_stalled())
+    send(actors_->router, std::move(message));
+}
+
+/// During a long script, retransmitted writes and the messages of other shards would pile up in the router's
+/// mailbox.
+bool peer_network::is_router_stalled() {
   constexpr duration max_queueing_time = std::chrono::seconds(1);
   const auto script = script_->get();
-  return script && std::holds_alternative<cluster::forward_request>(message.message) &&
-         now() >= script->started_at + max_queueing_time;
+  return script && now() >= script->started_at + max_queueing_time;
 }
 
 void peer_network::on_event(cluster::id_superseded& notice) {

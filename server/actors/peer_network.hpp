@@ -22,12 +22,13 @@ class peer_network : public actor_base<peer_network_actor, server_handles> {
   void on_event(cluster::from_peer& message);
   void on_event(cluster::id_superseded& notice);
   void on_event(cluster::peer_disconnected& event);
+  void on_event(cluster::from_shard& message);
   /// The remaining events concern monitoring and membership.
   template <class Event>
   void on_event(Event& event) {
     send(actors_->router, std::move(event));
   }
-  bool must_drop(const cluster::from_peer& message);
+  bool is_router_stalled();
   void stop_voting(replica_id member, const std::string& evidence);
 
   cluster::cluster_link& link_;

@@ -25,6 +25,7 @@ CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::cluster::from_shard)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::cluster::notice_received)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::cluster::peer_disconnected)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::cluster::rejoin_requested)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::cluster::shard_unreachable)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::cluster::to_shard)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::redis::request_batch)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::redis::response_batch)
@@ -45,7 +46,8 @@ using peer_network_actor =
 using server_router_actor =
     router_interface<redis::request_batch, cluster::from_peer, tick, snapshot_tick, response_credit,
                      client_stats, peer_stats, cluster::notice_received, cluster::peer_disconnected,
-                     cluster::rejoin_requested, cluster::bootstrap_requested, cluster::from_shard, start>;
+                     cluster::rejoin_requested, cluster::bootstrap_requested, cluster::from_shard,
+                     cluster::shard_unreachable, start>;
 
 struct server_handles : consensus_handles {
   client_network_actor clients;

@@ -13,9 +13,10 @@
 //   peer network     raft             raft::received, raft::connection_closed
 //   router           raft             raft::apply_progress, raft::renew_lease, desired_members
 //   peer network     router           cluster::from_peer, cluster::notice_received, cluster::peer_disconnected,
-//                                     cluster::rejoin_requested, cluster::bootstrap_requested, peer_stats
+//                                     cluster::rejoin_requested, cluster::bootstrap_requested, peer_stats,
+//                                     cluster::from_shard, cluster::shard_unreachable
 //   router           peer network     to_peers, members_changed, send_notice, broadcast_status, rejoin_result,
-//                                     cluster::bootstrap_response
+//                                     cluster::bootstrap_response, cluster::to_shard
 //
 // clang-format on
 

@@ -96,10 +96,14 @@ actors::server_router_options router_options(const server_arguments& arguments,
           .max_staleness = timeouts.election};
 }
 
+bool is_sharded(const server_arguments& args) { return args.clients.topology == redis::topology::sharded; }
+
 /// Raises the open file limit, often 1,024 by default, and lowers maxclients if it still does not fit.
-/// @param ports  the number of listeners, each of which accepts up to maxclients
-void adjust_open_files_limit(redis::settings& settings, rlim_t ports, const actors::host& host) {
-  constexpr rlim_t reserved_fds = 320; // for log files, peers, HTTP and the event loops
+void adjust_open_files_limit(server_arguments& args, const actors::host& host) {
+  constexpr rlim_t own_fds = 320; // for log files, peers, HTTP and the event loops
+  const rlim_t reserved_fds = own_fds + (is_sharded(args) ? network::shard_link_limits{}.connections : 0);
+  const rlim_t ports = args.sentinel_port ? 2 : 1; // each accepts up to maxclients
+  auto& settings = args.clients;
   rlimit files{};
   ::getrlimit(RLIMIT_NOFILE, &files);
   files.rlim_cur = files.rlim_max;
@@ -217,6 +221,8 @@ running_server::running_server(server_arguments args, disk::serving_node node, p
   listen_for_peers();
   listen_for_clients();
   transport_.set_identity({identity_.cluster_name, identity_.self, arguments_.clients.name});
+  if (is_sharded(arguments_))
+    transport_.enable_shards();
   auto& clients = client_actors_.system();
   // A node without a disk never has peers, and saves two thread switches per request.
   auto& consensus = arguments_.data_dir.empty() ? clients : consensus_.actors().system();
@@ -494,7 +500,7 @@ void wait_after_removal(process_services& services, shutdown_latch& shutdown) {
 
 void run_node(server_arguments args, const actors::host& host) {
   process_services services(args, host);
-  adjust_open_files_limit(args.clients, args.sentinel_port ? 2 : 1, host);
+  adjust_open_files_limit(args, host);
   shutdown_latch shutdown;
   while (!shutdown.is_set()) {
     auto reason = stop_reason::removed_before_start;

@@ -1,10 +1,10 @@
 # The connections between nodes.
 troupe_library(troupe_peer INSTALL
-  SOURCES connector.cpp dialer.cpp exchange.cpp resolver.cpp tcp_transport.cpp
+  SOURCES connector.cpp dialer.cpp exchange.cpp resolver.cpp shard_connection.cpp shard_link.cpp tcp_transport.cpp
   PUBLIC troupe_network troupe_frames)
 
 # What frames.hpp needs. It has no socket, so the simulator uses it too.
 troupe_library(troupe_frames INSTALL
-  SOURCES compressed_chunk.cpp
-  PUBLIC troupe_protocol
+  SOURCES compressed_chunk.cpp shard_frames.cpp
+  PUBLIC troupe_cluster
   PRIVATE ${ZSTD_LIBRARY})

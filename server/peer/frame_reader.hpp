@@ -12,15 +12,23 @@ namespace troupe::network {
 /// Splits a byte stream into frames. Read into `prepare()`, call `commit`, then call `next` repeatedly.
 class frame_reader {
  public:
+  frame_reader() = default;
+  /// @param buffer_bytes  the size of the buffer while no larger frame is being read
+  explicit frame_reader(std::size_t buffer_bytes) : buffer_bytes_(buffer_bytes) {}
+
   asio::mutable_buffer prepare() {
     if (end_ == buffer_.size())
-      buffer_.resize(std::max(frame_buffer_bytes, buffer_.size() * 2));
+      buffer_.resize(std::max(buffer_bytes_, buffer_.size() * 2));
     return asio::buffer(buffer_.data() + end_, buffer_.size() - end_);
   }
   void commit(std::size_t bytes) { end_ += bytes; }
 
   /// Returns nullopt if the next frame is incomplete or invalid. If it is invalid, `error` is set.
-  std::optional<frame> next(std::size_t max_bytes) {
+  std::optional<frame> next(std::size_t max_bytes) { return next(max_bytes, decode_frame); }
+  /// The same for another kind of frame.
+  template <class Frame>
+  std::optional<Frame> next(std::size_t max_bytes,
+                            std::optional<Frame> (&decode)(std::string_view, std::string&)) {
     frame_length bytes = 0;
     if (end_ - begin_ >= sizeof bytes)
       std::memcpy(&bytes, buffer_.data() + begin_, sizeof bytes);
@@ -33,7 +41,7 @@ class frame_reader {
       compact();
       return std::nullopt;
     }
-    auto decoded = decode_frame(std::string_view(buffer_).substr(begin_ + sizeof bytes, bytes), error_);
+    auto decoded = decode(std::string_view(buffer_).substr(begin_ + sizeof bytes, bytes), error_);
     if (decoded)
       begin_ += sizeof bytes + bytes;
     return decoded;
@@ -50,12 +58,13 @@ class frame_reader {
       return;
     std::memmove(buffer_.data(), buffer_.data() + begin_, end_ - begin_);
     end_ -= std::exchange(begin_, 0);
-    if (end_ == 0 && buffer_.size() > frame_buffer_bytes) {
+    if (end_ == 0 && buffer_.size() > buffer_bytes_) {
       buffer_.clear();
       buffer_.shrink_to_fit();
     }
   }
 
+  std::size_t buffer_bytes_ = frame_buffer_bytes;
   std::string buffer_;
   std::size_t begin_ = 0, end_ = 0; ///< the unread range of `buffer_`
   std::string error_;

@@ -138,10 +138,24 @@ struct identify_request {
   hello sender;
   static constexpr auto fields() { return std::tuple{field{"sender", &identify_request::sender}}; }
 };
-using frame = std::variant<hello, raft_frame, router_frame, acceptance, rejection, cluster::status_report,
-                           cluster::record_request, cluster::record_response, peer_addresses, echo,
-                           state_checksum, rejoin_request, cluster::rejoin_response, superseded,
-                           bootstrap_hello, cluster::bootstrap_response, identify_request, compressed_chunk>;
+/// Sent instead of `hello` by a node of another shard. The receiver replies in kind, or with a `rejection`.
+/// The connection then carries the frames of shard_frames.hpp.
+struct shard_hello {
+  static constexpr std::string_view type_name = "shard_hello";
+  static constexpr std::uint8_t code = 28;
+  hello sender;                    ///< its cluster is its shard
+  std::uint64_t incarnation = 0;   ///< random; it changes when the sender restarts
+  std::string receiver_shard = {}; ///< a node of any other shard rejects the hello; empty: any may accept
+  static constexpr auto fields() {
+    return std::tuple{field{"sender", &shard_hello::sender}, field{"incarnation", &shard_hello::incarnation},
+                      field{"receiver_shard", &shard_hello::receiver_shard}};
+  }
+};
+using frame =
+    std::variant<hello, raft_frame, router_frame, acceptance, rejection, cluster::status_report,
+                 cluster::record_request, cluster::record_response, peer_addresses, echo, state_checksum,
+                 rejoin_request, cluster::rejoin_response, superseded, bootstrap_hello,
+                 cluster::bootstrap_response, identify_request, compressed_chunk, shard_hello>;
 
 using frame_length = std::uint32_t;
 /// Large enough for a log entry with the largest command.
@@ -149,17 +163,22 @@ inline constexpr std::size_t max_frame_bytes = 64 << 20;
 inline constexpr std::size_t max_handshake_frame_bytes = 4 << 10;
 inline constexpr std::size_t frame_buffer_bytes = 256 << 10;
 
+template <class Payload>
+void append_with_length(std::string& out, const Payload& payload) {
+  const auto begin = out.size();
+  out.append(sizeof(frame_length), '\0');
+  encoding::write(out, payload);
+  const auto bytes = static_cast<frame_length>(out.size() - begin - sizeof(frame_length));
+  std::memcpy(out.data() + begin, &bytes, sizeof bytes);
+}
+
 /// Encodes a frame with its length. A snapshot chunk becomes a `compressed_chunk` if that is smaller.
 inline void append_frame(std::string& out, const frame& message) {
   const auto* const raft_payload = std::get_if<raft_frame>(&message);
   if (const auto* const chunk = raft_payload ? std::get_if<snapshot_chunk>(&raft_payload->message) : nullptr)
     if (auto compressed = compress_chunk(*chunk))
       return append_frame(out, std::move(*compressed));
-  const auto begin = out.size();
-  out.append(sizeof(frame_length), '\0');
-  encoding::write(out, message);
-  const auto bytes = static_cast<frame_length>(out.size() - begin - sizeof(frame_length));
-  std::memcpy(out.data() + begin, &bytes, sizeof bytes);
+  append_with_length(out, message);
 }
 
 /// Decodes and validates a frame without its length. If it is invalid, returns nullopt and sets `error`. A

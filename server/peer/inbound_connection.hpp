@@ -3,6 +3,7 @@
 
 #include "server/peer/exchange.hpp"
 #include "server/peer/outbound_connection.hpp"
+#include "server/peer/shard_link.hpp"
 
 #include <fmt/format.h>
 
@@ -25,7 +26,8 @@ class tcp_transport::inbound_connection : public std::enable_shared_from_this<in
   }
   void close() {
     is_closed_ = true;
-    stream_->close();
+    if (stream_)
+      stream_->close();
     if (probe_)
       probe_->cancel();
   }
@@ -225,6 +227,26 @@ class tcp_transport::inbound_connection : public std::enable_shared_from_this<in
       reply_and_close(transport_.make_hello());
   }
 
+  void on_frame(const shard_hello& received) {
+    if (!is_unauthenticated() || !address_.empty()) // only valid as the first frame
+      return close();
+    address_ = peer_address(received.sender);
+    if (address_.empty())
+      return close();
+    sender_ = received.sender;
+    sender_->id = no_replica; // in the log, it would look like a member of this shard
+    if (!verify_sender(received.sender))
+      return;
+    if (transport_.on_member_seen_ || transport_.on_rejoin_response_)
+      return reject(transport_.self_.name + " is still waiting for its own cluster");
+    if (!transport_.shards_)
+      return reject(transport_.self_.name + " does not run with --topology sharded");
+    if (auto reason = transport_.shards_->refusal(received); !reason.empty())
+      return reject(std::move(reason));
+    is_closed_ = true;
+    transport_.shards_->accept(received, address_, std::move(stream_));
+  }
+
   void on_frame(const cluster::bootstrap_response&) { close(); }
   void on_frame(const cluster::rejoin_response&) { close(); }
   void on_frame(const superseded&) { close(); }
@@ -325,7 +347,7 @@ class tcp_transport::inbound_connection : public std::enable_shared_from_this<in
   }
 
   tcp_transport& transport_;
-  std::unique_ptr<stream> stream_;
+  std::unique_ptr<stream> stream_;       ///< null once the `shard_link` has taken it
   std::optional<hello> sender_;          ///< the hello; verified unless the connection is closed
   replica_id peer_id_ = no_replica;      ///< set once the sender has chosen this connection
   std::string address_;                  ///< the peer's advertised address

@@ -2,6 +2,7 @@
 
 #include "server/peer/inbound_connection.hpp"
 #include "server/peer/outbound_connection.hpp"
+#include "server/peer/shard_link.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -23,6 +24,7 @@ tcp_transport::tcp_transport(asio::io_context& io, asio::ssl::context* tls, call
 
 tcp_transport::~tcp_transport() {
   listeners_.clear();
+  shards_.reset();
   contacts_.clear();
   seed_timer_.cancel();
   close_seed_connections();
@@ -42,6 +44,10 @@ tcp_transport::~tcp_transport() {
 void tcp_transport::listen(const std::string& address, std::uint16_t port) {
   listeners_.push_back(std::make_unique<listener>(
       io_, address, port, [this](asio::ip::tcp::socket socket) { on_accept(std::move(socket)); }));
+}
+
+void tcp_transport::enable_shards(const shard_link_limits& limits) {
+  shards_ = std::make_unique<shard_link>(*this, callbacks_, limits, peer_timeout_);
 }
 
 std::uint16_t tcp_transport::port() const {
@@ -207,6 +213,11 @@ void tcp_transport::broadcast(const cluster::status_report& status, const state_
 void tcp_transport::send(replica_id to, cluster::notice notice) {
   if (auto* outbound = find_outbound(to))
     std::visit([outbound](auto& payload) { outbound->send(std::move(payload)); }, notice);
+}
+
+void tcp_transport::send(cluster::to_shard envelope) {
+  if (shards_)
+    shards_->send(envelope);
 }
 
 void tcp_transport::respond_to_rejoin(replica_id requester, const cluster::rejoin_response& response) {

@@ -10,6 +10,7 @@
 #include "server/net/pending_handshakes.hpp"
 #include "server/peer/dialer.hpp"
 #include "server/peer/log_limiter.hpp"
+#include "server/peer/shard_link_limits.hpp"
 
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/steady_timer.hpp>
@@ -26,6 +27,7 @@
 namespace troupe::network {
 
 class peer_exchange;
+class shard_link;
 struct hello;
 
 /// Runs entirely on the thread of its io_context. Delivery is best effort: messages are dropped while a peer
@@ -60,6 +62,8 @@ class tcp_transport : public cluster::cluster_link {
   void advertise(host_port address) { advertised_ = std::move(address); }
   /// Raises the time after which an unresponsive TCP connection is dropped. Call before connections are made.
   void raise_peer_timeout(std::chrono::seconds timeout) { peer_timeout_ = std::max(peer_timeout_, timeout); }
+  /// Lets this node talk to those of other shards. Call after `set_identity` and `raise_peer_timeout`.
+  void enable_shards(const shard_link_limits& limits = {});
   /// How long a peer with the same settings may need to connect once its name for this node resolves.
   static std::chrono::seconds max_reconnect_time(std::chrono::seconds peer_timeout, bool has_tls);
   /// The port of the first listener; 0 if there is none.
@@ -68,6 +72,7 @@ class tcp_transport : public cluster::cluster_link {
   void send(replica_id to, peer_message message) override;
   void send(replica_id to, cluster::message message) override;
   void send(replica_id to, cluster::notice notice) override;
+  void send(cluster::to_shard envelope) override;
   void broadcast(const cluster::status_report& status, const state_checksum& checksum) override;
   void respond_to_rejoin(replica_id requester, const cluster::rejoin_response& response) override;
   void respond_to_bootstrap(const cluster::bootstrap_response& response) override;
@@ -130,6 +135,7 @@ class tcp_transport : public cluster::cluster_link {
   std::map<replica_id, std::weak_ptr<inbound_connection>> rejoining_; ///< awaiting `respond_to_rejoin`
   std::map<cluster::directory_id, std::weak_ptr<inbound_connection>> bootstrapping_; ///< likewise
   std::function<void(cluster::listed_member)> on_member_seen_; ///< null unless this node has no id
+  std::unique_ptr<shard_link> shards_;                         ///< null unless this node is sharded
   pending_handshakes handshakes_;
   std::vector<cluster::peer_info> members_;
   std::vector<cluster::listed_member> contacts_;

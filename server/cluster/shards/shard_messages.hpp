@@ -159,4 +159,15 @@ struct from_shard {
   }
 };
 
+/// From the link to the router, so that CLUSTER MEET can say why it has failed. The link reports only
+/// contacts without a node name.
+struct shard_unreachable {
+  static constexpr std::string_view type_name = "shard_unreachable";
+  shard_contact to;
+  std::string reason;
+  static constexpr auto fields() {
+    return std::tuple{field{"to", &shard_unreachable::to}, field{"reason", &shard_unreachable::reason}};
+  }
+};
+
 } // namespace troupe::cluster

@@ -111,6 +111,9 @@ TEST_CASE("frames: every frame type matches its golden bytes") {
       {network::compressed_chunk{chunk_with(from_hex("28b52ffd 20 01 090000 77"))},
        "42000000 1b 0200000000000000 0300000000000000 0400000000000000 0100000000000000 01000000 0500 "
        "00000000 0600000000000000 0a000000 28b52ffd200109000077 01"},
+      {network::shard_hello{{2, "c", {3}, "n", 4}, 5, "s"},
+       "32000000 1c 02000000 0100000063 0300 010000006e 0400 00000000 00000000 00000000 ffff 00000000 "
+       "0500000000000000 0100000073"},
       {network::superseded{{2}}, "03000000 0d 0200"},
       {network::rejection{"w", true}, "07000000 04 0100000077 01"},
       {cluster::status_report{

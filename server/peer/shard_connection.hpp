@@ -1,0 +1,73 @@
+#pragma once
+
+#include "server/net/stream.hpp"
+#include "server/peer/frame_reader.hpp"
+
+#include <boost/asio/steady_timer.hpp>
+
+namespace troupe::network {
+
+/// A connection to a node of another shard, after the handshake. Both ends send on it.
+class shard_connection : public std::enable_shared_from_this<shard_connection> {
+ public:
+  /// Called from the io_context, but not after `close`.
+  class owner {
+   public:
+    /// `can_send` has become true.
+    virtual void on_opened(shard_connection& source) = 0;
+    /// Receives the messages of one read.
+    virtual void on_received(std::vector<cluster::link_event> messages) = 0;
+    /// @param violation  what was wrong with a frame; empty if the connection has ended otherwise
+    virtual void on_closed(shard_connection& source, const std::string& violation) = 0;
+
+   protected:
+    ~owner() = default;
+  };
+  struct remote_node {
+    cluster::shard_contact contact; ///< complete
+    std::uint64_t incarnation = 0;
+    std::string dialed_address = {}; ///< empty if the node has opened the connection
+  };
+
+  shard_connection(asio::io_context& io, owner& user, remote_node remote, std::unique_ptr<stream> established,
+                   std::chrono::milliseconds idle_time);
+
+  /// @param first_frames  sent before all others, and regardless of `can_send`
+  void start(std::string first_frames);
+  /// Precondition: `can_send()`.
+  void send(std::string_view frames);
+  void close();
+
+  const remote_node& remote() const { return remote_; }
+  bool can_send() const { return phase_ == phase::open; }
+  std::size_t queued_bytes() const { return send_queue_.size() + write_buffer_.size(); }
+
+ private:
+  enum class phase : unsigned char {
+    starting, ///< the end that has dialed expects nothing after the `shard_hello` until it has sent a message
+    open,
+    retiring, ///< this end has finished sending, and still receives what is on its way
+    closed,
+  };
+
+  void open();
+  void read();
+  void on_read(bool has_failed, std::size_t bytes);
+  void write();
+  void watch_for_idleness();
+  void on_idle();
+  void end(const std::string& violation);
+
+  owner& owner_;
+  remote_node remote_;
+  std::unique_ptr<stream> stream_;
+  phase phase_ = phase::starting;
+  frame_reader frames_;
+  std::string send_queue_;
+  std::string write_buffer_; ///< empty unless a write is in progress
+  std::chrono::milliseconds idle_time_;
+  asio::steady_timer idle_timer_;
+  bool was_used_ = false; ///< since the idle timer was set
+};
+
+} // namespace troupe::network

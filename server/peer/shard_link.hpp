@@ -1,0 +1,62 @@
+#pragma once
+// The connections between this node and those of other shards. They use the peer port and its certificates.
+
+#include "server/peer/exchange.hpp"
+#include "server/peer/shard_connection.hpp"
+#include "server/peer/tcp_transport.hpp"
+
+namespace troupe::network {
+
+/// Connects to a node when there is a message for it. Messages wait for one attempt, and are dropped if it
+/// fails or a queue is full. A connection that the other node has opened serves as well, so a node that has
+/// moved is answered before DNS knows its address.
+class shard_link final : private shard_connection::owner {
+ public:
+  /// @param transport  introduces this node, and dials
+  /// @param peer_timeout  after which an unresponsive connection is dropped
+  shard_link(tcp_transport& transport, tcp_transport::callbacks handlers, const shard_link_limits& limits,
+             std::chrono::seconds peer_timeout);
+  ~shard_link();
+  shard_link(const shard_link&) = delete;
+  shard_link& operator=(const shard_link&) = delete;
+
+  void send(const cluster::to_shard& envelope);
+  /// Why the sender may not connect; empty if it may. The caller has checked its version and certificate.
+  std::string refusal(const shard_hello& request) const;
+  /// Precondition: there is no `refusal`.
+  /// @param address  the sender's peer address
+  void accept(const shard_hello& request, std::string address, std::unique_ptr<stream> accepted);
+
+ private:
+  struct dial;
+  using dial_ptr = std::shared_ptr<dial>;
+
+  void on_opened(shard_connection& source) override;
+  void on_received(std::vector<cluster::link_event> messages) override;
+  void on_closed(shard_connection& source, const std::string& violation) override;
+
+  shard_hello make_hello(const cluster::shard_contact& receiver) const;
+  bool is_full() const { return connections_.size() + dials_.size() >= limits_.connections; }
+  bool has_room(std::size_t node_queue_bytes) const;
+  void enqueue(const cluster::shard_contact& to, std::string_view bytes);
+  void start_attempt(const dial_ptr& pending);
+  void on_reply(const dial_ptr& pending, const peer_exchange::result<shard_hello>& result);
+  void on_failure(const dial_ptr& pending, const std::string& reason);
+  void add_connection(shard_connection::remote_node remote, std::unique_ptr<stream> established,
+                      std::string first_frames);
+  void close_outdated(const shard_connection::remote_node& newest);
+  void log_rarely(const std::string& line);
+
+  tcp_transport& transport_;
+  tcp_transport::callbacks callbacks_;
+  shard_link_limits limits_;
+  std::chrono::seconds peer_timeout_;
+  std::uint64_t incarnation_;
+  log_limiter log_limiter_;
+  /// In the order in which they have opened. Messages take the first that leads to their receiver, which
+  /// keeps them in order when both ends have dialed.
+  std::vector<std::shared_ptr<shard_connection>> connections_;
+  std::vector<dial_ptr> dials_;
+};
+
+} // namespace troupe::network
