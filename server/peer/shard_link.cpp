@@ -107,8 +107,7 @@ void shard_link::enqueue(const cluster::shard_contact& to, std::string_view byte
   if (!is_new)
     return void((*found)->queue += bytes);
   if (is_full())
-    return log_rarely(
-        fmt::format("cannot connect to {}: too many connections to other shards", describe(to)));
+    return report_failure(to, "too many connections to other shards");
   const auto pending = dials_.emplace_back(std::make_shared<dial>(transport_.io(), to));
   pending->queue = bytes;
   start_attempt(pending);
@@ -164,9 +163,13 @@ void shard_link::on_failure(const dial_ptr& pending, const std::string& reason) 
     else
       start_attempt(waiting);
   });
-  log_rarely(fmt::format("failed to connect to {}: {}", describe(pending->to), reason));
-  if (pending->to.node.empty())
-    callbacks_.on_events({cluster::shard_unreachable{pending->to, reason}});
+  report_failure(pending->to, reason);
+}
+
+void shard_link::report_failure(const cluster::shard_contact& to, const std::string& reason) {
+  log_rarely(fmt::format("failed to connect to {}: {}", describe(to), reason));
+  if (to.node.empty())
+    callbacks_.on_events({cluster::shard_unreachable{to, reason}});
 }
 
 // ---- connections

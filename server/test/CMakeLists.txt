@@ -85,7 +85,7 @@ troupe_test(test_resources UNIT
 
 troupe_test(test_net UNIT
   SOURCES net/http_server_test.cpp net/frames_test.cpp net/connection_burst_test.cpp net/loop_deputy_test.cpp
-          net/stale_dns_test.cpp
+          net/shard_link_test.cpp net/stale_dns_test.cpp
   NO_UNITY net/tcp_transport_test.cpp
   LIBRARIES troupe_peer troupe_test_property)
 
