@@ -16,6 +16,7 @@ connection::session::session(const std::string& address, const std::string& pass
 std::optional<network::resp_reply> connection::execute(const std::vector<std::string>& command) {
   if (!ensure_connected())
     return std::nullopt;
+  server_ = session_->client.address();
   try {
     return session_->client.call(command);
   } catch (const std::runtime_error&) {
@@ -49,6 +50,39 @@ std::optional<network::resp_reply> connection::execute_write(const std::vector<s
   return reply;
 }
 
+std::optional<network::resp_reply>
+connection::follow_redirects(const std::function<std::optional<network::resp_reply>()>& attempt) {
+  constexpr int max_redirects = 5;
+  auto reply = attempt();
+  const auto home = server_;
+  for (int n = 0; n < max_redirects && reply && reply->is_error() && reply->text.starts_with("MOVED "); ++n) {
+    if (!session_ || !switch_to(reply->text.substr(reply->text.rfind(' ') + 1)))
+      break;
+    ++redirects_;
+    reply = attempt();
+  }
+  if (session_)
+    switch_to(home);
+  return reply;
+}
+
+/// Precondition: there is a session. It stays the current one if the address is unreachable.
+bool connection::switch_to(const std::string& address) {
+  if (address == session_->client.address())
+    return true;
+  auto& other = parked_[address];
+  try {
+    if (!other)
+      other = std::make_unique<session>(address, target_.password);
+  } catch (const std::runtime_error&) {
+    return false;
+  }
+  auto previous = std::exchange(session_, std::move(other));
+  const auto previous_address = previous->client.address();
+  parked_[previous_address] = std::move(previous);
+  return true;
+}
+
 bool connection::ensure_connected() {
   if (!session_)
     connect();
@@ -57,6 +91,7 @@ bool connection::ensure_connected() {
 
 void connection::disconnect() {
   session_.reset();
+  parked_.clear();
   ++next_address_;
 }
 
@@ -79,18 +114,29 @@ bool connection::follow_sentinel(const std::string& address) {
          dial(fmt::format("{}:{}", master->elements[0].text, master->elements[1].text), target_.password);
 }
 
-/// Skips Redis replicas: they reject writes and are allowed to serve stale reads.
+/// Redis replicas reject writes and are allowed to serve stale reads. The followers of a shard only look like
+/// them.
+bool connection::accepts_writes() {
+  const auto role = execute({"ROLE"});
+  if (!role || role->elements.empty())
+    return false;
+  if (role->elements[0].text == "master")
+    return true;
+  const auto info = execute({"INFO", "shards"});
+  return info && info->text.find("shard_name:") != std::string::npos;
+}
+
 void connection::connect() {
   const auto& address = target_.addresses[next_address_ % target_.addresses.size()];
   const bool connected =
       target_.sentinel_master.empty() ? dial(address, target_.password) : follow_sentinel(address);
   if (!connected)
     return back_off();
-  const auto role = execute({"ROLE"});
-  if (!role)
+  if (!accepts_writes()) {
+    if (session_) // otherwise the failed command has disconnected, and a second time would skip an address
+      back_off();
     return;
-  if (role->elements.empty() || role->elements[0].text != "master")
-    return back_off();
+  }
   if (target_.database != 0 &&
       outcome_of(execute({"SELECT", std::to_string(target_.database)})) != live::outcome::ok)
     back_off();
@@ -99,6 +145,11 @@ void connection::connect() {
 void connection::back_off() {
   disconnect();
   std::this_thread::sleep_for(20ms);
+}
+
+std::string tagged_key(std::string_view name, int tag) {
+  constexpr int tag_count = 8;
+  return fmt::format("{}{{{}}}", name, tag % tag_count);
 }
 
 live::outcome outcome_of(const std::optional<network::resp_reply>& reply) {

@@ -5,6 +5,8 @@
 #include "server/tools/lists.hpp"
 
 #include <chrono>
+#include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 
@@ -24,7 +26,7 @@ class connection {
   connection(const target_cluster& target, std::size_t first_address)
       : target_(target), next_address_(first_address) {}
 
-  /// HOST:PORT of the current node.
+  /// HOST:PORT of the node that has received the latest command.
   const std::string& server() const { return server_; }
 
   /// Returns nullopt if the connection failed, in which case the outcome is indeterminate.
@@ -34,6 +36,11 @@ class connection {
   execute_all(const std::vector<std::vector<std::string>>& commands);
   /// Like execute(), but also returns nullopt if WAIT reports fewer than `wait_replicas` replicas.
   std::optional<network::resp_reply> execute_write(const std::vector<std::string>& command);
+  /// Runs `attempt`, which sends commands for one slot and returns the decisive reply. After MOVED, runs it
+  /// again with the node that is named. No slots are cached, so the own node must keep deciding correctly.
+  std::optional<network::resp_reply>
+  follow_redirects(const std::function<std::optional<network::resp_reply>()>& attempt);
+  std::size_t redirects() const { return redirects_; }
   /// Unless already connected, tries one address. Returns false if it is unreachable or not a master.
   bool ensure_connected();
   void disconnect();
@@ -51,6 +58,8 @@ class connection {
 
   bool dial(const std::string& address, const std::string& password);
   bool follow_sentinel(const std::string& address);
+  bool switch_to(const std::string& address);
+  bool accepts_writes();
   void connect();
   void back_off();
 
@@ -59,7 +68,12 @@ class connection {
   std::string server_;
   std::string dial_error_;
   std::unique_ptr<session> session_;
+  std::map<std::string, std::unique_ptr<session>> parked_; ///< the sessions with other nodes, by address
+  std::size_t redirects_ = 0;
 };
+
+/// A key under one of a few hash tags, from `{0}` to `{7}`, so that a test of shards knows the slots in use.
+std::string tagged_key(std::string_view name, int tag);
 
 /// Classifies a reply. Only errors that guarantee that the command had no effect count as failed.
 live::outcome outcome_of(const std::optional<network::resp_reply>& reply);

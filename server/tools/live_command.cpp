@@ -17,6 +17,7 @@
 #include <cstdlib>
 #include <cstring>
 #include <fstream>
+#include <future>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -40,6 +41,7 @@ struct live_options {
   target_cluster servers;
   double seconds = 30;
   std::size_t fault_count = 0; ///< if not 0, it ends the test instead of `seconds`
+  std::string during;          ///< likewise, if not empty
   int clients = 8;
   int think_time_ms = 0;
   std::string fault;
@@ -71,6 +73,10 @@ std::vector<std::string> as_script(std::vector<std::string> command) {
   return command;
 }
 
+std::optional<network::resp_reply> get(connection& conn, const std::string& key) {
+  return conn.follow_redirects([&] { return conn.execute({"GET", key}); });
+}
+
 /// The clients retry after any error, so a wrong password would look like an outage.
 void check_password(const target_cluster& servers) {
   connection conn(servers, 0);
@@ -78,6 +84,13 @@ void check_password(const target_cluster& servers) {
   for (const auto* code : {"NOAUTH", "WRONGPASS"})
     if (conn.dial_error().find(code) != std::string::npos)
       throw usage_error("--password: " + conn.dial_error());
+}
+
+/// Otherwise the load would try forever to select its database, and the test would pass without it.
+void check_load_database(const target_cluster& servers) {
+  const auto reply = connection(servers, 0).execute({"SELECT", std::to_string(background_load::database)});
+  if (reply && reply->is_error() && reply->text.starts_with("ERR"))
+    throw usage_error("--ballast needs database 1: " + reply->text);
 }
 
 /// Runs the clients and the fault command, then checks the recorded history.
@@ -107,7 +120,10 @@ class live_test {
     fmt::print("{}", load.stop());
     if (!options_.heal.empty() && std::system(options_.heal.c_str()) != 0)
       throw usage_error("--heal: command failed");
-    return check_results();
+    const auto verdict = check_results();
+    if (verdict == check_passed && has_task_failed_)
+      throw usage_error("--during: command failed");
+    return verdict;
   }
 
  private:
@@ -115,16 +131,23 @@ class live_test {
     return std::chrono::duration_cast<timestamp>(std::chrono::steady_clock::now() - start_time_);
   }
   std::string list_key(int slot, int generation) const {
-    return fmt::format("troupe-live:{}:{}.{}", run_id_, slot, generation);
+    return tagged_key(fmt::format("troupe-live:{}:{}.{}", run_id_, slot, generation), slot);
   }
-  std::string counter_key() const { return fmt::format("troupe-live:{}:count", run_id_); }
+  std::string counter_key() const { return tagged_key(fmt::format("troupe-live:{}:count", run_id_), 0); }
 
   void run_nemesis() {
-    const auto end = options_.fault_count > 0 ? timestamp::max()
-                                              : timestamp(static_cast<std::int64_t>(options_.seconds * 1e6));
+    std::future<int> task;
+    if (!options_.during.empty())
+      task = std::async(std::launch::async, [this] { return std::system(options_.during.c_str()); });
+    const auto end = options_.fault_count > 0 || task.valid()
+                         ? timestamp::max()
+                         : timestamp(static_cast<std::int64_t>(options_.seconds * 1e6));
     const timestamp interval(static_cast<std::int64_t>(options_.fault_interval_s * 1e6));
     while (now() < end) {
-      std::this_thread::sleep_for(std::min(interval, end - now()));
+      if (!task.valid())
+        std::this_thread::sleep_for(std::min(interval, end - now()));
+      else if (task.wait_for(interval) == std::future_status::ready)
+        return void(has_task_failed_ = task.get() != 0);
       if (options_.fault.empty() || now() >= end)
         continue;
       if (std::system(options_.fault.c_str()) != 0)
@@ -136,10 +159,10 @@ class live_test {
 
   std::optional<network::resp_reply> write(connection& conn, const std::vector<std::string>& command,
                                            std::mt19937& rng) {
-    if (!options_.uses_scripts || rng() % 2 == 0)
-      return conn.execute_write(command);
-    auto reply = conn.execute_write(as_script(command));
-    if (outcome_of(reply) == outcome::ok)
+    const bool is_script = options_.uses_scripts && rng() % 2 != 0;
+    auto reply =
+        conn.follow_redirects([&] { return conn.execute_write(is_script ? as_script(command) : command); });
+    if (is_script && outcome_of(reply) == outcome::ok)
       ++scripts_ok_;
     return reply;
   }
@@ -158,7 +181,6 @@ class live_test {
       const auto slot = static_cast<int>(rng() % active_list_count);
       auto generation = generations_[slot].load();
       const auto key = list_key(slot, generation);
-      const auto server = conn.server();
       const auto call_time = now();
       outcome status{};
       switch (rng() % 4) {
@@ -166,16 +188,16 @@ class live_test {
         const auto element = fmt::format("{}.{}", client_id, n);
         const auto reply = write(conn, {"APPEND", key, element + ' '}, rng);
         status = outcome_of(reply);
-        appends.push_back({key, element, server, call_time, now(), status});
+        appends.push_back({key, element, conn.server(), call_time, now(), status});
         if (status == outcome::ok && store::parse_integer(reply->text).value_or(0) > max_list_bytes)
           generations_[slot].compare_exchange_strong(generation, generation + 1);
         break;
       }
       case 1: {
-        const auto reply = conn.execute({"GET", key});
+        const auto reply = get(conn, key);
         status = outcome_of(reply);
         if (status == outcome::ok)
-          reads.push_back({key, split(reply->text), server, call_time, now()});
+          reads.push_back({key, split(reply->text), conn.server(), call_time, now()});
         break;
       }
       case 2:
@@ -196,6 +218,7 @@ class live_test {
     const std::lock_guard lock(mutex_);
     appends_.insert(appends_.end(), appends.begin(), appends.end());
     reads_.insert(reads_.end(), reads.begin(), reads.end());
+    redirects_ += conn.redirects();
     increments_ok_ += increments_ok;
     increments_unknown_ += increments_unknown;
     max_latency_ = std::max(max_latency_, max_latency);
@@ -204,7 +227,7 @@ class live_test {
   /// Retries for a minute, because nodes may still be recovering.
   std::optional<network::resp_reply> final_read(connection& conn, const std::string& key) const {
     for (const auto start_time = now(); now() < start_time + 60s; conn.disconnect())
-      if (auto reply = conn.execute({"GET", key}); outcome_of(reply) == outcome::ok)
+      if (auto reply = get(conn, key); outcome_of(reply) == outcome::ok)
         return reply;
     throw usage_error("final read timed out after 60 s: verdict unknown");
   }
@@ -265,6 +288,8 @@ class live_test {
                unknown + increments_unknown_, std::chrono::duration<double>(max_latency_).count());
     if (options_.uses_scripts)
       fmt::print("{} of the acknowledged writes were scripts.\n", scripts_ok_.load());
+    if (redirects_ > 0)
+      fmt::print("The clients followed {}.\n", app::pluralize(redirects_, "redirect"));
     if (anomalies.empty())
       fmt::print(
           "No lost writes, duplicate writes or stale reads. Transactions were strictly serializable.\n");
@@ -282,6 +307,7 @@ class live_test {
   std::array<std::atomic<int>, active_list_count> generations_;
   std::atomic<std::size_t> scripts_ok_{0};
   std::size_t faults_ = 0;
+  bool has_task_failed_ = false;
   timestamp duration_{0};
 
   std::mutex mutex_;
@@ -289,6 +315,7 @@ class live_test {
   std::vector<live::read> reads_;
   std::size_t increments_ok_ = 0, increments_unknown_ = 0;
   live_transactions transactions_{fmt::format("troupe-live:{}:list:", run_id_)};
+  std::size_t redirects_ = 0;
   std::size_t transaction_count_ = 0;
   timestamp max_latency_{0};
 };
@@ -313,7 +340,8 @@ void add_load_options(CLI::App& command, load_options& load) {
 
 void set_up_live_command(CLI::App& command, exit_status& status) {
   auto options = std::make_shared<live_options>();
-  command.footer("Works with any Redis-compatible server. Uses keys with the prefix troupe-live:.\nExit "
+  command.footer("Works with any Redis-compatible server, and follows MOVED. Uses keys with the prefix "
+                 "troupe-live: and the hash tags {0} to {7}.\nExit "
                  "status: 0 if no anomaly was found, 1 if one was, 3 if the check could not be completed.");
   command.add_option("ADDRESS", options->servers.addresses, "HOST:PORT of each node")->required();
   command.add_option("--sentinel", options->servers.sentinel_master,
@@ -333,10 +361,15 @@ void set_up_live_command(CLI::App& command, exit_status& status) {
       ->check(CLI::Range(0, 10'000));
   auto* fault =
       command.add_option("--fault", options->fault, "Shell command that injects a fault; run periodically");
-  command.add_option("--faults", options->fault_count, "Stop after this many faults")
-      ->check(CLI::Range(1, 1'000'000))
-      ->needs(fault)
-      ->excludes(seconds);
+  auto* faults = command.add_option("--faults", options->fault_count, "Stop after this many faults")
+                     ->check(CLI::Range(1, 1'000'000))
+                     ->needs(fault)
+                     ->excludes(seconds);
+  command
+      .add_option("--during", options->during,
+                  "Run this shell command once, such as a resharding, and stop when it ends")
+      ->excludes(seconds)
+      ->excludes(faults);
   command.add_option("--every", options->fault_interval_s, "Seconds between faults")->capture_default_str();
   command.add_option("--heal", options->heal, "Shell command that heals all faults before the final check");
   command.add_option("--history", options->history,
@@ -351,6 +384,8 @@ void set_up_live_command(CLI::App& command, exit_status& status) {
     if (options->fault_count > 0 && options->fault.empty())
       throw usage_error("--faults: the command of --fault is empty");
     check_password(options->servers);
+    if (options->load.ballast_mb_per_s > 0)
+      check_load_database(options->servers);
     status = live_test(*options).run();
   });
 }

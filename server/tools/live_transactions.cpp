@@ -11,6 +11,7 @@ namespace {
 
 using live::outcome;
 
+/// They share a hash tag, because a transaction must stay within one slot.
 constexpr int lists_in_use = 4;
 /// Clients switch to new keys at this average length, to keep reads cheap.
 constexpr int elements_per_list = 64;
@@ -28,8 +29,8 @@ std::string elements_of(const network::resp_reply& list) {
 
 outcome live_transactions::run_random_transaction(connection& conn, int process, std::mt19937& rng) {
   std::vector<micro_op> ops(1 + rng() % max_micro_ops);
+  const int first = last_element_ / (lists_in_use * elements_per_list) * lists_in_use;
   for (auto& op : ops) {
-    const int first = last_element_ / (lists_in_use * elements_per_list) * lists_in_use;
     op = {rng() % 2 == 0, first + static_cast<int>(rng() % lists_in_use), {}, {}};
     if (op.is_append)
       op.element = std::to_string(++last_element_);
@@ -52,19 +53,27 @@ outcome live_transactions::execute_and_record(connection& conn, int process, std
   return status;
 }
 
-outcome live_transactions::execute(connection& conn, std::vector<micro_op>& ops) const {
+std::optional<network::resp_reply> live_transactions::send(connection& conn,
+                                                           const std::vector<micro_op>& ops) const {
   // An error before EXEC is a definite failure.
+  const network::resp_reply aborted{'-', "EXECABORT", {}};
   if (outcome_of(conn.execute({"MULTI"})) != outcome::ok)
-    return outcome::failed;
+    return aborted;
   for (const auto& op : ops) {
-    const auto key = fmt::format("{}{}", prefix_, op.list);
+    const auto key = tagged_key(fmt::format("{}{}", prefix_, op.list), op.list / lists_in_use);
     const auto queued =
         op.is_append ? conn.execute({"RPUSH", key, op.element}) : conn.execute({"LRANGE", key, "0", "-1"});
-    if (outcome_of(queued) != outcome::ok)
-      return outcome::failed;
+    if (outcome_of(queued) == outcome::ok)
+      continue;
+    const bool is_moved = queued && queued->text.starts_with("MOVED ");
+    return is_moved && outcome_of(conn.execute({"DISCARD"})) == outcome::ok ? *queued : aborted;
   }
-  const bool writes = std::ranges::any_of(ops, &micro_op::is_append);
-  const auto replies = writes ? conn.execute_write({"EXEC"}) : conn.execute({"EXEC"});
+  return std::ranges::any_of(ops, &micro_op::is_append) ? conn.execute_write({"EXEC"})
+                                                        : conn.execute({"EXEC"});
+}
+
+outcome live_transactions::execute(connection& conn, std::vector<micro_op>& ops) const {
+  const auto replies = conn.follow_redirects([&] { return send(conn, ops); });
   if (const auto status = outcome_of(replies); status != outcome::ok)
     return status;
   if (replies->elements.size() != ops.size())

@@ -32,6 +32,8 @@ class live_transactions {
   };
 
   live::outcome execute_and_record(connection& conn, int process, std::vector<micro_op> ops);
+  /// Returns the reply to EXEC, or an error that has prevented it.
+  std::optional<network::resp_reply> send(connection& conn, const std::vector<micro_op>& ops) const;
   live::outcome execute(connection& conn, std::vector<micro_op>& ops) const;
   void record(int process, std::string_view type, const std::vector<micro_op>& ops);
 
