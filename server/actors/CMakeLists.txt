@@ -22,6 +22,8 @@ troupe_library(troupe_server_actors INSTALL PRECOMPILE caf
     router/server_router.cpp
     router/server_state_machine.cpp
     router/settings_proposer.cpp
+    router/shards/publication_relay.cpp
+    router/shards/withheld_replies.cpp
     router/timekeeper.cpp
     router/trace_coordinator.cpp
     router/write_forwarder.cpp

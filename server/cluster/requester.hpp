@@ -38,14 +38,19 @@ struct shard_coordinator {
   std::uint64_t id = 0;
 };
 
+/// A PUBLISH from another shard, which counts against a limit until it has been applied.
+struct relay {
+  std::size_t bytes = 0;
+};
+
 /// The node itself, on its own or on a peer's behalf. Nobody waits: it sees the effect in the applied state.
 struct node {};
 
 } // namespace requesters
 
-using requester =
-    std::variant<requesters::client, requesters::blocked_client, requesters::data_export, requesters::barrier,
-                 requesters::confirmation, requesters::shard_coordinator, requesters::node>;
+using requester = std::variant<requesters::client, requesters::blocked_client, requesters::data_export,
+                               requesters::barrier, requesters::confirmation, requesters::shard_coordinator,
+                               requesters::relay, requesters::node>;
 
 /// The command that a request belongs to, if there is one.
 inline std::optional<request_key> key_of(const requester& from) {

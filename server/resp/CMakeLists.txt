@@ -43,16 +43,20 @@ troupe_library(troupe_redis INSTALL
     monitoring/monitor_feed.cpp
     monitoring/problems.cpp
     monitoring/readiness.cpp
+    monitoring/shard_summary.cpp
     monitoring/slow_log.cpp
     monitoring/statistics.cpp
     pubsub/pubsub.cpp
     pubsub/pubsub_commands.cpp
     pubsub/receiver_counts.cpp
     pubsub/subscriber_feed.cpp
+    topology/cluster_layout.cpp
     topology/redirect_queue.cpp
     topology/redis_cluster_commands.cpp
     topology/role_change_closer.cpp
     topology/sentinel_commands.cpp
+    topology/shard_commands.cpp
+    topology/slot_router.cpp
     topology/topology.cpp
     tracking/invalidation_sender.cpp
     tracking/tracking.cpp

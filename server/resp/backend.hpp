@@ -47,6 +47,8 @@ class backend {
   const node_stats& get_stats() const { return status_->stats; }
   const cluster_status& get_cluster_status() const { return status_->cluster; }
   const std::optional<loading_status>& loading() const { return status_->loading; }
+  /// From the latest status or `shards_changed`. Null unless the topology is `sharded`.
+  const shard_view_ptr& shards() const { return shards_; }
   duration request_timeout() const { return status_->request_timeout; }
   unix_micros unix_time(monotonic_micros now) const { return unix_origin_ + now; }
   actors::running_script& script() const { return *script_; }
@@ -71,15 +73,21 @@ class backend {
     unix_origin_ = batch.unix_origin;
     is_out_of_memory_ = batch.is_out_of_memory;
     if (batch.status)
-      status_ = batch.status;
+      set_status(batch.status);
   }
-  void set_status(std::shared_ptr<const node_status> status) { status_ = std::move(status); }
+  void set_status(std::shared_ptr<const node_status> status) {
+    status_ = std::move(status);
+    if (status_->shards)
+      shards_ = status_->shards;
+  }
+  void set_shards(shard_view_ptr view) { shards_ = std::move(view); }
 
  private:
   std::vector<request> requests_;
   std::vector<std::pair<replica_id, cluster::client_message>> peer_messages_;
   std::vector<client_id> woken_;
   std::shared_ptr<const node_status> status_ = std::make_shared<node_status>();
+  shard_view_ptr shards_;
   std::chrono::microseconds unix_origin_;
   std::shared_ptr<actors::running_script> script_;
   user_directory users_;

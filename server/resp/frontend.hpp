@@ -70,6 +70,7 @@ class frontend {
   void on_response(const store::messages_dropped& dropped);
   void on_response(const keyspace_activity& activity);
   void on_response(events_skipped);
+  void on_response(shards_changed& changed) { data_.slots().on_changed(std::move(changed.view)); }
   void announce_primary();
   void on_response(users_changed& change);
   void on_response(request_denied& denied);

@@ -50,7 +50,8 @@ struct unblock_request {
   }
 };
 
-/// The client of a blocking command has gone, and must not consume any more data.
+/// The client has gone. Its blocking command must not consume any more data, and its export and its withheld
+/// replies end.
 struct cancel_request {
   static constexpr std::string_view type_name = "cancel_request";
   static constexpr std::uint8_t code = 5;
@@ -273,6 +274,10 @@ struct response_batch {
 
 /// The reply to a blocking command that timed out.
 inline constexpr std::string_view block_timeout_reply = "*-1\r\n";
+
+/// The reply to a command that has waited for the request timeout, while its slot was being handed over.
+inline constexpr std::string_view unfinished_move_error =
+    "CLUSTERDOWN The hash slot is being moved to another shard. This command has had no effect.";
 
 /// Returns the requests or responses that have been collected. Leaves room for as many again, up to a limit,
 /// because a vector that grows moves each of them about once more.

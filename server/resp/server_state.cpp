@@ -31,6 +31,7 @@ void server_state::update_time(monotonic_micros now) {
     limits_.close_idle();
     limits_.close_slow_readers();
     confirm_logins();
+    slots_.check_timeouts();
   }
 }
 

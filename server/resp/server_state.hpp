@@ -11,6 +11,7 @@
 #include "server/resp/monitoring/statistics.hpp"
 #include "server/resp/pubsub/pubsub.hpp"
 #include "server/resp/settings.hpp"
+#include "server/resp/topology/slot_router.hpp"
 #include "server/resp/tracking/tracking.hpp"
 
 #include <cstdint>
@@ -84,6 +85,11 @@ class server_state {
   /// Publishes a keyspace notification, if its class is enabled.
   void notify(const store::notification& event);
 
+  bool is_shard() const {
+    return settings_.topology == topology::sharded && settings_.service == service::data;
+  }
+  slot_router& slots() { return slots_; }
+
   client_tracking& tracking() { return tracking_; }
   const client_tracking& tracking() const { return tracking_; }
 
@@ -119,6 +125,7 @@ class server_state {
   peer_clients peers_{*this};
   redis::pubsub channels_{*this};
   client_tracking tracking_{*this};
+  slot_router slots_{*this};
 
   remote_script remote_script_;
   pause_mode pause_ = pause_mode::none;

@@ -245,6 +245,10 @@ std::string get_fsync_policy(const settings&) { return "always"; }
 std::string get_eviction_policy(const settings&) { return "noeviction"; }
 std::string get_keepalive_seconds(const settings&) { return "300"; }
 
+std::string get_databases(const settings& config) {
+  return std::to_string(config.topology == topology::sharded ? 1 : database_count);
+}
+
 std::string get_events(const settings& config) {
   if (!config.keyspace_events.starts_with(store::all_event_letters))
     return config.keyspace_events;
@@ -292,12 +296,11 @@ constexpr parameter parameters[] = {
     {output_limit_name, get_output_limits, set_output_limits, scope::cluster},
     {"client-query-buffer-limit", get_number<&settings::max_query_buffer_bytes>,
      set_memory<&settings::max_query_buffer_bytes, mebibyte>, scope::cluster},
+    {"cluster-databases", get_databases},
     {"cluster-enabled",
-     [](const settings& config) -> std::string {
-       return config.topology == topology::cluster ? "yes" : "no";
-     }},
+     [](const settings& config) -> std::string { return is_redis_cluster(config.topology) ? "yes" : "no"; }},
     {"daemonize", [](const settings&) -> std::string { return "no"; }},
-    {"databases", [](const settings&) { return std::to_string(database_count); }},
+    {"databases", get_databases},
     {"draining", get_flag<&settings::is_draining>, set_flag<&settings::is_draining>},
     {"latency-tracking", get_flag<&settings::tracks_latency>, set_flag<&settings::tracks_latency>,
      scope::cluster},

@@ -66,6 +66,8 @@ enum class command_flag : std::uint64_t {
   sets_caching = 1ULL << 48,     ///< CLIENT CACHING
   sets_tracking = 1ULL << 49,    ///< CLIENT TRACKING
   shared_row = 1ULL << 50,       ///< HELP: one row stands for this subcommand of all containers
+  routed_by_node = 1ULL << 51,   ///< SSUBSCRIBE: in a shard, the connection checks the slot of its channels
+  lists_owners = 1ULL << 52,     ///< CLUSTER NODES: in a shard, it waits briefly for a read barrier
 };
 
 constexpr command_flag operator|(command_flag left, command_flag right) {

@@ -1,5 +1,6 @@
 #include "server/actors/router/blocked_requests.hpp"
 
+#include "server/resp/topology/slot_router.hpp"
 #include "server/store/commands.hpp"
 #include "server/store/commands/blocking.hpp"
 
@@ -76,6 +77,10 @@ void blocked_requests::on_result(cluster::request_key key, store::result result,
   if (found == waiters_.end()) // it was cancelled while the attempt was in flight
     return responses_.add_result(key, std::move(result));
   auto& request = found->second;
+  if (withheld_replies::is_misdirected(result)) {
+    withheld_.add(key, std::move(result), now);
+    return remove(request);
+  }
   const auto* const failure = cluster::failure_of(result.outcome);
   // XREAD keeps waiting, because a stream that was replaced by another type may come back.
   if (request.has_blocked() && waits_for_streams(*request.info) && !request.group && failure != nullptr &&
@@ -146,6 +151,20 @@ void blocked_requests::cancel(cluster::request_key key) {
 void blocked_requests::handle_timeouts(instant now) {
   while (next_deadline() <= now)
     finish(*deadlines_.begin()->second, result_without_data(false));
+}
+
+/// The store itself refuses the requests that have an attempt in flight.
+void blocked_requests::on_shard_changed(instant now) {
+  const auto before = std::exchange(shard_, keyspace_.state().shard);
+  if (deadlines_.empty() || !shard_ || !redis::has_lost_slots(before.get(), shard_.get()))
+    return;
+  for (auto next = deadlines_.begin(); next != deadlines_.end();) {
+    auto& request = *(next++)->second;
+    if (const auto slot = cluster::slot_of(request.keys.front()); !redis::keeps_slot(*shard_, slot)) {
+      withheld_.add(request.key, slot, now);
+      remove(request);
+    }
+  }
 }
 
 // ---- ready keys

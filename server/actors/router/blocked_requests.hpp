@@ -2,6 +2,7 @@
 // The requests that wait in BLPOP, XREAD and similar commands (compare blocked.c in Redis; see decision 16).
 
 #include "server/actors/router/response_builder.hpp"
+#include "server/actors/router/shards/withheld_replies.hpp"
 #include "server/cluster/requester.hpp"
 #include "server/store/keyspace.hpp"
 
@@ -19,8 +20,8 @@ namespace troupe::actors {
 /// no wake-up is lost.
 class blocked_requests {
  public:
-  blocked_requests(const store::keyspace& keyspace, response_builder& responses)
-      : keyspace_(keyspace), responses_(responses) {}
+  blocked_requests(const store::keyspace& keyspace, response_builder& responses, withheld_replies& withheld)
+      : keyspace_(keyspace), responses_(responses), withheld_(withheld) {}
 
   /// Whether the request is a blocking command.
   static bool may_block(const cluster::store_request& request);
@@ -35,6 +36,8 @@ class blocked_requests {
   /// Call for the events of every entry.
   void on_events(const std::vector<store::event>& events);
   void signal_all_keys_ready();
+  /// Redirects the requests whose slot has left. Call whenever the shard's state has changed.
+  void on_shard_changed(instant now);
 
   void unblock(cluster::request_key key, bool with_error);
   void cancel(cluster::request_key key);
@@ -96,6 +99,8 @@ class blocked_requests {
 
   const store::keyspace& keyspace_;
   response_builder& responses_;
+  withheld_replies& withheld_;
+  cluster::shard_state_ptr shard_; ///< as of `on_shard_changed`
   std::map<cluster::request_key, waiter> waiters_;
   std::array<awaited_keys, redis::database_count> keys_;
   std::deque<std::pair<cluster::database_index, std::string>> ready_keys_; ///< in the order of their changes

@@ -46,8 +46,8 @@ bool follows_read(const cluster::requester& from, cluster::outbox& writes, const
 client_service::client_service(const router_context& context, server_state_machine& state,
                                const timekeeper& time, const disk_monitor& disk, const busy_meter& busy)
     : context_(context), state_(state), time_(time), disk_(disk), busy_(busy),
-      responses_(context.setup.options), blocked_(context.state.keyspace(), responses_), writes_(context),
-      reads_(cluster::initial_request_id(context.setup.session)) {}
+      responses_(context.setup.options), blocked_(context.state.keyspace(), responses_, withheld_),
+      writes_(context), reads_(cluster::initial_request_id(context.setup.session)) {}
 
 void client_service::configure(const redis::router_settings& settings) {
   const bool ends_pause =
@@ -126,7 +126,10 @@ void client_service::complete(const cluster::requester& from, store::result resu
       [&](const requesters::client& command) {
         if (command.needs_status)
           responses_.request_status();
-        responses_.add_result(command.key, std::move(result), kind);
+        if (withheld_replies::is_misdirected(result))
+          withheld_.add(command.key, std::move(result), context_.now());
+        else
+          responses_.add_result(command.key, std::move(result), kind);
       },
       [&](const requesters::blocked_client& attempt) {
         blocked_.on_result(attempt.key, std::move(result), context_.now());
@@ -137,6 +140,10 @@ void client_service::complete(const cluster::requester& from, store::result resu
       },
       [&](requesters::confirmation) {
         staleness_.end_confirmation(cluster::failure_of(result.outcome) == nullptr);
+      },
+      [&](const requesters::relay& write) {
+        relay_.on_ended(write);
+        responses_.add_events(result.events);
       },
       [&](requesters::node) { responses_.add_events(result.events); },
   };
@@ -296,8 +303,11 @@ store::output_options client_service::before_apply(const cluster::write_id* own_
 void client_service::after_apply(const cluster::write_id* own_id, applied_entry& applied) {
   publish_users();
   responses_.update_settings(state_.keyspace().state().settings);
+  check_shard();
   blocked_.on_events(applied.result.events);
   auto write = own_id ? writes_.on_applied(own_id->sequence, applied.is_skipped) : std::nullopt;
+  if (shard_ && write && cluster::key_of(write->request.from))
+    relay_.on_client_write(applied.result.events);
   if (write && !write->timed_out)
     complete(write->request.from, std::move(applied.result), response_builder::reply_kind::write);
   else
@@ -307,6 +317,15 @@ void client_service::after_apply(const cluster::write_id* own_id, applied_entry&
     for (auto& waiting : write->reads)
       start_read(std::move(waiting), write->arrived_at);
   }
+}
+
+/// Ends the requests that wait for a slot, if that has left or is served again.
+void client_service::check_shard() {
+  if (shard_ == state_.keyspace().state().shard)
+    return;
+  shard_ = state_.keyspace().state().shard;
+  withheld_.release();
+  blocked_.on_shard_changed(context_.now());
 }
 
 /// Users from before this node's restart or join may have had no password, and must not be reported.
@@ -339,6 +358,7 @@ void client_service::after_snapshot_load() {
   last_applied_at_ = context_.now();
   responses_.update_settings(state_.keyspace().state().settings);
   publish_users();
+  check_shard();
   blocked_.signal_all_keys_ready();
   auto& outbox = writes_.outbox();
   const auto* const member = state_.cluster().find_by_session(context_.setup.session);
@@ -353,8 +373,8 @@ void client_service::after_snapshot_load() {
 // ---- timeouts
 
 instant client_service::next_deadline() {
-  if (next_timeout_check_ == never &&
-      (!writes_.outbox().is_empty() || !reads_.is_empty() || writes_.is_awaiting_leader()))
+  if (next_timeout_check_ == never && (!writes_.outbox().is_empty() || !reads_.is_empty() ||
+                                       writes_.is_awaiting_leader() || !withheld_.is_empty()))
     next_timeout_check_ = context_.now() + timeout_check_interval;
   return std::min({next_timeout_check_, writes_.next_deadline(), blocked_.next_deadline(),
                    staleness_.next_confirmation()});
@@ -367,6 +387,7 @@ void client_service::on_tick() {
   if (now < next_timeout_check_)
     return;
   next_timeout_check_ = never;
+  withheld_.time_out(now - context_.request_timeout());
   if (const auto id = reads_.pending_id();
       id && context_.has_leader() && now >= read_index_sent_at_ + context_.setup.options.retransmit_timeout)
     request_read_index(*id);

@@ -5,6 +5,7 @@
 #include "server/actors/router/busy_meter.hpp"
 #include "server/actors/router/data_exports.hpp"
 #include "server/actors/router/disk_monitor.hpp"
+#include "server/actors/router/shards/publication_relay.hpp"
 #include "server/actors/router/timekeeper.hpp"
 #include "server/actors/router/write_forwarder.hpp"
 #include "server/cluster/read_lease.hpp"
@@ -23,6 +24,8 @@ class client_service {
 
   response_builder& responses() { return responses_; }
   blocked_requests& blocked() { return blocked_; }
+  withheld_replies& withheld() { return withheld_; }
+  publication_relay& relay() { return relay_; }
   data_exports& exports() { return exports_; }
   write_forwarder& writes() { return writes_; }
   cluster::read_lease& lease() { return lease_; }
@@ -83,6 +86,7 @@ class client_service {
   void renew_staleness_bound();
 
   void publish_users();
+  void check_shard();
   void complete(const cluster::requester& from, store::result result,
                 response_builder::reply_kind kind = response_builder::reply_kind::read);
   /// Fails the requests that arrived before `cutoff`.
@@ -96,7 +100,10 @@ class client_service {
   const busy_meter& busy_;
   redis::router_settings settings_;
   response_builder responses_;
+  withheld_replies withheld_{state_.keyspace(), responses_};
   blocked_requests blocked_;
+  publication_relay relay_{context_.setup.session};
+  cluster::shard_state_ptr shard_; ///< as of `check_shard`
   data_exports exports_{context_, state_, responses_};
   write_forwarder writes_;
   cluster::read_queue reads_;

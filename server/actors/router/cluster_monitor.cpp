@@ -118,7 +118,9 @@ std::vector<redis::node_endpoint> cluster_monitor::endpoints() const {
 redis::node_stats cluster_monitor::node_stats() const {
   const auto& keyspace = context_.state.keyspace();
   redis::node_stats stats;
-  for (std::size_t n = 0; n < redis::database_count; ++n) {
+  // A shard stages incoming keys in another database, which clients must not see.
+  const auto databases = keyspace.state().shard ? 1 : redis::database_count;
+  for (std::size_t n = 0; n < databases; ++n) {
     const auto& database = keyspace.state().databases[n];
     stats.keyspace[n] = {database.size(), database.expires_count(),
                          static_cast<std::uint64_t>(database.average_ttl_ms()),

@@ -62,6 +62,8 @@ void log_applier::apply_write(const raft::entry& entry, const cluster::log_paylo
   set_applying(&entry, position.offset); // excludes the reads around it, which a restart does not repeat
   auto applied = state_.apply(entry, payload, options, position);
   set_applying(nullptr);
+  if (payload && !applied.is_skipped)
+    clients_.relay().on_applied(payload->operation, applied.result.events);
   clients_.after_apply(own_id, applied);
   // A removed node may still be needed to commit its own removal, which does not require newer commands.
   if (state_.is_version_unsupported() && state_.cluster().find(context_.self()) != nullptr)

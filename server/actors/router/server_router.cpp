@@ -74,6 +74,7 @@ void server_router::on_message(redis::request_batch& batch) {
       [&](const redis::cancel_request& request) {
         clients_.blocked().cancel(request.key);
         clients_.exports().cancel(request.key);
+        clients_.withheld().cancel(request.key.client);
       },
       [&](const redis::export_request& request) {
         if (auto read = clients_.exports().add(request))

@@ -51,6 +51,9 @@ bool client_access::needs_current_users(const command_attempt& attempt) const {
   // The store checks these. Waiting only spares a valid client the rejection of an outdated login.
   if (!is_local(attempt.info()) && !attempt.has(admin))
     return server_.node().is_starting() && users.replicated() && !users.table()->is_initial();
+  // redis-cli compares the slots of all nodes, and a follower may not have applied the last move yet.
+  if (attempt.has(lists_owners) && server_.is_shard())
+    return true;
   // Sentinel's discovery commands count as administration, but must not wait for an election.
   return server_.node().is_starting() || checks_password(attempt.info(), attempt.args) ||
          acts_beyond_node(attempt) ||

@@ -45,7 +45,7 @@ std::vector<const store::command_info*> rows_for(service mode,
   }
   add({acl_commands(), admin_commands(), config_commands(), role_commands(), redis_cluster_commands(),
        unsupported_commands(), script_commands(), server_commands(), transaction_commands(),
-       export_commands(), tracking_commands()});
+       export_commands(), tracking_commands(), shard_admin_commands()});
   for (const auto* const row : store_commands)
     if (row->group != "internal")
       rows.push_back(row);

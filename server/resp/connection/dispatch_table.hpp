@@ -51,6 +51,7 @@ std::span<const store::command_info> script_commands();
 std::span<const store::command_info> role_commands();
 std::span<const store::command_info> sentinel_commands();
 std::span<const store::command_info> server_commands();
+std::span<const store::command_info> shard_admin_commands();
 std::span<const store::command_info> tracking_commands();
 std::span<const store::command_info> transaction_commands();
 

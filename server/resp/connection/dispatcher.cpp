@@ -100,6 +100,8 @@ void dispatcher::reject(registered_command* command, std::string_view error) {
 void dispatcher::end_command(const registered_command* command) {
   progress_.has_memory_flag = false;
   progress_.are_scripts_read_only.reset();
+  progress_.has_slot_table = false;
+  progress_.move_deadline.reset();
   auto& tracking = client_.session().tracking;
   if (tracking.has_caching_command && !client_.transaction().is_open())
     tracking.has_caching_command =

@@ -61,6 +61,14 @@ verdict password_hashing(command_attempt& attempt) {
   return verdict::run;
 }
 
+/// A shard stages incoming keys in another database.
+verdict single_database(command_attempt& attempt) {
+  if (!attempt.has(command_flag::selects_database) || !attempt.server.is_shard() ||
+      parse_database(attempt.args[1]).value_or(0) == 0)
+    return verdict::run;
+  return attempt.reject("ERR SELECT is not allowed in cluster mode");
+}
+
 // ---- for a command that is queued
 
 verdict allowed_in_transaction(command_attempt& attempt) {
@@ -149,6 +157,10 @@ verdict committed_messages(command_attempt& attempt) {
   return attempt.wait_for(wait_reason::read_barrier);
 }
 
+verdict owned_slots(command_attempt& attempt) {
+  return attempt.server.is_shard() ? attempt.server.slots().check(attempt) : verdict::run;
+}
+
 verdict current_status(command_attempt& attempt) {
   const bool needs_status = attempt.has(command_flag::needs_status) ||
                             (attempt.has(command_flag::runs_transaction) &&
@@ -171,11 +183,11 @@ verdict in_order(command_attempt& attempt) {
   return result;
 }
 
-constexpr auto common =
-    in_order<subscriber_mode, arity, permissions, loading, busy_script, current_users, password_hashing>;
+constexpr auto common = in_order<subscriber_mode, arity, permissions, loading, busy_script, current_users,
+                                 password_hashing, single_database>;
 constexpr auto to_queue = in_order<common, allowed_in_transaction, memory>;
-constexpr auto to_run =
-    in_order<common, client_pause, earlier_replies, subscriber_counts, committed_messages, current_status>;
+constexpr auto to_run = in_order<common, client_pause, earlier_replies, subscriber_counts, committed_messages,
+                                 owned_slots, current_status>;
 
 } // namespace
 } // namespace gates

@@ -32,6 +32,8 @@ struct gate_progress {
   bool has_read_barrier = false; ///< one has passed since the last input arrived
   bool has_memory_flag = false;  ///< `backend::is_out_of_memory` has been refreshed for this command
   std::optional<bool> are_scripts_read_only; ///< those of this command; empty until the store has been asked
+  bool has_slot_table = false;               ///< a shard's node has caught up, to find out whether it has one
+  std::optional<std::chrono::microseconds> move_deadline; ///< the command waits for a move until then
 };
 
 /// One passage of a command through the gates.

@@ -94,8 +94,16 @@ cluster::request_key pending_requests::defer_reply() {
   return last_key();
 }
 
+void pending_requests::submit_shard_request(shard_request request) {
+  last_ = state::exclusive;
+  output_.add_pending(client_.usage().last_command, troupe::command(client_.dispatcher().args()));
+  request.key = last_key();
+  server_.node().submit(std::move(request));
+}
+
 void pending_requests::cancel() {
-  if (is_in_blocking_command() || is_exporting())
+  const bool may_be_withheld = server_.is_shard() && !output_.replies().is_empty();
+  if (is_in_blocking_command() || is_exporting() || may_be_withheld)
     server_.node().submit(cancel_request{last_key()});
   last_ = state::pipelined;
 }
@@ -107,6 +115,8 @@ void pending_requests::on_reply(std::uint64_t ticket, cluster::typed_reply reply
     return;
   auto* const pending = output_.replies().find(ticket);
   require(pending != nullptr, "client {} has no pending reply with ticket {}", client_.id(), ticket);
+  if (std::holds_alternative<cluster::outcomes::misdirected>(reply.outcome))
+    redirect(*pending, reply);
   client_.access().on_reply(ticket, *pending, reply);
   output_.on_executed(ticket);
   if (pending->tracks_reads)
@@ -129,6 +139,15 @@ void pending_requests::on_reply(std::uint64_t ticket, cluster::typed_reply reply
   if (client_.has_unparsed_input())
     server_.resume_later(client_);
   client_.report_memory();
+}
+
+/// As in Redis, the command counts as rejected, and MONITOR does not show it.
+void pending_requests::redirect(pending_reply& pending, cluster::typed_reply& reply) {
+  const auto slot = std::get<cluster::outcomes::misdirected>(reply.outcome).slot;
+  reply = cluster::typed_reply::error(server_.slots().redirection(slot, client_));
+  pending.tracks_reads = false;
+  if (pending.command != nullptr)
+    ++std::exchange(pending.command, nullptr)->statistics.rejected;
 }
 
 /// Returns whether the reply is final.

@@ -40,6 +40,8 @@ class pending_requests {
   cluster::command_report wanted_report() const;
   /// Defers the reply to the current command, and excludes it from the latency statistics.
   cluster::request_key defer_reply();
+  /// Pauses input until the router has replied. Sets the request's key.
+  void submit_shard_request(shard_request request);
   /// Sends a dump file as the reply to the current command, and then closes the connection.
   void begin_export(export_request request);
   /// Leaves a gap in the reply under construction, and pauses input until it is filled.
@@ -74,7 +76,7 @@ class pending_requests {
  private:
   enum class state : unsigned char {
     pipelined,     ///< later commands run meanwhile
-    exclusive,     ///< it has a `reply_hook`, waits for peers, or changes the users
+    exclusive,     ///< it has a `reply_hook`, waits for peers, or changes the users or the shards
     may_block,     ///< it is a blocking command
     blocked,       ///< the blocking command has found no data
     unblocked,     ///< an `unblock_request` has been sent
@@ -88,6 +90,7 @@ class pending_requests {
   void attribute(cluster::operation& operation) const;
   bool accepts_stale_reply(const store::command_info& info) const;
   void send_to_store(cluster::operation&& operation, bool needs_status, bool may_be_stale = false);
+  void redirect(pending_reply& pending, cluster::typed_reply& reply);
   bool run_hook(pending_reply& pending, cluster::typed_reply& reply);
   void report_to_monitors(pending_reply& pending);
 

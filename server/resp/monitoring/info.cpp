@@ -1,10 +1,12 @@
 #include "server/resp/monitoring/info.hpp"
 #include "server/store/commands.hpp"
 
+#include "protocol/host_port.hpp"
 #include "server/resp/connection/connection.hpp"
 #include "server/resp/limits.hpp"
 #include "server/resp/monitoring/problems.hpp"
 #include "server/resp/monitoring/readiness.hpp"
+#include "server/resp/monitoring/shard_summary.hpp"
 #include "server/resp/text.hpp"
 #include "server/resp/version.hpp"
 
@@ -230,7 +232,7 @@ void latencystats_section(const info_source& source, section_writer add) {
 }
 
 void cluster_section(const info_source& source, section_writer add) {
-  add("cluster_enabled", source.topology == topology::cluster ? 1 : 0);
+  add("cluster_enabled", is_redis_cluster(source.topology) ? 1 : 0);
 }
 
 std::string format_percentiles(const histogram& latency) {
@@ -283,6 +285,67 @@ void raft_section(const info_source& source, section_writer add) {
         fmt::format("{} -> {}", status.broken_links[n].from, status.broken_links[n].to));
 }
 
+std::string format_shard(const shard_summary& next) {
+  const auto& nodes = next.shard.nodes;
+  const auto leader = std::ranges::find(nodes, true, &cluster::node_condition::is_leader);
+  const auto& out = next.state.outgoing;
+  const auto& in = next.state.incoming;
+  return fmt::format(
+      "name={},slots={},ranges={},keys={},used_memory={},maxmemory={},reachable={},leader={},move_out={},"
+      "move_in={},moves_completed={},moves_cancelled={},nodes={},write_refusal={}",
+      next.shard.name, count_slots(next.slots), cluster::to_string(next.slots), next.status.keys,
+      next.status.used_memory, next.status.maxmemory, next.shard.is_reachable ? 1 : 0,
+      leader == nodes.end() ? "" : leader->node.name,
+      out ? fmt::format("{} {} {}", out->slot, to_string(out->phase), out->target) : "none",
+      in ? fmt::format("{} {} {}", in->slot, incoming_phase_name(in->is_complete), in->source) : "none",
+      next.state.completed_moves, next.state.cancelled_moves, nodes.size(), next.status.write_refusal);
+}
+
+std::string format_shard_node(const cluster::node_condition& condition, std::string_view default_host) {
+  const auto& node = condition.node;
+  const auto host = bracketed(node.host.empty() ? default_host : node.host);
+  return fmt::format(
+      "name={},id={},address={}:{},peer_address={},http_address={},role={},state={},applied={}", node.name,
+      node.id, host, node.port, node.peer_address,
+      condition.http_port == 0 ? "" : fmt::format("{}:{}", host, condition.http_port),
+      condition.is_leader ? "leader" : "follower", condition.is_online ? "online" : "offline",
+      condition.applied.value);
+}
+
+void add_own_shard(const cluster::shard_state& state, section_writer add) {
+  const bool is_enabled = !state.name.empty();
+  add("shard_name", state.name);
+  add("shard_state", !is_enabled        ? "starting"
+                     : state.has_left   ? "left"
+                     : state.is_serving ? "ok"
+                                        : "unassigned");
+  add("shard_slots", is_enabled ? count_slots(state.table.slots_of(state.name)) : 0);
+  add("shard_slots_unassigned", count_slots(state.table.slots_of({})));
+  const auto& out = state.outgoing;
+  const auto& in = state.incoming;
+  add("shard_move_out",
+      out ? fmt::format("slot={},target={},phase={}", out->slot, out->target, to_string(out->phase))
+          : "none");
+  add("shard_move_in", in ? fmt::format("slot={},source={},phase={},chunks={}", in->slot, in->source,
+                                        incoming_phase_name(in->is_complete), in->next_chunk)
+                          : "none");
+  add("shard_moves_completed", state.completed_moves)("shard_moves_cancelled", state.cancelled_moves);
+  add("shard_last_cancel_reason", state.last_cancelled.reason);
+}
+
+void shards_section(const info_source& source, section_writer add) {
+  const auto* const view = source.server->node().shards().get();
+  add_own_shard(own_shard_state(view), add);
+  const auto shards = summarize_shards(view);
+  add("shard_count", shards.size());
+  for (std::size_t n = 0; n < shards.size(); ++n) {
+    add(fmt::format("shard{}", n), format_shard(shards[n]));
+    const auto& nodes = shards[n].shard.nodes;
+    for (std::size_t node = 0; node < nodes.size(); ++node)
+      add(fmt::format("shard{}_node{}", n, node), format_shard_node(nodes[node], source.view.self().host));
+  }
+}
+
 void keyspace_section(const info_source& source, section_writer add) {
   const auto& stats = source.stats;
   for (std::size_t n = 0; n < stats.keyspace.size(); ++n) {
@@ -302,6 +365,7 @@ struct section {
   void (*write)(const info_source&, section_writer);
   bool needs_server = false;
   bool is_default = true;
+  bool needs_shards = false;
 };
 
 constexpr section sections[] = {
@@ -318,6 +382,7 @@ constexpr section sections[] = {
     {"Cluster", cluster_section},
     {"Keyspace", keyspace_section},
     {"Raft", raft_section},
+    {"Shards", shards_section, true, true, true},
 };
 
 constexpr section sentinel_sections[] = {
@@ -337,7 +402,8 @@ std::string format_sections(const info_source& source, std::span<const std::stri
        source.service == service::sentinel ? std::span<const section>(sentinel_sections) : sections) {
     if (!has_all && !(has_default && entry.is_default) && !is_requested(entry.name))
       continue;
-    if (entry.needs_server && source.server == nullptr)
+    if ((entry.needs_server && source.server == nullptr) ||
+        (entry.needs_shards && source.topology != topology::sharded))
       continue;
     if (!text.empty())
       text += "\r\n";

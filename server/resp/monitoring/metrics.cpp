@@ -2,6 +2,7 @@
 
 #include "server/resp/connection/connection.hpp"
 #include "server/resp/monitoring/readiness.hpp"
+#include "server/resp/monitoring/shard_summary.hpp"
 #include "server/store/commands.hpp"
 
 #include <fmt/format.h>
@@ -191,6 +192,43 @@ void add_log(metrics_writer& out, const cluster_status& status) {
   out.counter("lease_reads_total", "Total reads and read indexes served under a lease.")(status.lease_reads);
 }
 
+void add_shards(metrics_writer& out, const shard_view* view) {
+  const auto shards = summarize_shards(view);
+  const auto per_shard = [&](const metric& family, auto&& value_of) {
+    for (const auto& next : shards)
+      if (!next.shard.name.empty())
+        family("shard", next.shard.name, value_of(next));
+  };
+  per_shard(out.gauge("shard_slots", "Number of hash slots that the shard owns."),
+            [](const auto& next) { return count_slots(next.slots); });
+  per_shard(out.gauge("shard_keys", "Number of keys in the shard."),
+            [](const auto& next) { return next.status.keys; });
+  per_shard(out.gauge("shard_memory_bytes", "Memory used by the shard's dataset."),
+            [](const auto& next) { return next.status.used_memory; });
+  per_shard(out.gauge("shard_memory_limit_bytes", "The shard's maxmemory setting; 0 means unlimited."),
+            [](const auto& next) { return next.status.maxmemory; });
+  per_shard(out.gauge("shard_up", "Whether this node hears from a leader of the shard."),
+            [](const auto& next) { return next.shard.is_reachable ? 1 : 0; });
+  per_shard(out.gauge("shard_refuses_writes", "Whether the shard refuses writes, as above maxmemory."),
+            [](const auto& next) { return next.status.write_refusal.empty() ? 0 : 1; });
+}
+
+void add_own_shard(metrics_writer& out, const cluster::shard_state& state) {
+  using enum cluster::move_phase;
+  out.gauge("shard_serving", "Whether this node's shard serves its slots.")(serves_clients(state) ? 1 : 0);
+  out.gauge("shard_unassigned_slots",
+            "Number of hash slots without an owner.")(count_slots(state.table.slots_of({})));
+  const auto outgoing = out.gauge("shard_outgoing_move", "Whether a slot is leaving, and in this phase.");
+  for (const auto phase : {copying, frozen, released})
+    outgoing("phase", to_string(phase), state.outgoing && state.outgoing->phase == phase ? 1 : 0);
+  const auto incoming = out.gauge("shard_incoming_move", "Whether a slot is arriving, and in this phase.");
+  for (const bool is_complete : {false, true})
+    incoming("phase", incoming_phase_name(is_complete),
+             state.incoming && state.incoming->is_complete == is_complete ? 1 : 0);
+  out.counter("shard_moves_completed_total", "Total slots moved to other shards.")(state.completed_moves);
+  out.counter("shard_moves_cancelled_total", "Total outgoing moves cancelled.")(state.cancelled_moves);
+}
+
 } // namespace
 
 std::map<std::string, std::uint64_t> error_counts(server_state& server) {
@@ -215,6 +253,10 @@ std::string metrics(server_state& server) {
   add_cluster(writer, status);
   add_peers(writer, status);
   add_log(writer, status);
+  if (server.is_shard()) {
+    add_shards(writer, server.node().shards().get());
+    add_own_shard(writer, own_shard_state(server.node().shards().get()));
+  }
   return std::move(writer.text);
 }
 

@@ -2,6 +2,7 @@
 
 #include "server/resp/connection/connection.hpp"
 #include "server/resp/monitoring/readiness.hpp"
+#include "server/resp/monitoring/shard_summary.hpp"
 
 #include <fmt/format.h>
 
@@ -72,6 +73,26 @@ void add_recent_refusals(server_state& server, std::vector<problem>& problems) {
   }
 }
 
+/// None of these affects readiness: slots are assigned after the nodes have become ready.
+void add_shard_problems(server_state& server, std::vector<problem>& problems) {
+  const auto* const view = server.node().shards().get();
+  const auto& state = own_shard_state(view);
+  if (state.has_left)
+    return problems.push_back({"this shard has left its cluster"});
+  if (const auto unassigned = count_slots(state.table.slots_of({})); unassigned > 0)
+    problems.push_back({fmt::format("{} hash slots have no owner{}", unassigned,
+                                    state.is_serving ? "" : ", so this shard serves no keys yet"),
+                        state.is_serving ? std::nullopt : std::optional(write_failure::not_serving)});
+  for (std::size_t n = 1; view && n < view->shards.size(); ++n)
+    if (!view->shards[n].is_reachable)
+      problems.push_back({fmt::format("shard {} is unreachable or has no leader", view->shards[n].name)});
+  if (state.outgoing && server.slots().time_released() >= problem_window)
+    problems.push_back(
+        {fmt::format("slot {} is unavailable until shard {} confirms that it has taken it over",
+                     state.outgoing->slot, state.outgoing->target),
+         write_failure::stalled});
+}
+
 } // namespace
 
 std::vector<problem> find_problems(const cluster_status& status, bool is_loading) {
@@ -96,6 +117,8 @@ std::vector<problem> find_problems(server_state& server) {
   auto problems = find_problems(server.node().get_cluster_status(), server.node().loading().has_value());
   if (server.settings().is_draining)
     problems.push_back({std::string(draining_reason)});
+  if (server.is_shard() && !server.node().loading())
+    add_shard_problems(server, problems);
   if (server.is_paused(true))
     problems.push_back({"CLIENT PAUSE holds back writes", write_failure::paused});
   if (server.connections().size() >= server.settings().max_clients)

@@ -86,6 +86,19 @@ void append_bulk(std::string& out, std::string_view text) {
   (out += text) += "\r\n";
 }
 
+std::string format_confirmation(const connection& client, std::string_view event,
+                                std::optional<std::string_view> name, subscription_kind kind) {
+  const auto version = client.session().protocol;
+  auto line = push_header(version, 3);
+  append_bulk(line, event);
+  if (name)
+    append_bulk(line, *name);
+  else
+    line += version == protocol::resp2 ? "$-1\r\n" : "_\r\n";
+  line += fmt::format(":{}\r\n", client.subscriptions().count(kind));
+  return line;
+}
+
 // ---- subscriptions
 
 std::size_t subscriptions::count(subscription_kind kind) const {
@@ -192,6 +205,20 @@ void pubsub::unsubscribe(connection& client) {
   for (const auto kind : all_subscription_kinds)
     while (!client.subscriptions().of(kind).empty())
       unsubscribe(client, kind, std::string(*client.subscriptions().of(kind).begin()));
+}
+
+void pubsub::end_shard_subscriptions(const std::function<bool(std::string_view)>& has_left) {
+  constexpr auto kind = subscription_kind::shard_channel;
+  std::vector<std::pair<std::string, connection*>> ended;
+  for (const auto& [name, subscribers] : of(kind))
+    if (has_left(name))
+      for (const auto& [id, client] : subscribers.local)
+        ended.emplace_back(name, client);
+  for (const auto& [name, client] : ended) {
+    unsubscribe(*client, kind, name);
+    client->output().push_after_executed(
+        server_.messages().make(format_confirmation(*client, "sunsubscribe", name, kind)));
+  }
 }
 
 std::vector<cluster::subscriber_count> pubsub::local_counts() const {

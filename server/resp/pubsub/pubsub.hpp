@@ -8,7 +8,9 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -55,6 +57,8 @@ class pubsub {
   void unsubscribe(connection& client, subscription_kind kind, std::string_view name);
   /// Removes all subscriptions of the client.
   void unsubscribe(connection& client);
+  /// Unsubscribes all clients from the shard channels that have left, and tells them.
+  void end_shard_subscriptions(const std::function<bool(std::string_view)>& has_left);
 
   /// This node's counts, for a peer.
   std::vector<cluster::subscriber_count> local_counts() const;
@@ -95,5 +99,9 @@ class pubsub {
 /// The header of a push message with `parts` elements: `*` in RESP2, `>` in RESP3.
 std::string push_header(protocol version, std::size_t parts);
 void append_bulk(std::string& out, std::string_view text);
+/// The push message that confirms a change of the client's subscriptions.
+/// @param name  nullopt if the client had no subscriptions
+std::string format_confirmation(const connection& client, std::string_view event,
+                                std::optional<std::string_view> name, subscription_kind kind);
 
 } // namespace troupe::redis

@@ -4,8 +4,6 @@
 #include "server/resp/limits.hpp"
 #include "server/store/glob.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 
 namespace troupe::redis {
@@ -14,18 +12,9 @@ namespace pubsub_handlers {
 namespace {
 
 /// Confirms a subscription change. This is a push message, so CLIENT REPLY OFF does not suppress it.
-/// @param name  nullopt if the client had no subscriptions
 void send_confirmation(local_context& ctx, std::string_view event, std::optional<std::string_view> name,
                        subscription_kind kind) {
-  const auto protocol = ctx.client.session().protocol;
-  auto line = push_header(protocol, 3);
-  append_bulk(line, event);
-  if (name)
-    append_bulk(line, *name);
-  else
-    line += protocol == protocol::resp2 ? "$-1\r\n" : "_\r\n";
-  line += fmt::format(":{}\r\n", ctx.client.subscriptions().count(kind));
-  ctx.client.output().push(ctx.server.messages().make(std::move(line)));
+  ctx.client.output().push(ctx.server.messages().make(format_confirmation(ctx.client, event, name, kind)));
 }
 
 void subscribe(local_context& ctx, std::string_view event, subscription_kind kind) {
@@ -106,8 +95,8 @@ constexpr store::command_info table[] = {
      "Subscribes to channels that match patterns."},
     {"PUNSUBSCRIBE", -1, punsubscribe, subscribe_flags, no_keys, "pubsub", "[pattern ...]",
      "Unsubscribes from patterns."},
-    {"SSUBSCRIBE", -2, ssubscribe, subscribe_flags | beyond_node, keys_from(1, not_key), "pubsub",
-     "shardchannel [shardchannel ...]", "Subscribes to shard channels."},
+    {"SSUBSCRIBE", -2, ssubscribe, subscribe_flags | beyond_node | routed_by_node, keys_from(1, not_key),
+     "pubsub", "shardchannel [shardchannel ...]", "Subscribes to shard channels."},
     {"SUBSCRIBE", -2, subscribe, subscribe_flags | beyond_node, no_keys, "pubsub", "channel [channel ...]",
      "Subscribes to channels."},
     {"SUNSUBSCRIBE", -1, sunsubscribe, subscribe_flags, keys_from(1, not_key), "pubsub", "[shardchannel ...]",

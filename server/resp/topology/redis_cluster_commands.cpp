@@ -1,9 +1,10 @@
-// Discovery for Redis Cluster clients. There is a single shard: the leader is the master of all slots, and
-// the other nodes are its replicas. No node ever redirects a client.
+// Discovery for Redis Cluster clients. The leader of each shard is a master, and its other nodes are the
+// replicas.
 
 #include "server/resp/connection/connection.hpp"
+#include "server/resp/monitoring/shard_summary.hpp"
+#include "server/resp/topology/cluster_layout.hpp"
 
-#include <boost/crc.hpp>
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -12,8 +13,6 @@ namespace troupe::redis {
 
 namespace redis_cluster_handlers {
 namespace {
-
-constexpr int slot_count = 16'384;
 
 void add(store::reply& reply, std::string_view name, std::string_view value) {
   reply.bulk(name);
@@ -24,127 +23,152 @@ void add(store::reply& reply, std::string_view name, std::int64_t value) {
   reply.integer(value);
 }
 
-/// The primary, its replicas, and this node even if it is neither.
-std::vector<const node_endpoint*> known_nodes(const topology_view& view) {
-  auto nodes = view.replicas();
-  if (view.primary())
-    nodes.insert(nodes.begin(), view.primary());
-  if (std::ranges::count(nodes, &view.self()) == 0)
-    nodes.push_back(&view.self());
-  return nodes;
+std::vector<listed_shard> list(const local_context& ctx) {
+  auto& node = ctx.server.node();
+  return list_shards(ctx.server.settings().topology, node.get_cluster_status(), node.shards().get(),
+                     ctx.client.local_address());
 }
 
-bool has_failed(const topology_view& view, const node_endpoint& node) {
-  return &node == view.primary() ? !view.is_primary_up() : !node.is_online;
-}
-
-void slots(local_context& ctx, const topology_view& view) {
-  if (!view.primary())
-    return ctx.reply.array(0);
-  auto nodes = view.replicas();
-  nodes.insert(nodes.begin(), view.primary());
-  ctx.reply.array(1);
-  ctx.reply.array(2 + nodes.size());
-  ctx.reply.integer(0);
-  ctx.reply.integer(slot_count - 1);
+void add_slot_range(store::reply& reply, cluster::slot_range range, const listed_shard& owner) {
+  std::vector<const listed_node*> nodes;
+  for (const auto& node : owner.nodes)
+    if (nodes.empty() || (node.is_online && !node.is_loading))
+      nodes.push_back(&node);
+  reply.array(2 + nodes.size());
+  reply.integer(range.first);
+  reply.integer(range.last);
   for (const auto* const node : nodes) {
-    ctx.reply.array(4);
-    ctx.reply.bulk(node->host);
-    ctx.reply.integer(node->port);
-    ctx.reply.bulk(view.node_id(*node));
-    ctx.reply.map(0);
+    reply.array(4);
+    reply.bulk(node->host);
+    reply.integer(node->port);
+    reply.bulk(node->id);
+    reply.map(0);
   }
 }
 
-void shards(local_context& ctx, const topology_view& view) {
-  ctx.reply.array(1);
-  ctx.reply.map(2);
-  ctx.reply.bulk("slots");
-  ctx.reply.array(view.primary() ? 2 : 0);
-  if (view.primary()) {
-    ctx.reply.integer(0);
-    ctx.reply.integer(slot_count - 1);
+void slots(local_context& ctx) {
+  const auto all = list(ctx);
+  std::vector<std::pair<cluster::slot_range, const listed_shard*>> ranges;
+  for (const auto& shard : all)
+    for (const auto range : shard.slots)
+      ranges.emplace_back(range, &shard);
+  std::ranges::sort(ranges, {}, [](const auto& entry) { return entry.first.first; });
+  ctx.reply.array(ranges.size());
+  for (const auto& [range, owner] : ranges)
+    add_slot_range(ctx.reply, range, *owner);
+}
+
+bool is_master(const listed_shard& shard, const listed_node& node) {
+  return shard.has_master && &node == &shard.nodes.front();
+}
+
+void add_shard(store::reply& reply, const listed_shard& shard) {
+  reply.map(2);
+  reply.bulk("slots");
+  reply.array(2 * shard.slots.size());
+  for (const auto range : shard.slots) {
+    reply.integer(range.first);
+    reply.integer(range.last);
   }
-  ctx.reply.bulk("nodes");
-  const auto nodes = known_nodes(view);
-  ctx.reply.array(nodes.size());
-  for (const auto* const node : nodes) {
+  reply.bulk("nodes");
+  reply.array(shard.nodes.size());
+  for (const auto& node : shard.nodes) {
     constexpr std::size_t fields = 7;
-    ctx.reply.map(fields);
-    add(ctx.reply, "id", view.node_id(*node));
-    add(ctx.reply, "port", node->port);
-    add(ctx.reply, "ip", node->host);
-    add(ctx.reply, "endpoint", node->host);
-    add(ctx.reply, "role", node == view.primary() ? "master" : "replica");
-    add(ctx.reply, "replication-offset", static_cast<std::int64_t>(node->applied_index));
-    add(ctx.reply, "health", has_failed(view, *node) ? "fail" : node->is_loading ? "loading" : "online");
+    reply.map(fields);
+    add(reply, "id", node.id);
+    add(reply, "port", node.port);
+    add(reply, "ip", node.host);
+    add(reply, "endpoint", node.host);
+    add(reply, "role", is_master(shard, node) ? "master" : "replica");
+    add(reply, "replication-offset", static_cast<std::int64_t>(node.applied_index));
+    add(reply, "health", node.has_failed ? "fail" : node.is_loading ? "loading" : "online");
   }
+}
+
+void shards(local_context& ctx) {
+  const auto all = list(ctx);
+  ctx.reply.array(all.size());
+  for (const auto& shard : all)
+    add_shard(ctx.reply, shard);
 }
 
 /// A line of CLUSTER NODES. The peer port serves as the cluster bus port, and the Raft term as the epoch.
-std::string describe(const local_context& ctx, const topology_view& view, const node_endpoint& node) {
-  const bool is_master = &node == view.primary();
-  return fmt::format("{} {}:{}@{} {}{}{} {} 0 0 {} {}{}", view.node_id(node), node.host, node.port,
-                     node.peer_port, &node == &view.self() ? "myself," : "", is_master ? "master" : "slave",
-                     has_failed(view, node) ? ",fail" : "",
-                     is_master || !view.primary() ? "-" : view.node_id(*view.primary()),
-                     ctx.server.node().get_cluster_status().term,
+std::string describe(const listed_shard& shard, const listed_node& node) {
+  const bool has_slots = is_master(shard, node) && !shard.slots.empty();
+  return fmt::format("{} {}:{}@{} {}{}{} {} 0 0 {} {}{}", node.id, node.host, node.port, node.peer_port,
+                     node.is_self ? "myself," : "", is_master(shard, node) ? "master" : "slave",
+                     node.has_failed ? ",fail" : "",
+                     is_master(shard, node) || !shard.has_master ? "-" : shard.nodes.front().id, shard.term,
                      node.is_online ? "connected" : "disconnected",
-                     is_master ? fmt::format(" 0-{}", slot_count - 1) : "");
+                     has_slots ? " " + cluster::to_string(shard.slots) : "");
 }
 
-void nodes(local_context& ctx, const topology_view& view) {
+/// How Redis marks a slot that is migrating; empty if this shard moves none.
+std::string describe_move(const local_context& ctx, const std::vector<listed_shard>& all) {
+  const auto& view = ctx.server.node().shards();
+  if (!view || !view->state || !view->state->outgoing)
+    return {};
+  const auto& move = *view->state->outgoing;
+  const auto target = std::ranges::find(all, move.target, &listed_shard::name);
+  return target == all.end() ? "" : fmt::format(" [{}->-{}]", move.slot, target->nodes.front().id);
+}
+
+void nodes(local_context& ctx) {
+  const auto all = list(ctx);
   std::string text;
-  for (const auto* const node : known_nodes(view))
-    (text += describe(ctx, view, *node)) += '\n';
+  for (const auto& shard : all)
+    for (const auto& node : shard.nodes)
+      text += describe(shard, node) + (text.empty() ? describe_move(ctx, all) : "") + '\n';
   ctx.reply.verbatim(text);
 }
 
-void replicas(local_context& ctx, const topology_view& view) {
-  const auto known = known_nodes(view);
-  const auto named =
-      std::ranges::find_if(known, [&](const auto* node) { return view.node_id(*node) == ctx.args[2]; });
-  if (named == known.end())
-    return ctx.reply.error(fmt::format("ERR Unknown node {}", ctx.args[2].substr(0, max_name_bytes)));
-  if (*named != view.primary())
-    return ctx.reply.error("ERR The specified node is not a master");
-  ctx.reply.array(known.size() - 1);
-  for (const auto* const node : std::span(known).subspan(1))
-    ctx.reply.bulk(describe(ctx, view, *node));
+void replicas(local_context& ctx) {
+  for (const auto& shard : list(ctx)) {
+    const auto named = std::ranges::find(shard.nodes, ctx.args[2], &listed_node::id);
+    if (named == shard.nodes.end())
+      continue;
+    if (!is_master(shard, *named))
+      return ctx.reply.error("ERR The specified node is not a master");
+    ctx.reply.array(shard.nodes.size() - 1);
+    for (const auto& node : std::span(shard.nodes).subspan(1))
+      ctx.reply.bulk(describe(shard, node));
+    return;
+  }
+  ctx.reply.error(fmt::format("ERR Unknown node {}", ctx.args[2].substr(0, max_name_bytes)));
 }
 
-void cluster_info(local_context& ctx, const topology_view& view) {
-  const auto term = ctx.server.node().get_cluster_status().term;
-  const int assigned = view.primary() ? slot_count : 0;
-  const int served = view.is_primary_up() ? slot_count : 0;
+/// The state is that of this node's shard, as in Redis without `cluster-require-full-coverage`.
+void cluster_info(local_context& ctx) {
+  const auto all = list(ctx);
+  std::size_t assigned = 0, served = 0, known_nodes = 0, owners = 0;
+  std::uint64_t epoch = 0;
+  for (const auto& shard : all) {
+    assigned += count_slots(shard.slots);
+    served += shard.is_up() ? count_slots(shard.slots) : 0;
+    known_nodes += shard.nodes.size();
+    owners += shard.slots.empty() ? 0 : 1;
+    epoch = std::max(epoch, shard.term);
+  }
+  const bool is_serving = ctx.server.settings().topology != topology::sharded ||
+                          serves_clients(own_shard_state(ctx.server.node().shards().get()));
   ctx.reply.verbatim(
       fmt::format("cluster_state:{}\r\ncluster_slots_assigned:{}\r\ncluster_slots_ok:{}\r\n"
                   "cluster_slots_pfail:0\r\ncluster_slots_fail:{}\r\ncluster_known_nodes:{}\r\n"
                   "cluster_size:{}\r\ncluster_current_epoch:{}\r\ncluster_my_epoch:{}\r\n",
-                  served > 0 ? "ok" : "fail", assigned, served, assigned - served, known_nodes(view).size(),
-                  assigned / slot_count, term, term));
+                  is_serving && all.front().is_up() ? "ok" : "fail", assigned, served, assigned - served,
+                  known_nodes, owners, epoch, all.front().term));
 }
 
-void my_id(local_context& ctx, const topology_view& view) { ctx.reply.bulk(view.node_id(view.self())); }
-void my_shard_id(local_context& ctx, const topology_view& view) { ctx.reply.bulk(view.cluster_id()); }
-
-/// The CRC-16/XMODEM of the key, or of its hash tag, as in the Redis Cluster specification.
-void key_slot(local_context& ctx, const topology_view&) {
-  auto key = ctx.args[2];
-  const auto open = key.find('{');
-  if (const auto close = key.find('}', open); close != std::string_view::npos && close > open + 1)
-    key = key.substr(open + 1, close - open - 1);
-  boost::crc_optimal<16, 0x1021> crc;
-  crc.process_bytes(key.data(), key.size());
-  ctx.reply.integer(crc.checksum() % slot_count);
+void my_id(local_context& ctx) {
+  const auto view = view_topology(ctx);
+  ctx.reply.bulk(view.node_id(view.self()));
 }
 
-void reject_slot_query(local_context& ctx, const topology_view&) {
-  ctx.reply.error("ERR Keys are not indexed by hash slot: every node stores all keys.");
-}
+void my_shard_id(local_context& ctx) { ctx.reply.bulk(view_topology(ctx).cluster_id()); }
+void key_slot(local_context& ctx) { ctx.reply.integer(cluster::slot_of(ctx.args[2])); }
 
-/// Every node serves writes and linearizable reads, and never redirects.
-void asking(local_context& ctx, const topology_view&) { ctx.reply.ok(); }
+/// A slot is never split between two shards, so no node replies ASK.
+void asking(local_context& ctx) { ctx.reply.ok(); }
 
 /// READONLY and READWRITE work in every topology.
 template <bool is_readonly>
@@ -153,27 +177,20 @@ void set_readonly(local_context& ctx) {
   ctx.reply.ok();
 }
 
-/// Clients use this error to tell a standalone server from a cluster.
-template <void (*handler)(local_context&, const topology_view&)>
+template <void (*handler)(local_context&)>
 void if_enabled(local_context& ctx) {
-  if (ctx.server.settings().topology != topology::cluster)
-    return ctx.reply.error("ERR This instance has cluster support disabled");
-  handler(ctx, view_topology(ctx));
+  if (!is_redis_cluster(ctx.server.settings().topology))
+    return ctx.reply.error(cluster_disabled_error);
+  handler(ctx);
 }
 
 using enum store::command_flag;
 using store::acl;
 using store::no_keys;
 
-constexpr std::string_view slots_summary = "Not supported: every node stores all keys.";
-
 constexpr store::command_info table[] = {
-    {"ASKING", 1, if_enabled<asking>, fast, no_keys, "cluster", "", "No-op: slots never migrate.",
+    {"ASKING", 1, if_enabled<asking>, fast, no_keys, "cluster", "", "No-op: no node replies ASK.",
      acl::connection},
-    {"CLUSTER COUNTKEYSINSLOT", 3, if_enabled<reject_slot_query>, stale, no_keys, "cluster", "slot",
-     slots_summary},
-    {"CLUSTER GETKEYSINSLOT", 4, if_enabled<reject_slot_query>, stale, no_keys, "cluster", "slot count",
-     slots_summary},
     {"CLUSTER INFO", 2, if_enabled<cluster_info>, stale | needs_status, no_keys, "cluster", "",
      "Returns the state of the cluster."},
     {"CLUSTER KEYSLOT", 3, if_enabled<key_slot>, stale, no_keys, "cluster", "key",
@@ -181,11 +198,11 @@ constexpr store::command_info table[] = {
     {"CLUSTER MYID", 2, if_enabled<my_id>, stale | needs_status, no_keys, "cluster", "",
      "Returns the id of this node."},
     {"CLUSTER MYSHARDID", 2, if_enabled<my_shard_id>, stale | needs_status, no_keys, "cluster", "",
-     "Returns the id of the only shard."},
-    {"CLUSTER NODES", 2, if_enabled<nodes>, stale | needs_status, no_keys, "cluster", "",
-     "Lists the master and its reachable replicas."},
+     "Returns the id of this node's shard."},
+    {"CLUSTER NODES", 2, if_enabled<nodes>, stale | needs_status | lists_owners, no_keys, "cluster", "",
+     "Lists the masters and their reachable replicas."},
     {"CLUSTER REPLICAS", 3, if_enabled<replicas>, admin | stale | needs_status, no_keys, "cluster", "node-id",
-     "Lists the reachable replicas of the master."},
+     "Lists the reachable replicas of a master."},
     {"CLUSTER SHARDS", 2, if_enabled<shards>, stale | needs_status, no_keys, "cluster", "",
      "Returns the mapping of slots to shards."},
     {"CLUSTER SLAVES", 3, if_enabled<replicas>, admin | stale | needs_status, no_keys, "cluster", "node-id",

@@ -38,6 +38,9 @@ constexpr bool is_redis_cluster(topology shape) {
   return shape == topology::cluster || shape == topology::sharded;
 }
 
+/// Clients use this error to tell a standalone server from a cluster.
+inline constexpr std::string_view cluster_disabled_error = "ERR This instance has cluster support disabled";
+
 /// The master name used in most Sentinel examples.
 inline constexpr std::string_view sentinel_master_name = "mymaster";
 

@@ -95,7 +95,9 @@ std::set<std::string> ignored_properties(const store::command_info& command, boo
   if (command.name.ends_with("SUBSCRIBE") || command.name == "MONITOR" || command.name == "MULTI" ||
       command.name == "WATCH")
     ignored.insert("no_multi");
-  if (command.name == "ZRANK" || command.name == "ZREVRANK")
+  if (command.name.starts_with("CLUSTER ") && command.has(store::command_flag::beyond_node))
+    ignored.insert({"no_multi", "noscript"});
+  if (command.name == "CLUSTER FORGET" || command.name == "ZRANK" || command.name == "ZREVRANK")
     ignored.insert("arity");
   if (!command.blocks_on.empty())
     ignored.insert("noscript");

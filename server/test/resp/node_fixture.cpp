@@ -64,18 +64,37 @@ void node_fixture::apply_remote(std::string_view command, cluster::database_inde
   run_until_idle();
 }
 
+std::string node_fixture::change_shard(cluster::shard_change change) {
+  auto result = execute(cluster::change_shard{std::move(change)}, 0);
+  responses_.add_events(result.events);
+  run_until_idle();
+  return format_reply(result.reply);
+}
+
+void node_fixture::report_shards() {
+  auto view = std::make_shared<redis::shard_view>();
+  view->state = local.state.state().shard;
+  view->shards.push_back({.name = view->state ? view->state->name : "", .is_reachable = true});
+  view->shards.insert(view->shards.end(), other_shards.begin(), other_shards.end());
+  redis::response_batch batch = responses_.take();
+  batch.responses.emplace_back(redis::shards_changed{std::move(view)});
+  frontend_.on_responses(batch);
+}
+
 void node_fixture::install_snapshot() {
   const auto reader = local.state.make_snapshot_reader();
   REQUIRE(!reader->read(replica.snapshot(), true));
   responses_.add_events_skipped();
   local.state.load_snapshot(*reader);
   responses_.update_users(local.state.state().users);
+  check_shard();
   blocked_.signal_all_keys_ready();
   run_until_idle();
 }
 
 void node_fixture::set_leader(bool is_leader) {
   auto status = std::make_shared<redis::node_status>();
+  status->request_timeout = request_timeout;
   status->cluster.endpoints = {
       {.id = "1", .is_leader = is_leader, .is_online = true},
       {.id = "2", .is_leader = !is_leader, .was_leader = !is_leader, .is_online = true}};
@@ -93,6 +112,7 @@ void node_fixture::advance(std::chrono::milliseconds time) {
   now_ = now_ + time;
   frontend_.update_time(to_micros(now_));
   blocked_.handle_timeouts(now_);
+  withheld_.time_out(now_ - request_timeout);
   run_until_idle();
 }
 
@@ -133,7 +153,14 @@ void node_fixture::on_requests(redis::request_batch batch) {
       [&](const redis::read_barrier_request&) { responses_.add_barrier_ended(true); },
       [&](const redis::unblock_request& request) { blocked_.unblock(request.key, request.with_error); },
       [&](const redis::kill_request& request) { responses_.add_error(request.key, "NOTBUSY"); },
-      [&](const redis::cancel_request& request) { blocked_.cancel(request.key); }};
+      [&](const redis::shard_request& request) {
+        shard_requests.push_back(request);
+        responses_.add_reply(request.key, cluster::typed_reply::ok());
+      },
+      [&](const redis::cancel_request& request) {
+        blocked_.cancel(request.key);
+        withheld_.cancel(request.key.client);
+      }};
   for (auto& request : batch.requests)
     std::visit(handle, request);
 }
@@ -145,8 +172,17 @@ store::result node_fixture::execute(const cluster::operation& op, cluster::datab
   const auto& settings = local.state.state().settings;
   local.options.notifications = settings->notifications();
   responses_.update_settings(settings);
+  check_shard();
   blocked_.on_events(result.events);
   return result;
+}
+
+void node_fixture::check_shard() {
+  if (std::exchange(shard_, local.state.state().shard) == local.state.state().shard)
+    return;
+  report_shards();
+  withheld_.release();
+  blocked_.on_shard_changed(now_);
 }
 
 void node_fixture::execute_request(std::size_t index) {
@@ -156,6 +192,8 @@ void node_fixture::execute_request(std::size_t index) {
   const auto key = cluster::key_of(request.from).value();
   if (std::holds_alternative<cluster::requesters::blocked_client>(request.from))
     blocked_.on_result(key, std::move(result), now_);
+  else if (actors::withheld_replies::is_misdirected(result))
+    withheld_.add(key, std::move(result), now_);
   else
     responses_.add_result(key, std::move(result));
 }

@@ -55,11 +55,17 @@ class node_fixture {
 
   /// Applies a command from a client of another node.
   void apply_remote(std::string_view command, cluster::database_index database = 0);
+  /// Applies a change of the shard's state. Returns the formatted reply.
+  std::string change_shard(cluster::shard_change change);
+  /// Reports the shard's state, with `other_shards`, as the router does after each change.
+  void report_shards();
   /// Replaces the local state with a snapshot of the replica.
   void install_snapshot();
   /// Reports a status in which this node is, or is not, the leader.
   void set_leader(bool is_leader);
   void advance(std::chrono::milliseconds time);
+
+  bool has_withheld_replies() const { return !withheld_.is_empty(); }
 
   /// From now on, requests stay in flight until `step`.
   void hold() { is_holding_ = true; }
@@ -70,17 +76,23 @@ class node_fixture {
 
   keyspace_fixture local;
   keyspace_fixture replica;
+  std::vector<redis::shard_view::shard> other_shards;
+  std::vector<redis::shard_request> shard_requests; ///< each has got OK
+  static constexpr std::chrono::seconds request_timeout{5};
 
  private:
   void on_requests(redis::request_batch batch);
   store::result execute(const cluster::operation& op, cluster::database_index database);
+  void check_shard();
   void execute_request(std::size_t index);
   void run_until_idle();
 
   instant now_{std::chrono::seconds(1)};
   actors::server_router_options options_;
   actors::response_builder responses_{options_};
-  actors::blocked_requests blocked_{local.state, responses_};
+  actors::withheld_replies withheld_{local.state, responses_};
+  actors::blocked_requests blocked_{local.state, responses_, withheld_};
+  cluster::shard_state_ptr shard_;
   std::deque<cluster::pending_request> in_flight_;
   bool is_holding_ = false;
   fake_sockets sockets_;

@@ -1,0 +1,45 @@
+#include "server/actors/router/shards/withheld_replies.hpp"
+
+#include <utility>
+
+namespace troupe::actors {
+
+void withheld_replies::add(cluster::request_key key, store::result result, instant now) {
+  const auto slot = std::get<cluster::outcomes::misdirected>(result.outcome).slot;
+  if (!is_paused(slot))
+    return responses_.add_result(key, std::move(result));
+  responses_.add_events(result.events);
+  replies_.push_back({key, slot, now});
+}
+
+void withheld_replies::add(cluster::request_key key, cluster::hash_slot slot, instant now) {
+  if (is_paused(slot))
+    replies_.push_back({key, slot, now});
+  else
+    send({key, slot, now});
+}
+
+void withheld_replies::release() {
+  for (const auto& next : std::exchange(replies_, {}))
+    add(next.key, next.slot, next.since);
+}
+
+void withheld_replies::time_out(instant cutoff) {
+  for (; !replies_.empty() && replies_.front().since < cutoff; replies_.pop_front())
+    responses_.add_error(replies_.front().key, redis::unfinished_move_error);
+}
+
+void withheld_replies::cancel(std::uint64_t client) {
+  std::erase_if(replies_, [client](const reply& next) { return next.key.client == client; });
+}
+
+bool withheld_replies::is_paused(cluster::hash_slot slot) const {
+  const auto& shard = keyspace_.state().shard;
+  return shard && shard->access(slot) == cluster::slot_access::paused;
+}
+
+void withheld_replies::send(const reply& withheld) {
+  responses_.add_reply(withheld.key, {"-MOVED\r\n", cluster::outcomes::misdirected{withheld.slot}});
+}
+
+} // namespace troupe::actors

@@ -1,0 +1,42 @@
+#pragma once
+// What the slots of a shard mean for a node's clients. The store decides who may use a key; this class tells
+// the others where to go.
+
+#include "server/resp/backend.hpp"
+#include "server/resp/connection/gates.hpp"
+
+namespace troupe::redis {
+
+/// Whether the shard serves the slot, or will again if a move is cancelled.
+bool keeps_slot(const cluster::shard_state& state, cluster::hash_slot slot);
+/// Whether `keeps_slot` has become false for any slot. Either state may be null.
+bool has_lost_slots(const cluster::shard_state* before, const cluster::shard_state* after);
+
+class slot_router {
+ public:
+  explicit slot_router(server_state& server) : server_(server) {}
+
+  /// MOVED, or CLUSTERDOWN if no owner is known. For a slot of this shard, the client is told to come back.
+  std::string redirection(cluster::hash_slot slot, const connection& client) const;
+
+  /// The gate of a shard for commands that the store cannot judge: those that arrive before `enable_slots`,
+  /// and SSUBSCRIBE.
+  verdict check(command_attempt& attempt) const;
+
+  /// Ends the subscriptions and the tracking that depend on a slot that has left.
+  void on_changed(shard_view_ptr view);
+  /// Call once per second.
+  void check_timeouts();
+  /// For how long the open move has been released; 0 if none is.
+  monotonic_micros time_released() const;
+
+ private:
+  verdict check_shard_channels(command_attempt& attempt, const cluster::shard_state& state) const;
+
+  server_state& server_;
+  /// As of the last `shards_changed`. The node's status can be ahead of the responses, and skips states.
+  cluster::shard_state_ptr state_;
+  monotonic_micros released_at_{0};
+};
+
+} // namespace troupe::redis
