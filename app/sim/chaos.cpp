@@ -43,6 +43,7 @@ struct chaos_options {
   bool shrink = false;
   bool durable = false;
   bool server = false;
+  std::size_t shards = 0; ///< 0: a cluster without shards
   std::size_t shrink_trials = 2'000;
   bool verbose = false;
 };
@@ -57,11 +58,13 @@ struct totals {
   std::uint64_t terms = 0;
   std::uint64_t committed = 0;
   std::uint64_t member_changes = 0;
+  std::uint64_t completed_moves = 0;
+  std::uint64_t cancelled_moves = 0;
   std::map<std::string, std::size_t> faults;
   duration elapsed{0};
   duration longest_recovery{0};
 
-  void add(const testkit::chaos::schedule& schedule, const testkit::chaos::run_result& outcome) {
+  void add(const testkit::chaos::schedule& schedule, const testkit::chaos::sharded_result& outcome) {
     ++runs;
     answered += outcome.completed;
     abandoned += outcome.abandoned;
@@ -70,6 +73,8 @@ struct totals {
     terms += outcome.terms;
     committed += outcome.committed;
     member_changes += outcome.member_changes;
+    completed_moves += outcome.completed_moves;
+    cancelled_moves += outcome.cancelled_moves;
     elapsed += outcome.elapsed;
     longest_recovery = std::max(longest_recovery, outcome.recovery_time);
     for (const auto& fault : schedule.faults)
@@ -93,7 +98,7 @@ void add_chaos_options(CLI::App& app, chaos_options& options) {
       ->capture_default_str();
   app.add_option("--for", options.fault_phase_s,
                  "Length of the fault phase in seconds of virtual time (default: random, 2 to 20, or 2 to 12 "
-                 "with --server)")
+                 "with --server, or 2 to 7 with --shards)")
       ->check(app::seconds_validator(0.001, 86'400.0));
   app.add_option(
          "--faults", options.faults,
@@ -104,6 +109,9 @@ void add_chaos_options(CLI::App& app, chaos_options& options) {
       ->delimiter(',');
   app.add_flag("--server", options.server,
                "Run troupe-server nodes and Redis clients instead of course replicas. Implies --durable");
+  app.add_option("--shards", options.shards,
+                 "With --server: run this many shards, and move slots between them")
+      ->check(CLI::Range(std::size_t{2}, std::size_t{8}));
   app.add_option("--read-consistency", options.read_consistency,
                  "With --server: keep this setting throughout (default: random, and changed under load)")
       ->check(CLI::IsMember({"quorum", "lease"}));
@@ -136,6 +144,10 @@ void validate_chaos_options(const chaos_options& options) {
     throw usage_error("--history cannot be combined with --server");
   if (!options.read_consistency.empty() && !options.server)
     throw usage_error("--read-consistency requires --server");
+  if (options.shards > 0 && !options.server)
+    throw usage_error("--shards requires --server");
+  if (options.shards > 0 && !(options.trace.empty() && options.html.empty()))
+    throw usage_error("--trace and --html cannot be combined with --shards; use --verbose");
   if (!options.html.empty() && options.runs != 1)
     throw usage_error("--html requires --runs 1");
   app::reject_duplicate_outputs({options.history, options.trace, options.html});
@@ -149,8 +161,10 @@ void validate_chaos_options(const chaos_options& options) {
 
 class chaos_session {
  public:
-  chaos_session(chaos_options options, const testkit::chaos::target& target, const schedule_runner& runner)
-      : options_(std::move(options)), runner_(runner), console_(options_.runs) {
+  chaos_session(chaos_options options, const testkit::chaos::target& target, const schedule_runner& runner,
+                const testkit::chaos::sharded_simulation* shards)
+      : options_(std::move(options)), runner_(runner), shards_(options_.shards > 0 ? shards : nullptr),
+        console_(options_.runs) {
     for (const auto& name : options_.faults) {
       const auto kind = testkit::chaos::parse_fault_kind(name);
       if (is_server_only(kind) && !options_.server)
@@ -200,10 +214,17 @@ class chaos_session {
 
  private:
   testkit::chaos::schedule schedule_of(std::uint64_t seed) const {
-    auto schedule = testkit::chaos::generate_schedule(seed, schedule_options_);
+    auto schedule = shards_ ? shards_->generate(seed, schedule_options_, options_.shards)
+                            : testkit::chaos::generate_schedule(seed, schedule_options_);
     if (!options_.keep.empty())
       testkit::chaos::apply_selection(schedule, options_.keep);
     return schedule;
+  }
+
+  testkit::chaos::run_result run_untraced(const testkit::chaos::schedule& schedule) const {
+    if (shards_)
+      return shards_->run(schedule, nullptr);
+    return runner_(schedule, nullptr, nullptr);
   }
 
   void run_seed(std::uint64_t seed) {
@@ -213,7 +234,8 @@ class chaos_session {
       logger = [&](instant time, const std::string& text) {
         console_.line(fmt::format("{:.6f} {}", seconds_since_start(time), text));
       };
-    auto outcome = run_with_outputs(schedule, logger);
+    auto outcome = shards_ ? shards_->run(schedule, logger)
+                           : testkit::chaos::sharded_result{run_with_outputs(schedule, logger)};
     {
       const std::lock_guard lock(mutex_);
       totals_.add(schedule, outcome);
@@ -318,7 +340,9 @@ class chaos_session {
     const bool trace_requested = !options_.trace.empty();
     failure_artifacts artifacts;
     std::vector<std::string> write_errors;
-    if (trace_requested && options_.runs == 1 && selection.empty()) {
+    if (shards_) {
+      shards_->run(schedule, keep_last);
+    } else if (trace_requested && options_.runs == 1 && selection.empty()) {
       artifacts.trace = trace_failed_ ? "" : options_.trace;
       runner_(schedule, keep_last, nullptr); // the first run already wrote the trace
     } else if (trace_requested) {
@@ -349,6 +373,8 @@ class chaos_session {
       text += fmt::format(" --for {}", options_.fault_phase_s);
     if (options_.server)
       text += " --server";
+    if (shards_)
+      text += fmt::format(" --shards {}", options_.shards);
     if (!options_.read_consistency.empty())
       text += " --read-consistency " + options_.read_consistency;
     if (options_.durable)
@@ -364,7 +390,7 @@ class chaos_session {
     const auto result = testkit::chaos::shrink(
         schedule_of(seed), invariant,
         [this](const testkit::chaos::schedule& schedule) {
-          return runner_(schedule, nullptr, nullptr).violated_invariant();
+          return run_untraced(schedule).violated_invariant();
         },
         options_.shrink_trials);
     const auto& schedule = result.schedule;
@@ -377,7 +403,7 @@ class chaos_session {
       text += fmt::format("  {}\n", testkit::chaos::describe(schedule, request));
     text.pop_back();
     console_.line(text);
-    report(schedule, runner_(schedule, nullptr, nullptr), testkit::chaos::selection_of(schedule));
+    report(schedule, run_untraced(schedule), testkit::chaos::selection_of(schedule));
   }
 
   void print_totals(std::chrono::steady_clock::duration wall_time) {
@@ -394,10 +420,13 @@ class chaos_session {
         totals_.member_changes, totals_.messages, totals_.steps, totals_.terms,
         faults.empty() ? "none" : faults, in_seconds(totals_.longest_recovery), in_seconds(totals_.elapsed),
         real_seconds, in_seconds(totals_.elapsed) / std::max(real_seconds, 1e-9));
+    if (shards_)
+      fmt::print("{} moves completed, {} cancelled\n", totals_.completed_moves, totals_.cancelled_moves);
   }
 
   chaos_options options_;
   const schedule_runner& runner_;
+  const testkit::chaos::sharded_simulation* shards_; ///< null without `--shards`
   terminal console_;
   testkit::chaos::schedule_options schedule_options_;
   std::uint64_t first_seed_ = 0;
@@ -411,18 +440,18 @@ class chaos_session {
 } // namespace
 
 void add_chaos_command(CLI::App& app, int& status, const testkit::chaos::target* server,
-                       const schedule_runner& runner) {
+                       const schedule_runner& runner, const testkit::chaos::sharded_simulation* shards) {
   const auto arguments = std::make_shared<chaos_options>();
   auto* command =
       app.add_subcommand("chaos", "Runs and checks random clusters, workloads and faults on virtual time");
   add_chaos_options(*command, *arguments);
-  command->callback([arguments, server, runner, &status] {
+  command->callback([arguments, server, runner, shards, &status] {
     if (arguments->server && !server)
       app::require_server_tools("--server");
     const auto& target = arguments->server ? *server : testkit::chaos::replica_target();
     validate_chaos_options(*arguments);
     try {
-      status = chaos_session(*arguments, target, runner).run();
+      status = chaos_session(*arguments, target, runner, shards).run();
     } catch (const std::invalid_argument& error) {
       throw usage_error(error.what());
     }

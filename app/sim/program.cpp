@@ -107,10 +107,11 @@ exit_status simulate(const options& options) {
   return passed ? all_passed : some_failed;
 }
 
-int run(int argc, char** argv, const testkit::chaos::target* server) {
+int run(int argc, char** argv, const testkit::chaos::target* server,
+        const testkit::chaos::sharded_simulation* shards) {
   CLI::App app("Grades replicas of a key-value store as the course's simulator does.", "troupe-sim");
   int status = all_passed;
-  add_chaos_command(app, status, server);
+  add_chaos_command(app, status, server, testkit::chaos::run_schedule, shards);
   add_scenario_command(app, status);
   const auto options = parse_options(app, argc, argv);
   return options ? simulate(*options) : status;
@@ -118,8 +119,9 @@ int run(int argc, char** argv, const testkit::chaos::target* server) {
 
 } // namespace
 
-int run_simulator(int argc, char** argv, const testkit::chaos::target* server) {
-  return app::run_program("troupe-sim", bad_input, [&] { return run(argc, argv, server); });
+int run_simulator(int argc, char** argv, const testkit::chaos::target* server,
+                  const testkit::chaos::sharded_simulation* shards) {
+  return app::run_program("troupe-sim", bad_input, [&] { return run(argc, argv, server, shards); });
 }
 
 } // namespace troupe::sim

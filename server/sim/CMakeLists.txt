@@ -21,6 +21,13 @@ troupe_library(troupe_server_sim INSTALL PRECOMPILE caf
     server_process.cpp
     server_process_lifecycle.cpp
     server_target.cpp
+    shards/cluster_client.cpp
+    shards/handover_checker.cpp
+    shards/shard_network.cpp
+    shards/shard_workloads.cpp
+    shards/sharded_cluster.cpp
+    shards/sharded_run.cpp
+    shards/sharded_schedule.cpp
     stale_read_workload.cpp
     stream_network.cpp
     trace_replay.cpp

@@ -39,6 +39,10 @@ bool member_faults::is_done() const {
 }
 
 void member_faults::inject(const fault& spec, replica_id target) {
+  if (spec.kind == fault_kind::reconnect && spec.number % 2 == 1 && cluster_.leader())
+    return cluster_.reset_peer_connection(*cluster_.leader(), target);
+  if (spec.kind == fault_kind::reconnect)
+    return cluster_.reset_peer_connections(target);
   const bool has_peers = cluster_.ids().size() >= 3;
   if (spec.kind == fault_kind::rollback && has_peers)
     return quiet_faults_.push_back(roll_back(spec));
@@ -113,7 +117,8 @@ task member_faults::replace(replica_id node) {
   while (!cluster_.was_removed(node))
     co_await delay(cluster_, repair_poll_interval);
   log_(fmt::format("{} was removed, and joins under a new name", to_string(node)));
-  cluster_.set_name(node, fmt::format("after-{}", cluster_.member_of(node).value));
+  cluster_.set_name(node,
+                    fmt::format("{}after-{}", cluster_.place().prefix(), cluster_.member_of(node).value));
   lose_disk(node);
   while (!cluster_.has_full_membership())
     co_await delay(cluster_, repair_poll_interval);

@@ -12,6 +12,7 @@ class member_faults {
  public:
   member_faults(workload_context& context, random_source rng, note_logger log);
 
+  /// Also resets connections.
   /// @param spec  must outlive this object
   void inject(const fault& spec, replica_id target);
   void on_faults_changed(bool is_any_active) { quiet_since_ = is_any_active ? never : cluster_.now(); }

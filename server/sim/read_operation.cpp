@@ -17,7 +17,8 @@ bool read_field(const value& object, std::variant<T...>& out) {
 
 template <class T>
 void read_field(const value& node, std::optional<T>& out) {
-  if (node.is_string || !node.members.empty()) // otherwise null or absent
+  if (node.is_string || !node.members.empty() ||
+      (!node.text.empty() && node.text != "null")) // otherwise null or absent
     read_field(node, out.emplace());
 }
 
@@ -27,6 +28,10 @@ void read_field(const value& node, T& out) {
     out = node.text == "true";
   } else if constexpr (std::is_integral_v<T>) {
     std::from_chars(node.text.data(), node.text.data() + node.text.size(), out);
+  } else if constexpr (std::is_same_v<T, log_index> || std::is_same_v<T, term_number>) {
+    read_field(node, out.value);
+  } else if constexpr (std::is_same_v<T, wall_time>) {
+    read_field(node, out.ms);
   } else if constexpr (std::is_same_v<T, std::string>) {
     out = node.text;
   } else if constexpr (std::is_same_v<T, command>) {

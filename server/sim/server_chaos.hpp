@@ -4,6 +4,10 @@
 #include "server/sim/settings.hpp"
 #include "testkit/cluster/chaos/target.hpp"
 
+namespace troupe::testkit {
+struct server_cluster_options;
+} // namespace troupe::testkit
+
 namespace troupe::testkit::chaos {
 
 /// For `schedule_options::target`. In its schedules, `setup.raft` follows from the server's timeouts, and the
@@ -55,6 +59,10 @@ inline const server_settings& settings_of(const schedule& plan) {
 void set_random_server_setup(random_source& rng, schedule& plan);
 /// Draws commands from the whole command table.
 std::vector<planned_request> random_server_requests(random_source& rng, const schedule& plan);
+
+server_cluster_options cluster_options_of(const schedule& plan, trace::recorder* recorder);
+/// See `cluster_driver::describe_message`.
+std::string describe_server_message(replica_id from, replica_id to, std::string_view bytes);
 
 /// @param plan  must outlive the driver
 std::unique_ptr<cluster_driver> make_server_driver(const schedule& plan, trace::recorder* recorder,

@@ -1,5 +1,6 @@
 #include "server/sim/server_cluster.hpp"
 
+#include "actors/disk/metadata_file.hpp"
 #include "server/actors/router/server_router.hpp"
 #include "server/disk/backup_manifest.hpp"
 #include "server/sim/resp.hpp"
@@ -18,17 +19,18 @@ constexpr std::uint64_t stream_rng_stream = 301;
 constexpr std::uint64_t socket_rng_stream = 302;
 
 /// Empty unless several nodes found the cluster.
-std::vector<cluster::initial_member> founders_of(const server_settings& settings, std::size_t nodes) {
+std::vector<cluster::initial_member> founders_of(const server_settings& settings, const site& place,
+                                                 std::size_t nodes) {
   std::vector<cluster::initial_member> founders;
   if (settings.origin == cluster_origin::founding)
-    for (const auto& [name, address] : initial_cluster(listed_node_count(settings, nodes)))
+    for (const auto& [name, address] : initial_cluster(place, listed_node_count(settings, nodes)))
       founders.push_back({{static_cast<std::uint16_t>(founders.size())}, name, address, settings.version});
   return founders;
 }
 
 virtual_cluster_options machine_options(const server_cluster_options& options) {
   const bool starts_alone = options.server.origin != cluster_origin::members;
-  const auto founders = founders_of(options.server, options.replicas);
+  const auto founders = founders_of(options.server, options.site, options.replicas);
   return {.replicas = options.replicas,
           .committed =
               founders.empty() ? std::vector<raft::entry_ptr>() : cluster::founding_log(founders).entries,
@@ -49,13 +51,14 @@ virtual_cluster_options machine_options(const server_cluster_options& options) {
 server_cluster::server_cluster(const server_cluster_options& options)
     : virtual_cluster(machine_options(options)), settings_(options.server),
       streams_(*this, {options.seed, stream_rng_stream}, options.recorder),
-      sockets_(*this, streams_, {options.seed, socket_rng_stream}) {
+      sockets_(*this, streams_, {options.seed, socket_rng_stream}, options.site), peers_{*this, streams_,
+                                                                                         options.site},
+      send_to_shard_(options.send_to_shard) {
   network().set_quality(options.network);
   network().set_client_quality(options.client_network);
   for (const auto id : ids()) {
-    machines_.push_back({.name = fmt::format("server-{}", id.value),
-                         .version = settings_.version,
-                         .volume = ++volume_count_});
+    machines_.push_back(
+        {.name = place().name_of(id), .version = settings_.version, .volume = ++volume_count_});
     const bool is_first = id == ids().front();
     machines_.back().has_list = !(is_first && settings_.origin == cluster_origin::growth);
     if (is_first && settings_.origin == cluster_origin::restore) {
@@ -63,6 +66,9 @@ server_cluster::server_cluster(const server_cluster_options& options)
     } else if (settings_.origin != cluster_origin::members) {
       find(id).member = no_replica; // so that its id does not count as one that has lost data
       server_cluster::wipe(id);
+    } else if (options.site.shard) { // a shard needs the unique name that founding would have given it
+      disk::replace_file(*find(id).storage.disk, disk::identity_name,
+                         disk::format_identity({id, initial_voters(), fmt::format("{:016x}", options.seed)}));
     }
   }
   start_all();
@@ -97,7 +103,8 @@ bool server_cluster::on_fatal(virtual_node& node, const std::string& reason) {
 void server_cluster::on_serving(virtual_node& node, const disk::log_identity& identity) {
   if (identity.self != node.member) {
     change_member(node, identity.self);
-    if (const auto founders = founders_of(settings_, ids().size()); identity.self.value < founders.size())
+    if (const auto founders = founders_of(settings_, place(), ids().size());
+        identity.self.value < founders.size())
       node.storage.durable.apply(cluster::founding_log(founders));
   }
   if (!node.is_alive) // a power loss has kept the identity from reaching the disk
@@ -169,6 +176,13 @@ void server_cluster::power_off(replica_id id) {
   if (const auto link = peers_.links.find(id); link != peers_.links.end())
     link->second->lose_power();
   crash(id);
+}
+
+void server_cluster::receive(replica_id node, const cluster::shard_contact& to, cluster::from_shard message) {
+  const auto& receiver = machines_.at(node.value);
+  if (running(node) && (to.shard.empty() || to.shard == receiver.cluster_name) &&
+      (to.node.empty() || to.node == receiver.name))
+    static_cast<server_process&>(*find(node).process).on_link_event(std::move(message));
 }
 
 // ---- clients

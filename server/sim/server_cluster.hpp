@@ -23,6 +23,9 @@ class server_state_machine;
 
 namespace troupe::testkit {
 
+/// Carries a node's message to another shard.
+using shard_link = std::function<void(replica_id node, cluster::shard_contact sender, cluster::to_shard)>;
+
 struct server_cluster_options {
   std::size_t replicas = 3; ///< 1 to 21; ids start at 0000
   std::uint64_t seed = 1;
@@ -34,6 +37,9 @@ struct server_cluster_options {
   std::vector<duration> clock_offsets{};
   duration storage_latency = std::chrono::milliseconds(1);
   trace::recorder* recorder = nullptr;
+  /// `sharded_cluster` sets these two.
+  testkit::site site{};
+  shard_link send_to_shard{};
 };
 
 class server_cluster : public virtual_cluster {
@@ -45,6 +51,8 @@ class server_cluster : public virtual_cluster {
   virtual_network& network() { return streams_.links(); }
   stream_network& streams() { return streams_; }
   virtual_sockets& sockets() { return sockets_; }
+  /// Delivers a message from another shard, unless the node does not serve, or is not the one in `to`.
+  void receive(replica_id node, const cluster::shard_contact& to, cluster::from_shard message);
 
   // ---- nodes and faults (virtual_cluster has more)
 
@@ -97,6 +105,8 @@ class server_cluster : public virtual_cluster {
   /// Whether the node may have passed this index by installing a snapshot.
   bool may_have_skipped(replica_id id, log_index index) const;
   const server_settings& settings() const { return settings_; }
+  const site& place() const { return peers_.place; }
+  const std::vector<replica_id>& initial_voters() const { return initial_members().voters; }
   const server_history& history() const { return history_; }
 
   // ---- verification
@@ -137,7 +147,8 @@ class server_cluster : public virtual_cluster {
   std::vector<machine> machines_;
   stream_network streams_;
   virtual_sockets sockets_;
-  peer_connections peers_{*this, streams_};
+  peer_connections peers_;
+  shard_link send_to_shard_;
   server_history history_;
   std::uint64_t volume_count_ = 0;
   std::map<replica_id, std::uint64_t> volumes_;      ///< by the id under which they have served

@@ -71,15 +71,7 @@ std::size_t count_pending(std::list<task>& tasks) {
 class server_driver final : public cluster_driver {
  public:
   server_driver(const schedule& plan, trace::recorder* recorder, note_logger log)
-      : seed_(plan.seed), cluster_({.replicas = plan.setup.replicas,
-                                    .seed = plan.seed,
-                                    .server = settings_of(plan),
-                                    .network = plan.setup.network,
-                                    .client_network = plan.setup.client_network,
-                                    .clock_rates = plan.setup.clock_rates,
-                                    .clock_offsets = plan.setup.clock_offsets,
-                                    .storage_latency = plan.setup.storage_latency,
-                                    .recorder = recorder}),
+      : seed_(plan.seed), cluster_(cluster_options_of(plan, recorder)),
         members_(context_, {plan.seed, repair_rng_stream}, std::move(log)) {}
 
   virtual_cluster& cluster() override { return cluster_; }
@@ -88,9 +80,7 @@ class server_driver final : public cluster_driver {
     cluster_.streams().on_delivery_status(std::move(hook));
   }
   std::string describe_message(replica_id from, replica_id to, std::string_view bytes) const override {
-    constexpr std::size_t max_bytes = 1'000;
-    return is_client(from) || is_client(to) ? to_string(command{bytes.substr(0, max_bytes)})
-                                            : virtual_link::describe(bytes);
+    return describe_server_message(from, to, bytes);
   }
 
   void submit(const planned_request& request) override {
@@ -102,11 +92,7 @@ class server_driver final : public cluster_driver {
   }
 
   void inject(const fault& spec, const std::vector<replica_id>& targets) override {
-    if (spec.kind == fault_kind::reconnect && spec.number % 2 == 1 && cluster_.leader())
-      cluster_.reset_peer_connection(*cluster_.leader(), targets.front());
-    else if (spec.kind == fault_kind::reconnect)
-      cluster_.reset_peer_connections(targets.front());
-    else if (spec.kind == fault_kind::upgrade)
+    if (spec.kind == fault_kind::upgrade)
       upgrade_from(targets.front());
     else
       members_.inject(spec, targets.front());
@@ -197,6 +183,24 @@ class server_driver final : public cluster_driver {
 };
 
 } // namespace
+
+server_cluster_options cluster_options_of(const schedule& plan, trace::recorder* recorder) {
+  return {.replicas = plan.setup.replicas,
+          .seed = plan.seed,
+          .server = settings_of(plan),
+          .network = plan.setup.network,
+          .client_network = plan.setup.client_network,
+          .clock_rates = plan.setup.clock_rates,
+          .clock_offsets = plan.setup.clock_offsets,
+          .storage_latency = plan.setup.storage_latency,
+          .recorder = recorder};
+}
+
+std::string describe_server_message(replica_id from, replica_id to, std::string_view bytes) {
+  constexpr std::size_t max_bytes = 1'000;
+  return is_client(from) || is_client(to) ? to_string(command{bytes.substr(0, max_bytes)})
+                                          : virtual_link::describe(bytes);
+}
 
 std::unique_ptr<cluster_driver> make_server_driver(const schedule& plan, trace::recorder* recorder,
                                                    note_logger log) {

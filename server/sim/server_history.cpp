@@ -30,6 +30,10 @@ command describe(const cluster::operation& op) {
   return {std::visit([](const auto& alternative) { return alternative.type_name; }, op)};
 }
 
+bool is_misdirected(const cluster::outcome& result) {
+  return std::holds_alternative<cluster::outcomes::misdirected>(result);
+}
+
 /// How much of a read's reply follows from the state alone.
 enum class certainty { whole_reply, reply_type, nothing };
 
@@ -148,7 +152,7 @@ class reference_store final : public replay::model {
     if (offset + 1 >= writes_.size())
       compare_checksums(entry.index);
     if (result.status != store::blocking_status::done || result.reply.empty() ||
-        result.reply.starts_with("-NOSPACE") ||
+        is_misdirected(result.outcome) || result.reply.starts_with("-NOSPACE") ||
         (payload && as_blocking(payload->operation) && result.reply.starts_with('-')))
       return std::nullopt;
     if (is_retry)
@@ -172,10 +176,12 @@ class reference_store final : public replay::model {
     auto applied = store_.apply(entry, payload, {}, offset);
     const auto& reply = applied.result.reply;
     const bool is_rejected = reply.starts_with('-') && reply.find(store::oom_error) != reply.npos;
-    const bool is_denied = reply.starts_with("-NOPERM") || reply.starts_with("-NOAUTH"); // checked first
+    const bool is_denied = reply.starts_with("-NOPERM") || reply.starts_with("-NOAUTH") || // checked first
+                           reply.starts_with("-CROSSSLOT") || is_misdirected(applied.result.outcome);
     if (payload && !applied.is_skipped && !is_denied && is_rejected != must_reject &&
         (is_rejected || !may_free_first) &&
-        !std::holds_alternative<cluster::script_effects>(payload->operation))
+        !std::holds_alternative<cluster::script_effects>(payload->operation) &&
+        !std::holds_alternative<cluster::change_shard>(payload->operation))
       outcome.violations.push_back(
           fmt::format("writes are rejected exactly when maxmemory is exceeded: entry {} was {}",
                       entry.index.value, is_rejected ? "rejected" : "accepted"));
@@ -267,7 +273,8 @@ void server_history::on_requests(const std::string& session, const redis::reques
 std::string server_history::on_responses(const std::string& session, const redis::response_batch& batch) {
   for (const auto& any : batch.responses) {
     const auto* const reply = std::get_if<redis::store_reply>(&any);
-    if (reply && reply->bytes.starts_with('-') != (cluster::failure_of(reply->outcome) != nullptr))
+    if (reply && !is_misdirected(reply->outcome) &&
+        reply->bytes.starts_with('-') != (cluster::failure_of(reply->outcome) != nullptr))
       return fmt::format("typed outcomes: that of {} of {}/{} contradicts its reply", reply->key.ticket,
                          session, reply->key.client);
     const auto found = reply ? by_key_.find(reply->key) : by_key_.end();
@@ -280,7 +287,7 @@ std::string server_history::on_responses(const std::string& session, const redis
     const auto& bytes = reply->bytes;
     const bool has_given_up = as_blocking(request_of(op).operation) &&
                               (bytes == redis::block_timeout_reply || bytes.starts_with("-UNBLOCKED client"));
-    op.has_no_effect = has_given_up || bytes.starts_with("-CLUSTERDOWN") ||
+    op.has_no_effect = has_given_up || is_misdirected(reply->outcome) || bytes.starts_with("-CLUSTERDOWN") ||
                        bytes.starts_with("-MASTERDOWN") || bytes.starts_with("-NOSPACE");
     if (op.has_no_effect || bytes.starts_with("-TIMEOUT"))
       continue;

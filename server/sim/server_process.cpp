@@ -19,7 +19,7 @@ constexpr std::uint64_t checksum_interval = 24;
 
 server_process::server_process(server_cluster& cluster, virtual_node& node)
     : cluster_(cluster), node_(node), machine_(cluster.machines_.at(node.id.value)),
-      session_(fmt::format("{}.{}", node.id.value, node.incarnation)),
+      session_(fmt::format("{}{}.{}", cluster.place().prefix(), node.id.value, node.incarnation)),
       link_(cluster.peers_, node.id, machine_.name,
             {.on_event = std::bind_front(&server_process::on_link_event, this),
              .on_rejoin_response =
@@ -32,7 +32,8 @@ server_process::server_process(server_cluster& cluster, virtual_node& node)
              .on_member_seen =
                  [this](const cluster::listed_member& member) {
                    drive([&] { lifecycle_->on_member_seen(member); });
-                 }}) {
+                 },
+             .send_to_shard = std::bind_front(&server_process::send_to_shard, this)}) {
   open_directory();
 }
 
@@ -61,21 +62,30 @@ actors::server_setup server_process::make_setup() {
   const auto on_socket_event = [this](redis::socket_event event) {
     server_->receive(std::vector<redis::socket_event>{std::move(event)});
   };
-  actors::server_setup setup{.self = {identity.self, machine_.name, {}},
-                             .initial_members = identity.cluster,
-                             .session = session_,
-                             .sockets = &cluster_.sockets_.listen(node_.id, on_socket_event),
-                             .link = &link_,
-                             .disk = &cluster_.open_log(node_, identity.cluster_name),
-                             .host = cluster_.make_host(node_),
-                             .hooks = make_hooks(),
-                             .clients = {.name = machine_.name, .peer_port = 16'379, .is_durable = true},
-                             .raft = cluster_.next_raft_options(),
-                             .commit_window_bytes = settings.commit_window_bytes,
-                             .after_step = std::bind_front(&server_process::after_step, this)};
+  actors::server_setup setup{
+      .self = {identity.self, machine_.name, {}},
+      .initial_members = identity.cluster,
+      .session = session_,
+      .sockets = &cluster_.sockets_.listen(node_.id, on_socket_event),
+      .link = &link_,
+      .disk = &cluster_.open_log(node_, identity.cluster_name),
+      .host = cluster_.make_host(node_),
+      .hooks = make_hooks(),
+      .clients = {.name = machine_.name, .peer_port = site::peer_port, .is_durable = true},
+      .raft = cluster_.next_raft_options(),
+      .commit_window_bytes = settings.commit_window_bytes,
+      .after_step = std::bind_front(&server_process::after_step, this)};
   setup.raft.max_chunk_bytes = std::min(setup.raft.max_chunk_bytes, settings.max_chunk_bytes);
   setup.raft.max_append_bytes = std::min(setup.raft.max_append_bytes, settings.max_append_bytes);
   setup.clients.topology = settings.topology;
+  if (settings.advertises_hosts) {
+    setup.clients.advertised.host = setup.clients.advertised_peer.host = cluster_.place().host_of(node_.id);
+    setup.self.address = cluster_.place().peer_address(node_.id);
+  }
+  setup.host.wall_clock = [clock = std::move(setup.host.wall_clock), offset = settings.wall_clock_offset] {
+    return wall_time{clock().ms + offset.count()};
+  };
+  setup.router.slot_chunk_bytes = settings.slot_chunk_bytes;
   setup.router.snapshots = {settings.snapshot_after_bytes, settings.snapshot_chunk_bytes};
   setup.router.request_timeout = settings.timeouts.request;
   setup.router.max_staleness = settings.timeouts.election;
@@ -132,6 +142,13 @@ actors::server_hooks server_process::make_hooks() {
   };
   add_lifecycle_hooks(hooks);
   return hooks;
+}
+
+void server_process::send_to_shard(cluster::to_shard envelope) {
+  if (node_.is_alive && machine_.has_list && cluster_.send_to_shard_)
+    cluster_.send_to_shard_(
+        node_.id, {serving_->identity().cluster_name, machine_.name, cluster_.place().peer_address(node_.id)},
+        std::move(envelope));
 }
 
 // ---- input from peers

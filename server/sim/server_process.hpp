@@ -23,6 +23,7 @@ class server_process final : public node_process {
 
   /// Adds the current state to the history. Precondition: the actors are running.
   void sample_checksum();
+  void on_link_event(cluster::link_event event);
 
  private:
   void serve();
@@ -41,7 +42,7 @@ class server_process final : public node_process {
   void poll_rejoin();
   void add_lifecycle_hooks(actors::server_hooks& hooks);
 
-  void on_link_event(cluster::link_event event);
+  void send_to_shard(cluster::to_shard envelope);
   void deliver(cluster::link_event event);
   void after_step(const raft::core& core, const raft::effects& effects);
   void check_mailboxes();

@@ -29,9 +29,9 @@ void server_process::start_lifecycle() {
     cluster_.emit_log(node_.id, level == disk::lifecycle::severity::info ? info : warning, text);
   };
   lifecycle_.emplace(disk(),
-                     disk::lifecycle_options{machine_.name, initial_cluster(listed), machine_.version,
-                                             settings.founding_delay, cluster_.initial_members().voters,
-                                             small_segments},
+                     disk::lifecycle_options{machine_.name, initial_cluster(cluster_.place(), listed),
+                                             machine_.version, settings.founding_delay,
+                                             cluster_.initial_members().voters, small_segments},
                      cluster_.now(), log);
   const auto soon = [this](void (server_process::*action)()) {
     cluster_.schedule_for(node_.id, cluster_.now(), std::bind_front(action, this));

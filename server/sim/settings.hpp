@@ -52,6 +52,9 @@ struct server_settings {
   std::uint64_t max_script_time_ms = 0; ///< 0: the default
   std::uint64_t busy_threshold_ms = redis::settings{}.busy_threshold_ms;
   store::read_consistency read_consistency = store::read_consistency::quorum; ///< at first
+  std::size_t slot_chunk_bytes = 256 << 10;                                   ///< see server_router_options
+  std::chrono::milliseconds wall_clock_offset{0}; ///< of all nodes, in addition to the skew of each
+  bool advertises_hosts = false;                  ///< otherwise only its peers know a node's address
 };
 
 /// The length of `--initial-cluster`.

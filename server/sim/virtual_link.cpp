@@ -1,17 +1,12 @@
 #include "server/sim/virtual_link.hpp"
 
 #include "server/peer/frames.hpp"
-#include "server/sim/virtual_sockets.hpp"
 
 #include <algorithm>
 
 namespace troupe::testkit {
 
 namespace {
-
-constexpr std::uint16_t peer_port = 16'379;
-
-std::string peer_address(replica_id node) { return fmt::format("{}:{}", host_of(node), peer_port); }
 
 std::string_view type_of(const network::frame& message) {
   const auto name = [](const auto& alternative) { return alternative.type_name; };
@@ -34,10 +29,10 @@ bool is_removed_notice(const network::frame& message) {
 
 } // namespace
 
-std::vector<cluster::listed_member> initial_cluster(std::size_t count) {
+std::vector<cluster::listed_member> initial_cluster(const site& place, std::size_t count) {
   std::vector<cluster::listed_member> list;
-  for (std::size_t n = 0; n < count; ++n)
-    list.push_back({fmt::format("server-{}", n), peer_address(replica_id{static_cast<std::uint16_t>(n)})});
+  for (replica_id node{0}; node.value < count; ++node.value)
+    list.push_back({place.name_of(node), place.peer_address(node)});
   std::ranges::sort(list, {}, &cluster::listed_member::name);
   return list;
 }
@@ -120,7 +115,8 @@ void virtual_link::greet_empty_node(const cluster::peer_info& peer) {
 
 void virtual_link::request_rejoin(replica_id member) {
   for (const auto node : cluster_.ids())
-    transmit(node, network::rejoin_request{{network::peer_protocol_version, {}, member, name_, peer_port}});
+    transmit(node,
+             network::rejoin_request{{network::peer_protocol_version, {}, member, name_, site::peer_port}});
 }
 
 void virtual_link::respond_to_rejoin(replica_id requester, const cluster::rejoin_response& response) {

@@ -3,6 +3,7 @@
 // Handshakes and address discovery are not simulated: a message reaches the node that has the receiver's id.
 
 #include "server/cluster/cluster_link.hpp"
+#include "server/sim/site.hpp"
 #include "server/sim/stream_network.hpp"
 
 #include <map>
@@ -12,7 +13,7 @@ namespace troupe::testkit {
 class virtual_link;
 
 /// The names and peer addresses of the first `count` nodes, sorted by name.
-std::vector<cluster::listed_member> initial_cluster(std::size_t count);
+std::vector<cluster::listed_member> initial_cluster(const site& place, std::size_t count);
 
 /// What the links of one cluster share.
 struct peer_connections {
@@ -25,6 +26,7 @@ struct peer_connections {
 
   virtual_cluster& cluster;
   stream_network& network;
+  site place;
   std::map<replica_id, virtual_link*> links{};                            ///< by node
   std::map<std::pair<replica_id, replica_id>, connection> by_endpoints{}; ///< by sending and receiving node
 };
@@ -39,6 +41,7 @@ class virtual_link final : public cluster::cluster_link {
     std::function<void(const std::string& address, const cluster::bootstrap_response&)> on_bootstrap_response;
     /// A member has tried to connect to this node, which has no id.
     std::function<void(const cluster::listed_member&)> on_member_seen;
+    std::function<void(cluster::to_shard)> send_to_shard;
   };
 
   virtual_link(peer_connections& connections, replica_id node, std::string name, callbacks handlers);
@@ -50,6 +53,7 @@ class virtual_link final : public cluster::cluster_link {
   void send(replica_id to, peer_message message) override;
   void send(replica_id to, cluster::message message) override;
   void send(replica_id to, cluster::notice notice) override;
+  void send(cluster::to_shard envelope) override { callbacks_.send_to_shard(std::move(envelope)); }
   void broadcast(const cluster::status_report& status, const state_checksum& checksum) override;
   void respond_to_rejoin(replica_id requester, const cluster::rejoin_response& response) override;
   void respond_to_bootstrap(const cluster::bootstrap_response& response) override;
@@ -74,6 +78,7 @@ class virtual_link final : public cluster::cluster_link {
   void reject_former_member(replica_id node, replica_id member);
   void greet_empty_node(const cluster::peer_info& peer);
   bool is_former_member(replica_id member) const;
+  std::string peer_address(replica_id node) const { return connections_.place.peer_address(node); }
   peer_connections::connection& connection(replica_id from, replica_id to) const;
   void disconnect(replica_id to) const;
 

@@ -13,8 +13,6 @@ constexpr std::size_t socket_buffer_bytes = 4 << 10;
 
 } // namespace
 
-std::string host_of(replica_id node) { return fmt::format("10.0.0.{}", node.value + 1); }
-
 // ---- the client's side
 
 client_id virtual_sockets::connect(replica_id node, const std::string& host) {
@@ -26,7 +24,7 @@ client_id virtual_sockets::connect(replica_id node, const std::string& host) {
     connection.is_open = connection.is_connected = true;
     listener->second(redis::socket_opened{.client = client,
                                           .address = fmt::format("{}:{}", host, 10'000 + sequence % 50'000),
-                                          .local_address = host_of(node) + ":6379",
+                                          .local_address = site_.client_address(node),
                                           .has_certificate = true}); // remote clients need that or a password
   }
   return client;

@@ -3,6 +3,7 @@
 // its writes stall while the client does not read.
 
 #include "server/resp/client_sockets.hpp"
+#include "server/sim/site.hpp"
 #include "server/sim/stream_network.hpp"
 
 #include <map>
@@ -15,8 +16,8 @@ class virtual_sockets final : private redis::client_sockets {
  public:
   using event_handler = std::function<void(redis::socket_event)>;
 
-  virtual_sockets(virtual_cluster& cluster, stream_network& network, random_source rng)
-      : cluster_(cluster), network_(network), rng_(std::move(rng)) {}
+  virtual_sockets(virtual_cluster& cluster, stream_network& network, random_source rng, site place)
+      : cluster_(cluster), network_(network), rng_(std::move(rng)), site_(place) {}
 
   // ---- the client's side
 
@@ -68,11 +69,9 @@ class virtual_sockets final : private redis::client_sockets {
   virtual_cluster& cluster_;
   stream_network& network_;
   random_source rng_;
+  site site_;
   std::map<replica_id, event_handler> listeners_;
   std::map<client_id, socket> sockets_;
 };
-
-/// The IP address of a simulated node.
-std::string host_of(replica_id node);
 
 } // namespace troupe::testkit

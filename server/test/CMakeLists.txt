@@ -113,6 +113,16 @@ troupe_test(test_server_sim PRECOMPILE caf
   NO_UNITY sim/clocks_test.cpp sim/timeouts_test.cpp
   LIBRARIES troupe_server_sim)
 
+# In-process shards.
+troupe_test(test_shards_sim PRECOMPILE caf
+  SOURCES
+    sim/shards_clients_test.cpp
+    sim/shards_data_test.cpp
+    sim/shards_fixture.cpp
+    sim/shards_handover_test.cpp
+    sim/shards_operations_test.cpp
+  LIBRARIES troupe_server_sim)
+
 # End-to-end tests of the programs.
 troupe_test(test_server_process IO_BOUND
   SOURCES

@@ -5,7 +5,7 @@
 #include "app/sim/program.hpp"
 #include "app/trace/program.hpp"
 #include "server/actors/traced_payload.hpp"
-#include "server/sim/server_chaos.hpp"
+#include "server/sim/shards/sharded_chaos.hpp"
 #include "server/sim/trace_replay.hpp"
 #include "server/tools/live_command.hpp"
 
@@ -17,7 +17,8 @@ int main(int argc, char** argv) {
   trace::register_server_replay(trace::replay_server_log);
   const auto program = std::filesystem::path(argc > 0 ? argv[0] : "").filename();
   if (program == "troupe-sim")
-    return sim::run_simulator(argc, argv, &testkit::chaos::server_target());
+    return sim::run_simulator(argc, argv, &testkit::chaos::server_target(),
+                              &testkit::chaos::sharded_servers());
   if (program == "troupe-check")
     return check::run_checker(argc, argv, {check::set_up_live_command, trace::pack_log_payload});
   if (program == "troupe-trace")

@@ -1,0 +1,173 @@
+#include "server/sim/shards/handover_checker.hpp"
+
+namespace troupe::testkit {
+
+namespace {
+
+const cluster::import_chunk* as_first_chunk(const cluster::operation& op) {
+  const auto* const entry = std::get_if<cluster::change_shard>(&op);
+  const auto* const chunk = entry ? std::get_if<cluster::import_chunk>(&entry->change) : nullptr;
+  return chunk && chunk->number == 0 ? chunk : nullptr;
+}
+
+std::string content_of(const store::item& data) {
+  if (const auto* const text = data.value.as<store::byte_string>())
+    return std::string(text->view());
+  return fmt::format("{} of {}", type_name(data.value), store::element_count(data.value));
+}
+
+wall_time shifted(wall_time expiry, std::int64_t ms) {
+  return expiry == max_wall_time ? expiry : wall_time{expiry.ms + ms};
+}
+
+} // namespace
+
+const cluster::shard_state& handover_checker::state(std::size_t shard) const {
+  static const cluster::shard_state unnamed{};
+  return data(shard).shard ? *data(shard).shard : unnamed;
+}
+
+std::optional<std::size_t> handover_checker::holder(cluster::hash_slot slot) const {
+  for (std::size_t shard = 0; shard < ledgers_.size(); ++shard)
+    if (ledgers_[shard].held[slot])
+      return shard;
+  return std::nullopt;
+}
+
+handover_checker::slot_history handover_checker::history(cluster::hash_slot slot) const {
+  const auto found = histories_.find(slot);
+  return found == histories_.end() ? slot_history() : found->second;
+}
+
+void handover_checker::give_up(std::size_t shard) {
+  ledgers_.at(shard).is_given_up = true;
+  ledgers_.at(shard).held.reset();
+}
+
+void handover_checker::catch_up() {
+  while (ledgers_.size() < shards_.size())
+    ledgers_.emplace_back(shards_[ledgers_.size()]->initial_voters());
+  for (std::size_t shard = 0; shard < shards_.size(); ++shard) {
+    const auto& log = shards_[shard]->committed();
+    // An entry is null only if the check of the step that committed it has failed.
+    for (auto& next = ledgers_[shard].applied; next < log.size() && log[next]; ++next)
+      apply(shard, *log[next]);
+  }
+}
+
+void handover_checker::apply(std::size_t shard, const raft::entry& entry) {
+  auto& self = ledgers_[shard];
+  const auto writes = cluster::decode_writes(entry);
+  if (writes.empty())
+    self.store.apply(entry, nullptr, {.needs_reply = false});
+  for (std::size_t offset = 0; offset < writes.size(); ++offset) {
+    const auto before = self.keys().shard;
+    self.store.apply(entry, &writes[offset], {.needs_reply = false}, offset);
+    if (!before || before == self.keys().shard || *before == state(shard))
+      continue;
+    if (const auto* const chunk = as_first_chunk(writes[offset].operation); chunk && state(shard).incoming)
+      self.incoming = {chunk->source_time, self.keys().shared.now, chunk->stream.term};
+    check_single_owner(shard);
+    track_export(shard, *before, entry.term);
+    if (const auto& in = before->incoming; in && before->table.find(in->slot).owner != before->name &&
+                                           state(shard).table.find(in->slot).owner == before->name)
+      check_acquisition(shard, in->slot);
+  }
+}
+
+/// Does not use `shard_state::access`, which is under test.
+void handover_checker::check_single_owner(std::size_t shard) {
+  auto& self = ledgers_[shard];
+  const auto& now = state(shard);
+  self.held.reset();
+  if (self.is_given_up || !now.is_serving || now.has_left)
+    return;
+  for (const auto& [slots, owner, epoch] : now.table.assignments())
+    if (owner == now.name)
+      self.held |= ~decltype(self.held)() >> (cluster::slot_count - slots.size()) << slots.first;
+  if (now.outgoing && now.outgoing->phase == cluster::move_phase::released)
+    self.held.reset(now.outgoing->slot);
+  for (std::size_t other = 0; other < ledgers_.size(); ++other) {
+    const auto common = self.held & ledgers_[other].held;
+    if (other == shard || common.none())
+      continue;
+    std::size_t slot = 0;
+    while (!common[slot])
+      ++slot;
+    shards_[shard]->add_violation(
+        fmt::format("a slot has one owner: shards {} and {} both hold slot {}", other, shard, slot));
+  }
+}
+
+handover_checker::slot_image handover_checker::image_of(const store::keyspace_state& keys,
+                                                        cluster::hash_slot slot) {
+  slot_image image;
+  const auto& database = keys.databases.front();
+  for (const auto& [key, item] : database.items())
+    if (cluster::slot_of(key.view()) == slot && !database.is_expired(*item))
+      image.emplace(key.view(), key_image{content_of(*item), item->expires_at, deadline(*item),
+                                          has_field_expiries(*item)});
+  return image;
+}
+
+void handover_checker::track_export(std::size_t shard, const cluster::shard_state& before, term_number term) {
+  auto& self = ledgers_[shard];
+  const auto& out = state(shard).outgoing;
+  if (!out || out == before.outgoing)
+    return;
+  if (!before.outgoing || before.outgoing->id != out->id)
+    self.outgoing = {.began = shards_[shard]->now(), .started_at = self.keys().shared.now};
+  if (out->phase == cluster::move_phase::frozen)
+    self.outgoing.keys = image_of(self.keys(), out->slot);
+  if (out->phase != cluster::move_phase::released)
+    return;
+  self.outgoing.released_at = self.keys().shared.now;
+  self.outgoing.release_term = term;
+  released_[out->slot] = std::exchange(self.outgoing, {});
+}
+
+void handover_checker::check_acquisition(std::size_t shard, cluster::hash_slot slot) {
+  const auto released = released_.extract(slot);
+  if (!released)
+    return shards_[shard]->add_violation(fmt::format(
+        "a slot has one owner: shard {} has acquired slot {}, which is not released", shard, slot));
+  ++completed_moves_;
+  ++histories_[slot].moves;
+  histories_[slot].time += shards_[shard]->now() - released.mapped().began;
+  if (auto violation = compare(released.mapped(), ledgers_[shard], slot); !violation.empty())
+    shards_[shard]->add_violation(fmt::format("{}, in slot {} at shard {}", violation, slot, shard));
+}
+
+/// The logs of two shards have unrelated times. The source has made chunk 0 during the move, and the target
+/// has staged it later. A key that has as long to live at the second moment as it had at the first therefore
+/// loses no time, and gains less than the move has taken.
+std::string handover_checker::compare(const export_record& source, const ledger& target,
+                                      cluster::hash_slot slot) {
+  const auto& first = target.incoming;
+  // The log time of a new leader may lag behind that of the previous one.
+  if (first.sent_at < source.started_at ||
+      (first.term == source.release_term && first.sent_at > source.released_at))
+    return fmt::format("a move keeps TTLs: chunk 0 has the time {}, but the move has lasted from {} to {}",
+                       first.sent_at.ms, source.started_at.ms, source.released_at.ms);
+  const auto shift = first.staged_at.ms - first.sent_at.ms;
+  auto acquired = image_of(target.keys(), slot);
+  for (const auto& [key, frozen] : source.keys) {
+    const auto found = acquired.extract(key);
+    if (!found && (frozen.deadline <= source.released_at ||
+                   shifted(frozen.deadline, shift) <= target.keys().shared.now))
+      continue;
+    if (!found)
+      return fmt::format("a move keeps the keys: {} is lost", key);
+    const auto& moved = found.mapped();
+    if (moved.content != frozen.content && !frozen.has_field_ttls)
+      return fmt::format("a move keeps the keys: {} has another value", key);
+    if (moved.expires_at != shifted(frozen.expires_at, shift) ||
+        moved.deadline != shifted(frozen.deadline, shift))
+      return fmt::format("a move keeps TTLs: {} expires at {} instead of {}", key, moved.deadline.ms,
+                         shifted(frozen.deadline, shift).ms);
+  }
+  return acquired.empty() ? std::string()
+                          : fmt::format("a move keeps the keys: {} has appeared", acquired.begin()->first);
+}
+
+} // namespace troupe::testkit

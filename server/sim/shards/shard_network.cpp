@@ -1,0 +1,105 @@
+#include "server/sim/shards/shard_network.hpp"
+
+#include "server/peer/frames.hpp"
+#include "server/peer/shard_frames.hpp"
+
+namespace troupe::testkit {
+
+namespace {
+
+constexpr std::uint64_t shard_link_rng_stream = 401;
+constexpr std::uint64_t shard_replay_rng_stream = 402;
+
+/// Returns nullopt for a frame that a real connection would reject.
+std::optional<cluster::shard_message> decode_packet(std::string_view bytes, std::string& error) {
+  return network::decode_shard_frame(bytes.substr(sizeof(network::frame_length)), error);
+}
+
+std::string describe_status(const cluster::shard_status& status) {
+  auto text = fmt::format("status of term {} at {}", status.term.value, status.applied.value);
+  if (const auto& out = status.state.outgoing)
+    text += fmt::format(", move {} of slot {} is {}", out->id.value, out->slot, to_string(out->phase));
+  if (const auto& in = status.state.incoming)
+    text += fmt::format(", import {} of slot {} has {} chunks{}", in->id.value, in->slot, in->next_chunk,
+                        in->is_complete ? " and is complete" : "");
+  return status.state.has_left ? text + ", has left" : text;
+}
+
+} // namespace
+
+std::optional<shard_machine> locate(const shard_list& shards, std::string_view address) {
+  for (std::size_t shard = 0; shard < shards.size(); ++shard) {
+    const site place{shard};
+    if (!address.starts_with(place.subnet()))
+      continue;
+    for (const auto node : shards[shard]->ids())
+      if (address == place.peer_address(node) || address == place.client_address(node))
+        return shard_machine{shard, node};
+  }
+  return std::nullopt;
+}
+
+cluster::shard_message shard_network::packet::message() const {
+  std::string error;
+  return decode_packet(frame, error).value();
+}
+
+shard_network::shard_network(const shard_list& shards, std::uint64_t seed)
+    : shards_(shards), rng_(seed, shard_replay_rng_stream),
+      links_({seed, shard_link_rng_stream}, [this](replica_id, replica_id, const std::string&,
+                                                   instant arrival) { schedule_delivery(arrival); }) {
+  links_.set_quality({.delay = std::chrono::microseconds(100), .jitter = {}});
+  links_.on_delivery_status([this](replica_id, replica_id, std::string_view, delivery_status status) {
+    if (on_status_)
+      on_status_(*current_, status);
+  });
+}
+
+void shard_network::send(shard_machine from, cluster::shard_contact sender, cluster::to_shard envelope) {
+  const auto to = locate(shards_, envelope.to.address);
+  // A shard that is still being constructed is not in the list.
+  if (!to || from.shard >= shards_.size() || envelope.to.address != site{to->shard}.peer_address(to->node))
+    return;
+  auto& earlier = similar_[{from.shard, to->shard, envelope.message.index()}];
+  if (!earlier.empty() && rng_.bernoulli(replay_probability_))
+    replay(*rng_.pick(earlier));
+  std::string frame;
+  network::append_shard_frame(frame, envelope.message);
+  sent_.push_back({from, *to, std::move(sender), std::move(envelope.to), std::move(frame)});
+  earlier.push_back(&sent_.back());
+  replay(sent_.back());
+}
+
+void shard_network::replay(const packet& old) {
+  if (admits_ && !admits_(old))
+    return;
+  current_ = &old;
+  links_.send(endpoint(old.from.shard), endpoint(old.to.shard), old.frame, shards_[old.from.shard]->now());
+}
+
+void shard_network::schedule_delivery(instant arrival) {
+  auto& receiver = *shards_[current_->to.shard];
+  receiver.schedule_at(arrival, [&receiver, &sent = *current_] {
+    std::string error;
+    if (auto message = decode_packet(sent.frame, error))
+      receiver.receive(sent.to.node, sent.receiver, {sent.sender, std::move(*message)});
+    else
+      receiver.add_violation(fmt::format("peer messages are valid: from {}: {}", sent.sender.node, error));
+  });
+}
+
+std::string describe(const cluster::shard_message& message) {
+  if (const auto* const status = std::get_if<cluster::shard_status>(&message))
+    return describe_status(*status);
+  if (const auto* const refused = std::get_if<cluster::move_refused>(&message))
+    return fmt::format("move {} is refused: {}", refused->id.value, refused->reason);
+  if (const auto* const part = std::get_if<cluster::slot_chunk>(&message)) {
+    const auto& chunk = part->chunk;
+    return fmt::format("chunk {} of stream {}.{} of move {} ({} bytes){}", chunk.number,
+                       chunk.stream.term.value, chunk.stream.attempt, chunk.id.value, chunk.data.size(),
+                       chunk.is_last ? ", the last" : "");
+  }
+  return std::string(std::visit([](const auto& any) { return any.type_name; }, message));
+}
+
+} // namespace troupe::testkit

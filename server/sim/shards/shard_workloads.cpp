@@ -1,0 +1,383 @@
+#include "server/sim/shards/shard_workloads.hpp"
+
+#include "testkit/cluster/chaos/random_values.hpp"
+
+#include <algorithm>
+
+namespace troupe::testkit::chaos {
+
+namespace {
+
+using namespace std::chrono_literals;
+using history::operation_kind;
+
+constexpr duration subtask_poll_interval = 10ms;
+
+/// A request that is being run. Passed by value, because it must live as long as the coroutine.
+struct shard_conversation {
+  shard_context& context;
+  std::string name; ///< unique in the run
+  std::string tag;
+  random_source rng;
+
+  cluster::hash_slot slot() const { return cluster::slot_of(tag); }
+  std::size_t any_shard() { return rng.below(context.shards.size()); }
+  shard_machine any_node() { return context.shards.pick_node(any_shard(), rng); }
+  /// Whether the commands have certainly had no effect. Reports an error that clients must never see.
+  bool is_refusal(std::string_view reply) const;
+};
+
+bool shard_conversation::is_refusal(std::string_view reply) const {
+  if (is_indeterminate(reply) || !reply.starts_with('-'))
+    return false;
+  if (!is_unavailable(reply) && !reply.starts_with("-MOVED ") && !reply.starts_with("-LOADING") &&
+      reply.find("OOM ") == reply.npos && reply != cluster::abandoned_script_error)
+    context.fail(
+        fmt::format("a move causes no other error than MOVED: {} got {}", name, to_string(command{reply})));
+  return true;
+}
+
+// ---- registers
+
+/// Commands whose last reply has one value for each operation.
+struct register_call {
+  std::vector<command> commands;
+  history::operations operations;
+};
+
+history::operation register_operation(operation_kind kind, const std::string& key,
+                                      const std::string& value = {}, const std::string& expected = {}) {
+  history::operation op;
+  op.kind = kind;
+  op.key = key;
+  op.value = value;
+  op.expected = expected;
+  return op;
+}
+
+register_call random_call(shard_conversation& self, const std::string& value, const std::string& last_read) {
+  using enum operation_kind;
+  constexpr std::string_view compare_and_set =
+      "if (redis.call('get', KEYS[1]) or '') ~= ARGV[1] then return 0 end "
+      "redis.call('set', KEYS[1], ARGV[2]) return 1";
+  const bool is_first = self.rng.bernoulli(0.7);
+  const auto key = self.tag + (is_first ? "x" : "y"), other = self.tag + (is_first ? "y" : "x");
+  switch (self.rng.below(13)) {
+  case 0:
+    return {{command{"SET", key, value}}, {register_operation(put, key, value)}};
+  case 1:
+    return {{command{"DEL", key}}, {register_operation(erase, key)}};
+  case 2:
+    return {{command{"EVAL", compare_and_set, "1", key, last_read, value}},
+            {register_operation(cas, key, value, last_read)}};
+  case 3: // only `redis.call` can notice where an undeclared key belongs
+    return {{command{"EVAL", "return redis.call('append', ARGV[1], ARGV[2])", "0", key, value}},
+            {register_operation(append, key, value)}};
+  case 4:
+    return {{command{"EVAL_RO", "return redis.call('get', KEYS[1])", "1", key}},
+            {register_operation(get, key)}};
+  case 5:
+    return {{command{"MULTI"}, command{"APPEND", key, value}, command{"GET", other}, command{"EXEC"}},
+            {register_operation(append, key, value), register_operation(get, other)}};
+  case 6:
+    return {{command{"MGET", key, other}}, {register_operation(get, key), register_operation(get, other)}};
+  case 7:
+  case 8:
+    return {{command{"GET", key}}, {register_operation(get, key)}};
+  default:
+    return {{command{"APPEND", key, value}}, {register_operation(append, key, value)}};
+  }
+}
+
+/// Adds the operations to the history, as not yet answered. Returns the position of the first.
+std::size_t record_call(const shard_conversation& self, history::operations operations) {
+  auto& context = self.context;
+  const auto first = context.history.size();
+  ++context.logical_clock;
+  for (auto& op : operations) {
+    op.client = self.name;
+    op.call_time = context.logical_clock;
+    context.history.push_back(std::move(op));
+  }
+  return first;
+}
+
+void record_reply(const shard_conversation& self, std::size_t first, std::size_t count,
+                  std::string_view reply) {
+  if (is_indeterminate(reply))
+    return;
+  const bool is_refused = self.is_refusal(reply) || reply == "*-1\r\n";
+  if (reply.starts_with('*'))
+    reply.remove_prefix(reply.find('\n') + 1);
+  ++self.context.logical_clock;
+  for (auto& op : std::span(self.context.history).subspan(first, count)) {
+    op.return_time = self.context.logical_clock;
+    op.completion = is_refused ? history::completion::refused : history::completion::ok;
+    if (is_refused)
+      continue;
+    const auto value = reply.substr(0, resp::reply_length(reply).value_or(0));
+    reply.remove_prefix(value.size());
+    if (op.kind == operation_kind::get)
+      op.result = resp::last_bulk(value);
+    op.applied = value != ":0\r\n";
+  }
+}
+
+/// Reads and writes the registers without a pause, with commands, transactions and scripts.
+task run_access(shard_conversation self) {
+  cluster_client client(self.context.shards, self.any_node());
+  std::string last_read;
+  for (auto rounds = 2 + self.rng.below(8); rounds > 0; --rounds) {
+    const auto call = random_call(self, fmt::format("{}.{},", self.name, rounds), last_read);
+    const auto first = record_call(self, call.operations);
+    for (const auto& next : call.commands)
+      client.send(next);
+    const auto reply = co_await client.reply();
+    record_reply(self, first, call.operations.size(), reply);
+    last_read = self.context.history[first].result.value_or(last_read);
+    if (is_unavailable(reply))
+      client.connect(self.any_node());
+  }
+}
+
+/// An optimistic transaction that succeeds is a compare-and-set, wherever the slot has been meanwhile.
+task run_watched_write(shard_conversation self) {
+  const auto key = self.tag + "x", value = self.name + ",";
+  cluster_client client(self.context.shards, self.any_node());
+  client.send({"WATCH", key});
+  const auto watched = co_await client.reply();
+  if (watched != "+OK\r\n")
+    co_return;
+  auto& connection = client.connection();
+  connection.send({"GET", key});
+  const auto read = co_await connection.replies();
+  if (!read[0].starts_with('$'))
+    co_return;
+  const auto think_time = uniform(self.rng, 0ms, self.rng.bernoulli(0.5) ? 50ms : 2'000ms);
+  co_await self.context.shards.sleep(think_time);
+  connection.send({"MULTI"});
+  connection.send({"SET", key, value});
+  connection.send({"EXEC"});
+  const auto position = record_call(
+      self, {register_operation(operation_kind::cas, key, value, std::string(resp::last_bulk(read[0])))});
+  const auto outcome = co_await connection.replies();
+  record_reply(self, position, 1, outcome.back());
+}
+
+// ---- other keys
+
+/// Changes whenever the log time of a shard may have jumped.
+std::uint64_t clock_changes(const sharded_cluster& shards) {
+  std::uint64_t count = 0;
+  for (std::size_t index = 0; index < shards.size(); ++index) {
+    count += shards.shard(index).election_count();
+    for (const auto id : shards.shard(index).ids())
+      count += shards.shard(index).incarnation(id);
+  }
+  return count;
+}
+
+/// Log time may stand still under a new leader whose clock lags.
+bool has_only_first_leaders(const sharded_cluster& shards) {
+  for (std::size_t index = 0; index < shards.size(); ++index)
+    if (shards.shard(index).election_count() > 1)
+      return false;
+  return true;
+}
+
+/// Compares a TTL with true time, independently of the times that the shards exchange.
+task run_ttl(shard_conversation self) {
+  constexpr duration ttl = 1'000s;
+  auto& shards = self.context.shards;
+  const auto key = self.tag + self.name;
+  const auto changes = clock_changes(shards);
+  const auto moving_time = shards.handovers().history(self.slot()).time;
+  cluster_client client(shards, self.any_node());
+  const auto set_from = shards.now();
+  client.send({"SET", key, "1", "PX", std::to_string(ttl / 1ms)});
+  const auto set = co_await client.reply();
+  if (set != "+OK\r\n")
+    co_return;
+  const auto set_until = shards.now();
+  const auto wait = uniform(self.rng, 50ms, 1s);
+  co_await shards.sleep(wait);
+  const auto read_from = shards.now();
+  client.send({"MULTI"}); // a write has the leader's time, and a follower's read only an estimate
+  client.send({"PTTL", key});
+  client.send({"DEL", key});
+  client.send({"EXEC"});
+  const auto reply = co_await client.reply();
+  if (!reply.starts_with("*2\r\n:") || clock_changes(shards) != changes)
+    co_return;
+  const duration remaining = std::chrono::milliseconds(resp::leading_number(reply.substr(5)));
+  const auto slack = (shards.now() - set_from) / 50 + 5ms; // log time may drift by 1 %
+  const auto least = ttl - (shards.now() - set_from) - slack;
+  const auto most =
+      ttl - (read_from - set_until) + (shards.handovers().history(self.slot()).time - moving_time) + slack;
+  if (remaining < least || (remaining > most && has_only_first_leaders(shards)))
+    self.context.fail(fmt::format("a move keeps TTLs: {} has {} ms left, expected {} to {}", key,
+                                  remaining / 1ms, least / 1ms, most / 1ms));
+}
+
+command random_bulk_write(shard_conversation& self) {
+  const auto number = std::to_string(self.rng.below(4));
+  const auto value = self.rng.hex_string(1 + self.rng.below(self.rng.bernoulli(0.2) ? 1'500 : 100));
+  const auto ttl = std::to_string(1 + self.rng.below(self.rng.bernoulli(0.5) ? 100 : 5'000));
+  const auto text = self.tag + "string" + number;
+  switch (self.rng.below(10)) {
+  case 0:
+    return {"UNLINK", text, self.tag + "list"};
+  case 1:
+    return {"PEXPIRE", text, ttl};
+  case 2:
+    return {"COPY", text, self.tag + "copy", "REPLACE"};
+  case 3:
+    return {"RPUSH", self.tag + "list", value};
+  case 4:
+    return {"HSET", self.tag + "hash", number, value};
+  case 5:
+    return {"HPEXPIRE", self.tag + "hash", ttl, "FIELDS", "1", number};
+  case 6:
+    return {"XADD", self.tag + "stream", "MAXLEN", "3", "*", "field", value};
+  case 7:
+    return {"SET", text, value, "PX", ttl};
+  default:
+    return {"SET", text, value};
+  }
+}
+
+/// Makes the slot span several chunks, and changes it between the rounds of a copy. `handover_checker`
+/// compares these keys.
+task run_bulk(shard_conversation self) {
+  cluster_client client(self.context.shards, self.any_node());
+  for (auto rounds = 2 + self.rng.below(8); rounds > 0; --rounds) {
+    client.send(random_bulk_write(self));
+    const auto reply = co_await client.reply();
+    if (self.is_refusal(reply) || is_indeterminate(reply))
+      client.connect(self.any_node());
+  }
+}
+
+/// Blocks while the slot moves. The replay of each shard checks the replies.
+task run_queue(shard_conversation self) {
+  cluster_client client(self.context.shards, self.any_node());
+  for (auto rounds = 1 + self.rng.below(3); rounds > 0; --rounds) {
+    const auto key = self.tag + "queue";
+    client.send(self.rng.bernoulli(0.6) ? command{"BLPOP", key, "0.3"} : command{"RPUSH", key, self.name});
+    const auto reply = co_await client.reply();
+    if (self.is_refusal(reply))
+      co_return;
+  }
+}
+
+/// `sharded_cluster::verify` finds repeated messages.
+task run_publisher(shard_conversation self) {
+  cluster_client client(self.context.shards, self.any_node());
+  for (auto rounds = 1 + self.rng.below(4); rounds > 0; --rounds) {
+    client.send({"PUBLISH", "channel", fmt::format("{}.{}", self.name, rounds)});
+    co_await client.reply();
+  }
+}
+
+// ---- the operator
+
+/// Sends SETSLOT MIGRATING to any node of the source.
+task move_between(shard_conversation self, std::size_t source, std::size_t target) {
+  auto& shards = self.context.shards;
+  const auto& committed = shards.handovers();
+  redis_client asked(shards.shard(target), shards.pick_node(target, self.rng).node);
+  asked.send({"CLUSTER", "MYID"});
+  const auto id = co_await asked.replies();
+  if (!id[0].starts_with('$'))
+    co_return;
+  const auto moves = committed.history(self.slot()).moves;
+  const bool is_due = committed.holder(self.slot()) == source && source != target;
+  redis_client client(shards.shard(source), shards.pick_node(source, self.rng).node);
+  client.send({"CLUSTER", "SETSLOT", std::to_string(self.slot()), "MIGRATING", resp::last_bulk(id[0])});
+  const auto replies = co_await client.replies();
+  self.context.log(fmt::format("{}: moving slot {} from shard {} to {}: {}", self.name, self.slot(), source,
+                               target, to_string(command{replies[0]})));
+  if (replies[0] == "+OK\r\n" && is_due && committed.history(self.slot()).moves == moves)
+    self.context.fail(fmt::format("SETSLOT replies when the slot has moved: {} got OK", self.name));
+}
+
+/// Sometimes names a wrong source or target.
+task run_move(shard_conversation self) {
+  const auto shards = self.context.shards.size();
+  const auto holder = self.context.shards.handovers().holder(self.slot());
+  const auto source = holder && self.rng.bernoulli(0.9) ? *holder : self.any_shard();
+  const auto target = self.rng.bernoulli(0.95) ? (source + 1 + self.rng.below(shards - 1)) % shards : source;
+  return move_between(std::move(self), source, target);
+}
+
+/// Drains the last shard, forgets it and meets it again. Other moves may give it a slot meanwhile.
+task run_leave(shard_conversation self) {
+  auto& context = self.context;
+  auto& shards = context.shards;
+  const auto last = shards.size() - 1;
+  if (!shards.handovers().state(last).is_serving || std::exchange(context.is_resizing, true))
+    co_return;
+  for (const auto& tag : context.settings.tags) {
+    if (shards.handovers().holder(cluster::slot_of(tag)) != last)
+      continue;
+    const shard_conversation mover{context, self.name, tag, {self.rng.below(UINT64_MAX), 0}};
+    for (const auto moving = move_between(mover, last, self.rng.below(last)); !moving.is_done();)
+      co_await shards.sleep(subtask_poll_interval);
+  }
+  const auto asked = shards.pick_node(self.rng.below(last), self.rng);
+  redis_client client(shards.shard(asked.shard), asked.node);
+  client.send({"CLUSTER", "FORGET", shards.handovers().state(last).name});
+  const auto replies = co_await client.replies();
+  context.log(fmt::format("{}: forgetting shard {}: {}", self.name, last, to_string(command{replies[0]})));
+  const auto absence = uniform(self.rng, 0ms, 1s);
+  co_await shards.sleep(absence);
+  for (const auto joining = join_shards(shards, last, self.rng); !joining.is_done();)
+    co_await shards.sleep(subtask_poll_interval);
+  context.is_resizing = false;
+}
+
+} // namespace
+
+task start_shard_workload(shard_context& context, const planned_request& request) {
+  constexpr std::array workloads{run_access, run_watched_write, run_ttl,  run_bulk,
+                                 run_queue,  run_publisher,     run_move, run_leave};
+  static_assert(workloads.size() == static_cast<std::size_t>(shard_workload_kind::leave) + 1);
+  const auto& workload = shard_workload_of(request);
+  return workloads.at(static_cast<std::size_t>(workload.kind))(
+      {context, fmt::format("r{}", request.number), workload.tag, {workload.seed, 0}});
+}
+
+task check_healthy_shards(shard_context& context, random_source rng) {
+  // A shard may still act on a status from before the faults ended.
+  constexpr std::size_t max_attempts = 10;
+  auto& shards = context.shards;
+  shard_conversation self{context, "final", context.settings.tags.front(), std::move(rng)};
+  const auto has_limit = [](const schedule& shard) { return settings_of(shard).max_memory > 0; };
+  const auto moves = shards.handovers().completed_moves();
+  for (std::size_t attempt = 0; std::ranges::none_of(context.settings.shards, has_limit); ++attempt) {
+    const auto source = shards.handovers().holder(self.slot()).value_or(0);
+    for (const auto moving = move_between(self, source, (source + 1) % shards.size()); !moving.is_done();)
+      co_await shards.sleep(subtask_poll_interval);
+    if (shards.handovers().completed_moves() > moves)
+      break;
+    if (attempt == max_attempts)
+      co_return context.fail("healthy shards move a slot");
+    co_await shards.sleep(500ms);
+  }
+  for (const auto& tag : context.settings.tags)
+    for (std::size_t attempt = 0;; ++attempt) {
+      cluster_client client(shards, self.any_node());
+      client.send({"MGET", tag + "x", tag + "y"});
+      const auto first = record_call(self, {register_operation(operation_kind::get, tag + "x"),
+                                            register_operation(operation_kind::get, tag + "y")});
+      const auto reply = co_await client.reply();
+      record_reply(self, first, 2, reply);
+      if (reply.starts_with('*'))
+        break;
+      if (attempt == max_attempts)
+        co_return context.fail("healthy shards serve reads: " + to_string(command{reply}));
+      co_await shards.sleep(500ms);
+    }
+}
+
+} // namespace troupe::testkit::chaos

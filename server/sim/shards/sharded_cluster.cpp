@@ -1,0 +1,174 @@
+#include "server/sim/shards/sharded_cluster.hpp"
+
+#include "server/actors/router/server_state_machine.hpp"
+
+#include <algorithm>
+
+namespace troupe::testkit {
+
+namespace {
+
+constexpr std::uint64_t forming_rng_stream = 403;
+/// That of the first shard's seed.
+constexpr std::uint64_t shard_seed_rng_stream = 500;
+constexpr duration operator_poll_interval = std::chrono::milliseconds(20);
+constexpr duration operator_retry_interval = std::chrono::milliseconds(200);
+
+} // namespace
+
+/// A node that is still running could send to a shard that has been destroyed.
+sharded_cluster::~sharded_cluster() {
+  network_.set_filter([](const shard_network::packet&) { return false; });
+  while (!shards_.empty()) {
+    const auto last = std::move(shards_.back());
+    shards_.pop_back();
+  }
+}
+
+std::size_t sharded_cluster::add_shard(server_cluster_options options) {
+  const auto index = shards_.size();
+  options.seed = random_source(seed_, shard_seed_rng_stream + index).below(UINT64_MAX);
+  options.site = {index};
+  options.send_to_shard = [this, index](replica_id node, cluster::shard_contact sender,
+                                        cluster::to_shard envelope) {
+    network_.send({index, node}, std::move(sender), std::move(envelope));
+  };
+  if (options.server.topology != redis::topology::cluster)
+    options.server.topology = redis::topology::sharded;
+  shards_.push_back(std::make_unique<server_cluster>(options));
+  shards_.back()->run_until(now_);
+  handovers_.catch_up();
+  return index;
+}
+
+shard_machine sharded_cluster::pick_node(std::size_t index, random_source& rng) const {
+  auto nodes = shard(index).ids();
+  std::erase_if(nodes, [&](replica_id id) { return !shard(index).running(id); });
+  return {index, rng.pick(nodes.empty() ? shard(index).ids() : nodes)};
+}
+
+// ---- time
+
+bool sharded_cluster::run_until(const std::function<bool()>& condition, instant deadline) {
+  while (!condition()) {
+    auto next = never;
+    for (const auto& any : shards_)
+      next = std::min(next, any->next_event_time());
+    step(std::max(now_, std::min(next, deadline)));
+    if (next > deadline)
+      return condition();
+  }
+  return true;
+}
+
+/// An event in one shard may act on another, as a client does. So all clocks advance before any event is
+/// handled, to the last nanosecond without one.
+void sharded_cluster::step(instant time) {
+  now_ = time;
+  for (const auto& any : shards_)
+    any->run_until(time - duration(1));
+  for (const auto& any : shards_)
+    any->run_until(time);
+  handovers_.catch_up();
+}
+
+// ---- verification
+
+bool sharded_cluster::has_violation() const {
+  return std::ranges::any_of(shards_, [](const auto& any) { return !any->violations().empty(); });
+}
+
+std::string sharded_cluster::unrest() const {
+  for (std::size_t index = 0; index < size(); ++index)
+    if (const auto reason = unrest(index); !reason.empty())
+      return fmt::format("shard {} {}", index, reason);
+  return {};
+}
+
+std::string sharded_cluster::unrest(std::size_t index) const {
+  const auto& state = handovers_.state(index);
+  if (state.outgoing)
+    return fmt::format("has slot {} {}", state.outgoing->slot, to_string(state.outgoing->phase));
+  if (state.incoming)
+    return fmt::format("imports slot {}", state.incoming->slot);
+  if (state.has_left || !state.is_serving)
+    return state.has_left ? "has left" : "does not serve";
+  if (state.table != handovers_.state(0).table)
+    return "has another table than shard 0";
+  if (!state.table.slots_of("").empty())
+    return "has slots without an owner";
+  for (std::size_t other = 0; other < size(); ++other)
+    if (other != index && !state.find(handovers_.state(other).name))
+      return fmt::format("does not know shard {}", other);
+  const auto& databases = handovers_.data(index).databases;
+  if (std::any_of(databases.begin() + 1, databases.end(),
+                  [](const auto& any) { return any.allocated_bytes() > 0; }))
+    return "has staged keys";
+  for (const auto& [key, item] : databases[0].items())
+    if (state.table.find(cluster::slot_of(key.view())).owner != state.name && !databases[0].is_expired(*item))
+      return fmt::format("has the foreign key {}", key.view());
+  const auto& nodes = shard(index);
+  const auto has_applied_all = [&](replica_id id) {
+    return nodes.state(id).applied().value == nodes.committed().size();
+  };
+  return nodes.has_converged() && std::ranges::all_of(nodes.ids(), has_applied_all) ? ""
+                                                                                    : "has a node that lags";
+}
+
+std::vector<std::string> sharded_cluster::verify() {
+  std::vector<std::string> violations;
+  for (std::size_t index = 0; index < size(); ++index) {
+    auto replayed = shard(index).replay();
+    std::set<std::pair<std::string, std::string>> published;
+    for (const auto& next : replayed.publications)
+      if (!published.emplace(next.channel, next.message).second)
+        replayed.violations.push_back(
+            fmt::format("a message is published once: entry {} repeats {}", next.index.value, next.message));
+    for (const auto& violation : replayed.violations)
+      violations.push_back(fmt::format("{} (shard {})", violation, index));
+  }
+  return violations;
+}
+
+// ---- the operator
+
+task form_shards(sharded_cluster& shards, std::size_t owners) {
+  random_source rng(shards.size(), forming_rng_stream);
+  const auto& committed = shards.handovers();
+  for (std::size_t index = 0; index < shards.size(); ++index)
+    while (committed.state(index).name.empty())
+      co_await shards.sleep(operator_poll_interval);
+  for (std::size_t index = 0; index < owners; ++index)
+    while (committed.state(index).table.slots_of(committed.state(index).name).empty()) {
+      redis_client client(shards.shard(index), shards.pick_node(index, rng).node);
+      client.send({"CLUSTER", "ADDSLOTSRANGE", std::to_string(cluster::slot_count * index / owners),
+                   std::to_string(cluster::slot_count * (index + 1) / owners - 1)});
+      const auto replies = co_await client.replies();
+      if (replies[0] != "+OK\r\n")
+        co_await shards.sleep(operator_retry_interval);
+    }
+  for (std::size_t index = 1; index < shards.size(); ++index)
+    for (const auto joining = join_shards(shards, index, {rng.below(UINT64_MAX), 0}); !joining.is_done();)
+      co_await shards.sleep(operator_poll_interval);
+  for (std::size_t index = 0; index < shards.size(); ++index)
+    while (!committed.state(index).is_serving)
+      co_await shards.sleep(operator_poll_interval);
+}
+
+task join_shards(sharded_cluster& shards, std::size_t joining, random_source rng) {
+  const auto& committed = shards.handovers();
+  const auto knows = [&](std::size_t one, std::size_t other) {
+    return !committed.state(one).has_left && committed.state(one).find(committed.state(other).name);
+  };
+  while (!knows(0, joining) || !knows(joining, 0)) {
+    const bool is_invited = rng.bernoulli(0.5);
+    const auto asked = shards.pick_node(is_invited ? 0 : joining, rng);
+    const auto met = shards.pick_node(is_invited ? joining : 0, rng);
+    redis_client client(shards.shard(asked.shard), asked.node);
+    client.send({"CLUSTER", "MEET", site{met.shard}.host_of(met.node), std::to_string(site::client_port)});
+    const auto replies = co_await client.replies();
+    co_await shards.sleep(replies[0] == "+OK\r\n" ? operator_poll_interval : operator_retry_interval);
+  }
+}
+
+} // namespace troupe::testkit

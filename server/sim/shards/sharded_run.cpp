@@ -1,0 +1,325 @@
+// Runs a sharded schedule: the shards form, the fault phase follows, and then they must come to rest.
+
+#include "server/sim/member_faults.hpp"
+#include "server/sim/shards/shard_workloads.hpp"
+#include "testkit/check/history/linearizable.hpp"
+#include "testkit/cluster/chaos/fault_injector.hpp"
+#include "testkit/course/history_hash.hpp"
+
+#include <algorithm>
+
+namespace troupe::testkit::chaos {
+
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr std::uint64_t shard_repair_rng_stream = 407;
+constexpr std::uint64_t shard_operator_rng_stream = 408;
+constexpr duration recovery_timeout = 60s;
+
+/// What the fault injector needs of one shard. The clients belong to the whole run.
+class shard_driver final : public cluster_driver {
+ public:
+  shard_driver(server_cluster& shard, std::uint64_t seed, note_logger log)
+      : context_{shard}, members_(context_, {seed, shard_repair_rng_stream}, std::move(log)) {}
+
+  server_cluster& cluster() override { return context_.cluster; }
+  virtual_network& network() override { return cluster().network(); }
+  void on_delivery_status(virtual_network::status_hook hook) override {
+    cluster().streams().on_delivery_status(std::move(hook));
+  }
+  std::string describe_message(replica_id from, replica_id to, std::string_view bytes) const override {
+    return describe_server_message(from, to, bytes);
+  }
+  void inject(const fault& spec, const std::vector<replica_id>& targets) override {
+    members_.inject(spec, targets.front());
+  }
+  void on_faults_changed(bool is_any_active) override { members_.on_faults_changed(is_any_active); }
+  bool accepts_faults() const override { return !members_.needs_quiet(); }
+  /// Only tells whether the repairs have ended, because one shard cannot run alone.
+  bool restore_membership(instant) override { return members_.is_done() && cluster().has_full_membership(); }
+
+  void submit(const planned_request&) override {}
+  std::size_t pending_requests() override { return 0; }
+  void submit_final_requests() override {}
+
+  /// Adds this shard's counts.
+  void verify(run_result& result) override {
+    for (const auto& request : cluster().history().requests())
+      ++(request.return_time == replay::observation::never_returned ? result.abandoned : result.completed);
+    result.steps += cluster().steps();
+    result.committed += cluster().committed().size();
+    term_number term;
+    for (const auto& entry : cluster().committed()) {
+      result.member_changes += entry && std::holds_alternative<raft::configuration>(entry->payload) ? 1 : 0;
+      term = entry ? entry->term : term;
+    }
+    result.terms += term.value;
+  }
+
+ private:
+  workload_context context_;
+  member_faults members_;
+};
+
+/// Injects the faults between shards.
+class link_faults {
+ public:
+  link_faults(sharded_cluster& shards, const link_quality& healthy, note_logger log)
+      : shards_(shards), healthy_(healthy), log_(std::move(log)) {
+    configure();
+  }
+
+  /// @param spec  must outlive this object
+  void plan(const fault& spec) {
+    const auto begin = shards_.now() + spec.at;
+    shards_.shard(0).schedule_at(begin, [this, &spec] {
+      log_(describe(spec));
+      active_.push_back(&spec);
+      configure();
+      if (spec.kind == fault_kind::duplicate)
+        replay_move(spec);
+    });
+    shards_.shard(0).schedule_at(begin + spec.length, [this, &spec] {
+      log_(fmt::format("f{} ends", spec.number));
+      std::erase(active_, &spec);
+      configure();
+    });
+  }
+
+ private:
+  void configure() {
+    auto& network = shards_.network();
+    auto quality = healthy_;
+    network.links().heal();
+    for (const auto* const spec : active_)
+      if (spec->kind == fault_kind::loss) {
+        quality.loss = std::max(quality.loss, spec->probability);
+      } else if (spec->kind == fault_kind::duplicate) {
+        quality.duplicate = std::max(quality.duplicate, spec->probability);
+      } else if (spec->kind == fault_kind::delay) {
+        quality.spike_probability = std::max(quality.spike_probability, spec->probability);
+        quality.max_spike = std::max(quality.max_spike, spec->latency);
+      } else {
+        cut(*spec);
+      }
+    network.links().set_quality(quality);
+    network.set_replay_probability(quality.duplicate);
+  }
+
+  void cut(const fault& spec) {
+    auto& links = shards_.network().links();
+    for (std::size_t shard = 0; shard < shards_.size(); ++shard) {
+      if (spec.kind == fault_kind::partition || !spec.inbound)
+        links.cut_one_way(spec.targets.front(), shard_network::endpoint(shard));
+      if (spec.kind == fault_kind::partition || spec.inbound)
+        links.cut_one_way(shard_network::endpoint(shard), spec.targets.front());
+    }
+  }
+
+  /// Repeats what the source of an earlier move has sent to its target from the first chunk on, in order and
+  /// slowly enough for the target to commit each step.
+  void replay_move(const fault& spec) {
+    constexpr std::size_t max_packets = 40;
+    constexpr duration interval = 10ms;
+    const auto& sent = shards_.network().sent();
+    for (; inspected_ < sent.size(); ++inspected_) {
+      const auto message = sent[inspected_].message();
+      if (const auto* const part = std::get_if<cluster::slot_chunk>(&message);
+          part && part->chunk.number == 0)
+        first_chunks_.push_back(inspected_);
+    }
+    if (first_chunks_.empty())
+      return;
+    const auto first = first_chunks_[spec.bit % first_chunks_.size()];
+    for (std::size_t i = first, count = 0; i < sent.size() && count < max_packets; ++i)
+      if (sent[i].from.shard == sent[first].from.shard && sent[i].to == sent[first].to)
+        shards_.shard(0).schedule_at(shards_.now() + static_cast<std::int64_t>(count++) * interval,
+                                     [this, &old = sent[i]] { shards_.network().replay(old); });
+  }
+
+  sharded_cluster& shards_;
+  link_quality healthy_;
+  note_logger log_;
+  std::vector<const fault*> active_;
+  std::vector<std::size_t> first_chunks_; ///< positions among the first `inspected_` packets
+  std::size_t inspected_ = 0;
+};
+
+class sharded_run {
+ public:
+  sharded_run(const schedule& plan, const event_logger& logger)
+      : plan_(plan), settings_(sharded_settings_of(plan)), logger_(logger), shard_plans_(settings_.shards),
+        shards_(plan.seed),
+        links_(shards_, settings_.network, notes("between shards: ")), context_{shards_, settings_,
+                                                                                notes("")} {
+    for (const auto& shard_plan : shard_plans_)
+      add_shard(shard_plan);
+    shards_.network().on_delivery_status(std::bind_front(&sharded_run::on_packet, this));
+  }
+
+  sharded_result run() {
+    tasks_.push_back(form_shards(shards_, settings_.owners));
+    if (settings_.forms_under_faults || await_tasks("shards form")) {
+      begin_fault_phase();
+      if (!shards_.run_until([this] { return shards_.has_violation(); }, shards_.now() + plan_.fault_phase))
+        recover();
+    }
+    return finish();
+  }
+
+ private:
+  note_logger notes(std::string prefix) {
+    return [this, prefix = std::move(prefix)](const std::string& text) {
+      if (logger_)
+        logger_(shards_.now(), prefix + text);
+    };
+  }
+
+  void add_shard(const schedule& plan) {
+    const auto index = shards_.add_shard(cluster_options_of(plan, nullptr));
+    const auto log = notes(fmt::format("shard {}: ", index));
+    auto& driver = drivers_.emplace_back(shards_.shard(index), plan.seed, log);
+    driver.on_delivery_status(
+        [this, log, &driver](replica_id from, replica_id to, std::string_view bytes, delivery_status status) {
+          constexpr std::size_t max_shown_bytes = 200;
+          count_message(from, bytes, status);
+          if (logger_)
+            log(fmt::format("{} -> {} {}: {}", to_string(from), to_string(to), to_string(status),
+                            driver.describe_message(from, to, bytes).substr(0, max_shown_bytes)));
+        });
+    if (logger_)
+      shards_.shard(index).on_log([log](replica_id id, actors::log_level, const std::string& text) {
+        log(fmt::format("{}: {}", to_string(id), text));
+      });
+  }
+
+  void count_message(replica_id from, std::string_view bytes, delivery_status status) {
+    ++result_.messages;
+    hash_.add(static_cast<char>('0' + static_cast<int>(status)), shards_.now(), from, bytes);
+  }
+
+  void on_packet(const shard_network::packet& sent, delivery_status status) {
+    count_message(sent.from.node, sent.frame, status);
+    if (logger_)
+      context_.log(fmt::format("{} of shard {} -> {} of shard {} {}: {}", to_string(sent.from.node),
+                               sent.from.shard, to_string(sent.to.node), sent.to.shard, to_string(status),
+                               testkit::describe(sent.message())));
+  }
+
+  void begin_fault_phase() {
+    context_.log("fault phase begins");
+    for (const auto& spec : plan_.faults)
+      if (const auto place = settings_.fault_sites[spec.number]; place == sharded_settings::between_shards)
+        links_.plan(spec);
+      else
+        shard_plans_[place].faults.push_back(spec);
+    for (std::size_t index = 0; index < shards_.size(); ++index)
+      injectors_.emplace_back(shard_plans_[index], drivers_[index], notes(fmt::format("shard {}: ", index)));
+    for (const auto& request : plan_.requests)
+      shards_.shard(0).schedule_at(shards_.now() + request.at, [this, &request] {
+        if (logger_)
+          context_.log(describe(plan_, request));
+        tasks_.push_back(start_shard_workload(context_, request));
+      });
+  }
+
+  /// Waits until `obstacle` returns an empty string. Returns false after a violation.
+  bool await(std::string_view invariant, const std::function<std::string()>& obstacle) {
+    constexpr duration poll_interval = 30ms;
+    for (const auto deadline = shards_.now() + recovery_timeout; !shards_.has_violation();) {
+      const auto reason = obstacle();
+      if (reason.empty())
+        return true;
+      if (shards_.now() >= deadline)
+        context_.fail(fmt::format("{}: {} after {:.0f} s", invariant, reason, in_seconds(recovery_timeout)));
+      shards_.run_until([this] { return shards_.has_violation(); }, shards_.now() + poll_interval);
+    }
+    return false;
+  }
+
+  bool await_tasks(std::string_view invariant) {
+    return await(invariant, [this] {
+      tasks_.remove_if(std::mem_fn(&task::is_done));
+      return tasks_.empty() ? std::string() : fmt::format("{} clients are waiting", tasks_.size());
+    });
+  }
+
+  bool await_members() {
+    return await("membership changes eventually succeed", [this] {
+      for (std::size_t index = 0; index < shards_.size(); ++index)
+        if (!drivers_[index].restore_membership(never))
+          return fmt::format("not all nodes of shard {} are voters", index);
+      return std::string();
+    });
+  }
+
+  /// A FORGET that has timed out may still take effect, and the operator then has to meet the shard again.
+  bool await_rest() {
+    return await("every move ends, and the shards agree", [this] {
+      const auto last = shards_.size() - 1;
+      tasks_.remove_if(std::mem_fn(&task::is_done));
+      if (tasks_.empty() && shards_.handovers().state(last).has_left)
+        tasks_.push_back(join_shards(shards_, last, {plan_.seed, shard_operator_rng_stream}));
+      return shards_.unrest();
+    });
+  }
+
+  void recover() {
+    const auto healed_at = shards_.now();
+    for (auto& injector : injectors_) {
+      injector.end_fault_phase();
+      injector.heal_all();
+    }
+    if (!await_tasks("every request eventually completes") || !await_members() || !await_rest())
+      return;
+    result_.recovery_time = shards_.now() - healed_at;
+    tasks_.push_back(check_healthy_shards(context_, {plan_.seed, shard_operator_rng_stream}));
+    if (await_tasks("every request eventually completes"))
+      await_rest();
+  }
+
+  sharded_result finish() {
+    result_.violations = shards_.verify();
+    const auto checked = history::check(context_.history);
+    if (checked.counterexample)
+      result_.violations.push_back("each key is linearizable: " + checked.counterexample->message);
+    else if (checked.verdict == history::verdict::unknown)
+      result_.violations.push_back("the history can be checked: " + checked.unknown_reason);
+    for (std::size_t index = 0; index < shards_.size(); ++index) {
+      drivers_[index].verify(result_);
+      result_.cancelled_moves += shards_.handovers().state(index).cancelled_moves;
+    }
+    result_.completed_moves = shards_.handovers().completed_moves();
+    result_.history = context_.history;
+    result_.elapsed = shards_.now() - actors::virtual_epoch;
+    result_.hash = hash_.value();
+    for (std::size_t index = 0; index < shards_.size(); ++index) { // these hooks do not outlive the shards
+      drivers_[index].on_delivery_status(nullptr);
+      shards_.shard(index).on_log(nullptr);
+    }
+    return std::move(result_);
+  }
+
+  const schedule& plan_;
+  const sharded_settings& settings_;
+  const event_logger& logger_;
+  std::vector<schedule> shard_plans_; ///< with the faults of each shard
+  course::history_hash hash_;
+  sharded_result result_;
+  sharded_cluster shards_;
+  link_faults links_;
+  std::deque<shard_driver> drivers_;
+  std::deque<fault_injector> injectors_;
+  shard_context context_;
+  std::list<task> tasks_;
+};
+
+} // namespace
+
+sharded_result run_sharded_schedule(const schedule& plan, const event_logger& logger) {
+  return sharded_run(plan, logger).run();
+}
+
+} // namespace troupe::testkit::chaos
