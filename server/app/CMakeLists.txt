@@ -45,6 +45,8 @@ add_executable(troupe-server  addresses.cpp
   backup.cpp
   backup_directory.cpp
   backup_download.cpp
+  backup_set.cpp
+  slot_coverage.cpp
   login_options.cpp
   main.cpp
   recording.cpp
@@ -66,6 +68,8 @@ add_executable(troupe-server  addresses.cpp
   import/omissions.cpp
   import/replica_link.cpp
   import/replication.cpp
+  import/server_group.cpp
+  import/shard_client.cpp
   import/snapshot.cpp
   import/source_reader.cpp
   import/spool_file.cpp

@@ -147,8 +147,7 @@ void add_cluster_options(CLI::App& app, server_arguments& args, raw_options& raw
   app.add_option("--topology", raw.topology,
                  "how the cluster appears to clients: standalone (one primary behind any address), sentinel, "
                  "cluster, or sharded (one shard of a Redis Cluster, which holds only the keys of its "
-                 "slots); default: "
-                 "sentinel with --sentinel-port, else standalone")
+                 "slots); default: sentinel with --sentinel-port, else standalone")
       ->envname("TROUPE_TOPOLOGY")
       ->check(CLI::IsMember({"standalone", "sentinel", "cluster", "sharded"}).description(""));
   app.add_option("--sentinel-port", args.sentinel_port,

@@ -6,6 +6,7 @@
 #include "actors/state/replicated_state.hpp"
 #include "server/app/backup_directory.hpp"
 #include "server/app/backup_download.hpp"
+#include "server/app/backup_set.hpp"
 #include "server/app/crash_report.hpp"
 #include "server/app/entry_summary.hpp"
 #include "server/app/login_options.hpp"
@@ -23,13 +24,29 @@ struct backup_arguments {
   bool force = false;
 };
 
-backup_manifest back_up_node(const backup_arguments& arguments) {
+void print_set(const std::vector<backup_manifest>& manifests) {
+  for (std::size_t n = 0; n < manifests.size(); ++n)
+    fmt::print("{}: up to {}\n", shard_directory_name(n), describe_backup(manifests[n]));
+}
+
+void print_backup(const backup_manifest& manifest, const std::string& directory) {
+  fmt::print("Backup complete and verified up to {}. Later writes are not included.\n"
+             "To use it: troupe-server restore {} DATA_DIR\n",
+             describe_backup(manifest), directory);
+}
+
+void back_up_node(const backup_arguments& arguments) {
   if (arguments.force)
     throw usage_error("--force needs a data directory, not HOST:PORT");
-  backup_download download(arguments.from.server());
-  fmt::print(stderr, "Backing up {} from {}\n", pluralize(download.header().keys, "key"),
-             arguments.from.name);
-  return write_backup(download.header(), download, arguments.to);
+  const auto node = arguments.from.server();
+  if (backup_download download(node); slots_of_backup(download.header()) == nullptr || node.is_one_shard) {
+    fmt::print(stderr, "Backing up {} from {}\n", pluralize(download.header().keys, "key"), node.address);
+    return print_backup(write_backup(download.header(), download, arguments.to), arguments.to);
+  }
+  print_set(back_up_shards(node, arguments.to));
+  fmt::print("Backup complete and verified: it has every slot once. Later writes are not included.\n"
+             "To use it: troupe-server restore {} DIR\n",
+             arguments.to);
 }
 
 backup_manifest back_up_directory(const backup_arguments& arguments) {
@@ -46,16 +63,21 @@ backup_manifest back_up_directory(const backup_arguments& arguments) {
 
 void run_backup(const backup_arguments& arguments) {
   require_empty_target(arguments.to);
-  const auto manifest = arguments.from.is_path() ? back_up_directory(arguments) : back_up_node(arguments);
-  fmt::print("Backup complete and verified up to {}. Later writes are not included.\n"
-             "To use it: troupe-server restore {} DATA_DIR\n",
-             describe_backup(manifest), arguments.to);
+  if (arguments.from.is_path())
+    print_backup(back_up_directory(arguments), arguments.to);
+  else
+    back_up_node(arguments);
 }
 
 int run_verify(const std::string& directory) {
   // An unreadable directory says nothing about the backup.
   const disk::posix_file_system readable(directory, disk::posix_file_system::access::unlocked);
   try {
+    if (is_backup_set(directory)) {
+      print_set(verify_backup_set(directory));
+      fmt::print("{} is an intact set of backups: it has every slot once.\n", directory);
+      return 0;
+    }
     fmt::print("{} is an intact backup up to {}.\n", directory,
                describe_backup(verify_backup(directory).manifest));
     return 0;
@@ -67,10 +89,18 @@ int run_verify(const std::string& directory) {
 
 void run_restore(const std::string& from, const std::string& to) {
   require_empty_target(to);
+  if (is_backup_set(from)) {
+    print_set(restore_backup_set(from, to));
+    fmt::print("Restored. Start the first node of each shard with --topology sharded --data {}/shard-N, and "
+               "its other "
+               "nodes with empty directories. Then introduce each shard to the first with CLUSTER MEET.\n",
+               to);
+    return;
+  }
   const auto source = verify_backup(from);
   fmt::print("Restored the state up to {}.\n",
              describe_backup(write_backup(source.manifest.header, *source.data, to)));
-  print_start_advice(to);
+  print_start_advice(to, source.manifest.header);
 }
 
 constexpr const char* target_help = "an empty directory, or one that does not exist yet";
@@ -83,19 +113,22 @@ void add_backup(CLI::App& app) {
                    "HOST:PORT of any node's client port, or a data directory, which is opened read-only")
       ->required();
   command->add_option("TO", arguments->to, target_help)->required();
+  add_one_shard_option(*command, arguments->from, "back up only the node's own shard");
   add_login_options(*command, arguments->from, "", "the node");
   command->add_flag(
       "--force", arguments->force,
       "copy a damaged directory up to its first missing entry; acknowledged writes may be lost");
   command->footer(
       "A backup from HOST:PORT needs a quorum, and contains every write that was acknowledged before "
-      "it began. A backup of a directory also recovers a cluster that has lost its majority.");
+      "it began. A backup of a directory also recovers a cluster that has lost its majority. With shards, TO "
+      "gets a set: the backups shard-0, shard-1 and so on, which together have every slot once.");
   command->callback([arguments] { run_backup(*arguments); });
 }
 
 void add_verify(CLI::App& app, int& status) {
   const auto directory = std::make_shared<std::string>();
-  auto* command = app.add_subcommand("verify", "Checks that a backup is complete, intact and loadable");
+  auto* command = app.add_subcommand(
+      "verify", "Checks that a backup or a set of backups is complete, intact and loadable");
   command->add_option("BACKUP", *directory, "opened read-only")->required();
   command->footer("Exit status: 0 if the backup is intact, 1 if not, 2 if the directory cannot be opened.");
   command->callback([directory, &status] { status = run_verify(*directory); });
@@ -106,7 +139,9 @@ void add_restore(CLI::App& app) {
   auto* command = app.add_subcommand("restore", "Creates the first node of a new cluster from a backup");
   command->add_option("BACKUP", paths->first, "opened read-only")->required();
   command->add_option("DATA_DIR", paths->second, target_help)->required();
-  command->footer("Restore on one node only. The others start with empty directories, and join it.");
+  command->footer(
+      "Restore on one node only. The others start with empty directories, and join it. For a set, DATA_DIR "
+      "gets one data directory for each shard; BACKUP/shard-N restores one of them.");
   command->callback([paths] { run_restore(paths->first, paths->second); });
 }
 
@@ -170,10 +205,16 @@ store::backup_view replayed_state::take_backup() {
   return store_.take_backup(std::max(applied_.index, log_index{1}), std::max(applied_.term, term_number{1}));
 }
 
-void print_start_advice(const std::string& directory) {
-  fmt::print("To use it: troupe-server --data {}\nFor a cluster, add --initial-cluster, and start the "
+void print_start_advice(const std::string& directory, const cluster::backup_header& header) {
+  const auto* const slots = slots_of_backup(header);
+  fmt::print("To use it: troupe-server --data {}{}\nFor a cluster, add --initial-cluster, and start the "
              "other nodes with empty directories.\n",
-             directory);
+             directory, slots != nullptr ? " --topology sharded" : "");
+  if (slots != nullptr)
+    fmt::print(
+        "It is a new shard with {}, and knows no other shard until CLUSTER MEET. If it replaces a shard, "
+        "first remove that one with CLUSTER FORGET NAME FORCE.\n",
+        describe_slots(*slots));
 }
 
 void add_backup_commands(CLI::App& app, int& status) {

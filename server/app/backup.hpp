@@ -36,6 +36,6 @@ class replayed_state {
 };
 
 /// Tells the operator how to start a cluster from the directory.
-void print_start_advice(const std::string& directory);
+void print_start_advice(const std::string& directory, const cluster::backup_header& header);
 
 } // namespace troupe::app

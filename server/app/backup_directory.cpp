@@ -11,6 +11,8 @@
 
 #include <fmt/format.h>
 
+#include <mutex>
+
 namespace troupe::app {
 
 namespace {
@@ -58,6 +60,8 @@ std::uint64_t write_backup_log(disk::file_system& files, const cluster::backup_h
 }
 
 raft::snapshot_data_ptr verify_backup_log(disk::file_system& files, const backup_manifest& manifest) {
+  static std::mutex store_mutex; // the store's types are made for one thread
+  const std::lock_guard lock(store_mutex);
   const auto snapshot = disk::recover_existing(files, disk::read_identity(files).self).state.snapshot;
   if (!snapshot || snapshot->last_index != manifest.header.index)
     throw disk::disk_error(files.path_of("") + ": the log does not match the manifest");
@@ -83,6 +87,10 @@ raft::snapshot_data_ptr verify_backup_log(disk::file_system& files, const backup
 
 } // namespace
 
+const slot_list* slots_of_backup(const cluster::backup_header& header) {
+  return header.shard.value.name.empty() ? nullptr : &header.shard.value.slots;
+}
+
 std::string describe_end(const cluster::backup_header& header) {
   const auto index = fmt::format("index {}", header.index.value);
   const std::chrono::milliseconds offset(header.unix_offset_ms);
@@ -90,8 +98,10 @@ std::string describe_end(const cluster::backup_header& header) {
 }
 
 std::string describe_backup(const backup_manifest& manifest) {
-  return fmt::format("{}: {}, checksum {:016x}", describe_end(manifest.header),
-                     pluralize(manifest.header.keys, "key"), manifest.checksum);
+  const auto* const slots = slots_of_backup(manifest.header);
+  return fmt::format("{}: {}, {}checksum {:016x}", describe_end(manifest.header),
+                     pluralize(manifest.header.keys, "key"),
+                     slots != nullptr ? describe_slots(*slots) + ", " : "", manifest.checksum);
 }
 
 backup_manifest write_backup(const cluster::backup_header& header, snapshot_writer& data,

@@ -4,6 +4,7 @@
 
 #include "protocol/raft/snapshot.hpp"
 #include "protocol/state_machine.hpp"
+#include "server/app/slot_coverage.hpp"
 #include "server/disk/backup_manifest.hpp"
 
 #include <memory>
@@ -13,13 +14,17 @@ namespace troupe::app {
 
 using disk::backup_manifest;
 
+/// Null unless it is the backup of a shard.
+const slot_list* slots_of_backup(const cluster::backup_header& header);
+
 /// `index 7 (2026-01-31 12:00:00 UTC)`
 std::string describe_end(const cluster::backup_header& header);
-/// The end, the number of keys and the checksum.
+/// The end, the number of keys, a shard's slots and the checksum.
 std::string describe_backup(const backup_manifest& manifest);
 
 /// Writes the data, reads it back to verify it, and only then gives the directory its name. Reports its
 /// progress on standard error. Propagates the exceptions of `data`.
+/// Several threads may call it at once.
 /// @param directory  absent or empty
 backup_manifest write_backup(const cluster::backup_header& header, snapshot_writer& data,
                              std::string directory);

@@ -24,7 +24,7 @@ migration::endpoint location_arguments::server() const {
         fmt::format("expected HOST:PORT instead of a URL. A password belongs in {}", password_variable));
   auto context = outbound_tls(tls);
   return {name, user, find_password(password_file, password_variable),
-          context ? std::make_shared<asio::ssl::context>(std::move(*context)) : nullptr};
+          context ? std::make_shared<asio::ssl::context>(std::move(*context)) : nullptr, is_one_shard};
 }
 
 std::string local_node_address() {
@@ -48,6 +48,10 @@ void add_login_options(CLI::App& app, location_arguments& server, const std::str
   auto* key = app.add_option("--" + prefix + "tls-key", server.tls.key, "private key (PEM)");
   certificate->needs(key)->needs(ca);
   key->needs(certificate);
+}
+
+void add_one_shard_option(CLI::App& app, location_arguments& server, const std::string& description) {
+  app.add_flag("--one-shard", server.is_one_shard, description);
 }
 
 } // namespace troupe::app

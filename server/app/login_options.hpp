@@ -13,6 +13,7 @@ struct location_arguments {
   std::string password_file;
   tls_files tls;
   std::string password_variable; ///< such as TROUPE_PASSWORD; see `find_password`
+  bool is_one_shard = false;
 
   /// Whether `name` is not `HOST:PORT`.
   bool is_path() const;
@@ -28,5 +29,7 @@ std::string local_node_address();
 /// @param label  what the help calls the server
 void add_login_options(CLI::App& app, location_arguments& server, const std::string& prefix,
                        const std::string& label);
+/// Adds `--one-shard`.
+void add_one_shard_option(CLI::App& app, location_arguments& server, const std::string& description);
 
 } // namespace troupe::app

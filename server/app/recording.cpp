@@ -53,11 +53,13 @@ std::string recording::check_preconditions() const {
   return error || space.available < min_free_bytes ? "less than 256 MB of free disk space" : "";
 }
 
-void recording::start(duration length, trace::header header, done_callback on_done) {
+void recording::start(duration length, trace::header header, const std::string& file_name,
+                      done_callback on_done) {
   if (auto error = check_preconditions(); !error.empty())
     return on_done("", std::move(error));
   on_done_ = std::move(on_done);
   header_ = std::move(header);
+  path_ = fmt::format("{}/{}", directory_, file_name);
   header_.start_time = now();
   header_.clock = boot_id();
   buffer_ = std::make_unique<trace::memory_sink>(max_trace_bytes, [this] { recorder_.pause(); });
@@ -87,7 +89,7 @@ void recording::stop() {
 /// Runs on the writer thread.
 void recording::write() {
   network::lower_thread_priority();
-  auto path = fmt::format("{}/trace-{}.jsonl", directory_, header_.replica);
+  auto path = path_;
   std::string error = buffer_->is_full() ? "(truncated: trace buffer full)" : "";
   try {
     trace::file_sink file(path, header_);

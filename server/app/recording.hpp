@@ -30,7 +30,7 @@ class recording {
 
   /// Starts recording. If a recording is already in progress, calls `on_done` immediately with an error.
   /// @param header  the start time and clock id are filled in here
-  void start(duration length, trace::header header, done_callback on_done);
+  void start(duration length, trace::header header, const std::string& file_name, done_callback on_done);
 
  private:
   std::string check_preconditions() const;
@@ -41,6 +41,7 @@ class recording {
 
   trace::recorder& recorder_;
   std::string directory_;
+  std::string path_;
   trace::header header_;
   instant ended_at_;
   std::unique_ptr<trace::memory_sink> buffer_;

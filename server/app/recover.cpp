@@ -154,8 +154,8 @@ void print_left_out(disk::log_history& history, write_position before, bool is_a
   fmt::print("Some of these may be uncommitted, and another node's log may be longer.\n");
 }
 
-void recover_before(disk::log_history& history, const disk::log_identity& owner, write_position before,
-                    const recover_arguments& arguments) {
+cluster::backup_header recover_before(disk::log_history& history, const disk::log_identity& owner,
+                                      write_position before, const recover_arguments& arguments) {
   const auto snapshot = history.snapshot_before(find_span(history, before, arguments), before.index);
   const auto base = snapshot ? snapshot->last_index : log_index{};
   const bool splits_entry = before.offset > 0;
@@ -176,6 +176,7 @@ void recover_before(disk::log_history& history, const disk::log_identity& owner,
     fmt::print("Warning: the state includes entries {} to {}, which this node does not know to be committed. "
                "Add --term to verify them.\n",
                next.value, last.value);
+  return view.header;
 }
 
 void validate_recover_arguments(const recover_arguments& arguments) {
@@ -213,11 +214,11 @@ int run_recover(const recover_arguments& arguments) {
     return 0;
   }
   const auto before = arguments.before ? *arguments.before : write_position{find_by_time(history, arguments)};
-  recover_before(history, owner, before, arguments);
+  const auto header = recover_before(history, owner, before, arguments);
   std::fflush(stdout); // even decoding the offending entry might crash
   print_left_out(history, before, !arguments.is_dry_run);
   if (!arguments.is_dry_run)
-    print_start_advice(arguments.to);
+    print_start_advice(arguments.to, header);
   return 0;
 }
 

@@ -361,9 +361,13 @@ void running_server::record_trace(duration length, std::vector<replica_id> membe
                        .seed = 0,
                        .command = fmt::format("TROUPE TRACE {}", length / std::chrono::seconds(1)),
                        .replica = to_string(identity_.self)};
+  // The members of different shards have the same ids.
+  const auto shard = arguments_.clients.topology == redis::topology::sharded ? identity_.cluster_name : "";
+  header.command += shard.empty() ? "" : " at shard " + shard;
+  const auto file_name = fmt::format("trace-{}{}.jsonl", shard.empty() ? "" : shard + '-', header.replica);
   header.replicas = members.size();
   header.members = std::move(members);
-  asio::post(loop_.io(), [=, this] { recording_.start(length, header, on_done); });
+  asio::post(loop_.io(), [=, this] { recording_.start(length, header, file_name, on_done); });
 }
 
 void running_server::listen_for_clients() {

@@ -138,6 +138,7 @@ troupe_test(test_server_process IO_BOUND
     app/platform_test.cpp
     app/scripts_test.cpp
     app/server_test.cpp
+    app/shard_tools_test.cpp
     app/tls_test.cpp
   LIBRARIES troupe_child_process troupe_test_keyspace troupe_frames OpenSSL::SSL
   RUNS troupe-check troupe-server troupe-trace sync_logger)

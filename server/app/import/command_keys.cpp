@@ -12,6 +12,11 @@ bool is_one_of(std::string_view word, std::initializer_list<std::string_view> ch
                              [word](auto choice) { return store::equals_ignore_case(word, choice); });
 }
 
+bool is_rejection(std::string_view error) {
+  return is_one_of(error.substr(0, error.find(' ')), {"ERR", "WRONGTYPE", "NOGROUP", "BUSYGROUP",
+                                                      "INVALIDOBJ", "NOSCRIPT", "EXECABORT", "CROSSSLOT"});
+}
+
 std::optional<command_keys> keys_of(const replicated_command& command) {
   command_keys keys;
   if (auto destination = destination_of(command)) {

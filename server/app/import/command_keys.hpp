@@ -15,6 +15,10 @@ struct command_keys {
 /// Ignores case.
 bool is_one_of(std::string_view word, std::initializer_list<std::string_view> choices);
 
+/// Whether an error reply concerns only its command, which has had no effect. Other errors, such as OOM,
+/// NOPERM and TIMEOUT, would hit the next command as well.
+bool is_rejection(std::string_view error);
+
 /// Returns nullopt if Troupe does not have the command.
 std::optional<command_keys> keys_of(const replicated_command& command);
 /// False for what a master replicates although it changes no key and no library, such as PUBLISH.

@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <bit>
 #include <map>
 
@@ -107,28 +108,45 @@ struct value_digester {
 
 class comparer {
  public:
-  comparer(const snapshot& first, const snapshot& second, extra_data extra, const key_visitor& on_unequal)
+  comparer(const dataset& first, const dataset& second, extra_data extra, const key_visitor& on_unequal)
       : first_(first), second_(second), extra_(extra), on_unequal_(on_unequal),
-        compares_counters_(first.has_stream_counters() && second.has_stream_counters()) {}
+        compares_counters_(std::ranges::all_of(first.parts, &snapshot::has_stream_counters) &&
+                           std::ranges::all_of(second.parts, &snapshot::has_stream_counters)) {}
 
   bool run() {
-    const auto first = first_.read(
-        "Comparing",
-        [this](const key_record& record) {
-          unmatched_keys_.insert_or_assign({record.database, record.key}, digest_of(record));
-        },
-        [this](const library_record& library) { unmatched_libraries_.insert(library.code); });
-    const auto second = second_.read(
-        "Comparing", [this](const key_record& record) { match(record); },
-        [this](const library_record& library) { match(library); });
-    report_unreadable(first, first_);
-    report_unreadable(second, second_);
+    for (const auto& part : first_.parts)
+      read_first(part);
+    for (const auto& part : second_.parts)
+      read_second(part);
     report_unmatched();
     print_summary();
     return differences_ == 0;
   }
 
  private:
+  void read_first(const snapshot& part) {
+    const auto summary = part.read(
+        "Comparing",
+        [this](const key_record& record) {
+          unmatched_keys_.insert_or_assign({record.database, record.key}, digest_of(record));
+        },
+        [this](const library_record& library) { libraries_.insert(library.code); });
+    report_unreadable(summary, part);
+  }
+  void read_second(const snapshot& part) {
+    auto missing = libraries_;
+    const auto summary = part.read(
+        "Comparing", [this](const key_record& record) { match(record); },
+        [&](const library_record& library) {
+          if (missing.erase(library.code) == 0 && extra_ == extra_data::differs)
+            report(describe_library(library.code), "has this code only in " + part.name);
+        });
+    report_unreadable(summary, part);
+    for (const auto& code : missing)
+      report(describe_library(code), second_.parts.size() > 1 ? "is missing in " + part.name
+                                                              : "has this code only in " + first_.name);
+  }
+
   key_digest digest_of(const key_record& record) const {
     key_digest digest{store::type_name(record.value)};
     digest.expires_at_ms = digest.vanishes_at_ms = record.expires_at_ms.value_or(never_ms);
@@ -150,10 +168,6 @@ class comparer {
       on_unequal_(name);
     }
   }
-  void match(const library_record& library) {
-    if (unmatched_libraries_.erase(library.code) == 0 && extra_ == extra_data::differs)
-      report_library(library.code, second_);
-  }
   void report_unreadable(const snapshot_summary& summary, const snapshot& owner) {
     for (const auto& omitted : summary.omissions)
       if (omitted.loses_data)
@@ -163,8 +177,6 @@ class comparer {
     for (const auto& [name, digest] : unmatched_keys_)
       if (digest.vanishes_at_ms > horizon_ms_)
         report_key(name, "is only in " + first_.name);
-    for (const auto& code : unmatched_libraries_)
-      report_library(code, first_);
   }
 
   /// Empty if there is none.
@@ -187,9 +199,6 @@ class comparer {
     on_unequal_(name);
     report(describe_key(name.database, name.key), problem);
   }
-  void report_library(std::string_view code, const snapshot& owner) {
-    report(describe_library(code), "has this code only in " + owner.name);
-  }
   void report(const std::string& subject, const std::string& problem) {
     if (++differences_ <= max_differences_shown)
       fmt::print("{}: {}\n", subject, problem);
@@ -203,14 +212,14 @@ class comparer {
       fmt::print("Verified: {} compared, no difference.\n", pluralize(matched_keys_, "key"));
   }
 
-  const snapshot& first_;
-  const snapshot& second_;
+  const dataset& first_;
+  const dataset& second_;
   extra_data extra_;
   const key_visitor& on_unequal_;
   bool compares_counters_;
   std::int64_t horizon_ms_ = expiry_horizon_ms();
   std::map<key_name, key_digest> unmatched_keys_; ///< of the first snapshot
-  std::set<std::string> unmatched_libraries_;     ///< the code of those in the first snapshot
+  std::set<std::string> libraries_;               ///< the code of those in the first snapshot
   std::uint64_t matched_keys_ = 0;
   std::uint64_t differences_ = 0;
 };
@@ -219,7 +228,7 @@ class comparer {
 
 std::int64_t expiry_horizon_ms() { return unix_now_ms() + max_clock_skew_ms; }
 
-bool compare_snapshots(const snapshot& first, const snapshot& second, extra_data extra,
+bool compare_snapshots(const dataset& first, const dataset& second, extra_data extra,
                        const key_visitor& on_unequal) {
   return comparer(first, second, extra, on_unequal).run();
 }

@@ -14,10 +14,11 @@ enum class extra_data : unsigned char { differs, allowed };
 using key_visitor = std::function<void(const key_name&)>;
 
 /// Prints the differences and a summary to standard output, and returns whether there are none. A key that
-/// cannot be read counts as a difference. Keeps the key names of `first` in memory.
+/// cannot be read counts as a difference. Each part of `second` must have all function libraries of `first`.
+/// Keeps the key names of `first` in memory.
 /// @param on_unequal  gets each key that differs, even if that is allowed
 bool compare_snapshots(
-    const snapshot& first, const snapshot& second, extra_data extra,
+    const dataset& first, const dataset& second, extra_data extra,
     const key_visitor& on_unequal = [](const key_name&) {});
 
 } // namespace troupe::app::migration

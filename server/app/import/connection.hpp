@@ -28,6 +28,10 @@ struct endpoint {
   std::string user;
   std::string password;
   std::shared_ptr<asio::ssl::context> tls; ///< null for plaintext
+  bool is_one_shard = false;               ///< leave out the other shards of its cluster, if it has any
+
+  /// Another node, with the same login.
+  endpoint at(std::string other) const { return {std::move(other), user, password, tls}; }
 };
 
 /// Has its own io_context, so that any one thread can use it, and a failure affects no other connection. All

@@ -25,6 +25,26 @@ bool affects_other_keys(const arg_list& args) {
          (args[0] == "FUNCTION" && args.size() > 1 && is_one_of(args[1], {"FLUSH"}));
 }
 
+bool needs_other_database(const replicated_command& command) {
+  const auto destination = destination_of(command);
+  return command.args[0] == "SWAPDB" || (destination && destination->database != 0) ||
+         (command.database != 0 && is_write(command.args) &&
+          !is_one_of(command.args[0], {"FLUSHALL", "FLUSHDB", "FUNCTION"}));
+}
+
+/// The users of a Redis Cluster send FUNCTION to every master, so the target gets it from each.
+void make_repeatable(arg_list& args) {
+  if (args[0] == "FUNCTION" && args.size() == 3 && is_one_of(args[1], {"LOAD"}))
+    args.insert(args.begin() + 2, "REPLACE");
+  else if (args[0] == "FUNCTION" && args.size() >= 3 && is_one_of(args[1], {"RESTORE"}))
+    args = arg_list{args[0], args[1], args[2], "REPLACE"};
+}
+
+/// The library is gone, as it should be.
+bool is_repeated_deletion(const arg_list& args, std::string_view error) {
+  return args[0] == "FUNCTION" && error.ends_with("Library not found");
+}
+
 bool is_client_write(const replicated_command& command, const expiry_table& expiries) {
   return is_write(command.args) && !expiries.is_expiry(command, expiry_horizon_ms());
 }
@@ -43,25 +63,35 @@ void follower::step() {
     parts_.stale.expiries().prune(unix_now_ms() - expiry_retention.count());
 }
 
-std::optional<replicated_command> follower::cut_over() {
+std::optional<replicated_command> follower::cut_over(std::span<follower> followers) {
   for (int attempt = 0; attempt <= max_quiet_attempts; ++attempt) {
     if (attempt > 0)
       std::this_thread::sleep_for(quiet_period);
-    last_write_.reset();
-    const auto end = parts_.source.position();
-    check_history(end);
-    replay_until(end.offset);
-    parts_.target.drain();
-    // Writers that have not stopped can make keys stale as fast as they are copied.
-    for (auto left = parts_.stale.size() / keys_per_copy + 2; left > 0 && parts_.stale.size() > 0; --left)
-      copy(read_stale_keys());
-    if (attempt > 0 && !last_write_ && parts_.stale.size() == 0)
+    bool is_quiet = attempt > 0;
+    for (auto& next : followers)
+      is_quiet = next.catch_up() && is_quiet;
+    if (is_quiet)
       break;
   }
-  if (!last_write_)
-    for (const auto& key : parts_.stale.next(SIZE_MAX))
-      give_up(key.name, "it kept changing during the cut-over");
-  return last_write_;
+  for (const auto& next : followers)
+    if (next.last_write_)
+      return next.last_write_;
+  for (auto& next : followers)
+    for (const auto& key : next.parts_.stale.next(SIZE_MAX))
+      next.give_up(key.name, "it kept changing during the cut-over");
+  return std::nullopt;
+}
+
+bool follower::catch_up() {
+  last_write_.reset();
+  const auto end = parts_.source.position();
+  check_history(end);
+  replay_until(end.offset);
+  parts_.target.drain();
+  // Writers that have not stopped can make keys stale as fast as they are copied.
+  for (auto left = parts_.stale.size() / keys_per_copy + 2; left > 0 && parts_.stale.size() > 0; --left)
+    copy(read_stale_keys());
+  return !last_write_ && parts_.stale.size() == 0;
 }
 
 // ---- replaying commands
@@ -82,14 +112,16 @@ void follower::replay_some(std::uint64_t limit) {
     parts_.target.drain();
   parts_.link.set_applied(parts_.target.confirmed());
   report_lag();
-  parts_.stream.feed(parts_.link.read());
+  // Waiting for a quiet master must not hold up the others.
+  parts_.stream.feed(parts_.cluster_master.empty() ? parts_.link.read()
+                                                   : parts_.link.read(std::chrono::milliseconds(1)));
 }
 
 void follower::accept(replicated_command command) {
+  check_support(command);
+  if (!parts_.cluster_master.empty())
+    make_repeatable(command.args);
   const auto& name = command.args[0];
-  if (parts_.is_target_shared && affects_other_keys(command.args))
-    throw std::runtime_error(
-        fmt::format("cannot replicate {} with --add: it would affect the target's other data", name));
   if (name == "MULTI" || name == "EXEC") {
     is_in_transaction_ = name == "MULTI";
   } else if (name == "PING") { // keeps the connection to the target from idling
@@ -104,13 +136,34 @@ void follower::accept(replicated_command command) {
   parts_.target.mark(parts_.stream.offset());
 }
 
+void follower::check_support(const replicated_command& command) const {
+  const auto& name = command.args[0];
+  if (parts_.is_target_shared && affects_other_keys(command.args))
+    throw std::runtime_error(
+        fmt::format("cannot replicate {} with --add: it would affect the target's other data", name));
+  if (!parts_.cluster_master.empty() && affects_other_keys(command.args))
+    throw std::runtime_error(
+        fmt::format("cannot replicate {} of {}: it would affect the data of the other masters", name,
+                    parts_.cluster_master));
+  if (!parts_.cluster_master.empty() && name == "RESTORE-ASKING")
+    throw resharding_error();
+  if (parts_.target.is_sharded() && needs_other_database(command))
+    throw std::runtime_error(fmt::format("cannot replicate {} in database {}: shards have only database 0",
+                                         describe(command.args), command.database));
+}
+
 void follower::enqueue(const replicated_command& command) {
+  if (parts_.target.is_sharded() && command.args[0] == "FLUSHDB" && command.database != 0)
+    return; // that database is empty, or else the import would have ended
   std::vector<replicated_command> chunks;
+  const command_sink add_chunk = [&](arg_list chunk) {
+    chunks.push_back({command.database, std::move(chunk)});
+  };
+  // Shards reject the other commands that span slots, so their keys are read again.
+  const command_sink add_by_key = [&](arg_list chunk) { split_by_key(std::move(chunk), add_chunk); };
   auto leaves = staleness::value;
   try {
-    leaves = translate(command, [&](arg_list chunk) {
-      chunks.push_back({command.database, std::move(chunk)});
-    });
+    leaves = translate(command, parts_.target.is_sharded() ? add_by_key : add_chunk);
   } catch (const std::runtime_error&) {
     chunks = {command};
   }
@@ -147,7 +200,7 @@ void follower::record(std::vector<pending_command>& transaction, const target_wr
   const auto now_ms = unix_now_ms() + target_clock_lead_.count();
   for (auto& [replayed, position] : transaction) {
     const auto error = position ? errors.find(*position) : errors.end();
-    if (error != errors.end())
+    if (error != errors.end() && !is_repeated_deletion(replayed.command.args, error->second))
       replayed.leaves = staleness::value;
     if (replayed.leaves == staleness::value && replayed.keys.written.empty())
       parts_.omissions.add({"the command " + describe(replayed.command.args),
@@ -266,10 +319,15 @@ void follower::check_history(const replication_position& position) const {
 void follower::report_lag() {
   progress_.report([this] {
     const auto lag = parts_.link.lag();
-    return fmt::format("Following: {} applied, {} read again; the lag is {}, {:.1f} s, {} to read",
+    return fmt::format("Following{}: {} applied, {} read again; the lag is {}, {:.1f} s, {} to read",
+                       parts_.cluster_master.empty() ? "" : " " + parts_.cluster_master,
                        pluralize(applied_commands_, "command"), pluralize(copied_keys_, "key"),
                        pluralize(lag.bytes, "byte"), lag.age.count(), pluralize(parts_.stale.size(), "key"));
   });
+}
+
+std::runtime_error resharding_error() {
+  return std::runtime_error("the source has moved a slot between its masters, which an import cannot follow");
 }
 
 std::optional<replicated_command> find_write(replica_link& link, command_stream& stream, std::uint64_t end,

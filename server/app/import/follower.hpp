@@ -22,14 +22,16 @@ class follower {
     stale_keys& stale;
     omission_log& omissions;
     bool is_target_shared; ///< the target has other data, which FLUSHALL and the like must not touch
+    /// The source's address if it is one of several masters, whose followers take turns; otherwise empty.
+    std::string cluster_master;
   };
 
   explicit follower(const context& parts);
 
   /// Applies what has arrived, or waits for a moment.
   void step();
-  /// Catches up with the source. Returns one of its latest writes if it does not become quiet.
-  std::optional<replicated_command> cut_over();
+  /// Catches up with the sources. Returns one of their latest writes if they do not become quiet.
+  static std::optional<replicated_command> cut_over(std::span<follower> followers);
 
  private:
   struct pending_command {
@@ -37,10 +39,13 @@ class follower {
     std::optional<std::size_t> position; ///< among the commands that are sent, if it is one of them
   };
 
+  /// Returns whether the source has had no write since the last call, and no key is stale.
+  bool catch_up();
   void replay_some(std::uint64_t limit);
   /// Sends the stream up to the first end of a command at or after `offset`.
   void replay_until(std::uint64_t offset);
   void accept(replicated_command command);
+  void check_support(const replicated_command& command) const;
   void enqueue(const replicated_command& command);
   void commit();
   void record(std::vector<pending_command>& transaction, const target_writer::rejections& errors);
@@ -67,6 +72,9 @@ class follower {
   std::uint64_t copied_keys_ = 0;
   progress progress_;
 };
+
+/// The error for a source whose slots move during an import.
+std::runtime_error resharding_error();
 
 /// Reads the stream up to `end` without applying it, and returns the first command that changes data. The
 /// deletion of what has expired does not count.

@@ -12,7 +12,13 @@ namespace troupe::app {
 namespace migration {
 namespace {
 
-snapshot open_file(const location_arguments& file) { return {file.name, spool_file::open(file.name)}; }
+constexpr const char* one_shard_help = "read only the node SOURCE, instead of all shards of its cluster";
+
+dataset open_file(const location_arguments& file) {
+  dataset result{file.name};
+  result.parts.push_back({file.name, spool_file::open(file.name)});
+  return result;
+}
 
 struct import_arguments {
   location_arguments source, target;
@@ -39,7 +45,9 @@ void add_import(CLI::App& app, int& status) {
   arguments->target.name = local_node_address();
   command->footer(
       "Exit status: 0 if the target equals the source, 1 if not or if that is unknown, 2 on error.");
-  command->add_option("SOURCE", arguments->source.name, "an RDB file, or HOST:PORT of a server; not modified")
+  command
+      ->add_option("SOURCE", arguments->source.name,
+                   "an RDB file, or HOST:PORT of a server or of any node of a cluster; not modified")
       ->required();
   command->add_option("--to", arguments->target.name, "any node of the target cluster")
       ->capture_default_str();
@@ -50,13 +58,14 @@ void add_import(CLI::App& app, int& status) {
                                    "keep applying the source's writes; Ctrl-C or SIGTERM cuts over");
   command->add_flag("--scan", arguments->scan, "read the source with SCAN and DUMP instead of as a replica")
       ->excludes(follow);
+  add_one_shard_option(*command, arguments->source, one_shard_help);
   add_login_options(*command, arguments->target, "", "the target");
   add_login_options(*command, arguments->source, "from-", "the source");
   command->callback([arguments, &status] { status = run_import(*arguments) ? 0 : 1; });
 }
 
-snapshot snapshot_of(const location_arguments& location) {
-  return location.is_path() ? open_file(location) : take_snapshot(location.server());
+dataset snapshot_of(const location_arguments& location) {
+  return location.is_path() ? open_file(location) : take_dataset(location.server(), take_snapshot);
 }
 
 void add_compare(CLI::App& app, int& status) {
@@ -66,6 +75,7 @@ void add_compare(CLI::App& app, int& status) {
   command->footer("Exit status: 0 if they are equal, 1 if not, 2 on error.");
   command->add_option("SOURCE", sides->first.name, "an RDB file, or HOST:PORT of a server")->required();
   command->add_option("TARGET", sides->second.name, "the same")->required();
+  add_one_shard_option(*command, sides->first, one_shard_help);
   add_login_options(*command, sides->second, "", "the target");
   add_login_options(*command, sides->first, "from-", "the source");
   command->callback([sides, &status] {

@@ -18,7 +18,8 @@ struct import_options {
 // These return whether the target equals the source in the end. They skip what cannot be copied, with a
 // warning, and throw if the import cannot go on.
 
-bool import_file(const snapshot& file, const import_options& options);
+bool import_file(const dataset& file, const import_options& options);
+/// Copies all masters of a Redis Cluster, and all shards of a Troupe.
 bool import_server(const endpoint& source, const import_options& options);
 
 } // namespace troupe::app::migration

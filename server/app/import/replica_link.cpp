@@ -25,10 +25,10 @@ replica_link::~replica_link() {
 
 // ---- the caller's thread
 
-std::string replica_link::read() {
+std::string replica_link::read(std::chrono::milliseconds timeout) {
   std::unique_lock lock(mutex_);
   const auto read_offset = start_offset_ + read_bytes_;
-  changed_.wait_for(lock, link_tick, [&] { return received_.offset > read_offset || error_; });
+  changed_.wait_for(lock, timeout, [&] { return received_.offset > read_offset || error_; });
   if (received_.offset == read_offset && error_)
     std::rethrow_exception(error_);
   auto bytes = spool_.read(read_bytes_);

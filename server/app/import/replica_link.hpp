@@ -26,8 +26,8 @@ class replica_link {
   replica_link(endpoint master, std::unique_ptr<replica_connection> established, replication_position start);
   ~replica_link();
 
-  /// The next bytes of the stream; empty if none arrive within a moment. Throws if there will be no more.
-  std::string read();
+  /// The next bytes of the stream; empty if none arrive within `timeout`. Throws if there will be no more.
+  std::string read(std::chrono::milliseconds timeout = std::chrono::milliseconds(100));
   bool has_unread() const { return received().offset > start_offset_ + read_bytes_; }
   /// Reports that the target has committed the stream up to `offset`, which WAIT on the master then sees.
   void set_applied(std::uint64_t offset);

@@ -1,6 +1,7 @@
 #include "server/app/import/snapshot.hpp"
 
 #include "server/app/import/progress.hpp"
+#include "server/app/import/server_group.hpp"
 #include "server/store/rdb/skipped_key.hpp"
 
 #include <fmt/format.h>
@@ -162,6 +163,16 @@ snapshot_summary snapshot::read(std::string_view activity,
 }
 
 bool snapshot::has_stream_counters() const { return !file.read(0).starts_with("REDIS000"); }
+
+dataset take_dataset(const endpoint& server, snapshot_method take) {
+  dataset result{server.address};
+  while_settled(server, [&](const server_group& group) {
+    result.parts.clear();
+    for (const auto& owner : group.owners)
+      result.parts.push_back(take(owner.node));
+  });
+  return result;
+}
 
 snapshot scan_snapshot(const endpoint& server) {
   connection source(server);

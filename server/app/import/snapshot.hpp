@@ -41,6 +41,16 @@ struct snapshot {
   bool has_stream_counters() const;
 };
 
+/// The data behind one address: a snapshot of each shard.
+struct dataset {
+  std::string name; ///< the path or the address, for messages
+  std::vector<snapshot> parts = {};
+};
+
+using snapshot_method = snapshot (*)(const endpoint&);
+/// Takes the snapshots again if a slot has moved between them.
+dataset take_dataset(const endpoint& server, snapshot_method take);
+
 /// Builds a snapshot with SCAN and DUMP, for servers that refuse replicas. It is consistent only if no client
 /// writes meanwhile.
 snapshot scan_snapshot(const endpoint& server);

@@ -19,12 +19,6 @@ constexpr std::size_t max_batches_in_flight = 4;
 /// An upper bound on what a command, and a SELECT before it, count towards the size limit of a transaction.
 std::size_t queued_size(const arg_list& command) { return 64 + 4 * command.size() + size_of(command); }
 
-/// Other errors, such as OOM, NOPERM and TIMEOUT, would hit the next command as well.
-bool is_rejection(std::string_view error) {
-  return is_one_of(error.substr(0, error.find(' ')),
-                   {"ERR", "WRONGTYPE", "NOGROUP", "BUSYGROUP", "INVALIDOBJ", "NOSCRIPT", "EXECABORT"});
-}
-
 /// The commands that the writer adds to those of its caller.
 bool is_framing(const arg_list& command) { return is_one_of(command[0], {"SELECT", "MULTI", "EXEC"}); }
 
@@ -46,6 +40,11 @@ std::vector<const resp_reply*> final_replies(const std::vector<arg_list>& comman
 
 } // namespace
 
+target_writer::target_writer(const endpoint& target) : target_(target) {
+  if (kind_of(target) == server_kind::troupe_shards)
+    shards_.emplace(target);
+}
+
 void target_writer::send(std::uint64_t database, arg_list command) {
   select(database);
   add(std::move(command));
@@ -56,10 +55,10 @@ bool target_writer::send_transaction(std::vector<replicated_command> commands) {
   std::size_t bytes = 0;
   for (const auto& command : commands)
     bytes += queued_size(command.args);
-  if (commands.size() <= 1 || bytes > redis::max_command_bytes) {
+  if (commands.size() <= 1 || shards_ || bytes > redis::max_command_bytes) {
     for (auto& command : commands)
       send(command.database, std::move(command.args));
-    return commands.size() <= 1;
+    return commands.size() <= 1 || is_sharded();
   }
   const auto first_database = commands.front().database;
   select(first_database);
@@ -92,8 +91,10 @@ void target_writer::drain() {
 std::chrono::milliseconds target_writer::measure_clock_lead() {
   drain();
   const auto asked_at_ms = unix_now_ms();
-  const auto reply = target_->call({"TIME"});
-  return std::chrono::milliseconds(reply.is_error() ? 0 : parse_time_ms(reply) - asked_at_ms);
+  std::int64_t lead_ms = INT64_MIN;
+  for (const auto& reply : shards_ ? shards_->broadcast({"TIME"}) : reply_list{target_->call({"TIME"})})
+    lead_ms = std::max(lead_ms, reply.is_error() ? 0 : parse_time_ms(reply) - asked_at_ms);
+  return std::chrono::milliseconds(lead_ms);
 }
 
 void target_writer::select(std::uint64_t database) {
@@ -107,8 +108,9 @@ void target_writer::add(arg_list command) {
 }
 
 void target_writer::flush_if_full() {
-  if (std::max(batch_.commands.size(), batch_.handlers.size()) >= max_batch_commands ||
-      batch_.bytes >= max_batch_bytes)
+  const auto scale = shards_ ? max_batches_in_flight : 1; // shards get one batch at a time
+  if (std::max(batch_.commands.size(), batch_.handlers.size()) >= scale * max_batch_commands ||
+      batch_.bytes >= scale * max_batch_bytes)
     flush();
 }
 
@@ -119,6 +121,11 @@ void target_writer::flush() {
     target_->wait();
   if (sent->commands.empty())
     return complete(*sent, {});
+  if (shards_) {
+    complete(*sent, shards_->execute(sent->commands));
+    confirmed_ = marked_;
+    return;
+  }
   ++batches_in_flight_;
   target_->call(sent->commands, [this, sent, offset = marked_](const reply_list& replies) {
     complete(*sent, replies);

@@ -2,6 +2,7 @@
 // Pipelines writes to the target.
 
 #include "server/app/import/command_stream.hpp"
+#include "server/app/import/shard_client.hpp"
 
 #include <functional>
 #include <map>
@@ -10,7 +11,8 @@ namespace troupe::app::migration {
 
 /// Uses one connection and never sends a command twice. Troupe executes the commands of a connection in order
 /// and exactly once, also across leader changes. A lost connection, or an error reply that concerns
-/// the target as a whole, such as OOM, is thrown by a later call, as a std::runtime_error.
+/// the target as a whole, such as OOM, is thrown by a later call, as a std::runtime_error. For a sharded
+/// target, `shard_client` executes each batch: the order is kept within each slot, and transactions are not.
 class target_writer {
  public:
   /// The errors of the commands that the target has rejected, by their position among those since the
@@ -18,7 +20,10 @@ class target_writer {
   using rejections = std::map<std::size_t, std::string>;
   using reply_handler = std::function<void(const rejections&)>;
 
-  explicit target_writer(const endpoint& target) : target_(target) {}
+  explicit target_writer(const endpoint& target);
+
+  /// If so, it has only database 0.
+  bool is_sharded() const { return shards_.has_value(); }
 
   /// Blocks while the pipeline is full.
   void send(std::uint64_t database, arg_list command);
@@ -53,6 +58,7 @@ class target_writer {
   void check(const arg_list& command, const resp_reply& reply);
 
   connection target_;
+  std::optional<shard_client> shards_;
   std::uint64_t database_ = 0;
   batch batch_;
   std::size_t answered_ = 0; ///< the caller's commands since the last handler

@@ -243,6 +243,17 @@ staleness translate(replicated_command command, const command_sink& sink) {
   return leaves;
 }
 
+void split_by_key(arg_list args, const command_sink& sink) {
+  if (is_one_of(args[0], {"DEL", "UNLINK"}))
+    for (std::size_t n = 1; n < args.size(); ++n)
+      sink({args[0], args[n]});
+  else if (is_one_of(args[0], {"MSET", "MSETNX"}))
+    for (std::size_t n = 1; n + 1 < args.size(); n += 2)
+      sink({"SET", args[n], args[n + 1]});
+  else
+    sink(std::move(args));
+}
+
 key_record decode_key(const key_name& name, std::string_view payload) {
   if (!store::rdb::has_valid_footer(payload))
     throw std::runtime_error("its payload has an unknown version or a wrong checksum");

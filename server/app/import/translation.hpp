@@ -18,6 +18,9 @@ enum class staleness : unsigned char {
 /// result does not reproduce exactly. Throws a std::runtime_error if there is no translation.
 staleness translate(replicated_command command, const command_sink& sink);
 
+/// Turns DEL, UNLINK, MSET and MSETNX into one command for each key, and passes on all others.
+void split_by_key(arg_list args, const command_sink& sink);
+
 /// Decodes the output of DUMP. Throws a std::runtime_error if Troupe cannot store the value.
 key_record decode_key(const key_name& name, std::string_view payload);
 

@@ -1,6 +1,6 @@
 // Tests `troupe-server import` and `compare` against a real redis-server.
 
-#include "server/test/app/process_cluster.hpp"
+#include "server/test/app/process_shards.hpp"
 #include "server/test/app/server_support.hpp"
 #include "server/test/store/real_redis.hpp"
 
@@ -31,13 +31,24 @@ std::vector<std::string> import_args(std::string_view line) {
   return args;
 }
 
+std::uint16_t other_port(std::uint16_t taken) {
+  auto port = taken;
+  while (port == taken)
+    port = tcp_listener().port();
+  return port;
+}
+
 struct import_source {
   std::uint16_t port = tcp_listener().port();
-  real_redis process{port};
+  std::uint16_t bus_port;
+  real_redis process{port, bus_port};
   real_redis::client client{process};
   std::string address = fmt::format("127.0.0.1:{}", port);
 
-  import_source() { run({"CONFIG SET repl-diskless-sync-delay 0"}); }
+  explicit import_source(bool is_cluster = false)
+      : bus_port(is_cluster ? other_port(port) : std::uint16_t{0}) {
+    run({"CONFIG SET repl-diskless-sync-delay 0"});
+  }
   void execute(const std::vector<std::string>& args) {
     const auto reply = client.execute(args);
     REQUIRE_MESSAGE(!reply.starts_with('-'), args[0], ": ", reply);
@@ -558,4 +569,119 @@ TEST_CASE("import: field TTLs are copied and compared") {
   REQUIRE(client.call("HPERSIST h FIELDS 1 expiring") == "*1");
   check_import(run_server_command(fmt::format("compare {} {}", join_address(source), join_address(target))),
                1, "\"h\": has different field TTLs");
+}
+
+// ---- shards
+
+namespace {
+
+constexpr const char* import_library =
+    "#!lua name=lib\nredis.register_function('one', function() return 1 end)";
+
+/// Has the same slots as `two_shards`, except for 4000 to 8191.
+struct redis_cluster {
+  import_source low{true}, high{true};
+
+  redis_cluster() {
+    low.run({"CLUSTER ADDSLOTSRANGE 0 3999", "CLUSTER SET-CONFIG-EPOCH 1"});
+    high.run({"CLUSTER ADDSLOTSRANGE 4000 16383", "CLUSTER SET-CONFIG-EPOCH 2"});
+    low.run({fmt::format("CLUSTER MEET 127.0.0.1 {} {}", high.port, high.bus_port)});
+    for (auto* const node : {&low, &high})
+      await([&] {
+        return node->client.execute({"CLUSTER", "INFO"}).find("cluster_state:ok") != std::string::npos;
+      });
+  }
+};
+
+void expect_outcome(const command_result& result, int status, std::string_view text) {
+  INFO(result.output);
+  CHECK(result.status == status);
+  CHECK(result.contains(text));
+}
+
+} // namespace
+
+TEST_CASE("import: shards get their own keys and all functions, and only database 0") {
+  if (!is_installed())
+    return;
+  import_source source;
+  const two_shards target;
+  const temp_directory directory;
+  const auto to = " --to " + join_address(target.high);
+  const auto compare = fmt::format("compare {} {}", source.address, join_address(target.high));
+  source.script("for n = 1, 5000 do redis.call('SET', n, n) redis.call('SET', '{b}' .. n % 1500, n) end");
+  source.execute({"FUNCTION", "LOAD", import_library});
+  expect_outcome(run_server_command("import " + source.save(directory) + to), 0, "Verified: 6500 keys");
+  CHECK(redis_client(target.low.port()).get("{b}1") == "4501");
+
+  REQUIRE(redis_client(target.low.port()).call("FUNCTION FLUSH") == "+OK");
+  expect_outcome(run_server_command(compare), 1, "is missing in " + join_address(target.low));
+  REQUIRE(redis_client(target.low.port()).call("SET b extra") == "+OK");
+  expect_outcome(run_server_command("import " + source.address + to), 2, "is not empty");
+  expect_outcome(run_server_command("import --replace " + join_address(target.low) + to), 2,
+                 "the same store");
+  source.run({"SELECT 3", "SET other 1"});
+  expect_outcome(run_server_command("import --replace " + source.address + to), 2, "has keys in database 3");
+  CHECK(redis_client(target.low.port()).get("b") == "extra");
+  source.run({"FLUSHDB"});
+  expect_outcome(run_server_command("import --replace " + source.address + to), 0, "Verified: 6500 keys");
+}
+
+TEST_CASE("import: --follow keeps the order of writes while the target moves slots") {
+  if (!is_installed())
+    return;
+  import_source source;
+  const two_shards target;
+  const auto arguments =
+      fmt::format("{} --to {} --follow --replace", source.address, join_address(target.low));
+  background_import import(arguments);
+  import.await_output("Following.");
+  source.run({"SET gone 1", "SET b gone", "FLUSHALL"});
+  source.execute({"FUNCTION", "LOAD", import_library});
+  // These commands span slots.
+  source.run({"MSET a 1 c 2 d 3 e 4", "DEL c d", "SADD s x y", "SADD t z", "SUNIONSTORE u s t", "RENAME e f",
+              "MULTI", "INCR a", "INCR f", "EXEC", "PUBLISH channel message"});
+  for (int round = 0; round < 4; ++round) {
+    source.script("for n = 1, 3000 do redis.call('RPUSH', 'b', n) end");
+    two_shards::move_slot(two_shards::low_slot, round % 2 == 0 ? target.low : target.high,
+                          round % 2 == 0 ? target.high : target.low);
+    source.run({"RPUSH b moved"});
+    source.await_import();
+  }
+  expect_outcome(import.cut_over(), 0, "Caught up");
+  expect_outcome(run_server_command(fmt::format("compare {} {}", source.address, join_address(target.high))),
+                 0, "Verified: 6 keys");
+
+  background_import second(arguments);
+  second.await_output("Following.");
+  source.run({"MOVE a 1"});
+  expect_outcome(second.finish(), 2, "shards have only database 0");
+}
+
+TEST_CASE("import: --follow copies all masters of a Redis Cluster, and notices a resharding") {
+  if (!is_installed())
+    return;
+  redis_cluster source;
+  const two_shards target;
+  source.low.run({"SET b 1"});
+  source.high.run({"SET a 1", "SET c 1"});
+  const auto arguments =
+      fmt::format("{} --to {} --follow --replace", source.low.address, join_address(target.low));
+  background_import import(arguments);
+  import.await_output("Following.");
+  for (auto* const master : {&source.low, &source.high})
+    master->execute({"FUNCTION", "LOAD", import_library});
+  source.low.run({"INCR b"});
+  source.high.run({"INCR a", "DEL c"});
+  expect_outcome(import.cut_over(), 0, "from the 2 shards");
+  const auto compare = fmt::format("compare {} {}", source.high.address, join_address(target.high));
+  expect_outcome(run_server_command(compare), 0, "Verified: 2 keys");
+  expect_outcome(run_server_command(compare + " --one-shard"), 1, "\"b\": is only in");
+
+  background_import second(arguments);
+  second.await_output("Following.");
+  const auto id = source.high.client.execute({"CLUSTER", "MYID"}).substr(5, 40);
+  for (auto* const master : {&source.high, &source.low})
+    master->execute({"CLUSTER", "SETSLOT", "0", "NODE", id});
+  expect_outcome(second.cut_over(), 2, "the source has moved a slot");
 }

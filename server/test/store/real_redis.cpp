@@ -45,7 +45,7 @@ void wait_until_ready(int output) {
 
 bool real_redis::is_installed() { return program() != debian_program || access(debian_program, X_OK) == 0; }
 
-real_redis::real_redis(std::uint16_t port) {
+real_redis::real_redis(std::uint16_t port, std::uint16_t bus_port) {
   std::string name = std::filesystem::temp_directory_path() / "troupe-redis-XXXXXX";
   if (!mkdtemp(name.data()))
     throw std::runtime_error("failed to create a directory for redis-server");
@@ -62,7 +62,9 @@ real_redis::real_redis(std::uint16_t port) {
     setenv("LC_ALL", "C", 1); // SORT ALPHA depends on the locale
     const auto socket = directory_ + "/socket";
     execl(program(), "redis-server", "--port", std::to_string(port).c_str(), "--unixsocket", socket.c_str(),
-          "--dir", directory_.c_str(), "--save", "", "--appendonly", "no", static_cast<char*>(nullptr));
+          "--dir", directory_.c_str(), "--save", "", "--appendonly", "no",
+          bus_port != 0 ? "--cluster-enabled" : nullptr, "yes", "--cluster-port",
+          std::to_string(bus_port).c_str(), static_cast<char*>(nullptr));
     _exit(127);
   }
   close(output[1]);

@@ -28,7 +28,8 @@ class real_redis {
   static bool is_installed();
 
   /// @param port  an additional TCP port; 0 disables TCP
-  explicit real_redis(std::uint16_t port = 0);
+  /// @param bus_port  unless it is 0, the server is a node of a Redis Cluster
+  explicit real_redis(std::uint16_t port = 0, std::uint16_t bus_port = 0);
   ~real_redis();
   real_redis(const real_redis&) = delete;
   real_redis& operator=(const real_redis&) = delete;
