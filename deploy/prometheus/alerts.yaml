@@ -1,4 +1,4 @@
-# Alert rules for Troupe. Scrape each cluster as a job of its own, with a name that contains "troupe".
+# Alert rules for Troupe. Scrape each cluster, and each shard, as a job of its own, with a name that contains "troupe".
 groups:
   - name: troupe
     rules:
@@ -105,3 +105,27 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has rejected new certificates or a new password, and would fail to restart."
+      # Also finds a lost shard that has disappeared from service discovery without CLUSTER FORGET.
+      - alert: TroupeShardUnreachable
+        expr: min by (namespace, shard) (max by (namespace, job, shard) (troupe_shard_up)) == 0
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: "Some shards hear from no leader of the shard {{ $labels.shard }}."
+      - alert: TroupeSlotsUnassigned
+        expr: max by (namespace, job) (troupe_shard_unassigned_slots) > 0
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} knows no owner for {{ $value }} slots."
+      # A rebalancing pauses one slot after the other, but also completes moves.
+      - alert: TroupeSlotMoveStuck
+        expr: |
+          max by (namespace, job) (
+            sum without (phase) (troupe_shard_outgoing_move{phase=~"frozen|released"}) == 1
+            and changes(troupe_shard_moves_completed_total[2m]) == 0
+          )
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "A slot that leaves {{ $labels.job }} serves no client. troupe-server status names its target."

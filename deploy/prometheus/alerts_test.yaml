@@ -201,3 +201,40 @@ tests:
         exp_alerts:
           - exp_labels: {job: troupe, instance: a, severity: warning}
             exp_annotations: {summary: "a has rejected new certificates or a new password, and would fail to restart."}
+  - name: a shard is unreachable if no node of another hears from it
+    interval: 1m
+    input_series:
+      - {series: 'troupe_shard_up{job="troupe-0", instance="a", shard="s"}', values: 1x9 0x20}
+      - {series: 'troupe_shard_up{job="troupe-0", instance="b", shard="s"}', values: 0x30}
+      - {series: 'troupe_shard_up{job="troupe-1", instance="c", shard="s"}', values: 1x30}
+    alert_rule_test:
+      - {alertname: TroupeShardUnreachable, eval_time: 9m}
+      - alertname: TroupeShardUnreachable
+        eval_time: 14m
+        exp_alerts:
+          - exp_labels: {shard: s, severity: critical}
+            exp_annotations: {summary: "Some shards hear from no leader of the shard s."}
+  - name: slots may be unassigned during the setup, but not for long
+    interval: 1m
+    input_series:
+      - {series: 'troupe_shard_unassigned_slots{job="troupe", instance="a"}', values: 16384x5 0x5 7x20}
+    alert_rule_test:
+      - {alertname: TroupeSlotsUnassigned, eval_time: 5m}
+      - alertname: TroupeSlotsUnassigned
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {job: troupe, severity: critical}
+            exp_annotations: {summary: "troupe knows no owner for 7 slots."}
+  - name: a move is stuck if its slot stays paused, but a long rebalancing is not
+    interval: 1m
+    input_series:
+      - {series: 'troupe_shard_outgoing_move{job="troupe", instance="a", phase="frozen"}', values: 0x30}
+      - {series: 'troupe_shard_outgoing_move{job="troupe", instance="a", phase="released"}', values: 1x30}
+      - {series: 'troupe_shard_moves_completed_total{job="troupe", instance="a"}', values: 0+10x9 90x20}
+    alert_rule_test:
+      - {alertname: TroupeSlotMoveStuck, eval_time: 9m}
+      - alertname: TroupeSlotMoveStuck
+        eval_time: 14m
+        exp_alerts:
+          - exp_labels: {job: troupe, severity: critical}
+            exp_annotations: {summary: "A slot that leaves troupe serves no client. troupe-server status names its target."}

@@ -74,6 +74,47 @@ void add_member(json::json_writer& json, const member& node, const redis::cluste
   add_number(json, "round_trip_us", to_microseconds(node.traffic.round_trip));
 }
 
+void add_moves(json::json_writer& json, const cluster::shard_state& state) {
+  const auto add = [&json](std::string_view name, cluster::hash_slot slot, const std::string& shard,
+                           std::string_view phase) {
+    json.key(name);
+    json.object([&] {
+      json.member("slot", slot);
+      json.member("shard", shard);
+      json.member("phase", phase);
+    });
+  };
+  if (const auto& move = state.outgoing)
+    add("outgoing", move->slot, move->target, to_string(move->phase));
+  if (const auto& move = state.incoming)
+    add("incoming", move->slot, move->source, move->is_complete ? "complete" : "copying");
+  json.member("completed_moves", state.completed_moves);
+}
+
+void add_shard_view(json::json_writer& json, const redis::shard_view::shard& shard,
+                    const cluster::slot_table& table) {
+  json.member("name", shard.name);
+  json.member("is_reachable", shard.is_reachable);
+  json.member("slots", table.slots_of(shard.name), [&json](const cluster::slot_range& range) {
+    json.member("first", range.first);
+    json.member("last", range.last);
+  });
+  json.member("nodes", shard.nodes, [&json](const cluster::node_condition& node) {
+    json.member("name", node.node.name);
+    json.member("host", bracketed(node.node.host));
+    json.member("http_port", node.http_port);
+    json.member("is_leader", node.is_leader);
+    json.member("is_online", node.is_online);
+  });
+  if (!shard.status)
+    return;
+  json.member("keys", shard.status->keys);
+  json.member("memory", shard.status->used_memory);
+  json.member("maxmemory", shard.status->maxmemory);
+  json.member("write_refusal", shard.status->write_refusal);
+  add_moves(json, shard.status->state);
+}
+
 } // namespace
 
 void status_history::record(redis::server_state& server, std::span<const redis::problem> problems,
@@ -112,6 +153,7 @@ void status_history::add_local_sample(redis::server_state& server) {
   errors_ = errors;
   error_counts_ = redis::error_counts(server);
   stats_ = server.node().get_stats();
+  shards_ = server.node().shards();
 }
 
 void status_history::detect_write_failure(std::span<const redis::problem> problems) {
@@ -228,6 +270,9 @@ std::string status_history::json(const redis::health_metrics& health) const {
     json.end_object();
   }
   json.end_array();
+  if (shards_ && shards_->state)
+    json.member("shards", shards_->shards,
+                [&](const auto& shard) { add_shard_view(json, shard, shards_->state->table); });
   json.key("events");
   json.start_array();
   for (const auto& item : events_) {

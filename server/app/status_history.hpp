@@ -51,6 +51,7 @@ class status_history {
   wall_time time_;
   redis::cluster_status latest_;
   redis::node_stats stats_;
+  redis::shard_view_ptr shards_;                      ///< null unless the topology is sharded
   std::map<std::string, std::uint64_t> error_counts_; ///< by code
   std::uint64_t errors_ = 0;                          ///< their sum
   std::optional<redis::write_failure> failure_;       ///< of the last event about writes

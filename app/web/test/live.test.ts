@@ -26,6 +26,7 @@ test("the dashboard shows the leader and each node's progress, and refreshes aut
   const { page, errors, requests } = await openPage(browser, beta.url);
   await waitForText(page, "#verdict", "✓ alpha is leader, all 3 nodes are reachable");
   assert.equal(await cell(page, "alpha", "role"), "leader");
+  assert.ok(await page.isHidden("#shards"));
   const before = Number((await cell(page, "gamma", "applied"))!.replaceAll(" ", ""));
   const load = setInterval(() => void sendCommand(alpha, "INCR n"), 20);
   await page.waitForFunction((n) => Number(document.querySelector("#nodes tr:last-child [data-field=applied]")!.textContent!.replaceAll(" ", "")) >= n, before + 20);
@@ -81,6 +82,21 @@ for (const [cause, remedy, reason] of [
     assert.equal(await text(page, "#problems"), "");
     await page.close();
   });
+
+test("the dashboard shows all shards, and links to their dashboards", async (t) => {
+  const shards = await Cluster.startShards();
+  t.after(() => shards.stop());
+  const { page, errors } = await openPage(browser, shards.servers[0].url, { width: 360, height: 740 });
+  await shards.moveSlot(0);
+  await waitForText(page, "#shards tbody tr:first-child [data-field=slots]", "193");
+  assert.ok((await page.evaluate(() => document.scrollingElement!.scrollWidth)) <= 360);
+  assert.equal(await page.locator("#slot-map span").count(), 3);
+  assert.equal(await page.getAttribute("#shards a:text('high')", "href"), shards.servers[1].url);
+  shards.kill("high");
+  await waitForText(page, "#shards tbody tr:first-child [data-field=state]", "unreachable");
+  assert.deepEqual(errors, []);
+  await page.close();
+});
 
 test("the dashboard reports a leader crash, and links to peers when its own node is down", async () => {
   const { page } = await openPage(browser, cluster.servers[1].url);

@@ -10,9 +10,15 @@ import { after, before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Cluster, freePorts, sendCommand } from "./servers";
 
+interface Panel {
+  title: string;
+  targets?: { expr: string; legendFormat?: string }[];
+  /** Those of a collapsed row. */
+  panels?: Panel[];
+}
 interface Dashboard {
   templating: { list: { name: string; type: string; query: string; multi?: boolean }[] };
-  panels: { title: string; targets?: { expr: string; legendFormat?: string }[] }[];
+  panels: Panel[];
 }
 interface Sample {
   metric: Record<string, string>;
@@ -20,9 +26,10 @@ interface Sample {
 }
 
 const dashboard: Dashboard = JSON.parse(readFileSync("../../deploy/grafana/troupe.json", "utf8"));
-const targets = dashboard.panels.flatMap(({ title, targets }) => (targets ?? []).map((target) => ({ title, ...target })));
+const targets = dashboard.panels.flatMap((panel) => [panel, ...(panel.panels ?? [])]).flatMap(({ title, targets }) => (targets ?? []).map((target) => ({ title, ...target })));
 const directory = mkdtempSync(join(tmpdir(), "troupe-prometheus-"));
 let cluster: Cluster;
+let shards: Cluster;
 let prometheus: ChildProcess;
 let address: string;
 let load: NodeJS.Timeout;
@@ -44,15 +51,17 @@ async function eventually(check: () => Promise<void>): Promise<void> {
   }
 }
 
-/** Replaces the variables as Grafana does, with all values of each selected. */
+/** Replaces the variables as Grafana does, with all values of each selected. A query about shards gets a shard as its cluster. */
 async function expand(expression: string): Promise<string> {
+  const node = (expression.includes("troupe_shard_") ? shards : cluster).servers[0];
+  const chosen = /raft_cluster:(\w+)/.exec(await sendCommand(node, "INFO raft"))![1];
   const values = new Map([["__rate_interval", "10s"]]);
   const substitute = (text: string) => text.replaceAll(/\$(\w+)/g, (_, name) => values.get(name) ?? assert.fail(`unknown variable $${name}`));
   for (const { name, query, multi } of dashboard.templating.list.filter((variable) => variable.type === "query")) {
     const [, selector, label] = /^label_values\((.*), (\w+)\)$/.exec(query)!;
     const found = await api<string[]>(`label/${label}/values`, { "match[]": substitute(selector) });
     assert.ok(found.length > 0, `the variable $${name} has no value`);
-    values.set(name, multi ? `(${found.join("|")})` : found[0]);
+    values.set(name, multi ? `(${found.join("|")})` : found.find((value) => value === chosen) ?? assert.fail(`$${name} lacks ${chosen}`));
   }
   return substitute(expression);
 }
@@ -67,11 +76,14 @@ async function alertRules() {
 
 before(async () => {
   cluster = await Cluster.start({ hasCertificates: true }); // their expiry is a metric
+  shards = await Cluster.startShards();
+  await shards.moveSlot(0);
+  const job = (job_name: string, { servers }: Cluster) => ({ job_name, static_configs: [{ targets: servers.map((server) => new URL(server.url).host) }] });
   address = `127.0.0.1:${(await freePorts(1))[0]}`;
   const config = {
     global: { scrape_interval: "1s", evaluation_interval: "1s" },
     rule_files: [resolve("../../deploy/prometheus/alerts.yaml")],
-    scrape_configs: [{ job_name: "troupe", static_configs: [{ targets: cluster.servers.map((server) => new URL(server.url).host) }] }],
+    scrape_configs: [job("troupe", cluster), job("troupe-shards", shards)],
   };
   writeFileSync(join(directory, "config.yaml"), JSON.stringify(config));
   const options = [`--config.file=${directory}/config.yaml`, `--storage.tsdb.path=${directory}/data`, `--web.listen-address=${address}`, "--log.level=error"];
@@ -83,6 +95,7 @@ after(() => {
   clearInterval(load);
   prometheus?.kill("SIGKILL");
   cluster?.stop();
+  shards?.stop();
   rmSync(directory, { recursive: true, force: true, maxRetries: 3 });
 });
 

@@ -44,6 +44,14 @@ export function sendCommand(server: ServerProcess, command: string): Promise<str
   });
 }
 
+async function sendUntilOk(server: ServerProcess, command: string): Promise<void> {
+  for (const deadline = Date.now() + 30_000; ; await sleep(50)) {
+    const reply = await sendCommand(server, command);
+    if (reply.startsWith("+OK")) return;
+    if (Date.now() > deadline) throw new Error(`${command}: ${reply}`);
+  }
+}
+
 export async function freePorts(count: number): Promise<number[]> {
   const listeners = Array.from({ length: count }, () => createServer().listen(0, "127.0.0.1"));
   await Promise.all(listeners.map((listener) => once(listener, "listening")));
@@ -75,6 +83,25 @@ export class Cluster {
     for (let n = 0; n < names.length; n++) cluster.servers.push(await cluster.startMember(n, Math.max(n + 1, 2)));
     while (!/(voter[^]*){3}/.test(await sendCommand(cluster.servers[2], "TROUPE MEMBERS"))) await sleep(20);
     return cluster;
+  }
+
+  /** Starts two shards of one node each, `low` and `high`, with half of the slots each. */
+  static async startShards(): Promise<Cluster> {
+    const cluster = new Cluster();
+    const peerPorts = await freePorts(2);
+    for (const [n, name] of ["low", "high"].entries()) {
+      const server = await startServer(cluster.directory, name, ["--topology", "sharded", "--peer-port", String(peerPorts[n])]);
+      cluster.servers.push(server);
+      await sendUntilOk(server, `CLUSTER ADDSLOTSRANGE ${8192 * n} ${8192 * n + 8191}`);
+    }
+    await sendUntilOk(cluster.servers[1], `CLUSTER MEET 127.0.0.1 ${cluster.servers[0].port} ${peerPorts[0]}`);
+    return cluster;
+  }
+
+  /** Moves a slot from `low` to `high`. */
+  async moveSlot(slot: number): Promise<void> {
+    const id = (await sendCommand(this.servers[1], "CLUSTER MYID")).split("\r\n")[1];
+    await sendUntilOk(this.servers[0], `CLUSTER SETSLOT ${slot} MIGRATING ${id}`);
   }
 
   private startMember(n: number, listed: number): Promise<ServerProcess> {

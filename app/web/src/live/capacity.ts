@@ -57,8 +57,8 @@ function errorTile(local: LocalStatus): Tile {
   return { id: "errors", title: "Errors in the last minute", value: formatCount(count), detail, state: count > 0 ? "warning" : "ok" };
 }
 
-export function renderCapacity({ local }: ClusterStatus): void {
-  const keys: Tile = { id: "keys", title: "Keys", value: formatCount(local.keys), detail: "in all databases" };
+export function renderCapacity({ local, shards }: ClusterStatus): void {
+  const keys: Tile = { id: "keys", title: "Keys", value: formatCount(local.keys), detail: shards ? "in this shard" : "in all databases" };
   const tiles = [keys, memoryTile(local), diskTile(local), syncTile(local), errorTile(local)].map((tile) => {
     const container = element("div", "tile");
     container.dataset.tile = tile.id;

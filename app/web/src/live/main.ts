@@ -4,6 +4,7 @@ import { find } from "../ui/dom";
 import { onThemeChange } from "../ui/theme";
 import { renderCapacity } from "./capacity";
 import { renderEvents, renderHeader, renderNodes, showConnectionError } from "./panels";
+import { renderShards } from "./shards";
 import type { ClusterStatus } from "./status";
 import { HistoryCharts } from "./history";
 
@@ -22,6 +23,7 @@ function show(status: ClusterStatus): void {
   latest = status;
   renderHeader(status);
   find("main").hidden = status.servers.length === 0;
+  renderShards(status);
   renderCapacity(status);
   renderNodes(status);
   renderEvents(status);

@@ -23,19 +23,21 @@ export function renderHeader(status: ClusterStatus): void {
   if (status.health === "unavailable") showVerdict("error", "unavailable", self);
   else if (status.problems.some((problem) => problem.affects_writes)) showVerdict("error", "degraded: writes fail", self);
   else if (status.health === "degraded") showVerdict("warning", leader ? `degraded: ${leader} is leader` : "degraded", self);
-  else showVerdict("ok", `${leader} is leader, ${total > 1 ? `all ${total} nodes are reachable` : "single-node cluster"}`, self);
+  else showVerdict("ok", `${leader} is leader, ${total > 1 ? `all ${total} nodes are reachable` : status.shards ? "single-node shard" : "single-node cluster"}`, self);
   find("#summary").textContent = self ? `reported by ${self} · term ${status.terms.at(-1)}` : "";
   find("#problems").replaceChildren(...status.problems.map((problem) => element("li", problem.affects_writes ? "error" : "warning", problem.text)));
 }
 
+type LinkedNode = Pick<NodeStatus, "name" | "host" | "http_port" | "is_self">;
+
 /** The URL of a peer's dashboard, if known. */
-function dashboardUrl(node: NodeStatus): string | undefined {
+function dashboardUrl(node: LinkedNode): string | undefined {
   if (node.http_port === 0 || node.is_self || node.host === "") return undefined;
   const isLoopback = /^(127\.0\.0\.1|\[::1\])$/.test(node.host);
   return `${location.protocol}//${isLoopback ? location.hostname : node.host}:${node.http_port}/`;
 }
 
-function nodeLink(node: NodeStatus): HTMLElement {
+export function nodeLink(node: LinkedNode): HTMLElement {
   const page = dashboardUrl(node);
   const name = element(page ? "a" : "span", "", node.name);
   if (page) (name as HTMLAnchorElement).href = page;

@@ -63,6 +63,31 @@ export interface LocalStatus {
   sync_tail_us: number[];
 }
 
+export interface SlotMove {
+  slot: number;
+  /** The name of the other shard. */
+  shard: string;
+  phase: string;
+}
+
+export interface ShardStatus {
+  name: string;
+  /** Whether its leader has reported recently. */
+  is_reachable: boolean;
+  /** Both ends are included. */
+  slots: { first: number; last: number }[];
+  nodes: { name: string; host: string; http_port: number; is_leader: boolean; is_online: boolean }[];
+  // Absent until the shard has reported:
+  keys?: number;
+  memory?: number;
+  maxmemory?: number;
+  /** Empty if it accepts writes. */
+  write_refusal?: string;
+  completed_moves?: number;
+  outgoing?: SlotMove;
+  incoming?: SlotMove;
+}
+
 export interface ClusterStatus {
   cluster: string;
   /** The verdict of `troupe-server status`. */
@@ -77,6 +102,8 @@ export interface ClusterStatus {
   /** Empty until the node is a member and has loaded its data. */
   servers: NodeStatus[];
   events: ClusterEvent[];
+  /** Absent unless the topology is sharded. */
+  shards?: ShardStatus[];
 }
 
 const roles: Record<string, Role> = { L: "leader", F: "follower", N: "learner", x: "unknown" };
