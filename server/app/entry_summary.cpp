@@ -56,6 +56,7 @@ std::string summarize_effects(const cluster::script_effects& script, cluster::da
         return "reports " + summarize_command(called.command, limits);
       },
       [](const cluster::report_truncated&) { return std::string("report truncated"); },
+      [](const cluster::unserved_slot& unserved) { return fmt::format("slot {} not served", unserved.slot); },
   };
   std::string text;
   for (std::size_t n = 0; n < std::min(script.effects.size(), limits.items); ++n)
@@ -122,7 +123,8 @@ std::string summarize_operation(const cluster::log_payload& payload, summary_lim
 
 bool is_keyspace_operation(const cluster::log_payload& payload) {
   if (const auto* const script = std::get_if<cluster::script_effects>(&payload.operation))
-    return !script->effects.empty();
+    return !script->effects.empty() &&
+           !std::holds_alternative<cluster::unserved_slot>(script->effects.front());
   if (std::holds_alternative<cluster::change_shard>(payload.operation))
     return false;
   return std::visit([]<class Operation>(const Operation&) { return !cluster::is_administrative<Operation>; },

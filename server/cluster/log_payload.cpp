@@ -2,6 +2,7 @@
 
 #include "protocol/encoding.hpp"
 #include "protocol/raft/entry.hpp"
+#include "server/cluster/shards/handover.hpp"
 
 #include <algorithm>
 
@@ -28,23 +29,27 @@ struct operation_validator {
                return denial->reason <= denial_reason::auth && denial->context <= denial_context::lua;
              if (const auto* const called = std::get_if<reported_command>(&effect))
                return called->database < database_count && !called->command.empty();
+             if (const auto* const unserved = std::get_if<unserved_slot>(&effect))
+               return unserved->slot < slot_count;
              const auto* const write = std::get_if<replay_command>(&effect);
              return !write || (write->database < database_count && !write->command.empty());
            });
   }
   bool operator()(const watch_keys& op) const { return !op.keys.empty(); }
+  bool operator()(const read_slot& op) const { return op.slot < slot_count; }
+  bool operator()(const change_shard& op) const { return cluster::is_valid(op.change); }
   /// The other operations report invalid arguments in their reply.
   bool operator()(const auto&) const { return true; }
 };
 
-bool is_valid(const log_payload& write) {
+bool is_valid_write(const log_payload& write) {
   return write.database < database_count && std::visit(operation_validator{}, write.operation);
 }
 
 /// The other operations have effects that belong to a whole entry, such as a checksum at its index.
 bool may_be_in_batch(const operation& op) {
   return std::holds_alternative<run_command>(op) || std::holds_alternative<run_transaction>(op) ||
-         std::holds_alternative<script_effects>(op);
+         std::holds_alternative<script_effects>(op) || std::holds_alternative<relay_publication>(op);
 }
 
 /// The first byte of an entry's data.
@@ -119,7 +124,7 @@ std::vector<log_payload> decode_writes(const raft::entry_data& bytes) {
     encoding::serializer<log_payload>::read(in, writes.emplace_back());
   else if (kind == entry_kind::batch)
     read_batch(in, writes);
-  if (!in.is_at_end() || !std::ranges::all_of(writes, is_valid))
+  if (!in.is_at_end() || !std::ranges::all_of(writes, is_valid_write))
     writes.clear();
   return writes;
 }
@@ -156,8 +161,8 @@ std::optional<payload_header> decode_header(const raft::entry_data& bytes) {
 
 const operation_origin* origin_of(const operation& op) {
   return std::visit(
-      [](const auto& alternative) -> const operation_origin* {
-        if constexpr (requires { alternative.origin; })
+      []<class Operation>(const Operation& alternative) -> const operation_origin* {
+        if constexpr (!internal_operation<Operation> && requires { alternative.origin; })
           return &alternative.origin;
         else
           return nullptr;

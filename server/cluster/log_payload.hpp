@@ -119,6 +119,20 @@ struct get_settings {
   static constexpr auto fields() { return std::tuple{field{"origin", &get_settings::origin}}; }
 };
 
+/// A read of the keys that a shard stores in one slot. It replies with their number for CLUSTER
+/// COUNTKEYSINSLOT, and with an array for GETKEYSINSLOT.
+struct read_slot {
+  static constexpr std::string_view type_name = "read_slot";
+  static constexpr std::uint8_t code = 9;
+  hash_slot slot = 0;
+  std::optional<std::uint64_t> max_keys = std::nullopt; ///< set for GETKEYSINSLOT
+  operation_origin origin = {};
+  static constexpr auto fields() {
+    return std::tuple{field{"slot", &read_slot::slot}, field{"max_keys", &read_slot::max_keys},
+                      field{"origin", &read_slot::origin}};
+  }
+};
+
 /// Changes all of these settings from the next entry on, or none if one is invalid.
 struct change_settings {
   static constexpr std::string_view type_name = "change_settings";
@@ -250,10 +264,11 @@ struct found_cluster {
   static constexpr auto fields() { return std::tuple{field{"members", &found_cluster::members}}; }
 };
 
-using operation = std::variant<run_command, run_transaction, watch_keys, get_settings, change_settings,
-                               script_effects, open_session, add_member, replace_member, update_address,
-                               remove_member, request_transfer, set_clock_offset, request_checksum,
-                               read_barrier, check_no_writes, found_cluster, change_shard, relay_publication>;
+using operation =
+    std::variant<run_command, run_transaction, watch_keys, get_settings, change_settings, script_effects,
+                 open_session, add_member, replace_member, update_address, remove_member, request_transfer,
+                 set_clock_offset, request_checksum, read_barrier, check_no_writes, found_cluster,
+                 change_shard, relay_publication, read_slot>;
 
 /// Whether the operation applies to the cluster metadata instead of the keyspace.
 template <class Operation>
@@ -316,8 +331,8 @@ struct payload_header {
 raft::entry_data encode_payload(const log_payload& payload);
 
 /// Encodes one write as `encode_payload` does, and several as a batch. A batch is valid if it has at most
-/// `max_batch_writes` commands, transactions or errors. Precondition: there is a write; those of a batch need
-/// no trial, and have consecutive sequence numbers in one session.
+/// `max_batch_writes` commands, transactions, errors or relayed publications. Precondition: there is a write;
+/// those of a batch need no trial, and have consecutive sequence numbers in one session.
 raft::entry_data encode_writes(std::span<const log_payload> writes);
 
 /// Returns the writes of an entry, in order. There are none in Raft's own entries, and none if any part is

@@ -52,6 +52,9 @@ struct scripts_checked {
 /// are a placeholder: only the client's node knows where to send the client.
 struct misdirected {
   hash_slot slot = 0;
+  /// The client has not chosen the shard by this slot: FLUSHALL, or a script's undeclared key. It must repeat
+  /// the request at this shard, wherever the slot goes.
+  bool retries_here = false;
 };
 
 } // namespace outcomes

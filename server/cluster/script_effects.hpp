@@ -10,6 +10,7 @@
 #include "protocol/command.hpp"
 #include "protocol/fields.hpp"
 #include "server/cluster/access.hpp"
+#include "server/cluster/shards/slot_table.hpp"
 
 namespace troupe::cluster {
 
@@ -108,8 +109,20 @@ struct report_truncated {
   static constexpr auto fields() { return std::tuple{}; }
 };
 
+/// The only effect of a request that has been rolled back, and is `outcomes::misdirected`.
+struct unserved_slot {
+  static constexpr std::string_view type_name = "unserved_slot";
+  static constexpr std::uint8_t code = 10;
+  hash_slot slot = 0;
+  bool retries_here = false;
+  static constexpr auto fields() {
+    return std::tuple{field{"slot", &unserved_slot::slot},
+                      field{"retries_here", &unserved_slot::retries_here}};
+  }
+};
+
 using script_effect = std::variant<replay_command, cache_script, register_library, access_denied,
-                                   reported_command, report_truncated>;
+                                   reported_command, report_truncated, unserved_slot>;
 
 /// The part of an `outcome` that the log must carry.
 enum class reply_status : std::uint8_t { succeeded, failed, transaction_aborted };

@@ -14,11 +14,6 @@ struct backup_manifest {
   bool is_complete = false;
   cluster::backup_header header{};
   std::uint64_t checksum = 0; ///< of the snapshot's data, by `stable_hasher`
-  static constexpr auto fields() {
-    return std::tuple{field{"is_complete", &backup_manifest::is_complete},
-                      field{"header", &backup_manifest::header},
-                      field{"checksum", &backup_manifest::checksum}};
-  }
 };
 
 /// Returns nullopt if the directory is not a backup.
@@ -39,3 +34,30 @@ auto without_advice(Read read) {
 std::string new_cluster_name(file_system& files);
 
 } // namespace troupe::disk
+
+namespace troupe::encoding {
+
+/// An added field must end its file, so the header's follows the checksum.
+template <>
+struct serializer<disk::backup_manifest> {
+  using shard_field = decltype(cluster::backup_header::shard);
+
+  template <class Out>
+  static void write(Out& out, const disk::backup_manifest& manifest) {
+    auto header = manifest.header;
+    header.shard = {};
+    out.raw(manifest.is_complete);
+    serializer<cluster::backup_header>::write(out, header);
+    out.raw(manifest.checksum);
+    serializer<shard_field>::write(out, manifest.header.shard);
+  }
+  static void read(reader& in, disk::backup_manifest& manifest) {
+    manifest.is_complete = in.boolean();
+    reader header(in.take(encoded_size(cluster::backup_header{})));
+    serializer<cluster::backup_header>::read(header, manifest.header);
+    manifest.checksum = in.raw<std::uint64_t>();
+    serializer<shard_field>::read(in, manifest.header.shard);
+  }
+};
+
+} // namespace troupe::encoding

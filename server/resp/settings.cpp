@@ -311,6 +311,7 @@ constexpr parameter parameters[] = {
     limit_parameter<store::script_effects_limit>(),
     limit_parameter<store::script_memory_limit>(),
     limit_parameter<store::script_time_limit>(),
+    limit_parameter<store::slot_move_limit>(),
     {"maxclients", get_number<&settings::max_clients>, set_max_clients},
     limit_parameter<store::maxmemory_limit>(),
     {"maxmemory-clients", get_client_memory, set_client_memory},

@@ -108,6 +108,11 @@ troupe_library(troupe_store INSTALL
     lua/values.cpp
     lua/vm.cpp
     script_session.cpp
+    slots/ownership.cpp
+    slots/shard_operations.cpp
+    slots/slot_exporter.cpp
+    slots/staging.cpp
+    value_format.cpp
   PUBLIC troupe_cluster
   PRIVATE $<BUILD_INTERFACE:troupe_xxhash> ${ISAL_LIBRARY} ${LZF_LIBRARY} ${LUA_LIBRARY} ${OPENSSL_CRYPTO_LIBRARY})
 target_include_directories(troupe_store SYSTEM

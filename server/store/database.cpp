@@ -51,7 +51,7 @@ std::int64_t database::average_ttl_ms() const {
 }
 
 const item* database::find(std::string_view key) const {
-  const auto* const found = items_.find(hashed_key_view(key));
+  const auto* const found = items_.find(hashed(key));
   const bool is_hit = found && !is_expired(*found->value);
   if (shared_->counts_lookups)
     ++(is_hit ? shared_->counters.hits : shared_->counters.misses);
@@ -79,7 +79,7 @@ void database::assign(std::string_view key, value val, wall_time expires_at) {
 
 template <class Fill>
 void database::replace(std::string_view key, wall_time expires_at, Fill fill) {
-  const hashed_key_view view(key);
+  const auto view = hashed(key);
   auto* const slot = items_.find_mutable(view);
   const bool is_new = !slot || is_expired(*slot->value);
   if (is_new)
@@ -111,7 +111,7 @@ void database::replace(std::string_view key, wall_time expires_at, Fill fill) {
 bool database::erase(std::string_view key) {
   if (!find(key))
     return false;
-  remove(hashed_key_view(key));
+  remove(hashed(key));
   notify(key, key_change::removed);
   return true;
 }
@@ -136,7 +136,7 @@ void database::insert(hashed_key key, shared_item stored) {
 }
 
 void database::move(std::string_view key, database& target, std::string_view target_key) {
-  const hashed_key_view view(key);
+  const auto view = hashed(key);
   save_for_undo(existing(items_.find(view)));
   auto source = extract(view);
   notify(key, key_change::moved);
@@ -145,12 +145,11 @@ void database::move(std::string_view key, database& target, std::string_view tar
 }
 
 void database::clear() {
-  if (shared_->undo.is_active() && !items_.empty())
-    shared_->undo.add(undo_log::flushed_database{
-        index_,
-        boxed<undo_log::flushed_database::contents>({items_, expires_, hash_expires_, expiring_, bytes_})});
+  if (!items_.empty())
+    save_contents_for_undo();
   drop_contents();
-  shared_->events.all_keys_changed();
+  if (!is_hidden())
+    shared_->events.all_keys_changed();
 }
 
 void database::drop_contents() {
@@ -174,14 +173,14 @@ void database::set_expire(std::string_view key, wall_time expires_at) {
   prepare_patch(key, data, 0, 0);
   data.expires_at = expires_at;
   data.version = ++shared_->last_version;
-  track(items_.find(hashed_key_view(key))->key, data);
+  track(items_.find(hashed(key))->key, data);
   notify(key, expires_at == max_wall_time ? key_change::persisted : key_change::expire_set);
 }
 
 /// A collection needs nothing like this, because a write copies only the nodes that it changes.
 std::size_t database::prepare_string_write(std::string_view key) {
   const auto is_shared = [&] {
-    const auto& stored = existing(items_.find_mutable(hashed_key_view(key))).value;
+    const auto& stored = existing(items_.find_mutable(hashed(key))).value;
     return stored.is_shared() || existing(stored->value.as<byte_string>()).is_shared();
   };
   if (!is_shared())
@@ -193,14 +192,14 @@ std::size_t database::prepare_string_write(std::string_view key) {
 }
 
 item& database::begin_write(std::string_view key) {
-  auto& slot = existing(items_.find_mutable(hashed_key_view(key)));
+  auto& slot = existing(items_.find_mutable(hashed(key)));
   save_for_undo(slot);
   untrack(slot.key, *slot.value);
   return slot.value.mutate();
 }
 
 item& database::begin_patch(std::string_view key) {
-  auto& slot = existing(items_.find_mutable(hashed_key_view(key)));
+  auto& slot = existing(items_.find_mutable(hashed(key)));
   // An item that is shared has to be replaced anyway.
   if (slot.value.is_shared() || !shared_->undo.protects_in_place(*slot.value))
     save_for_undo(slot);
@@ -213,14 +212,14 @@ void database::prepare_patch(std::string_view key, const item& data, std::size_t
     return;
   const auto bytes = data.value.as<byte_string>()->view();
   offset = std::min(offset, bytes.size());
-  shared_->undo.add_in_place(undo_log::patched_string{index_, items_.find(hashed_key_view(key))->key,
-                                                      data.expires_at, data.version, bytes.size(), offset,
+  shared_->undo.add_in_place(undo_log::patched_string{index_, items_.find(hashed(key))->key, data.expires_at,
+                                                      data.version, bytes.size(), offset,
                                                       std::string(bytes.substr(offset, size))},
                              shared_->last_version + 1);
 }
 
 void database::end_write(std::string_view key, item& data, key_change kind) {
-  const hashed_key_view view(key);
+  const auto view = hashed(key);
   data.version = ++shared_->last_version;
   track(items_.find(view)->key, data);
   const bool became_empty = is_empty(data.value) || (has_field_expiries(data) && is_expired(data));
@@ -234,12 +233,12 @@ void database::end_write(std::string_view key, item& data, key_change kind) {
 std::uint64_t database::watch_version(std::string_view key) const {
   const auto* const found = find(key);
   return found ? with_field_expiry(std::max(found->version, touched_version_), *found, shared_->now)
-               : shared_->watches.version_of({index_, hash_of(key)});
+               : shared_->watches.version_of({index_, hashed(key).hash});
 }
 
 std::uint64_t database::watch(std::string_view key) {
   return find(key) ? watch_version(key)
-                   : shared_->watches.watch({index_, hash_of(key)}, ++shared_->last_version);
+                   : shared_->watches.watch({index_, hashed(key).hash}, ++shared_->last_version);
 }
 
 void database::touch_all() {
@@ -266,13 +265,15 @@ void database::track(const hashed_key& key, const item& data) {
     expires_.insert({data.expires_at, key});
     shared_->earliest_expiry = std::min(shared_->earliest_expiry, data.expires_at);
   }
-  const auto time = deadline(data);
-  if (time == max_wall_time)
-    return;
+  if (const auto time = deadline(data); time != max_wall_time)
+    add_expiring_bytes(time, cost);
+}
+
+void database::add_expiring_bytes(wall_time time, std::size_t bytes) {
   if (expiring_.find(time))
-    expiring_.update(time, [cost](std::size_t& sum) { sum += cost; });
+    expiring_.update(time, [bytes](std::size_t& sum) { sum += bytes; });
   else
-    expiring_.insert(time, cost);
+    expiring_.insert(time, bytes);
 }
 
 void database::untrack(const hashed_key& key, const item& data) {
@@ -297,7 +298,7 @@ wall_time database::active_expire(std::size_t max_keys) {
     if (first.time > shared_->now || max_keys == 0)
       return std::min(first.time, hash_expires_.first_due_time());
     remove(first.key);
-    ++shared_->counters.expired_keys;
+    shared_->counters.expired_keys += !is_hidden();
     notify(first.key.view(), key_change::expired);
   }
   return hash_expires_.first_due_time();
@@ -322,10 +323,11 @@ void database::expire_fields(std::size_t max_fields) {
 
 void database::remove_expired_hash(const hashed_key& key, const item& data) {
   const bool has_key_expired = deadline(data) == data.expires_at;
-  shared_->counters.expired_keys += has_key_expired && !shared_->undo.is_active();
+  shared_->counters.expired_keys += has_key_expired && !shared_->undo.is_active() && !is_hidden();
   count_expired_fields(has_key_expired ? 0 : element_count(data.value));
   remove(key);
-  shared_->events.key_became_invisible(key.view());
+  if (!is_hidden())
+    shared_->events.key_became_invisible(key.view());
   notify(key.view(), has_key_expired ? key_change::expired : key_change::fields_expired);
   if (!has_key_expired)
     notify(key.view(), key_change::removed);
@@ -349,8 +351,11 @@ std::size_t database::used_bytes() const {
 }
 
 std::size_t database::used_bytes(std::string_view key) const {
-  const auto& found = existing(items_.find(hashed_key_view(key)));
-  return memory_cost(found.key, *found.value);
+  return used_bytes(existing(items_.find(hashed(key))));
+}
+
+std::size_t database::used_bytes(const item_table::entry& entry) {
+  return memory_cost(entry.key, *entry.value);
 }
 
 void database::append(hashed_key key, item data) { insert(std::move(key), shared_item(std::move(data))); }
@@ -364,7 +369,50 @@ void database::swap_contents(database& other) noexcept {
   std::swap(touched_version_, other.touched_version_);
 }
 
+// ---- slots
+
+void database::erase_slot(cluster::hash_slot slot) {
+  save_contents_for_undo();
+  auto erased = items_.extract_slot(slot);
+  using timed_entry = std::pair<wall_time, const item_table::entry*>;
+  std::vector<timed_entry> with_ttl;
+  for (auto next = erased.begin(); next != erased.end(); ++next) {
+    item_table::prefetch_group(next, erased);
+    if (next->value->expires_at == max_wall_time && !has_field_expiries(*next->value))
+      bytes_ -= used_bytes(*next);
+    else
+      with_ttl.emplace_back(next->value->expires_at, &*next);
+  }
+  // In the order of the expiry index, each removal finds its path in the cache.
+  std::ranges::stable_sort(with_ttl, {}, &timed_entry::first);
+  for (const auto& [time, entry] : with_ttl)
+    untrack(entry->key, *entry->value);
+  shared_->lazy_free.add(std::move(erased));
+  shared_->watches.invalidate_if([slot](watch_table::key_id key) { return slot_of_hash(key.hash) == slot; });
+}
+
+void database::replace_slot(cluster::hash_slot slot, database& source) {
+  erase_slot(slot);
+  source.save_contents_for_undo();
+  items_.insert_slot(source.items_.extract_slot(slot));
+  expects(source.items_.empty());
+  bytes_ += source.bytes_;
+  if (expires_.size() < source.expires_.size())
+    std::swap(expiring_, source.expiring_);
+  source.expiring_.for_each([this](const auto& sum) { add_expiring_bytes(sum.key, sum.value); });
+  merge_indexes(expires_, source.expires_);
+  hash_expires_.merge(source.hash_expires_);
+  source.drop_contents();
+}
+
 // ---- undo
+
+void database::save_contents_for_undo() {
+  if (shared_->undo.is_active())
+    shared_->undo.add(undo_log::flushed_database{
+        index_,
+        boxed<undo_log::flushed_database::contents>({items_, expires_, hash_expires_, expiring_, bytes_})});
+}
 
 void database::save_for_undo(const item_table::entry& slot) {
   if (shared_->undo.protects(*slot.value))

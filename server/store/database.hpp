@@ -30,6 +30,7 @@ struct db_metadata {
   std::uint64_t last_version = 0; ///< the most recently assigned item version
   watch_table watches;
   unix_offset offset;
+  bool is_sharded = false; ///< the keys are in slot order, and only database 0 is visible to clients
 };
 
 /// Adds what this node keeps for itself. No reply to a write may depend on that.
@@ -54,6 +55,10 @@ class database {
  public:
   database(db_context& shared, std::size_t index) : shared_(&shared), index_(index) {}
 
+  /// The key with the hash by which `items()` orders it.
+  hashed_key_view hashed(std::string_view key) const {
+    return shared_->is_sharded ? hash_with_slot(key) : hashed_key_view(key);
+  }
   std::size_t size() const { return items_.size() - expired_count(); }
   /// Returns null if the key is missing or expired.
   const item* find(std::string_view key) const;
@@ -66,7 +71,7 @@ class database {
   std::size_t field_ttl_key_count() const { return hash_expires_.live_count(shared_->now); }
   /// For INFO. Ignores what a savepoint may revert.
   void count_expired_fields(std::size_t count) const {
-    shared_->counters.expired_fields += shared_->undo.is_active() ? 0 : count;
+    shared_->counters.expired_fields += shared_->undo.is_active() || is_hidden() ? 0 : count;
   }
   /// When a key or hash field expires next, or `max_wall_time`. Not after now while `has_overdue_fields`.
   wall_time next_expiry() const;
@@ -105,7 +110,8 @@ class database {
   void end_write(std::string_view key, item& data, key_change kind = key_change::written);
   /// The functions above report their own changes. A handler calls this for an additional event.
   void notify(std::string_view key, key_change kind) const {
-    shared_->events.key_changed(index_, key, kind, shared_->current_args);
+    if (!is_hidden())
+      shared_->events.key_changed(index_, key, kind, shared_->current_args);
   }
 
   /// The version that WATCH and EXEC compare. 0 for an absent key that is not watched.
@@ -135,6 +141,14 @@ class database {
   std::size_t allocated_bytes() const { return bytes_; }
   /// Precondition: the key exists.
   std::size_t used_bytes(std::string_view key) const;
+  /// The same for an entry of `items()`.
+  static std::size_t used_bytes(const item_table::entry& entry);
+
+  /// Removes the keys and WATCH markers of a slot, without events. Precondition: this is a shard.
+  void erase_slot(cluster::hash_slot slot);
+  /// Replaces the slot with the keys of `source`, which becomes empty. Only keys with a TTL take time.
+  /// Precondition: `source` has no key of another slot.
+  void replace_slot(cluster::hash_slot slot, database& source);
 
   /// Adds a key from a snapshot. Precondition: it sorts after all existing keys.
   void append(hashed_key key, item data);
@@ -147,6 +161,10 @@ class database {
   void undo(undo_log::flushed_database& change);
 
  private:
+  /// A shard stages incoming keys in such a database. It has no events, and no part in the counters.
+  bool is_hidden() const { return index_ != 0 && shared_->is_sharded; }
+  void save_contents_for_undo();
+  void add_expiring_bytes(wall_time time, std::size_t bytes);
   /// Changes the `watch_version` of every key that exists here now.
   void touch_all();
   void drop_contents();

@@ -47,6 +47,11 @@ void event_collector::all_keys_changed() {
   used_.are_all_keys_modified = wants_modified_keys_;
 }
 
+void event_collector::release_slot(cluster::hash_slot slot) {
+  add(slot_released{slot});
+  used_.are_all_keys_modified = wants_modified_keys_;
+}
+
 void event_collector::signal_all_keys_ready() {
   if (wants_key_ready_ && !std::exchange(used_.are_all_keys_ready, true))
     add(all_keys_ready{});

@@ -27,6 +27,7 @@ class event_collector {
       add_key_modified(key, kind == key_change::fields_expired);
   }
   void all_keys_changed();
+  void release_slot(cluster::hash_slot slot);
   /// Call when log time passes the key's expiry time. `key_change::expired` follows when the key is
   /// reclaimed, which can be much later.
   void key_became_invisible(std::string_view key) { add_key_modified(key, true); }

@@ -5,6 +5,14 @@
 
 namespace troupe::store {
 
+/// Leaves the union in `target`, and the smaller of the two in `source`. Precondition: they are disjoint.
+inline void merge_indexes(expire_index& target, expire_index& source) {
+  if (target.size() < source.size())
+    std::swap(target, source);
+  for (const auto& entry : source)
+    target.insert(entry.key);
+}
+
 /// These hashes are not in the database's own expiry index, because all nodes must reclaim them at the same
 /// log position. Copying is O(1).
 class hash_expiry_index {
@@ -36,6 +44,12 @@ class hash_expiry_index {
     return with_key_ttl_.size() - count_expired(with_key_ttl_, now);
   }
 
+  /// Adds the hashes of `source`, which must be cleared afterwards.
+  void merge(hash_expiry_index& source) {
+    merge_indexes(by_due_time_, source.by_due_time_);
+    merge_indexes(with_key_ttl_, source.with_key_ttl_);
+    merge_indexes(without_key_ttl_, source.without_key_ttl_);
+  }
   void clear(lazy_free_queue& queue) {
     for (auto* const index : {&by_due_time_, &with_key_ttl_, &without_key_ttl_})
       queue.add(std::exchange(*index, {}));

@@ -1,5 +1,6 @@
 #include "server/store/item_table.hpp"
 
+#include <array>
 #include <vector>
 
 namespace troupe::store {
@@ -40,12 +41,27 @@ void item_table::prefetch_entries(std::span<const entry* const> entries) {
       store::prefetch(text->data(), std::min(text->size(), max_string_bytes));
 }
 
-void item_table::insert(hashed_key key, shared_item stored) {
+void item_table::prefetch_group(bucket::iterator next, const bucket& entries) {
+  constexpr std::size_t group_size = 16;
+  if (next.rank() % group_size != 0)
+    return;
+  std::array<const entry*, group_size> group{};
+  std::size_t count = 0;
+  for (; count < group_size && next != entries.end(); ++next)
+    group[count++] = &*next;
+  prefetch_entries({group.data(), count});
+}
+
+void item_table::grow_to(std::size_t size) {
   constexpr std::size_t max_load_factor = 8; // average keys per bucket that triggers a split
   if (buckets_.empty())
     buckets_.insert(0, {});
-  else if (size_ == max_load_factor * buckets_.size() && buckets_.size() < max_buckets)
+  while (size > max_load_factor * buckets_.size() && buckets_.size() < max_buckets)
     split();
+}
+
+void item_table::insert(hashed_key key, shared_item stored) {
+  grow_to(size_ + 1);
   auto& target = buckets_.mutate(bucket_of(key.hash));
   target.insert(std::move(key), std::move(stored));
   ++size_;
@@ -68,6 +84,45 @@ void item_table::erase(const hashed_key_view& key) {
   buckets_.mutate(bucket_of(key.hash)).erase(key);
   if (--size_ == 0)
     *this = {};
+}
+
+item_table::bucket item_table::copy_slot(cluster::hash_slot slot) const {
+  if (empty())
+    return {};
+  auto rest = buckets_[bucket_of(start_of_slot(slot).hash)];
+  rest.split_front(rest.rank(start_of_slot(slot)));
+  return rest.split_front(rest.rank(start_of_slot(slot + 1U)));
+}
+
+item_table::bucket item_table::extract_slot(cluster::hash_slot slot) {
+  if (empty())
+    return {};
+  auto& target = buckets_.mutate(bucket_of(start_of_slot(slot).hash));
+  const auto first = target.rank(start_of_slot(slot));
+  const auto count = target.rank(start_of_slot(slot + 1U)) - first;
+  if (count == 0)
+    return {};
+  auto rest = std::exchange(target, {});
+  target = rest.split_front(first);
+  auto extracted = rest.split_front(count);
+  target.append(std::move(rest));
+  size_ -= count;
+  if (size_ == 0)
+    *this = {};
+  return extracted;
+}
+
+void item_table::insert_slot(bucket entries) {
+  if (entries.empty())
+    return;
+  size_ += entries.size();
+  grow_to(size_);
+  const auto start = start_of_slot(slot_of_hash(entries.at(0).key.hash));
+  auto& target = buckets_.mutate(bucket_of(start.hash));
+  auto rest = std::exchange(target, {});
+  target = rest.split_front(rest.rank(start));
+  target.append(std::move(entries));
+  target.append(std::move(rest));
 }
 
 item_table::iterator item_table::iterator_at(std::size_t rank) const {

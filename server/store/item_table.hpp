@@ -2,6 +2,7 @@
 // The key index of a database.
 
 #include "server/store/item.hpp"
+#include "server/store/slots/slot_order.hpp"
 
 namespace troupe::store {
 
@@ -35,10 +36,19 @@ class item_table {
   void prefetch(std::span<const hashed_key_view> keys) const;
   /// The same for entries that have been found already.
   static void prefetch_entries(std::span<const entry* const> entries);
+  /// Call at each step of an iteration. Items are in hash order, and so scattered in memory.
+  static void prefetch_group(bucket::iterator next, const bucket& entries);
   /// Precondition: the key does not exist.
   void insert(hashed_key key, shared_item stored);
   /// Precondition: the key exists.
   void erase(const hashed_key_view& key);
+
+  // ---- For a table in slot order. Each takes O(log n).
+
+  bucket copy_slot(cluster::hash_slot slot) const;
+  bucket extract_slot(cluster::hash_slot slot);
+  /// Precondition: these keys are all in one slot, of which the table has none.
+  void insert_slot(bucket entries);
 
   /// Valid until the table changes.
   class iterator {
@@ -102,8 +112,11 @@ class item_table {
 
  private:
   static constexpr std::size_t max_buckets = 4096; ///< bounds the latency of the first write after a copy
+  static_assert(max_buckets <= cluster::slot_count, "a slot must not span buckets");
 
   std::size_t bucket_of(std::uint64_t hash) const { return hash >> shift_; }
+  /// Adds the buckets that a table of this size needs.
+  void grow_to(std::size_t size);
   void split();
 
   cow_array<bucket> buckets_; ///< the size is 0 or a power of two

@@ -98,6 +98,7 @@ result keyspace::apply(const entry_stamp& entry, cluster::database_index databas
   reply out;
   begin_entry(entry.time, options, out);
   seed_random(entry);
+  state_.entry_index = entry.index;
   const auto bytes_before = allocated_bytes(state_);
   const auto heap_before = state_.shared.gauges.heap_bytes();
   auto outcome = run(database, op, true, options, out);
@@ -119,7 +120,7 @@ void keyspace::prefetch(std::span<const cluster::log_payload> writes) const {
   for (const auto& write : writes)
     if (const auto* const single = std::get_if<cluster::run_command>(&write.operation);
         single && single->command.size() > 1 && write.database == database)
-      keys.emplace_back(single->command[1]);
+      keys.push_back(state_.databases[database].hashed(single->command[1]));
   state_.databases[database].items().prefetch(keys);
 }
 
@@ -173,7 +174,7 @@ void keyspace::begin_entry(wall_time now, const output_options& options, const r
   state_.shared.events.begin(options, out);
   const bool has_time_advanced = now > state_.shared.now;
   if (has_time_advanced && options.wants_modified_keys && state_.shared.earliest_expiry <= now)
-    for (const auto& database : state_.databases)
+    for (const auto& database : state_.client_databases())
       database.report_expiring(now);
   if (has_time_advanced)
     state_.shared.now = now;
@@ -218,11 +219,18 @@ wall_time keyspace::next_expiry() const {
 }
 
 std::unique_ptr<snapshot_writer> keyspace::take_snapshot() {
-  return std::make_unique<snapshot_serializer>(state_, open_view());
+  return std::make_unique<snapshot_serializer>(
+      state_, std::make_unique<keyspace_view>(state_.databases, &state_.shared));
+}
+
+std::unique_ptr<snapshot_writer> keyspace::take_backup() {
+  auto writer = std::make_unique<snapshot_serializer>(state_, open_view());
+  writer->isolate_shard();
+  return writer;
 }
 
 std::unique_ptr<keyspace_view> keyspace::open_view() {
-  return std::make_unique<keyspace_view>(state_.databases, &state_.shared);
+  return std::make_unique<keyspace_view>(state_.client_databases(), &state_.shared);
 }
 
 std::unique_ptr<raft::snapshot_reader> keyspace::make_snapshot_reader() const {
@@ -236,6 +244,8 @@ void keyspace::load_snapshot(raft::snapshot_reader& reader) {
   state_.shared.last_version = loaded.shared.last_version;
   state_.shared.earliest_expiry = loaded.shared.earliest_expiry;
   state_.shared.watches = std::move(loaded.shared.watches);
+  state_.shared.is_sharded = loaded.shared.is_sharded;
+  state_.shard = std::move(loaded.shard);
   state_.scripts = std::move(loaded.scripts);
   state_.libraries = std::move(loaded.libraries);
   state_.users = std::move(loaded.users);

@@ -7,6 +7,7 @@
 #include "server/store/keyspace_view.hpp"
 #include "server/store/result.hpp"
 #include "server/store/savepoint.hpp"
+#include "server/store/slots/slot_exporter.hpp"
 #include "server/store/write_class.hpp"
 
 #include <algorithm>
@@ -74,14 +75,20 @@ class keyspace final : public snapshottable {
   void use_version(std::uint32_t version) { state_.version = std::min(version, max_version_); }
 
   std::unique_ptr<snapshot_writer> take_snapshot() override;
+  /// Like `take_snapshot`, but a shard leaves out its staged keys, and its state is `isolated()`.
+  std::unique_ptr<snapshot_writer> take_backup();
   std::unique_ptr<raft::snapshot_reader> make_snapshot_reader() const override;
   void load_snapshot(raft::snapshot_reader& reader) override;
   /// Makes room for a snapshot. No command may run until it is loaded.
   void discard_keys();
   /// Frees about a millisecond's worth of deleted data. Returns false if there was none.
   bool free_step();
-  /// The view must not outlive the keyspace.
+  /// The keys that clients can see. The view must not outlive the keyspace.
   std::unique_ptr<keyspace_view> open_view();
+  /// Precondition: this is a shard.
+  std::unique_ptr<slot_exporter> export_slot(cluster::hash_slot slot, std::size_t chunk_bytes) {
+    return std::make_unique<slot_exporter>(state_, slot, chunk_bytes);
+  }
 
   /// Describes a key without executing a command. The type is empty if the key is missing or expired.
   key_info peek(std::size_t database, std::string_view key) const;

@@ -56,8 +56,8 @@ struct keyspace_metadata {
   function_libraries libraries;
   user_table_ptr users = user_table::initial();
   settings_ptr settings = std::make_shared<replicated_settings>();
-  apply_limits limits; ///< a copy of those in `settings`
-  cluster::shard_state_ptr shard;
+  apply_limits limits;            ///< a copy of those in `settings`
+  cluster::shard_state_ptr shard; ///< set if and only if `db_metadata::is_sharded`
 };
 
 /// The state that all nodes agree on, and that a snapshot holds.
@@ -71,6 +71,9 @@ struct keyspace_data : keyspace_metadata {
   keyspace_data(const keyspace_data&) = delete;
   keyspace_data& operator=(const keyspace_data&) = delete;
 
+  /// A shard has only database 0 for its clients; see slots/staging.hpp.
+  std::span<const database> client_databases() const { return {databases.data(), shard ? 1 : db_count}; }
+
   db_context shared;
   std::vector<database> databases;
 };
@@ -82,6 +85,7 @@ struct execution_state {
   step_counting_host default_host;
   script_host* host = &default_host;
   script_request* running_request = nullptr; ///< null unless Lua may run
+  log_index entry_index;                     ///< of the current write
   /// RNG seed and stream: the position and term of the current write. Arbitrary for reads.
   std::uint64_t rng_seed = 0;
   std::uint64_t rng_stream = 0;

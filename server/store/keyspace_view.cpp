@@ -3,36 +3,34 @@
 #include "protocol/invariant.hpp"
 
 #include <algorithm>
-#include <array>
 
 namespace troupe::store {
 
-namespace {
-
-/// Items are in hash order, and so scattered in memory. Loading them in groups overlaps the cache misses.
-void prefetch_group(item_table::bucket::iterator next, const item_table::bucket& items) {
-  constexpr std::size_t group_size = 16;
-  if (next.rank() % group_size != 0)
-    return;
-  std::array<const item_table::entry*, group_size> group{};
-  std::size_t count = 0;
-  for (; count < group_size && next != items.end(); ++next)
-    group[count++] = &*next;
-  item_table::prefetch_entries({group.data(), count});
-}
-
-} // namespace
-
 keyspace_view::keyspace_view(std::span<const database> databases, db_context* owner) : owner_(owner) {
+  // In a shard, all keys with the same hash tag are in one bucket. It must still be released bit by bit.
+  constexpr std::size_t max_part_items = 16'384;
   std::size_t data_bytes = 0;
   for (const auto& source : databases) {
-    for (const auto& items : source.items().buckets())
-      parts_.push_back({sizes_.size(), items});
+    for (auto items : source.items().buckets()) {
+      while (items.size() > max_part_items)
+        parts_.push_back({sizes_.size(), items.split_front(max_part_items)});
+      parts_.push_back({sizes_.size(), std::move(items)});
+    }
     sizes_.push_back(source.items().size());
     data_bytes += source.allocated_bytes();
   }
-  if (owner_ == nullptr)
-    return;
+  if (owner_ != nullptr)
+    register_with_owner(data_bytes);
+}
+
+keyspace_view::keyspace_view(const database& source, cluster::hash_slot slot, db_context& owner)
+    : owner_(&owner) {
+  parts_.push_back({0, source.items().copy_slot(slot)});
+  sizes_.push_back(slot_items().size());
+  register_with_owner(source.allocated_bytes());
+}
+
+void keyspace_view::register_with_owner(std::size_t data_bytes) {
   // A snapshot keeps pace with the writes, and so stays below this; see `replicated_state::is_part_overdue`.
   allowance_ = owner_->min_view_allowance + data_bytes / 3;
   owner_->views.push_back(this);
@@ -55,7 +53,7 @@ const item_table::entry* keyspace_view::next(pass kind) {
     else
       cursor = current.items.begin();
     if (*cursor != current.items.end()) {
-      prefetch_group(*cursor, current.items);
+      item_table::prefetch_group(*cursor, current.items);
       return &**cursor;
     }
     if (kind == pass::last)

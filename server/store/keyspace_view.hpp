@@ -19,6 +19,8 @@ class keyspace_view {
   /// @param owner  the context of these databases, which must outlive the view. If it is null, the view
   ///   is never dropped, so the databases should not change.
   explicit keyspace_view(std::span<const database> databases, db_context* owner = nullptr);
+  /// A view of one slot, which is read with `slot_items`.
+  keyspace_view(const database& source, cluster::hash_slot slot, db_context& owner);
   ~keyspace_view();
   keyspace_view(const keyspace_view&) = delete;
   keyspace_view& operator=(const keyspace_view&) = delete;
@@ -36,6 +38,9 @@ class keyspace_view {
   /// The database of the item that `next` has returned, and the number of items in it.
   std::size_t database_index() const { return parts_[position_.part].database; }
   std::size_t database_size() const { return sizes_[database_index()]; }
+
+  /// Precondition: it is the view of a slot, and !is_dropped().
+  const item_table::bucket& slot_items() const { return parts_.front().items; }
 
   bool is_dropped() const { return is_dropped_; }
 
@@ -56,6 +61,7 @@ class keyspace_view {
     std::optional<item_table::bucket::iterator> item{};
   };
 
+  void register_with_owner(std::size_t data_bytes);
   void release(part& passed);
   void release_lazily();
 

@@ -18,6 +18,7 @@ struct apply_limits {
   std::uint64_t script_memory_bytes = 128 << 20; ///< the Lua heap; also one redis.call, or its reply
   std::uint64_t script_effect_bytes = 32 << 20;  ///< the log entry with the effects and the reply
   std::uint64_t maxmemory = 0;                   ///< of all data; 0: unlimited. See oom.hpp
+  std::uint64_t slot_move_bytes = 256 << 20;     ///< the largest slot that a shard begins to move
 
   friend bool operator==(const apply_limits&, const apply_limits&) = default;
 };
@@ -44,9 +45,10 @@ inline constexpr named_limit script_memory_limit{"max-script-memory", &apply_lim
 inline constexpr named_limit script_effects_limit{"max-script-effects", &apply_limits::script_effect_bytes,
                                                   1'024, apply_limits{}.script_effect_bytes};
 inline constexpr named_limit maxmemory_limit{"maxmemory", &apply_limits::maxmemory, 0, INT64_MAX};
+inline constexpr named_limit slot_move_limit{"max-slot-move-bytes", &apply_limits::slot_move_bytes};
 inline constexpr named_limit named_limits[] = {memory_limit,      time_limit,          reply_limit,
                                                script_time_limit, script_memory_limit, script_effects_limit,
-                                               maxmemory_limit};
+                                               maxmemory_limit,   slot_move_limit};
 
 /// The error message for a request that exceeds this limit.
 std::string limit_error(const apply_limits& limits, const named_limit& limit);

@@ -6,6 +6,8 @@
 #include "server/store/oom.hpp"
 #include "server/store/savepoint.hpp"
 #include "server/store/script_effects.hpp"
+#include "server/store/slots/ownership.hpp"
+#include "server/store/slots/shard_operations.hpp"
 
 #include <fmt/format.h>
 
@@ -136,6 +138,8 @@ cluster::operation evaluate_transaction(keyspace_state& state, cluster::run_tran
       });
       if (!queued.evaluated)
         queued.evaluated = scripts.evaluate(queued.database, queued.command.args());
+      if (misdirection_of(*queued.evaluated))
+        return std::move(*queued.evaluated);
       queued.command = {queued.command[0]};
       append_script_reply(*queued.evaluated, out);
     } else {
@@ -188,13 +192,16 @@ void start_read_limits(keyspace_state& state, reply& out) {
 /// Outside a trial, throws `command_error` only if it has modified nothing.
 struct operation_executor {
   keyspace_state& state;
-  std::size_t db_index;
+  cluster::database_index db_index;
   execution mode;
   reply& out;
   bool may_write = mode != execution::read;
 
   void run(const cluster::operation& op) const {
     authorize(state, op, state.replicated.acl_steps_left);
+    if (state.shard)
+      if (const auto misdirected = find_misdirection(state, db_index, op))
+        return reply_misdirected(out, *misdirected);
     std::visit(*this, op);
   }
 
@@ -216,6 +223,10 @@ struct operation_executor {
   void run_read_only_script(const cluster::run_command& op) const {
     script_request script(state, op.report);
     execute(state, db_index, op.command.args(), false, state.local, out);
+    if (const auto misdirected = script.misdirected()) {
+      out.truncate(0);
+      return reply_misdirected(out, *misdirected);
+    }
     script.emit_reports();
   }
 
@@ -307,6 +318,21 @@ struct operation_executor {
     out.ok();
   }
 
+  void operator()(const cluster::change_shard& op) const {
+    require_write();
+    apply_shard_change(state, op.change);
+    out.ok();
+  }
+
+  void operator()(const cluster::relay_publication& op) const {
+    require_write();
+    const reply no_client;
+    state.shared.events.publish(op.channel, op.message, false, no_client);
+    out.ok();
+  }
+
+  void operator()(const cluster::read_slot& op) const { reply_with_slot(state, op, out); }
+
   template <class Operation>
   void operator()(const Operation&) const {
     static_assert(cluster::is_administrative<Operation>);
@@ -371,6 +397,8 @@ void try_write(keyspace_state& state, cluster::database_index database, cluster:
     }
   } else if (auto denied = deny_script(state, [&](std::uint64_t& steps) { authorize(state, op, steps); })) {
     op = std::move(*denied);
+  } else if (const auto misdirected = state.shard ? find_misdirection(state, database, op) : std::nullopt) {
+    op = misdirected_script(*misdirected);
   } else if (const auto* const single = std::get_if<cluster::run_command>(&op)) {
     auto script = evaluate_script(state, database, *single);
     append_script_reply(script, out);
@@ -395,7 +423,7 @@ bool is_read_only(const cluster::operation& op) {
   if (std::holds_alternative<cluster::read_barrier>(op) ||
       std::holds_alternative<cluster::check_no_writes>(op))
     return true;
-  return std::holds_alternative<cluster::get_settings>(op);
+  return std::holds_alternative<cluster::get_settings>(op) || std::holds_alternative<cluster::read_slot>(op);
 }
 
 cluster::operation evaluate_operation(keyspace_state& state, cluster::database_index database,
@@ -455,10 +483,13 @@ bool reads_expiring_key(const keyspace_state& state, cluster::database_index dat
     return false;
   const auto* const single = std::get_if<cluster::run_command>(&op);
   if (single && reads_undeclared_keys(single->command))
-    return std::ranges::any_of(state.databases, [&](const auto& db) { return db.next_expiry() <= now; });
+    return std::ranges::any_of(state.client_databases(),
+                               [&](const auto& db) { return db.next_expiry() <= now; });
   const auto& db = state.databases[database];
   if (db.next_expiry() > now)
     return false;
+  if (std::holds_alternative<cluster::read_slot>(op))
+    return true;
   const auto is_expiring = [&](std::string_view key) {
     const auto* const stored = db.find(key);
     const auto* const fields = stored ? stored->value.as<hash>() : nullptr;

@@ -10,7 +10,7 @@
 namespace troupe::store {
 
 /// Whether a command or transaction may set a TTL that counts from now. Conservative: also true for any
-/// script that may write.
+/// script that may write. The TTLs in the chunks of a slot count from when the first is applied.
 inline bool may_set_relative_ttl(const cluster::operation& op) {
   const auto sets_ttl = [](const command& request) {
     const auto is_ttl_option = [](auto arg) {
@@ -24,6 +24,8 @@ inline bool may_set_relative_ttl(const cluster::operation& op) {
   if (const auto* const transaction = std::get_if<cluster::run_transaction>(&op))
     return std::ranges::any_of(transaction->commands, sets_ttl,
                                &cluster::run_transaction::queued_command::command);
+  if (const auto* const shard = std::get_if<cluster::change_shard>(&op))
+    return std::holds_alternative<cluster::import_chunk>(shard->change);
   const auto* const single = std::get_if<cluster::run_command>(&op);
   return single && sets_ttl(single->command);
 }

@@ -124,9 +124,11 @@ backup_view replicated_store::take_backup(log_index index, term_number term) {
   metadata.force_new_cluster();
   cluster::backup_header header{metadata.members().front().id, index, term, metadata.time(),
                                 metadata.unix_offset().count()};
-  for (const auto& database : keyspace_.state().databases)
+  for (const auto& database : keyspace_.state().client_databases())
     header.keys += database.size();
-  return {header, std::make_unique<store_writer>(metadata, keyspace_.take_snapshot())};
+  if (const auto& shard = keyspace_.state().shard)
+    header.shard.value = {shard->name, shard->stored_slots()};
+  return {std::move(header), std::make_unique<store_writer>(metadata, keyspace_.take_backup())};
 }
 
 std::unique_ptr<snapshot_writer> replicated_store::take_snapshot() {

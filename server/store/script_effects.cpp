@@ -54,6 +54,7 @@ void apply_effect(keyspace_state& state, const cluster::script_effect& effect) {
       [&](const cluster::access_denied& denial) { record_denial(state, denial); },
       [](const cluster::reported_command&) {},
       [](const cluster::report_truncated&) {},
+      [](const cluster::unserved_slot&) {},
   };
   std::visit(apply, effect);
 }
@@ -83,6 +84,8 @@ cluster::script_effects script_request::evaluate(std::size_t database, arg_span 
   const auto exceeded = execute(state_, database, args, true, context_, out);
   auto effects = std::exchange(effects_, {});
   is_report_truncated_ = false;
+  if (misdirected_)
+    return misdirected_script(*misdirected_);
   if (exceeded == exceeded_limit::none && out.bytes().size() <= bytes_left_) {
     before.release();
     bytes_left_ -= out.bytes().size();
@@ -160,6 +163,8 @@ void apply_effects(keyspace_state& state, const cluster::script_effects& script,
 }
 
 void append_script_reply(const cluster::script_effects& script, reply& out) {
+  if (const auto misdirected = misdirection_of(script))
+    return reply_misdirected(out, *misdirected);
   const auto begin = out.begin_command();
   if (script.status == cluster::reply_status::failed)
     out.append_error(script.reply);

@@ -5,6 +5,7 @@
 #include "server/store/command_context.hpp"
 #include "server/store/keyspace_state.hpp"
 #include "server/store/script_host.hpp"
+#include "server/store/slots/ownership.hpp"
 
 namespace troupe::store {
 
@@ -32,6 +33,11 @@ class script_request {
   /// Turns the recorded commands into events. For a read, which has no entry to carry them.
   void emit_reports();
 
+  /// Records that a script was aborted at a slot that the shard does not serve now. The whole request must
+  /// then have no effect.
+  void misdirect(cluster::hash_slot slot) { misdirected_ = cluster::outcomes::misdirected{slot, true}; }
+  misdirection misdirected() const { return misdirected_; }
+
   script_host& host() const { return *state_.host; }
   /// For the commands that scripts call.
   request_context& context() { return context_; }
@@ -50,6 +56,7 @@ class script_request {
   cluster::command_report report_;
   std::size_t reported_bytes_ = 0;
   bool is_report_truncated_ = false; ///< of the current script
+  misdirection misdirected_;
 };
 
 /// Repeats the effects, and appends the reply to `out`. Checks no limit, since the leader has.

@@ -117,6 +117,7 @@ void check_arity(int arity, arg_span args) {
 script_session::script_session(const command_context& ctx, script_permissions permissions)
     : state_(ctx.state()), request_(existing(state_.running_request)), command_(ctx.args_from(0)),
       database_(ctx.db_index()), may_write_(permissions.may_write),
+      may_cross_slots_(permissions.may_cross_slots),
       denies_growth_(state_.is_out_of_memory && permissions.on_oom != oom_policy::allow) {
   request_.context().restricted_user = state_.replicated.restricted_user;
   state_.meter.pause();
@@ -126,6 +127,17 @@ script_session::script_session(const command_context& ctx, script_permissions pe
 script_session::~script_session() {
   host().set_in_lua(false);
   state_.meter.resume();
+}
+
+void script_session::declare_keys(arg_span keys) {
+  if (state_.shard && !keys.empty())
+    slot_ = cluster::slot_of(keys.front());
+}
+
+void script_session::select(std::size_t database) {
+  if (state_.shard && database != 0)
+    throw command_error{std::string(select_error)};
+  database_ = database;
 }
 
 void script_session::call(arg_span args, reply& out) {
@@ -158,10 +170,33 @@ void script_session::check_allowed(const command_info& info, arg_span args) {
   authorize(info, args);
   if (changes_state(info) && !may_write_)
     throw command_error{"ERR Write commands are not allowed from read-only scripts."};
+  if (state_.shard)
+    check_slots(info, args);
   if (denies_growth_ && info.has(command_flag::denyoom))
     throw command_error{std::string(oom_error)};
   if (info.has(command_flag::write))
     denies_growth_ = false; // a script must not fail halfway through its writes
+}
+
+/// The errors are those of Redis. An unserved slot also aborts the script, as a limit does, because the slot
+/// may have left since the client chose this shard.
+void script_session::check_slots(const command_info& info, arg_span args) {
+  request_slots used;
+  used.add_command(info, args);
+  if (used.is_crossed)
+    throw command_error{
+        fmt::format("ERR Command '{}' in script attempted to access keys that don't hash to the same slot",
+                    display_name(info))};
+  if (const auto unserved = find_misdirection(*state_.shard, used)) {
+    if (state_.shard->access(unserved->slot) != cluster::slot_access::foreign)
+      request_.misdirect(unserved->slot);
+    throw command_error{
+        "ERR Script attempted to access a non local key in a cluster node; this command had no effect", true};
+  }
+  if (!slot_)
+    slot_ = used.slot;
+  if (used.slot && used.slot != slot_ && !may_cross_slots_)
+    throw command_error{"ERR Script attempted to access keys that do not hash to the same slot"};
 }
 
 void script_session::authorize(const command_info& info, arg_span args) {
@@ -267,12 +302,15 @@ void check_numkeys(const command_context& ctx) {
 }
 
 void run_script(command_context& ctx, lua::invocation invocation, script_permissions permissions) {
+  if (ctx.state().shard && !permissions.may_run_in_shard)
+    throw command_error{"ERR Can not run script on cluster, 'no-cluster' flag is set."};
   if (ctx.state().is_out_of_memory && permissions.on_oom == oom_policy::deny)
     throw command_error{std::string(oom_error)};
   const auto numkeys = static_cast<std::size_t>(ctx.integer_arg(2));
   invocation.keys = ctx.args_from(3).first(numkeys);
   invocation.arguments = ctx.args_from(3 + numkeys);
   script_session session(ctx, permissions);
+  session.declare_keys(invocation.keys);
   // An earlier script of the transaction may have used up the time.
   session.check_finished(session.should_abort(0) ? lua::run_status::interrupted
                                                  : ctx.state().engine.run(invocation, session, ctx.out));

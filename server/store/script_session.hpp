@@ -10,6 +10,8 @@ namespace troupe::store {
 struct script_permissions {
   bool may_write = false;
   oom_policy on_oom = oom_policy::allow;
+  bool may_cross_slots = true;  ///< flagged `allow-cross-slot-keys`, or without a shebang
+  bool may_run_in_shard = true; ///< not flagged `no-cluster`
 };
 
 /// The environment of one script run, which acts like a connection of its own. It pauses the request's meter,
@@ -33,8 +35,12 @@ class script_session final : public lua::environment {
   /// Throws the `command_error` that says why the script was aborted, if it was.
   void check_finished(lua::run_status status) const;
 
+  /// In a shard, the script may have to stay within the slot of these keys.
+  void declare_keys(arg_span keys);
+
   // For the commands that act on the session.
-  void select(std::size_t database) { database_ = database; }
+  /// Throws `command_error` in a shard, unless the database is 0.
+  void select(std::size_t database);
   std::int64_t unix_time_ms() const { return state_.shared.offset.to_unix(state_.shared.now); }
   script_host& host() const { return request_.host(); }
 
@@ -42,6 +48,7 @@ class script_session final : public lua::environment {
   /// These throw `command_error`.
   void check_allowed(const command_info& info, arg_span args);
   void authorize(const command_info& info, arg_span args);
+  void check_slots(const command_info& info, arg_span args);
   void execute_in_store(const command_info& info, arg_span args, reply& out);
   exceeded_limit execute_metered(const command_info& info, arg_span args, reply& out);
 
@@ -50,8 +57,10 @@ class script_session final : public lua::environment {
   arg_span command_;
   std::size_t database_;
   bool may_write_;
-  bool denies_growth_;              ///< DENYOOM commands fail
-  std::uint64_t command_steps_ = 0; ///< not reported to the host yet
+  bool may_cross_slots_;
+  std::optional<cluster::hash_slot> slot_; ///< of its declared keys, or else of the first that it has used
+  bool denies_growth_;                     ///< DENYOOM commands fail
+  std::uint64_t command_steps_ = 0;        ///< not reported to the host yet
   std::chrono::nanoseconds elapsed_{0};
   std::string abort_error_; ///< empty unless the script must stop
 };

@@ -1,29 +1,13 @@
 #include "server/store/snapshot_loader.hpp"
 
-#include "server/store/commands/strings.hpp"
+#include "protocol/encoding.hpp"
 #include "server/store/keyspace_state.hpp"
+#include "server/store/slots/staging.hpp"
+#include "server/store/value_format.hpp"
 
 namespace troupe::store {
 
 namespace {
-
-/// Reads the header of a value. Returns the number of elements that follow. A string is read in parts, so
-/// that a large one is not held twice.
-std::uint64_t begin_value(byte_string&, snapshot_parser& in) {
-  return in.number(max_string_bytes, "string too long");
-}
-std::uint64_t begin_value(stream& target, snapshot_parser& in) {
-  target.read_header(in);
-  return in.number();
-}
-template <class Collection>
-std::uint64_t begin_value(Collection& collection, snapshot_parser& in) {
-  collection.read_header(in);
-  const auto members = in.number();
-  if (members == 0)
-    in.fail("empty collection");
-  return members;
-}
 
 cluster::library_function read_function(snapshot_parser& in) {
   cluster::library_function function;
@@ -78,6 +62,8 @@ void snapshot_loader::read_record() {
     return in_.fail("record out of order");
   if (type == "watch")
     return read_watch_marker();
+  if (type == "shard")
+    return read_shard();
   if (type == "users")
     return read_users();
   if (type == "script")
@@ -96,12 +82,14 @@ void snapshot_loader::begin_item(std::string_view type) {
   loaded.version = in_.number(state_.shared.last_version, "key version out of range");
   if (const auto expires_at = static_cast<std::int64_t>(in_.number(max_time_ms)); expires_at != 0)
     loaded.expires_at.ms = expires_at;
-  const hashed_key_view key(in_.text());
-  const auto members = loaded.value.visit([this](auto& val) { return begin_value(val, in_); });
+  const auto key = state_.databases[database].hashed(in_.text());
+  const auto members = read_value_header(loaded.value, in_);
   if (loaded.version == 0 || (loaded.expires_at <= state_.shared.now && !has_field_expiries(loaded)))
     in_.fail("expired or unversioned key");
   if (database < database_ || (database == database_ && key_ && *key_ >= key))
     in_.fail("key out of order");
+  if (state_.shard && database != 0 && !may_be_staged(*state_.shard, database, key.bytes, loaded))
+    in_.fail("staged key without its move");
   if (in_.stopped())
     return;
 
@@ -113,11 +101,30 @@ void snapshot_loader::begin_item(std::string_view type) {
     finish_item();
 }
 
+bool snapshot_loader::has_contents() const {
+  return key_ || !state_.users->is_initial() ||
+         state_.scripts.all().size() + state_.libraries.all().size() > 0;
+}
+
+void snapshot_loader::read_shard() {
+  encoding::reader bytes(in_.text());
+  if (in_.stopped())
+    return;
+  if (state_.shard || has_contents()) // it decides the order of the keys
+    return in_.fail("record out of order");
+  auto shard = std::make_shared<cluster::shard_state>();
+  encoding::serializer<cluster::shard_state>::read(bytes, *shard);
+  if (!bytes.is_at_end() || !shard->is_valid())
+    return in_.fail("invalid shard");
+  state_.shard = std::move(shard);
+  state_.shared.is_sharded = true;
+}
+
 void snapshot_loader::read_users() {
   const auto bytes = in_.text();
   if (in_.stopped())
     return;
-  if (key_ || !state_.users->is_initial() || state_.scripts.all().size() + state_.libraries.all().size() > 0)
+  if (has_contents())
     return in_.fail("record out of order");
   if (auto users = user_table::decode(bytes); users && !users->is_initial())
     state_.users = std::move(users);
@@ -188,23 +195,11 @@ void snapshot_loader::read_settings() {
 }
 
 void snapshot_loader::read_member() {
-  item_.value.visit([this]<class Value>(Value& target) {
-    if constexpr (std::is_same_v<Value, byte_string>) {
-      read_string_part(target);
-    } else {
-      target.read(in_);
-      members_left_ -= in_.stopped() ? 0 : 1;
-    }
-  });
+  const bool is_skipped = mode_ == mode::verify && item_.value.as<byte_string>();
+  members_left_ -=
+      is_skipped ? in_.text_part(members_left_).size() : read_value_members(item_.value, in_, members_left_);
   if (members_left_ == 0)
     finish_item();
-}
-
-void snapshot_loader::read_string_part(byte_string& target) {
-  const auto part = in_.text_part(members_left_);
-  if (mode_ == mode::load)
-    target.write_at(target.size(), part);
-  members_left_ -= part.size();
 }
 
 void snapshot_loader::finish_item() {

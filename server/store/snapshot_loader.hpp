@@ -23,15 +23,17 @@ class snapshot_loader final : public raft::snapshot_reader {
  private:
   void read_header();
   void read_record();
+  void read_shard();
   void read_users();
   void read_script();
   void read_library();
   void read_watch_marker();
   void read_touched_version();
   void read_settings();
+  /// Whether users, keys, scripts or libraries have been read.
+  bool has_contents() const;
   void begin_item(std::string_view type);
   void read_member();
-  void read_string_part(byte_string& target);
   void finish_item();
 
   mode mode_;

@@ -1,5 +1,6 @@
 #include "server/store/snapshot_serializer.hpp"
 
+#include "protocol/encoding.hpp"
 #include "protocol/snapshot_format.hpp"
 #include "server/store/keyspace_state.hpp"
 
@@ -16,6 +17,13 @@ void write_settings(std::string& out, const replicated_settings& settings) {
     write_text(out, name);
     write_text(out, text);
   }
+}
+
+void write_shard(std::string& out, const cluster::shard_state& shard) {
+  std::string bytes;
+  encoding::write(bytes, shard);
+  write_text(out, "shard");
+  write_text(out, bytes);
 }
 
 void write_library(std::string& out, std::string_view name, const function_library& library) {
@@ -38,12 +46,17 @@ void write_library(std::string& out, std::string_view name, const function_libra
 } // namespace
 
 snapshot_serializer::snapshot_serializer(const keyspace_data& state, std::unique_ptr<keyspace_view> keys)
-    : now_(state.shared.now), last_version_(state.shared.last_version), users_(state.users),
-      keys_(keys ? std::move(keys) : std::make_unique<keyspace_view>(state.databases)),
+    : now_(state.shared.now), last_version_(state.shared.last_version), shard_(state.shard),
+      users_(state.users), keys_(keys ? std::move(keys) : std::make_unique<keyspace_view>(state.databases)),
       scripts_(state.scripts.all()), libraries_(state.libraries.all()),
       markers_(state.shared.watches.markers()), settings_(state.settings) {
   for (const auto& database : state.databases)
     touched_versions_.push_back(database.touched_version());
+}
+
+void snapshot_serializer::isolate_shard() {
+  if (shard_)
+    shard_ = std::make_shared<cluster::shard_state>(shard_->isolated());
 }
 
 bool snapshot_serializer::write_chunk(std::string& out, std::size_t bytes) {
@@ -52,6 +65,8 @@ bool snapshot_serializer::write_chunk(std::string& out, std::size_t bytes) {
     out += "keyspace 2\n";
     write_number(out, static_cast<std::uint64_t>(now_.ms));
     write_number(out, last_version_);
+    if (shard_)
+      write_shard(out, *shard_);
     if (!users_->is_initial()) {
       write_text(out, "users");
       write_text(out, users_->encode());
@@ -60,8 +75,8 @@ bool snapshot_serializer::write_chunk(std::string& out, std::size_t bytes) {
   }
   while (out.size() < end) {
     if (value_) {
-      if (value_->visit([&](const auto& val) { return write_chunk(val, out, end); }))
-        value_ = nullptr;
+      if (value_->write(out, end))
+        value_.reset();
     } else if (const auto* const entry = keys_->next()) {
       // All nodes reclaim a hash with field TTLs at the same entry, so it is included even if it has expired.
       if (entry->value->expires_at > now_ || has_field_expiries(*entry->value))
@@ -113,45 +128,7 @@ void snapshot_serializer::begin_item(const item_table::entry& entry, std::string
   write_number(out,
                stored.expires_at == max_wall_time ? 0 : static_cast<std::uint64_t>(stored.expires_at.ms));
   write_text(out, entry.key.view());
-  value_ = &stored.value;
-  offset_ = 0;
-}
-
-bool snapshot_serializer::write_chunk(const byte_string& str, std::string& out, std::size_t end) {
-  if (offset_ == 0)
-    write_number(out, str.size());
-  const auto available = end - std::min(end, out.size());
-  const auto length = std::min(str.size() - offset_, std::max(available, std::size_t{1}));
-  out.append(str.data() + offset_, length);
-  offset_ += length;
-  return offset_ == str.size();
-}
-
-bool snapshot_serializer::write_chunk(const stream& source, std::string& out, std::size_t end) {
-  if (offset_ == 0) {
-    source.write_header(out);
-    write_number(out, source.size());
-    stream_cursor_ = {};
-  }
-  while (offset_ < source.size()) {
-    source.write(stream_cursor_, out);
-    ++offset_; // advance before breaking, or the next chunk would repeat the header
-    if (out.size() >= end)
-      break;
-  }
-  return offset_ == source.size();
-}
-
-template <class Collection>
-bool snapshot_serializer::write_chunk(const Collection& collection, std::string& out, std::size_t end) {
-  if (offset_ == 0) {
-    collection.write_header(out);
-    write_number(out, collection.size());
-  }
-  do // write at least one element, or the next chunk would repeat the count
-    collection.write(offset_++, out);
-  while (offset_ < collection.size() && out.size() < end);
-  return offset_ == collection.size();
+  value_.emplace(stored.value);
 }
 
 } // namespace troupe::store

@@ -34,6 +34,7 @@ class undo_log {
     std::size_t offset;
     std::string bytes;
   };
+  /// Many keys were removed or added at once: by FLUSHDB, or with a slot.
   struct flushed_database {
     struct contents {
       item_table items;

@@ -64,6 +64,16 @@ class write_classifier {
   std::optional<disk_level> tolerated_; ///< empty until a command writes
 };
 
+cluster::write_class classify_without_commands(const cluster::operation& op) {
+  if (std::holds_alternative<cluster::relay_publication>(op))
+    return {false, disk_level::low, 1}; // as PUBLISH
+  // A move must be able to end on a full disk, and also to start: it makes room.
+  const auto* const shard = std::get_if<cluster::change_shard>(&op);
+  if (shard && std::holds_alternative<cluster::import_chunk>(shard->change))
+    return {false, disk_level::ok};
+  return {false, std::holds_alternative<cluster::watch_keys>(op) ? disk_level::low : disk_level::exhausted};
+}
+
 } // namespace
 
 cluster::write_class classify_write(const cluster::operation& op) {
@@ -74,7 +84,7 @@ cluster::write_class classify_write(const cluster::operation& op) {
     for (const auto& queued : transaction->commands)
       request.add(queued.command.args());
   else
-    return {false, std::holds_alternative<cluster::watch_keys>(op) ? disk_level::low : disk_level::exhausted};
+    return classify_without_commands(op);
   return request.result();
 }
 

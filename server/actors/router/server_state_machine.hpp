@@ -93,6 +93,9 @@ class server_state_machine {
   /// Frees some deleted data. Returns false if there was none.
   bool free_step() { return store_.free_step(); }
   std::unique_ptr<store::keyspace_view> open_view() { return store_.open_view(); }
+  std::unique_ptr<store::slot_exporter> export_slot(cluster::hash_slot slot, std::size_t chunk_bytes) {
+    return store_.export_slot(slot, chunk_bytes);
+  }
   bool has_deleted_data() const { return !keyspace().state().shared.lazy_free.empty(); }
   /// The result of the last `request_checksum`. Its index is 0 if there is none.
   const state_checksum& last_checksum() const { return progress_.last_checksum(); }

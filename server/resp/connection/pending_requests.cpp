@@ -143,8 +143,8 @@ void pending_requests::on_reply(std::uint64_t ticket, cluster::typed_reply reply
 
 /// As in Redis, the command counts as rejected, and MONITOR does not show it.
 void pending_requests::redirect(pending_reply& pending, cluster::typed_reply& reply) {
-  const auto slot = std::get<cluster::outcomes::misdirected>(reply.outcome).slot;
-  reply = cluster::typed_reply::error(server_.slots().redirection(slot, client_));
+  const auto [slot, retries_here] = std::get<cluster::outcomes::misdirected>(reply.outcome);
+  reply = cluster::typed_reply::error(server_.slots().redirection(slot, client_, retries_here));
   pending.tracks_reads = false;
   if (pending.command != nullptr)
     ++std::exchange(pending.command, nullptr)->statistics.rejected;

@@ -123,6 +123,30 @@ void set_slot(local_context& ctx) {
     ctx.reply.ok();
 }
 
+/// `CLUSTER COUNTKEYSINSLOT slot` and `CLUSTER GETKEYSINSLOT slot count`
+void read_slot(local_context& ctx) {
+  const auto shape = ctx.server.settings().topology;
+  if (shape != topology::sharded)
+    return ctx.reply.error(shape == topology::cluster
+                               ? "ERR Keys are not indexed by hash slot: every node stores all keys."
+                               : cluster_disabled_error);
+  if (ctx.is_in_transaction)
+    return ctx.reply.error("ERR Command not allowed inside a transaction");
+  const auto slot = parse_slot(ctx, ctx.args[2]);
+  if (!slot)
+    return;
+  cluster::read_slot op{*slot};
+  if (ctx.args.size() == 4) {
+    const auto count = store::parse_integer(ctx.args[3]);
+    if (!count || *count < 0)
+      return ctx.reply.error("ERR Invalid slot or number of keys");
+    op.max_keys = static_cast<std::uint64_t>(*count);
+  }
+  if (ctx.server.node().loading())
+    return ctx.reply.error("LOADING Redis is loading the dataset in memory");
+  ctx.client.requests().submit(std::move(op));
+}
+
 void reject_slot_removal(local_context& ctx) {
   ctx.reply.error("ERR A shard cannot give up slots. Move them to another with redis-cli --cluster reshard.");
 }
@@ -162,6 +186,10 @@ constexpr store::command_info table[] = {
      "Claims slots for a shard that has not met another."},
     {"CLUSTER ADDSLOTSRANGE", -4, if_sharded<add_slots_range>, change_flags, no_keys, "cluster",
      "start-slot end-slot [start-slot end-slot ...]", "Like ADDSLOTS, for ranges."},
+    {"CLUSTER COUNTKEYSINSLOT", 3, read_slot, stale, no_keys, "cluster", "slot",
+     "Returns the number of keys that this shard has in a slot."},
+    {"CLUSTER GETKEYSINSLOT", 4, read_slot, stale, no_keys, "cluster", "slot count",
+     "Returns keys that this shard has in a slot."},
     {"CLUSTER FORGET", -3, if_sharded<forget>, change_flags, no_keys, "cluster", "node-id [FORCE]",
      "Removes the node's whole shard, which must have no slots. FORCE gives up a lost shard."},
     {"CLUSTER MEET", -4, if_sharded<meet>, change_flags, no_keys, "cluster", "host port [peer-port]",

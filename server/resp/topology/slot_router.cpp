@@ -58,12 +58,13 @@ bool has_lost_slots(const cluster::shard_state* before, const cluster::shard_sta
   });
 }
 
-std::string slot_router::redirection(cluster::hash_slot slot, const connection& client) const {
+std::string slot_router::redirection(cluster::hash_slot slot, const connection& client,
+                                     bool retries_here) const {
   const auto& view = server_.node().shards();
   if (!view || !view->state || view->state->access(slot) == cluster::slot_access::unassigned)
     return std::string(unserved_slot_error);
-  const auto master = find_master(view->state->table.find(slot).owner, server_.node().get_cluster_status(),
-                                  *view, client.local_address());
+  const auto& shard = retries_here ? view->state->name : view->state->table.find(slot).owner;
+  const auto master = find_master(shard, server_.node().get_cluster_status(), *view, client.local_address());
   return master ? fmt::format("MOVED {} {}:{}", slot, master->host, master->port)
                 : std::string(unserved_slot_error);
 }

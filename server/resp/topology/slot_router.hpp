@@ -17,7 +17,8 @@ class slot_router {
   explicit slot_router(server_state& server) : server_(server) {}
 
   /// MOVED, or CLUSTERDOWN if no owner is known. For a slot of this shard, the client is told to come back.
-  std::string redirection(cluster::hash_slot slot, const connection& client) const;
+  /// @param retries_here  see `outcomes::misdirected`
+  std::string redirection(cluster::hash_slot slot, const connection& client, bool retries_here = false) const;
 
   /// The gate of a shard for commands that the store cannot judge: those that arrive before `enable_slots`,
   /// and SSUBSCRIBE.

@@ -81,12 +81,15 @@ void fcall(command_context& ctx) {
   const auto function_info =
       std::find_if(library.functions.begin(), library.functions.end(),
                    [&](const auto& function) { return equals_ignore_case(function.name, ctx[1]); });
-  const bool may_write = std::find(function_info->flags.begin(), function_info->flags.end(), no_writes) ==
-                         function_info->flags.end();
+  const auto has_flag = [&](std::string_view flag) {
+    return std::ranges::count(function_info->flags, flag) > 0;
+  };
+  const bool may_write = !has_flag(no_writes);
   if (read_only && may_write)
     throw command_error{"ERR Can not execute a script with write flag using *_ro command."};
-  run_script(ctx, {{compiled_name(library.sha1), strip_shebang(library.code.view())}, function_info->name},
-             {may_write, oom_policy_of(*function_info)});
+  run_script(
+      ctx, {{compiled_name(library.sha1), strip_shebang(library.code.view())}, function_info->name},
+      {may_write, oom_policy_of(*function_info), has_flag("allow-cross-slot-keys"), !has_flag("no-cluster")});
 }
 
 /// Runs a library's code, and returns the functions that it registers.

@@ -96,7 +96,14 @@ std::size_t db_index_arg(const command_context& ctx, std::size_t index) {
 
 command_error same_key_error() { return {"ERR source and destination objects are the same"}; }
 
+/// A shard stages incoming keys in its other databases.
+void refuse_in_shard(const command_context& ctx, const std::string& action) {
+  if (ctx.state().shard)
+    throw command_error{"ERR " + action + " is not allowed in cluster mode"};
+}
+
 void move(command_context& ctx) {
+  refuse_in_shard(ctx, "MOVE");
   const auto db_index = db_index_arg(ctx, 2);
   if (db_index == ctx.db_index())
     throw same_key_error();
@@ -118,6 +125,8 @@ void copy(command_context& ctx) {
     else
       throw command_error::syntax();
   }
+  if (db_index != ctx.db_index())
+    refuse_in_shard(ctx, "Copying to another database");
   if (db_index == ctx.db_index() && ctx[1] == ctx[2])
     throw same_key_error();
   auto& target = ctx.state().databases[db_index];
@@ -131,6 +140,7 @@ void copy(command_context& ctx) {
 void dbsize(command_context& ctx) { ctx.out.integer(static_cast<std::int64_t>(ctx.db().size())); }
 
 void swapdb(command_context& ctx) {
+  refuse_in_shard(ctx, "SWAPDB");
   const auto first = parse_integer(ctx[1]);
   if (!first)
     throw command_error{"ERR invalid first DB index"};
@@ -156,8 +166,8 @@ void flushdb(command_context& ctx) {
 }
 void flushall(command_context& ctx) {
   check_flush_mode(ctx);
-  for (auto& database : ctx.state().databases)
-    database.clear();
+  for (std::size_t n = 0; n < ctx.state().client_databases().size(); ++n)
+    ctx.state().databases[n].clear();
   ctx.out.ok();
 }
 

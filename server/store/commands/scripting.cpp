@@ -20,14 +20,17 @@ struct shebang {
 };
 
 void parse_flags(std::string_view flags, shebang& header) {
-  constexpr std::string_view ignored_flags[] = {"allow-stale", "no-cluster", "allow-cross-slot-keys"};
   while (!flags.empty()) {
     const auto flag = take_until(flags, ',');
     if (flag == "no-writes")
       header.permissions.may_write = false;
     if (flag == "no-writes" || flag == "allow-oom")
       header.permissions.on_oom = oom_policy::allow;
-    else if (std::find(std::begin(ignored_flags), std::end(ignored_flags), flag) == std::end(ignored_flags))
+    else if (flag == "allow-cross-slot-keys")
+      header.permissions.may_cross_slots = true;
+    else if (flag == "no-cluster")
+      header.permissions.may_run_in_shard = false;
+    else if (flag != "allow-stale")
       throw command_error{fmt::format("ERR Unexpected flag in script shebang: {}", flag)};
   }
 }
@@ -37,6 +40,7 @@ shebang parse_shebang(std::string_view body) {
   if (!body.starts_with("#!"))
     return header;
   header.permissions.on_oom = oom_policy::deny;
+  header.permissions.may_cross_slots = false;
   header.size = body.find('\n');
   if (header.size == body.npos)
     throw command_error{"ERR Invalid script shebang"};

@@ -3,6 +3,7 @@
 #include "server/store/acl/user.hpp"
 #include "server/store/commands.hpp"
 #include "server/store/commands/arguments.hpp"
+#include "server/store/keyspace_state.hpp"
 #include "server/store/numbers.hpp"
 
 #include <bit>
@@ -18,6 +19,12 @@ void require_all_keys(const command_context& ctx, const std::string& option) {
   if (ctx.restricted_user() &&
       !can_read_any_key(*ctx.restricted_user(), *find_command(args), args, ctx.acl_steps_left()))
     throw command_error{"ERR " + option + " option of SORT denied due to insufficient ACL permissions."};
+}
+
+/// They may also be in any slot.
+void refuse_pattern_in_shard(const command_context& ctx, const std::string& option) {
+  if (ctx.state().shard)
+    throw command_error{"ERR " + option + " option of SORT denied in Cluster mode."};
 }
 
 struct sort_options {
@@ -51,8 +58,12 @@ struct sort_options {
         throw command_error::syntax();
       }
     }
-    if (by_pattern && !is_unsorted())
+    if (by_pattern && !is_unsorted()) {
+      refuse_pattern_in_shard(ctx, "BY");
       require_all_keys(ctx, "BY");
+    }
+    if (std::ranges::any_of(get_patterns, [](std::string_view pattern) { return pattern != "#"; }))
+      refuse_pattern_in_shard(ctx, "GET");
     if (!get_patterns.empty())
       require_all_keys(ctx, "GET");
   }

@@ -15,7 +15,7 @@ file_writer::file_writer(const keyspace_data& state, dialect target, file_conten
   if (contents != file_contents::all)
     keys_ = std::make_unique<keyspace_view>(std::span<const database>());
   else if (!keys_)
-    keys_ = std::make_unique<keyspace_view>(state.databases);
+    keys_ = std::make_unique<keyspace_view>(state.client_databases());
 }
 
 bool file_writer::write_chunk(std::string& out, std::size_t bytes) {

@@ -15,16 +15,17 @@ struct keyspace_data;
 /// view. Only the keyspace's thread may use it, and not under a savepoint.
 class slot_exporter {
  public:
+  static constexpr std::size_t min_chunk_bytes = 8;
   static constexpr std::size_t max_chunk_bytes = 256 << 10;
 
   /// Begins the first round. It must not outlive the keyspace, nor the load of a snapshot.
-  /// @param chunk_bytes  1 to `max_chunk_bytes`
+  /// @param chunk_bytes  the most that `next_chunk` returns; clamped to the range above
   slot_exporter(keyspace_data& state, cluster::hash_slot slot, std::size_t chunk_bytes = max_chunk_bytes);
   ~slot_exporter();
   slot_exporter(const slot_exporter&) = delete;
   slot_exporter& operator=(const slot_exporter&) = delete;
 
-  /// The `data` of the round's next `import_chunk`, which may be empty. A large value spans several chunks.
+  /// The `data` of the round's next `import_chunk`, which may be empty; see chunk_format.hpp.
   /// Precondition: !is_dropped().
   std::string next_chunk();
   /// Whether `next_chunk` has returned all of this round. False until its first call in the round.

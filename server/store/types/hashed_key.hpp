@@ -18,6 +18,7 @@ struct hashed_key;
 /// A non-owning key for lookups.
 struct hashed_key_view {
   explicit hashed_key_view(std::string_view text) : hash(hash_of(text)), bytes(text) {}
+  hashed_key_view(std::uint64_t hash_value, std::string_view text) : hash(hash_value), bytes(text) {}
   /// Sorts before every key with this hash.
   explicit hashed_key_view(std::uint64_t hash_value) : hash(hash_value) {}
   hashed_key_view(const hashed_key& key); // NOLINT(google-explicit-constructor): implicit by design

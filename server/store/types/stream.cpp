@@ -303,6 +303,8 @@ void stream::read_entry(snapshot_parser& in) {
     fields.push_back(in.text());
   if (in.stopped())
     return;
+  if (count % 2 != 0)
+    return in.fail("stream field without a value");
   if (!groups_.empty() || id > last_id || (!entries_.empty() && entries_.at(entries_.size() - 1).id >= id))
     return in.fail(record_out_of_order);
   entries_.append(id, fields);

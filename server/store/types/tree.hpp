@@ -172,6 +172,34 @@ class tree {
     return front;
   }
 
+  /// The reverse of `split_front`, in O(log n). Precondition: all keys of `tail` are greater than these.
+  void append(tree tail) {
+    if (empty())
+      std::swap(root_, tail.root_);
+    if (tail.empty())
+      return;
+    const auto own_height = root_.height();
+    const auto tail_height = tail.root_.height();
+    if (own_height == tail_height) {
+      auto separator = tail.root_.front().key;
+      add_root({std::move(separator), std::move(tail.root_)});
+      merge(root_.children, 0);
+      return collapse_root();
+    }
+    const bool is_tail_taller = tail_height > own_height;
+    if (is_tail_taller)
+      std::swap(root_, tail.root_);
+    const auto levels = is_tail_taller ? tail_height - own_height : own_height - tail_height;
+    if (auto sibling = attach(root_, levels, std::move(tail.root_), is_tail_taller))
+      add_root(std::move(*sibling));
+  }
+
+  /// Calls `callback` with each entry, in order. Unlike an iterator, it also works on a weighted tree.
+  template <class F>
+  void for_each(F callback) const {
+    root_.for_each(callback);
+  }
+
   // ---- Weighted trees
 
   struct position {
@@ -309,6 +337,14 @@ class tree {
     cow_array<child> children;
 
     const entry& front() const { return children.empty() ? entries[0] : children[0].node.front(); }
+    std::size_t height() const { return children.empty() ? 0 : 1 + children[0].node.height(); }
+    template <class F>
+    void for_each(F& callback) const {
+      for (const auto& stored : entries)
+        callback(stored);
+      for (const auto& branch : children)
+        branch.node.for_each(callback);
+    }
     void prefetch() const { entries.prefetch(is_weighted ? max_fanout : count); }
     std::size_t node_size() const { return children.empty() ? entries.size() : children.size(); }
   };
@@ -399,13 +435,32 @@ class tree {
 
   template <class Locator>
   void insert_into(Locator& locator, entry new_entry) {
-    if (auto sibling = insert_into(root_, locator, std::move(new_entry))) {
-      subtree new_root;
-      new_root.count = root_.count + sibling->node.count;
-      new_root.children.insert(0, {Key{}, std::move(root_)});
-      new_root.children.insert(1, std::move(*sibling));
-      root_ = std::move(new_root);
+    if (auto sibling = insert_into(root_, locator, std::move(new_entry)))
+      add_root(std::move(*sibling));
+  }
+  /// Makes the root the left sibling of this node.
+  void add_root(child sibling) {
+    subtree new_root;
+    new_root.count = root_.count + sibling.node.count;
+    new_root.children.insert(0, {Key{}, std::move(root_)});
+    new_root.children.insert(1, std::move(sibling));
+    root_ = std::move(new_root);
+  }
+  /// Makes `added` the first or last descendant that is `levels` below the node. Returns the new right
+  /// sibling if the node had to be split.
+  static std::optional<child> attach(subtree& node, std::size_t levels, subtree added, bool is_first) {
+    node.count += added.count;
+    const auto index = is_first ? 0 : node.children.size() - 1;
+    auto& edge = node.children.mutate(index);
+    if (levels > 1) {
+      auto sibling = attach(edge.node, levels - 1, std::move(added), is_first);
+      return sibling ? insert_into(node, node.children, index + 1, std::move(*sibling)) : std::nullopt;
     }
+    if (is_first)
+      edge.separator = edge.node.front().key;
+    auto separator = added.front().key;
+    return insert_into(node, node.children, is_first ? 0 : index + 1,
+                       child{std::move(separator), std::move(added)});
   }
   /// Returns the new right sibling if the node had to be split.
   template <class Locator>

@@ -5,11 +5,11 @@
 namespace troupe::actors {
 
 void withheld_replies::add(cluster::request_key key, store::result result, instant now) {
-  const auto slot = std::get<cluster::outcomes::misdirected>(result.outcome).slot;
+  const auto [slot, retries_here] = std::get<cluster::outcomes::misdirected>(result.outcome);
   if (!is_paused(slot))
     return responses_.add_result(key, std::move(result));
   responses_.add_events(result.events);
-  replies_.push_back({key, slot, now});
+  replies_.push_back({key, slot, now, retries_here});
 }
 
 void withheld_replies::add(cluster::request_key key, cluster::hash_slot slot, instant now) {
@@ -21,7 +21,10 @@ void withheld_replies::add(cluster::request_key key, cluster::hash_slot slot, in
 
 void withheld_replies::release() {
   for (const auto& next : std::exchange(replies_, {}))
-    add(next.key, next.slot, next.since);
+    if (is_paused(next.slot))
+      replies_.push_back(next);
+    else
+      send(next);
 }
 
 void withheld_replies::time_out(instant cutoff) {
@@ -39,7 +42,8 @@ bool withheld_replies::is_paused(cluster::hash_slot slot) const {
 }
 
 void withheld_replies::send(const reply& withheld) {
-  responses_.add_reply(withheld.key, {"-MOVED\r\n", cluster::outcomes::misdirected{withheld.slot}});
+  responses_.add_reply(withheld.key,
+                       {"-MOVED\r\n", cluster::outcomes::misdirected{withheld.slot, withheld.retries_here}});
 }
 
 } // namespace troupe::actors

@@ -35,6 +35,7 @@ class withheld_replies {
     cluster::request_key key;
     cluster::hash_slot slot = 0;
     instant since;
+    bool retries_here = false; ///< see `outcomes::misdirected`
   };
 
   bool is_paused(cluster::hash_slot slot) const;

@@ -1,0 +1,202 @@
+#include "server/store/slots/slot_exporter.hpp"
+
+#include "protocol/stable_hasher.hpp"
+#include "server/store/acl/rules.hpp"
+#include "server/store/keyspace_state.hpp"
+#include "server/store/keyspace_view.hpp"
+#include "server/store/slots/chunk_format.hpp"
+#include "server/store/value_format.hpp"
+
+#include <algorithm>
+
+namespace troupe::store {
+
+namespace slot_export {
+
+/// The slot as of the start of a round, and a position in it.
+struct round_view {
+  round_view(keyspace_data& state, cluster::hash_slot slot)
+      : keys(state.databases[0], slot, state.shared), time(state.shared.now),
+        has_expired_data(state.shared.earliest_expiry <= time), next(keys.slot_items().begin()) {}
+
+  /// Returns null at the end.
+  const item_table::entry* peek() const { return next.rank() < keys.slot_items().size() ? &*next : nullptr; }
+  bool is_live(const item_table::entry* entry) const { return entry && deadline(*entry->value) > time; }
+
+  keyspace_view keys;
+  wall_time time;
+  bool has_expired_data; ///< some keys or fields may have expired, and still be stored
+  item_table::bucket::iterator next;
+};
+
+} // namespace slot_export
+
+/// Merges the views of two rounds, and cuts the records of their differences into pieces.
+struct slot_exporter::rounds {
+  using round_view = slot_export::round_view;
+
+  rounds(keyspace_data& source, cluster::hash_slot exported, std::size_t max_bytes)
+      : state(source), slot(exported), chunk_bytes(max_bytes),
+        current(std::make_unique<round_view>(source, exported)) {}
+
+  bool has_record() const { return !record.empty() || unwritten; }
+  bool has_keys() const { return current->peek() || (previous && previous->peek()); }
+  void compare_next_key();
+  void begin_record(const item_table::entry& entry);
+  void write_piece(std::string& chunk, std::size_t room);
+
+  keyspace_data& state;
+  cluster::hash_slot slot;
+  std::size_t chunk_bytes;
+  std::unique_ptr<round_view> previous; ///< null in the first round, and once a round is complete
+  std::unique_ptr<round_view> current;
+  bool is_complete = false;
+
+  std::string record;                        ///< the part of the current record that has been serialized
+  std::size_t sent_bytes = 0;                ///< of `record`
+  std::optional<value_serializer> unwritten; ///< the rest of its value
+  value live_fields;                         ///< its value, if that is a hash with expired fields
+};
+
+/// What has expired counts as a change. The target's times are later by the delay of the first chunk, so it
+/// would otherwise bring back what a client has seen disappear.
+void slot_exporter::rounds::compare_next_key() {
+  const auto* old_entry = previous ? previous->peek() : nullptr;
+  const auto* new_entry = current->peek();
+  // A write copies an item that a view shares, so this finds the unchanged keys without loading them.
+  const bool is_same = old_entry && new_entry && &*old_entry->value == &*new_entry->value;
+  if (!is_same && old_entry && new_entry) {
+    if (const auto order = old_entry->key <=> new_entry->key; order < 0)
+      new_entry = nullptr;
+    else if (order > 0)
+      old_entry = nullptr;
+  }
+  if (old_entry)
+    ++previous->next;
+  if (new_entry)
+    ++current->next;
+  if (is_same && !current->has_expired_data)
+    return;
+  if (current->is_live(new_entry)) {
+    const auto* const fields = new_entry->value->value.as<hash>();
+    if (!is_same || (fields && fields->next_expiry(previous->time) <= current->time))
+      begin_record(*new_entry);
+  } else if (old_entry && previous->is_live(old_entry)) {
+    write_text(record, removed_key_type);
+    write_text(record, old_entry->key.view());
+  }
+}
+
+void slot_exporter::rounds::begin_record(const item_table::entry& entry) {
+  const auto& stored = *entry.value;
+  write_text(record, type_name(stored.value));
+  write_text(record, entry.key.view());
+  write_number(record,
+               stored.expires_at == max_wall_time ? 0 : static_cast<std::uint64_t>(stored.expires_at.ms));
+  if (const auto* const fields = stored.value.as<hash>(); fields && fields->first_expiry() <= current->time) {
+    auto live = *fields;
+    live.erase_expired(current->time, SIZE_MAX);
+    state.shared.lazy_free.add(std::exchange(live_fields, std::move(live)));
+    unwritten.emplace(live_fields);
+  } else {
+    unwritten.emplace(stored.value);
+  }
+}
+
+void slot_exporter::rounds::write_piece(std::string& chunk, std::size_t room) {
+  if (unwritten && record.size() - sent_bytes < room) {
+    record.erase(0, std::exchange(sent_bytes, 0));
+    if (unwritten->write(record, room))
+      unwritten.reset();
+  }
+  const auto piece = std::string_view(record).substr(sent_bytes, room);
+  sent_bytes += piece.size();
+  const bool ends_record = !unwritten && sent_bytes == record.size();
+  write_number(chunk, ends_record ? 1 : 0);
+  write_text(chunk, piece);
+  if (ends_record) {
+    record.clear();
+    sent_bytes = 0;
+  }
+}
+
+slot_exporter::slot_exporter(keyspace_data& state, cluster::hash_slot slot, std::size_t chunk_bytes)
+    : rounds_(
+          std::make_unique<rounds>(state, slot, std::clamp(chunk_bytes, min_chunk_bytes, max_chunk_bytes))) {}
+
+slot_exporter::~slot_exporter() { rounds_->state.shared.lazy_free.add(std::move(rounds_->live_fields)); }
+
+std::string slot_exporter::next_chunk() {
+  constexpr std::size_t max_framing_bytes = 4; // of one piece
+  constexpr std::size_t max_compared_keys = 1 << 20;
+  expects(!is_dropped());
+  auto& self = *rounds_;
+  std::string chunk;
+  for (std::size_t compared = 0; chunk.size() + max_framing_bytes < self.chunk_bytes;) {
+    if (self.has_record()) {
+      self.write_piece(chunk, self.chunk_bytes - max_framing_bytes - chunk.size());
+      if (self.has_record())
+        break;
+    } else if (self.has_keys() && compared++ < max_compared_keys) {
+      self.compare_next_key();
+    } else {
+      break;
+    }
+  }
+  self.is_complete = !self.has_record() && !self.has_keys();
+  if (self.is_complete)
+    self.previous.reset();
+  return chunk;
+}
+
+bool slot_exporter::is_round_complete() const { return rounds_->is_complete; }
+
+void slot_exporter::begin_round() {
+  auto& self = *rounds_;
+  expects(self.is_complete);
+  self.previous = std::exchange(self.current, std::make_unique<rounds::round_view>(self.state, self.slot));
+  if (!is_dropped())
+    self.previous->next = self.previous->keys.slot_items().begin();
+  self.is_complete = false;
+}
+
+bool slot_exporter::is_dropped() const {
+  return rounds_->current->keys.is_dropped() || (rounds_->previous && rounds_->previous->keys.is_dropped());
+}
+
+slot_usage measure_slot(const keyspace_data& state, cluster::hash_slot slot) {
+  const auto& db = state.databases[0];
+  const auto entries = db.items().copy_slot(slot);
+  slot_usage usage;
+  for (auto next = entries.begin(); next != entries.end(); ++next) {
+    item_table::prefetch_group(next, entries);
+    if (db.is_expired(*next->value))
+      continue;
+    ++usage.keys;
+    usage.bytes += database::used_bytes(*next);
+  }
+  return usage;
+}
+
+std::uint64_t users_digest(const keyspace_data& state) {
+  std::uint64_t sum = 0; // independent of the order
+  for (const auto& entry : state.users->entries()) {
+    auto user = *entry.user;
+    std::ranges::sort(user.passwords);
+    stable_hasher hasher;
+    hasher.add(user.name);
+    for (const auto& rule : describe_user(user))
+      hasher.add(rule);
+    sum += hasher.value();
+  }
+  return sum;
+}
+
+std::uint64_t functions_digest(const keyspace_data& state) {
+  stable_hasher hasher;
+  for (const auto& [name, library] : state.libraries.all())
+    hasher.add(library.sha1);
+  return hasher.value();
+}
+
+} // namespace troupe::store
