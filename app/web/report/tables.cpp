@@ -26,7 +26,8 @@ std::string_view inner_type(const trace_record& record) {
 bool is_wrapper(const trace_record& record) {
   return record.type == "received" || record.type == "outbound" || record.type == "client_request" ||
          record.type == "client_requests" || record.type == "request_batch" || record.type == "send_reply" ||
-         record.type == "propose" || record.type == "to_peers" || record.type == "from_peer";
+         record.type == "propose" || record.type == "to_peers" || record.type == "from_peer" ||
+         record.type == "to_shard" || record.type == "from_shard";
 }
 
 /// The Raft state, accumulated from the deltas in the records.
