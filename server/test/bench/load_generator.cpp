@@ -1,15 +1,18 @@
 // Sends requests to a Redis-protocol server on 127.0.0.1, and measures them.
 //
-//   load_generator PORT COMMAND CLIENTS PIPELINE VALUE_BYTES FIRST_KEY END_KEY [SECONDS]
+//   load_generator PORT[/FIRST_SLOT-LAST_SLOT] COMMAND CLIENTS PIPELINE VALUE_BYTES FIRST_KEY END_KEY
+//                  [SECONDS]
 //
 // COMMAND is set, get, ping, or readonly-get for GET after READONLY. The keys are numbered from FIRST_KEY to
 // before END_KEY, and named as by redis-benchmark. With SECONDS they are chosen at random for that long;
-// otherwise each is used once. A client sends PIPELINE requests, and waits for all their replies.
+// otherwise each is used once. A client sends PIPELINE requests, and waits for all their replies. With slots,
+// the keys of all other slots are left out.
 //
 // Prints: requests,requests per second,p50,p99. Latencies are in milliseconds, until each request's own
 // reply. Any unexpected reply, such as that for a missing key, ends the run with exit code 1.
 // redis-benchmark cannot send READONLY, does not notice missing keys, and has no time limit in Redis 7.
 
+#include "server/cluster/shards/slot_table.hpp"
 #include "server/test/bench/support.hpp"
 
 #include <sys/epoll.h>
@@ -37,6 +40,7 @@ enum class command { set, get, readonly_get, ping };
 
 struct options {
   std::uint16_t port = 0;
+  std::optional<cluster::slot_range> slots;
   command sent = command::ping;
   std::size_t clients = 0;
   std::size_t pipeline = 0;
@@ -63,7 +67,12 @@ options parse_options(std::span<char*> arguments) {
     throw std::invalid_argument(
         "usage: load_generator PORT COMMAND CLIENTS PIPELINE VALUE_BYTES FIRST_KEY END_KEY [SECONDS]");
   options result;
-  result.port = parse_number<std::uint16_t>(arguments[1]);
+  const std::string_view target = arguments[1];
+  const auto slash = target.find('/'), dash = target.find('-');
+  result.port = parse_number<std::uint16_t>(target.substr(0, slash));
+  if (slash != std::string_view::npos)
+    result.slots = {parse_number<std::uint16_t>(target.substr(slash + 1, dash - slash - 1)),
+                    parse_number<std::uint16_t>(target.substr(dash + 1))};
   result.sent = parse_command(arguments[2]);
   result.clients = parse_number<std::uint16_t>(arguments[3]);
   result.pipeline = parse_number<std::uint16_t>(arguments[4]);
@@ -77,6 +86,27 @@ options parse_options(std::span<char*> arguments) {
   return result;
 }
 
+void append_key(std::string& out, std::uint64_t number) {
+  const auto digits = std::to_string(number);
+  out.append("key:").append(key_digits - digits.size(), '0').append(digits);
+}
+
+/// The numbers of the keys in the chosen slots; empty if all slots count.
+std::vector<std::uint64_t> keys_in_slots(const options& chosen) {
+  std::vector<std::uint64_t> numbers;
+  if (!chosen.slots)
+    return numbers;
+  std::string key;
+  for (auto number = chosen.first_key; number < chosen.end_key; ++number, key.clear()) {
+    append_key(key, number);
+    if (const auto slot = cluster::slot_of(key); slot >= chosen.slots->first && slot <= chosen.slots->last)
+      numbers.push_back(number);
+  }
+  if (numbers.empty())
+    throw std::invalid_argument("no key is in these slots");
+  return numbers;
+}
+
 /// The shape of a correct reply: its first line, and the number of bytes after that.
 struct expected_reply {
   std::string line;
@@ -88,7 +118,8 @@ class workload {
  public:
   explicit workload(const options& chosen)
       : options_(chosen), value_header_("$" + std::to_string(chosen.value_bytes) + "\r\n"),
-        letters_(distinct_values + chosen.value_bytes, ' '), next_key_(chosen.first_key) {
+        letters_(distinct_values + chosen.value_bytes, ' '), keys_(keys_in_slots(chosen)),
+        key_count_(keys_.empty() ? chosen.end_key - chosen.first_key : keys_.size()) {
     // Equal values would flatter a server that compresses its log or its snapshots.
     std::ranges::generate(letters_, [this] { return static_cast<char>('a' + random_() % 26); });
   }
@@ -104,14 +135,14 @@ class workload {
   /// Appends the requests of one pipeline, and returns their number: 0 if all keys have been used.
   std::size_t append_batch(std::string& out) {
     std::size_t count = 0;
-    for (; count < options_.pipeline && next_key_ < options_.end_key; ++count)
-      append_request(out, options_.duration ? random_key() : next_key_++);
+    for (; count < options_.pipeline && next_key_ < key_count_; ++count)
+      append_request(out, key_at(options_.duration ? random_() % key_count_ : next_key_++));
     return count;
   }
 
  private:
-  std::uint64_t random_key() {
-    return options_.first_key + random_() % (options_.end_key - options_.first_key);
+  std::uint64_t key_at(std::uint64_t position) const {
+    return keys_.empty() ? options_.first_key + position : keys_[position];
   }
 
   void append_request(std::string& out, std::uint64_t key) {
@@ -120,9 +151,9 @@ class workload {
       return;
     }
     const bool is_set = options_.sent == command::set;
-    const auto digits = std::to_string(key);
     out += is_set ? "*3\r\n$3\r\nSET\r\n" : "*2\r\n$3\r\nGET\r\n";
-    out.append("$16\r\nkey:").append(key_digits - digits.size(), '0').append(digits).append("\r\n");
+    append_key(out += "$16\r\n", key);
+    out += "\r\n";
     if (is_set)
       out.append(value_header_).append(letters_, random_() % distinct_values, options_.value_bytes) += "\r\n";
   }
@@ -131,7 +162,9 @@ class workload {
   std::mt19937_64 random_{std::random_device{}()};
   std::string value_header_;
   std::string letters_;
-  std::uint64_t next_key_;
+  std::vector<std::uint64_t> keys_;
+  std::uint64_t key_count_;
+  std::uint64_t next_key_ = 0; ///< a position for `key_at`
 };
 
 class client {
