@@ -66,9 +66,9 @@ has_exited() { ! grep -Eqs '^State:.[^Z]|^Threads:.([2-9]|1[0-9])' "/proc/$(cat 
 # cli HOST COMMAND...
 cli() { REDISCLI_AUTH=$(cat "$work_dir/password") timeout 10 redis-cli -h "$@" 2>&1; }
 
-# wait_until COMMAND...: fails after a minute.
+# wait_until COMMAND...: fails after $wait_seconds, by default a minute.
 wait_until() {
-  deadline=$(($(date +%s) + 60))
+  deadline=$(($(date +%s) + ${wait_seconds:-60}))
   until "$@"; do
     [ "$(date +%s)" -lt $deadline ] || {
       echo "Timed out: $*" >&2

@@ -1,0 +1,151 @@
+# The part of scripts/faults that only --shards needs. The shards are a, b and c; c starts and ends without slots.
+
+names="a1 a2 a3 b1 b2 b3 c1 c2 c3"
+tags="0 1 2 3 4 5 6 7" # troupe-check live uses these hash tags
+
+nodes_of() { echo "${1}1 ${1}2 ${1}3"; }
+any_node_of() { echo "$1$(shuf -n 1 -i 1-3)"; }
+
+# info NODE FIELD: gives up quickly, because the node may be paused.
+info() {
+  REDISCLI_AUTH=$(cat "$work_dir/password") timeout 1 redis-cli -h "$1" info raft shards 2>/dev/null | tr -d '\r' |
+    sed -n "s/^$2://p"
+}
+has_info() { [ "$(info "$1" "$2")" = "$3" ]; }
+has_shard_name() { [ -n "$(info "$1" shard_name)" ]; }
+
+# usually_leader NODE: the leader of its shard, but sometimes the node itself.
+usually_leader() {
+  leader=$(info "$1" raft_leader)
+  [ "$(shuf -n 1 -i 0-3)" != 0 ] && [ -f "$work_dir/$leader.pid" ] && echo "$leader" || echo "$1"
+}
+
+split_off() {
+  others=$(for node in $names; do [ "${node%?}" = "$1" ] || cat "$work_dir/$node.address"; done | paste -s -d ,)
+  for node in $(nodes_of "$1"); do
+    drop "$node" input ip saddr "{ $others }"
+    drop "$node" output ip daddr "{ $others }"
+  done
+}
+
+# slots_of SHARD: one per line, as one of its nodes sees them. Fails if that node does not answer.
+slots_of() {
+  line=$(info "$(any_node_of "$1")" shard0) && [ -n "$line" ] || return 1
+  echo "$line" | sed 's/.*,ranges=\([^,]*\),.*/\1/' | tr ' ' '\n' |
+    awk -F - 'NF { for (slot = $1; slot <= $NF; slot++) print slot }'
+}
+
+# send_moves SOURCE: performs the lines "SLOT SHARD" of its input, until a fault interrupts it.
+send_moves() {
+  while read -r slot target; do
+    echo "cluster setslot $slot migrating $(cat "$work_dir/$target.id")"
+  done | REDISCLI_AUTH=$(cat "$work_dir/password") timeout 4 redis-cli -h "$(any_node_of "$1")" >>"$work_dir/moves" 2>&1 || true
+}
+
+# shuffle SOURCE TARGET TARGET: keeps giving away the slots of the load, and the first and the last.
+shuffle() {
+  while [ "$(date +%s)" -lt "$shuffle_end" ]; do
+    for slot in $(slots_of "$1" | grep -Fx -f "$work_dir/busy-slots" | shuf -n 2); do
+      echo "$slot $(shuf -n 1 -e "$2" "$3")"
+    done | send_moves "$1"
+    sleep 0.2
+  done
+}
+
+# redis-cli stops at the first error, and continues when it is run again. It leaves out a shard without a live leader, and
+# may then succeed without having done anything.
+has_rebalanced() {
+  REDISCLI_AUTH=$(cat "$work_dir/password") timeout 20 redis-cli --cluster rebalance "$(any_node_of a):6379" \
+    --cluster-use-empty-masters </dev/null >>"$work_dir/rebalance" 2>&1 && [ "$(slots_of c | wc -l)" -gt 5000 ]
+}
+
+# know_shards COUNT SHARD...
+know_shards() {
+  expected=$1
+  shift
+  for shard; do
+    has_info "$(any_node_of "$shard")" shard_count "$expected" || return 1
+  done
+}
+
+has_met_c() {
+  cli "$(any_node_of c)" cluster meet "$(any_node_of a).peers" 6379 >>"$work_dir/moves" || true
+  know_shards 3 a b c
+}
+
+# A move that was under way can still bring c a slot, in which case FORGET is refused.
+has_forgotten_c() {
+  slots_of c | head -n 2000 | awk '{ print $1, ($1 < 8192 ? "a" : "b") }' | send_moves c
+  cli "$(any_node_of a)" cluster forget "$(cat "$work_dir/c.id")" >>"$work_dir/moves" || true
+  know_shards 2 a b
+}
+
+# Runs beside the faults.
+grow_and_shrink() {
+  wait_seconds=180
+  wait_until has_met_c
+  shuffle_end=$(($(date +%s) + FAULTS_SHARD_SECONDS))
+  shuffle a b c &
+  shuffle b a c &
+  shuffle c a b &
+  wait
+  if [ -n "$FAULTS_REBALANCE" ]; then
+    wait_seconds=1800
+    wait_until has_rebalanced
+  fi
+  wait_until has_forgotten_c
+}
+
+# Half of the slots of the load get enough data to be copied before they are frozen, in several chunks.
+fill='for n = 1, 4000 do redis.call("SET", KEYS[1] .. n, string.rep(n % 10, 200)) end return "OK"'
+count='local found = 0
+  for n = 1, 4000 do found = found + (redis.call("GET", KEYS[1] .. n) == string.rep(n % 10, 200) and 1 or 0) end
+  return found'
+# on_ballast SCRIPT REPLY
+on_ballast() {
+  for tag in 0 2 4 6; do
+    [ "$(cli a1 -c eval "$1" 1 "ballast{$tag}")" = "$2" ] || return 1
+  done
+}
+
+form_shards() {
+  for name in $names; do
+    wait_until has_shard_name "$name"
+  done
+  for shard in a b c; do
+    cli "${shard}1" cluster myid >"$work_dir/$shard.id"
+  done
+  for command in "a1 cluster addslotsrange 0 8191" "b1 cluster addslotsrange 8192 16383" "b1 cluster meet a1.peers 6379"; do
+    # shellcheck disable=SC2086  # word splitting is intended
+    reply=$(cli $command) && [ "$reply" = OK ] || { echo "$command: $reply" >&2 && return 1; }
+  done
+  { echo 0 && echo 16383 && for tag in $tags; do cli a1 cluster keyslot "$tag"; done; } >"$work_dir/busy-slots"
+  wait_until on_ballast "$fill" OK
+}
+
+has_equal_nodes() { cli "${1}1" troupe checksum >/dev/null && wait_until has_matching_checksums "${1}1" 3; }
+is_consistent() { REDISCLI_AUTH=$(cat "$work_dir/password") redis-cli --cluster check a1:6379 >"$work_dir/check" 2>&1; }
+sum_of() { for shard in a b c; do info "${shard}1" "$1"; done | awk '{ sum += $1 } END { print sum }'; }
+
+check_shards() {
+  for shard in a b c; do
+    wait_until has_voters "${shard}1" 3 && wait_until has_equal_nodes "$shard" || return
+  done
+  wait_until on_ballast "$count" 4000 && wait_until is_consistent && wait_until has_info c1 shard_state left || return
+  [ "$(cli c1 dbsize)" = 0 ] || { echo "The shard that has left still has keys." >&2 && return 1; }
+  completed=$(sum_of shard_moves_completed)
+  echo "Moves: $completed completed, $(sum_of shard_moves_cancelled) cancelled. Two shards have all slots again."
+  [ "$completed" -gt 0 ]
+}
+
+# test_shards OPTION...: takes the options of troupe-check live.
+test_shards() {
+  start_nodes
+  # shellcheck disable=SC2046  # word splitting is intended
+  form_shards &&
+    live "$@" --scripts --fault "$0 --inject $work_dir" --heal "$0 --heal $work_dir" --during "$0 --reshard $work_dir" \
+      $(for name in $names; do echo "$name:6379"; done) &&
+    require_running && check_shards && return
+  keep_data
+  return 1
+}
