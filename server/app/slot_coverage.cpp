@@ -6,6 +6,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 namespace troupe::app {
 
 namespace {
@@ -29,6 +31,12 @@ slot_list parse_slots(std::string_view text) {
       ranges.push_back({static_cast<cluster::hash_slot>(*first), static_cast<cluster::hash_slot>(*last)});
   }
   return ranges;
+}
+
+bool contains_key(const slot_list& ranges, std::string_view key) {
+  const auto slot = cluster::slot_of(key);
+  return std::ranges::any_of(ranges,
+                             [slot](const auto& range) { return range.first <= slot && slot <= range.last; });
 }
 
 std::string describe_slots(const slot_list& ranges) {

@@ -23,13 +23,26 @@ dataset open_file(const location_arguments& file) {
 struct import_arguments {
   location_arguments source, target;
   bool replace = false, add = false, follow = false, scan = false;
+  std::vector<std::string> slots;
 };
+
+slot_list parse_slot_arguments(const std::vector<std::string>& words) {
+  slot_list slots;
+  for (const auto& word : words) {
+    const auto range = parse_slots(word);
+    if (range.size() != 1 || word.ends_with('-') || word.find(' ') != word.npos)
+      throw usage_error(fmt::format("--slots {}: expected slots from 0 to 16383, such as 0-5460,7000", word));
+    slots.push_back(range.front());
+  }
+  return slots;
+}
 
 bool run_import(const import_arguments& arguments) {
   const auto existing = arguments.replace ? existing_data::remove
                         : arguments.add   ? existing_data::keep
                                           : existing_data::reject;
-  const import_options options{arguments.target.server(), existing, arguments.follow, arguments.scan};
+  const import_options options{arguments.target.server(), existing, arguments.follow, arguments.scan,
+                               parse_slot_arguments(arguments.slots)};
   if (!arguments.source.is_path())
     return import_server(arguments.source.server(), options);
   if (arguments.follow || arguments.scan)
@@ -58,6 +71,12 @@ void add_import(CLI::App& app, int& status) {
                                    "keep applying the source's writes; Ctrl-C or SIGTERM cuts over");
   command->add_flag("--scan", arguments->scan, "read the source with SCAN and DUMP instead of as a replica")
       ->excludes(follow);
+  command->add_option("--slots", arguments->slots, "copy only the keys of these hash slots, and no functions")
+      ->type_name("FIRST-LAST,...")
+      ->delimiter(',')
+      ->allow_extra_args(false)
+      ->excludes(follow)
+      ->excludes(replace);
   add_one_shard_option(*command, arguments->source, one_shard_help);
   add_login_options(*command, arguments->target, "", "the target");
   add_login_options(*command, arguments->source, "from-", "the source");

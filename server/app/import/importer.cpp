@@ -128,7 +128,8 @@ class import_run {
   explicit import_run(const import_options& options)
       : options_(options), is_target_sharded_(kind_of(options.target) == server_kind::troupe_shards) {}
 
-  bool from_file(const dataset& file) {
+  bool from_file(dataset file) {
+    select_slots(file);
     check(file);
     load(file);
     return finish(run_optional("verify the copy", [&] { return verify(file); }));
@@ -137,17 +138,18 @@ class import_run {
   /// Without a replication stream, only a second snapshot shows whether the source has changed.
   bool from_snapshots(const endpoint& source, snapshot_method take) {
     {
-      const auto first = take_dataset(source, take);
+      const auto first = take_selected(source, take);
       check(first);
       load(first);
     }
-    return finish(run_optional("verify the copy", [&] { return verify(take_dataset(source, take)); }));
+    return finish(run_optional("verify the copy", [&] { return verify(take_selected(source, take)); }));
   }
 
   /// @throws sync_refused before it has changed the target
   bool from_masters(const endpoint& source) {
     dataset first{source.address};
     while_settled(source, [&](const server_group& group) { attach(group, first); });
+    select_slots(first);
     for (std::size_t n = 0; n < masters_.size(); ++n) {
       auto& master = masters_[n];
       master.stream.emplace(first.parts[n].position.value().offset,
@@ -165,6 +167,17 @@ class import_run {
   }
 
  private:
+  void select_slots(dataset& data) const {
+    for (auto& part : data.parts)
+      part.only_slots = options_.slots;
+  }
+
+  dataset take_selected(const endpoint& source, snapshot_method take) const {
+    auto data = take_dataset(source, take);
+    select_slots(data);
+    return data;
+  }
+
   void attach(const server_group& group, dataset& first) {
     masters_.clear();
     first.parts.clear();
@@ -254,7 +267,7 @@ class import_run {
     return compare_snapshots(expected, take_dataset(options_.target, take_snapshot), extra,
                              [this](const key_name& name) {
                                for (auto& master : masters_)
-                                 if (options_.follow && master.owner.owns(name.key))
+                                 if (options_.follow && contains_key(master.owner.slots, name.key))
                                    master.stale.set_different(name);
                              });
   }
@@ -335,9 +348,9 @@ class import_run {
 
 } // namespace
 
-bool import_file(const dataset& file, const import_options& options) {
+bool import_file(dataset file, const import_options& options) {
   check_target(options);
-  return import_run(options).from_file(file);
+  return import_run(options).from_file(std::move(file));
 }
 
 bool import_server(const endpoint& source, const import_options& options) {

@@ -103,12 +103,6 @@ server_kind kind_of(const endpoint& server) {
                                                                      : server_kind::single;
 }
 
-bool slot_owner::owns(std::string_view key) const {
-  const auto slot = cluster::slot_of(key);
-  return std::ranges::any_of(slots,
-                             [slot](const auto& range) { return range.first <= slot && slot <= range.last; });
-}
-
 server_group::server_group(const endpoint& server)
     : kind(server.is_one_shard ? server_kind::single : kind_of(server)) {
   if (kind == server_kind::single) {

@@ -14,8 +14,6 @@ server_kind kind_of(const endpoint& server);
 struct slot_owner {
   endpoint node; ///< the master; for Troupe, any node of the shard that accepts connections
   slot_list slots;
-
-  bool owns(std::string_view key) const;
 };
 
 /// All functions throw a std::runtime_error if a server fails.

@@ -146,11 +146,13 @@ snapshot_summary snapshot::read(std::string_view activity,
       return chunk;
     });
     auto omissions = refused;
-    while (const auto record = next_storable(reader, omissions))
-      if (const auto* const key = std::get_if<key_record>(&*record))
+    while (const auto record = next_storable(reader, omissions)) {
+      const auto* const key = std::get_if<key_record>(&*record);
+      if (key != nullptr && (only_slots.empty() || contains_key(only_slots, key->key)))
         on_key(*key);
-      else
+      else if (key == nullptr && only_slots.empty())
         on_library(std::get<library_record>(*record));
+    }
     if (const auto rest = size - reader.offset(); rest != 0 && rest != leftover_mark_bytes)
       throw store::rdb::format_error(
           fmt::format("{} bytes follow the end of the snapshot, as in an append-only file", rest));

@@ -4,6 +4,7 @@
 #include "server/app/import/connection.hpp"
 #include "server/app/import/omissions.hpp"
 #include "server/app/import/spool_file.hpp"
+#include "server/app/slot_coverage.hpp"
 #include "server/store/rdb/file_reader.hpp"
 
 #include <functional>
@@ -32,6 +33,7 @@ struct snapshot {
   spool_file file = {};
   std::optional<replication_position> position = {}; ///< if it was taken with PSYNC
   std::vector<omission> refused = {};                ///< what the server did not let a scan read
+  slot_list only_slots = {}; ///< unless it is empty, `read` skips the keys of other slots, and all libraries
 
   /// Reads the whole file. Throws a std::runtime_error if it is corrupt or holds an unknown type.
   /// @param activity  for progress lines: `Loading`

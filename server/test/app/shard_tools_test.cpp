@@ -126,6 +126,12 @@ TEST_CASE("sharded tools: a recovered shard serves nothing until it replaces the
   CHECK(meet(recovered, shards.high).starts_with("-ERR"));
   CHECK(ask_shard(recovered, "GET b").starts_with("-CLUSTERDOWN"));
 
+  const auto copy_back = fmt::format("import {} --to {} --one-shard --add --slots ", join_address(recovered),
+                                     join_address(shards.high));
+  expect_exit(2, copy_back + "16384", "expected slots");
+  expect_exit(0, copy_back + "1-3299,3301", "Copied 0 keys");
+  expect_exit(0, copy_back + "1,3300", "Copied 1 key");
+
   shards.low.kill();
   await([&] { return ask_shard(shards.high, fmt::format("CLUSTER FORGET {} FORCE", old_name)) == "+OK"; });
   REQUIRE(meet(recovered, shards.high) == "+OK");
