@@ -1,0 +1,61 @@
+#pragma once
+// The leader's part in an incoming move: it proposes the chunks in order, and then acquires the slot or
+// discards the copy, as the source has decided.
+
+#include "server/actors/router/shards/shard_monitor.hpp"
+#include "server/actors/router/shards/shard_proposer.hpp"
+
+#include <deque>
+
+namespace troupe::actors {
+
+class move_target {
+ public:
+  move_target(const router_context& context, const shard_monitor& monitor, shard_proposer& proposer)
+      : context_(context), monitor_(monitor), proposer_(proposer) {}
+
+  /// Precondition: the sender is in the directory.
+  void on_chunk(const cluster::shard_contact& from, cluster::import_chunk chunk);
+  void on_tick();
+  /// Call only on the leader of a shard.
+  void advance();
+  /// Call when this node does not lead.
+  void reset();
+
+  output_queue<cluster::to_shard> output;
+
+ private:
+  /// The newest stream of one source. Its chunks wait until their guard passes: for an earlier chunk, for the
+  /// table to name the source, or for another move to end.
+  struct arriving_stream {
+    cluster::shard_contact sender;
+    cluster::move_id id;
+    cluster::stream_id stream;
+    instant received_at;
+    std::map<std::uint64_t, cluster::shard_change> chunks{}; ///< by number
+    std::string refusal{};
+  };
+  struct proposed_chunk {
+    std::string source;
+    cluster::move_id id;
+    future_reply reply;
+  };
+
+  bool has_ended_at_source(const std::string& source, cluster::move_id id) const;
+  void end_import(const cluster::incoming_move& incoming);
+  void take_replies();
+  void propose_chunks(const std::string& source, arriving_stream& arriving);
+  void refuse(arriving_stream& arriving, std::string reason);
+
+  const router_context& context_;
+  const shard_monitor& monitor_;
+  shard_proposer& proposer_;
+  std::map<std::string, arriving_stream> arriving_; ///< by source
+  std::deque<proposed_chunk> proposed_;
+  cluster::shard_state projected_; ///< after the proposed chunks, while there are any
+  std::optional<cluster::incoming_move> last_seen_;
+  instant last_progress_at_;
+  single_proposal ending_;
+};
+
+} // namespace troupe::actors

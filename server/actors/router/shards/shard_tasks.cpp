@@ -1,0 +1,352 @@
+#include "server/actors/router/shards/shard_tasks.hpp"
+
+#include "protocol/overloaded.hpp"
+#include "server/actors/router/shards/move_limits.hpp"
+#include "server/cluster/shards/handover.hpp"
+#include "server/cluster/shards/shard_validation.hpp"
+#include "server/store/slots/slot_exporter.hpp"
+
+#include <fmt/format.h>
+
+namespace troupe::actors {
+
+namespace {
+
+using cluster::typed_reply;
+using maybe_reply = std::optional<typed_reply>;
+
+/// Long enough for the next status of another shard.
+constexpr duration wait_for_status = std::chrono::seconds(1);
+/// Long enough for an election, or for the end of the previous move.
+constexpr duration wait_for_shard = std::chrono::seconds(3);
+constexpr duration shard_request_interval = std::chrono::milliseconds(500);
+
+/// Why a command cannot go on. It fails if that has not changed within `patience` of its start.
+struct obstacle {
+  std::string error;
+  duration patience{0};
+};
+
+obstacle unreachable_shard(std::string_view shard) {
+  return {fmt::format("ERR Shard {} is unreachable", shard), wait_for_shard};
+}
+
+future_reply ready_reply(typed_reply reply) { return std::make_shared<maybe_reply>(std::move(reply)); }
+
+/// What most tasks need.
+class timed_task : public shard_task {
+ protected:
+  explicit timed_task(const shard_task_context& context) : context_(context), started_at_(context.node.now()) {}
+
+  const cluster::shard_state& state() const { return *context_.monitor.state(); }
+  instant now() const { return context_.node.now(); }
+  /// Nullopt while the obstacle may still go away.
+  maybe_reply fail_after_patience(const obstacle& found) const {
+    const auto extension = found.patience == duration::zero() ? duration::zero() : context_.node.timeout_extension;
+    return now() < started_at_ + found.patience + extension ? maybe_reply() : typed_reply::error(found.error);
+  }
+  /// Whether a request to another shard is to be sent now. It is repeated, because it may be lost.
+  bool take_turn_to_send() {
+    if (now() < next_request_at_)
+      return false;
+    next_request_at_ = now() + shard_request_interval;
+    return true;
+  }
+
+  const shard_task_context& context() const { return context_; }
+
+ private:
+  shard_task_context context_;
+  instant started_at_;
+  instant next_request_at_;
+};
+
+/// A command that is a single entry.
+class entry_task final : public shard_task {
+ public:
+  explicit entry_task(future_reply reply) : reply_(std::move(reply)) {}
+  maybe_reply advance() override { return *reply_; }
+
+ private:
+  future_reply reply_;
+};
+
+/// The other shard commits `add_shard` first, and then this one.
+class meet_task final : public timed_task {
+ public:
+  meet_task(const shard_task_context& tools, std::string address, std::uint64_t id)
+      : timed_task(tools), address_(std::move(address)), id_(id) {}
+
+  maybe_reply advance() override {
+    if (reply_)
+      return *reply_;
+    if (take_turn_to_send())
+      context().output.push(
+          cluster::to_shard{{{}, {}, address_}, cluster::meet_request{id_, context().monitor.own_status()}});
+    return fail_after_patience(
+        {fmt::format("TIMEOUT The node at {} has not answered. The shards may or may not meet.", address_),
+         context().node.setup.options.request_timeout});
+  }
+
+  void on_message(const cluster::from_shard& received) override {
+    const auto* const response = std::get_if<cluster::meet_response>(&received.message);
+    if (response != nullptr && response->id == id_ && !reply_)
+      reply_ = response->error.empty() ? propose_meeting(context(), received.from, response->sender)
+                                       : ready_reply(typed_reply::error(response->error));
+  }
+
+  void on_unreachable(const cluster::shard_unreachable& failure) override {
+    if (failure.to.address == address_ && !reply_)
+      reply_ = ready_reply(typed_reply::error(cluster::to_valid_text(
+          fmt::format("ERR Cannot meet the node at {}: {}", address_, failure.reason))));
+  }
+
+ private:
+  std::string address_;
+  std::uint64_t id_;
+  future_reply reply_;
+};
+
+/// Asks another shard to leave, and waits until this one has recorded that.
+class forget_task final : public timed_task {
+ public:
+  forget_task(const shard_task_context& tools, const cluster::shard_entry& shard, std::uint64_t id)
+      : timed_task(tools), shard_(shard.name), request_{id, shard.generation} {}
+
+  maybe_reply advance() override {
+    if (const auto* const entry = state().find(shard_); !entry || entry->generation != request_.generation)
+      return typed_reply::ok();
+    if (!refusal_.empty())
+      return typed_reply::error(refusal_);
+    if (!has_asked_)
+      if (const auto found = find_obstacle())
+        return fail_after_patience(*found);
+    has_asked_ = true;
+    if (const auto leader = context().monitor.leader_of(shard_); leader && take_turn_to_send())
+      context().output.push(cluster::to_shard{*leader, request_});
+    return fail_after_patience(
+        {fmt::format("TIMEOUT Shard {} has not answered. It may or may not leave.", shard_),
+         wait_for_shard + context().node.setup.options.request_timeout});
+  }
+
+  void on_message(const cluster::from_shard& received) override {
+    if (const auto* const refused = std::get_if<cluster::leave_refused>(&received.message);
+        refused != nullptr && refused->id == request_.id && received.from.shard == shard_)
+      refusal_ = refused->reason;
+  }
+
+ private:
+  /// A request that would be refused is not sent, because a late copy of it could succeed.
+  std::optional<obstacle> find_obstacle() const {
+    if (!context().monitor.is_reachable(shard_))
+      return obstacle{fmt::format("ERR Shard {} is unreachable. If it is lost for good, add FORCE", shard_),
+                      wait_for_shard};
+    if (auto reason = cluster::find_reason_to_stay(context().monitor.status_of(shard_)->state))
+      return obstacle{std::move(reason->message), wait_for_status};
+    return std::nullopt;
+  }
+
+  std::string shard_;
+  cluster::leave_request request_;
+  bool has_asked_ = false;
+  std::string refusal_;
+};
+
+/// Starts a move, or joins it if it is under way, and waits for its end. The leaders do the rest.
+class move_task final : public timed_task {
+ public:
+  move_task(const shard_task_context& tools, redis::shard_commands::move_slot command)
+      : timed_task(tools), slot_(command.slot), target_(std::move(command.target)) {}
+
+  maybe_reply advance() override {
+    if (start_ && !*start_)
+      return std::nullopt;
+    if (start_ && (*start_)->has_failed()) {
+      if (!state().outgoing || cluster::failure_of((*start_)->outcome)->code != "ERR")
+        return *start_;
+      start_.reset(); // another command has started its move first
+    }
+    if (start_)
+      return is_under_way() ? wait() : outcome();
+    epoch_ = state().table.find(slot_).epoch;
+    last_progress_at_ = now();
+    if (is_under_way()) {
+      start_ = ready_reply(typed_reply::ok());
+      return std::nullopt;
+    }
+    if (is_repetition())
+      return typed_reply::ok();
+    if (const auto found = find_obstacle())
+      return fail_after_patience(*found);
+    const bool fits_one_chunk = slot_bytes() <= context().node.setup.options.slot_chunk_bytes;
+    start_ = context().proposer.propose(cluster::start_move{slot_, target_, fits_one_chunk});
+    return std::nullopt;
+  }
+
+ private:
+  bool is_under_way() const {
+    return state().outgoing && state().outgoing->slot == slot_ && state().outgoing->target == target_;
+  }
+
+  /// A slot that has never moved has epoch 1.
+  bool is_repetition() const {
+    return target_ != state().name && state().table.find(slot_).owner == target_ && epoch_ > 1 &&
+           !is_acquiring();
+  }
+
+  bool is_acquiring() const { return state().incoming && state().incoming->slot == slot_; }
+
+  std::size_t slot_bytes() {
+    if (!bytes_)
+      bytes_ = store::measure_slot(context().node.state.keyspace().state(), slot_).bytes;
+    return *bytes_;
+  }
+
+  std::optional<obstacle> find_obstacle() {
+    const auto result = cluster::apply_change(state(), cluster::start_move{slot_, target_}, {}, {});
+    if (const auto* const refused = std::get_if<cluster::refusal>(&result)) {
+      // After a MEET, this shard may not have heard of all slots yet.
+      const bool is_owner = state().table.find(slot_).owner == state().name;
+      const bool may_change = is_owner ? state().outgoing || !state().is_serving : is_acquiring();
+      return obstacle{refused->message, may_change ? wait_for_shard : duration::zero()};
+    }
+    if (const auto limit = context().node.state.keyspace().state().limits.slot_move_bytes; slot_bytes() > limit)
+      return obstacle{fmt::format("ERR Slot {} holds {} bytes, but max-slot-move-bytes is {}. Raise it with "
+                                  "CONFIG SET on this shard",
+                                  slot_, slot_bytes(), limit)};
+    if (!context().monitor.is_reachable(target_))
+      return unreachable_shard(target_);
+    return find_obstacle_at(*context().monitor.status_of(target_));
+  }
+
+  std::optional<obstacle> find_obstacle_at(const cluster::shard_status& target) {
+    const auto& own = context().monitor.own_status();
+    const auto because = [this](std::string_view reason, duration patience = wait_for_status) {
+      return obstacle{fmt::format("ERR Shard {} cannot take slot {}: {}", target_, slot_, reason), patience};
+    };
+    if (target.state.has_left)
+      return because("it has left the cluster");
+    if (!target.state.is_serving)
+      return because("it does not know the owners of all slots");
+    if (target.state.incoming)
+      return because(fmt::format("it is still importing slot {}", target.state.incoming->slot), wait_for_shard);
+    if (!target.write_refusal.empty())
+      return because(target.write_refusal);
+    if (target.maxmemory != 0 && target.used_memory + slot_bytes() > target.maxmemory)
+      return because(fmt::format("it has no room for {} bytes; it uses {} of its maxmemory of {}", slot_bytes(),
+                                 target.used_memory, target.maxmemory));
+    if (target.users_digest != own.users_digest)
+      return because("its ACL users differ from this shard's");
+    if (target.functions_digest != own.functions_digest)
+      return because("its function libraries differ from this shard's");
+    return std::nullopt;
+  }
+
+  maybe_reply wait() {
+    const auto* const target = context().monitor.status_of(target_);
+    auto progress = std::pair(state().outgoing, target ? target->state.incoming : std::nullopt);
+    if (progress != progress_) {
+      progress_ = std::move(progress);
+      last_progress_at_ = now();
+    }
+    if (now() < last_progress_at_ + move_stall_timeout + context().node.request_timeout())
+      return std::nullopt;
+    return typed_reply::error(fmt::format(
+        "TIMEOUT The move of slot {} makes no progress. It will end by itself when shards {} and {} can.", slot_,
+        state().name, target_));
+  }
+
+  /// The slot may have moved on before this node has learned of the end.
+  typed_reply outcome() const {
+    const auto& current = state().table.find(slot_);
+    if (current.owner == target_ || (!current.owner.empty() && current.epoch > epoch_ + 1))
+      return typed_reply::ok();
+    return typed_reply::error(
+        fmt::format("ERR The move of slot {} was cancelled: {}", slot_, state().last_cancelled.reason));
+  }
+
+  cluster::hash_slot slot_;
+  std::string target_;
+  std::optional<std::size_t> bytes_;
+  future_reply start_;            ///< null until the move is proposed or joined
+  cluster::slot_epoch epoch_ = 0; ///< before the move
+  std::pair<std::optional<cluster::outgoing_move>, std::optional<cluster::incoming_move>> progress_;
+  instant last_progress_at_;
+};
+
+class await_owner_task final : public timed_task {
+ public:
+  await_owner_task(const shard_task_context& tools, redis::shard_commands::await_owner command)
+      : timed_task(tools), command_(std::move(command)) {}
+
+  maybe_reply advance() override {
+    if (state().table.find(command_.slot).owner == command_.owner)
+      return typed_reply::ok();
+    return fail_after_patience(
+        {fmt::format("ERR Shard {} does not own slot {}. Only SETSLOT MIGRATING, at the owner, moves a slot",
+                     command_.owner, command_.slot),
+         wait_for_shard});
+  }
+
+ private:
+  redis::shard_commands::await_owner command_;
+};
+
+} // namespace
+
+std::unique_ptr<shard_task> make_shard_task(const shard_task_context& context,
+                                            const redis::shard_request& request, std::uint64_t id) {
+  namespace commands = redis::shard_commands;
+  using task_ptr = std::unique_ptr<shard_task>;
+  const auto propose = [&](cluster::shard_change change) -> task_ptr {
+    return std::make_unique<entry_task>(context.proposer.propose(std::move(change)));
+  };
+  const overloaded make{
+      [&](const commands::add_slots& command) { return propose(cluster::claim_slots{command.ranges}); },
+      [&](const commands::meet& command) -> task_ptr {
+        return std::make_unique<meet_task>(context, command.peer_address, id);
+      },
+      [&](const commands::forget& command) -> task_ptr {
+        const auto& state = *context.monitor.state();
+        if (!command.is_forced && command.shard == state.name)
+          return propose(cluster::leave_cluster{state.generation});
+        if (const auto* const entry = state.find(command.shard); entry != nullptr && !command.is_forced)
+          return std::make_unique<forget_task>(context, *entry, id);
+        if (command.is_forced)
+          return propose(cluster::remove_shard{command.shard});
+        const bool has_left = cluster::find_entry(state.directory, command.shard) != nullptr;
+        return std::make_unique<entry_task>(ready_reply(
+            has_left ? typed_reply::ok() : typed_reply::error("ERR Unknown shard " + command.shard)));
+      },
+      [&](const commands::move_slot& command) -> task_ptr {
+        return std::make_unique<move_task>(context, command);
+      },
+      [&](const commands::await_owner& command) -> task_ptr {
+        return std::make_unique<await_owner_task>(context, command);
+      },
+  };
+  return std::visit(make, request.command);
+}
+
+future_reply propose_meeting(const shard_task_context& context, const cluster::shard_contact& from,
+                             const cluster::shard_status& sender) {
+  if (sender.state.name != from.shard)
+    return ready_reply(typed_reply::error("ERR The other node has sent the status of another shard"));
+  auto other = knowledge_in(context.monitor.with_addresses(sender, from));
+  const auto& own = context.monitor.own_status();
+  // The other side checks its own nodes against this side's directory.
+  auto entries = other.sender.has_left ? std::vector<cluster::shard_entry>() : other.directory;
+  entries.push_back(other.sender);
+  for (const auto& entry : entries) {
+    const auto* const known = cluster::find_entry(own.state.directory, entry.name);
+    if (entry.name == own.state.name || (known != nullptr && known->has_left && entry.name != from.shard))
+      continue;
+    for (const auto& condition : own.nodes)
+      if (const auto& name = condition.node.name;
+          !name.empty() && std::ranges::find(entry.nodes, name, &cluster::shard_node::name) != entry.nodes.end())
+        return ready_reply(typed_reply::error(cluster::shared_node_name(name, own.state.name, entry.name).message));
+  }
+  return context.proposer.propose(cluster::add_shard{std::move(other)});
+}
+
+} // namespace troupe::actors
