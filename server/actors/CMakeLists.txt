@@ -22,7 +22,15 @@ troupe_library(troupe_server_actors INSTALL PRECOMPILE caf
     router/server_router.cpp
     router/server_state_machine.cpp
     router/settings_proposer.cpp
+    router/shards/move_source.cpp
+    router/shards/move_target.cpp
     router/shards/publication_relay.cpp
+    router/shards/shard_admin.cpp
+    router/shards/shard_coordinator.cpp
+    router/shards/shard_learner.cpp
+    router/shards/shard_monitor.cpp
+    router/shards/shard_proposer.cpp
+    router/shards/shard_tasks.cpp
     router/shards/withheld_replies.cpp
     router/timekeeper.cpp
     router/trace_coordinator.cpp

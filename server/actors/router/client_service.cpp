@@ -145,6 +145,10 @@ void client_service::complete(const cluster::requester& from, store::result resu
         relay_.on_ended(write);
         responses_.add_events(result.events);
       },
+      [&](requesters::shard_coordinator waiting) {
+        responses_.add_events(result.events);
+        output.push(coordinator_reply{waiting.id, {std::move(result.reply), std::move(result.outcome)}});
+      },
       [&](requesters::node) { responses_.add_events(result.events); },
   };
   std::visit(deliver, from);

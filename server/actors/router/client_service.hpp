@@ -65,7 +65,7 @@ class client_service {
   void on_tick();
   instant next_deadline();
 
-  output_queue<to_router, stop_node> output;
+  output_queue<to_router, coordinator_reply, stop_node> output;
 
  private:
   void check_session();

@@ -43,13 +43,11 @@ redis::node_status cluster_monitor::current_status() const {
   const auto& state = context_.state;
   redis::cluster_status cluster{.name = context_.setup.cluster_name,
                                 .id = to_string(context_.self()),
-                                .members = {},
+                                .members = members(),
                                 .term = context_.soft_state.term.value,
                                 .applied_index = state.applied().value,
                                 .checksum_index = state.last_checksum().index.value,
                                 .sync_latency = sync_latency_};
-  for (const auto& node : state.cluster().members())
-    cluster.members.push_back(describe(node));
   cluster.endpoints = endpoints();
   cluster.has_caught_up = context_.has_session();
   cluster.is_forming = context_.is_forming();
@@ -57,6 +55,13 @@ redis::node_status cluster_monitor::current_status() const {
   cluster.is_commit_stalled = commit_stall_.is_stalled();
   describe_links(cluster);
   return {node_stats(), std::move(cluster), context_.request_timeout()};
+}
+
+std::vector<redis::cluster_status::member> cluster_monitor::members() const {
+  std::vector<redis::cluster_status::member> described;
+  for (const auto& node : context_.state.cluster().members())
+    described.push_back(describe(node));
+  return described;
 }
 
 void cluster_monitor::describe_links(redis::cluster_status& status) const {

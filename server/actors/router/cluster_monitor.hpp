@@ -18,6 +18,8 @@ class cluster_monitor {
   /// Like `status`, but records neither a memory peak nor readiness. A script may call it on speculative
   /// state.
   redis::node_status current_status() const;
+  /// The `members` of the status.
+  std::vector<redis::cluster_status::member> members() const;
   /// Reports to all peers, and checks their addresses and checksums. Call once per second.
   void check();
   /// Tells the reachable peers of a change that cannot wait for the periodic report.

@@ -64,6 +64,7 @@ void log_applier::apply_write(const raft::entry& entry, const cluster::log_paylo
   set_applying(nullptr);
   if (payload && !applied.is_skipped)
     clients_.relay().on_applied(payload->operation, applied.result.events);
+  shards_.on_applied();
   clients_.after_apply(own_id, applied);
   // A removed node may still be needed to commit its own removal, which does not require newer commands.
   if (state_.is_version_unsupported() && state_.cluster().find(context_.self()) != nullptr)
@@ -110,6 +111,7 @@ bool log_applier::load_step() {
     stop_on_unsupported_version();
   if (is_stopped_ || state_.loading())
     return false;
+  shards_.on_applied();
   clients_.after_snapshot_load();
   return true;
 }

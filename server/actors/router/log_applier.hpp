@@ -2,6 +2,7 @@
 // Brings the state machine up to date with what Raft has committed: entries and snapshots.
 
 #include "server/actors/router/client_service.hpp"
+#include "server/actors/router/shards/shard_monitor.hpp"
 
 #include <deque>
 
@@ -11,8 +12,9 @@ namespace troupe::actors {
 /// progress has fallen behind. Raft gets its credit back when none is left (decision 8).
 class log_applier {
  public:
-  log_applier(const router_context& context, server_state_machine& state, client_service& clients)
-      : context_(context), state_(state), clients_(clients) {}
+  log_applier(const router_context& context, server_state_machine& state, client_service& clients,
+              shard_monitor& shards)
+      : context_(context), state_(state), clients_(clients), shards_(shards) {}
 
   void on_committed(committed& commit);
   /// Applies as many waiting entries as possible. Returns their size in bytes, or nullopt if there were none.
@@ -45,6 +47,7 @@ class log_applier {
   const router_context& context_;
   server_state_machine& state_;
   client_service& clients_;
+  shard_monitor& shards_;
   std::deque<raft::entry_ptr> backlog_;
   unsigned owed_credits_ = 0;
   histogram latency_;

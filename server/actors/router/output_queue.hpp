@@ -2,6 +2,7 @@
 // How the router's components hand their results to the actor, which alone sends messages.
 
 #include "server/cluster/log_payload.hpp"
+#include "server/cluster/outcome.hpp"
 
 #include <string>
 #include <utility>
@@ -13,6 +14,12 @@ namespace troupe::actors {
 /// A write of the node itself. It has the same path and guarantees as the write of a client.
 struct own_write {
   cluster::operation operation;
+};
+
+/// How the request of a `requesters::shard_coordinator` has ended.
+struct coordinator_reply {
+  std::uint64_t id = 0;
+  cluster::typed_reply reply;
 };
 
 /// The front end must get the node's status now, instead of with the periodic update.

@@ -54,6 +54,9 @@ class response_builder {
       add(redis::users_changed{users_ = current},
           current->entries().size() * sizeof(store::user_table::entry));
   }
+  void add_shards(const redis::shard_view_ptr& view) {
+    add(redis::shards_changed{view}, view->shards.size() * sizeof(cluster::shard_status));
+  }
   /// Makes the batch include the node's status.
   void request_status() { needs_status_ = true; }
 

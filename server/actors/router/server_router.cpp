@@ -42,6 +42,8 @@ server_router::behavior_type server_router::make_behavior() {
       handler<cluster::notice_received>(),
       handler<cluster::rejoin_requested>(),
       handler<cluster::bootstrap_requested>(),
+      handler<cluster::from_shard>(),
+      handler<cluster::shard_unreachable>(),
       handler<snapshot_tick>(),
       handler<snapshot_written>(),
       handler<disk_space>(),
@@ -83,6 +85,7 @@ void server_router::on_message(redis::request_batch& batch) {
       [&](const redis::continue_export& request) { clients_.exports().resume(request.key); },
       [&](const redis::kill_request& request) { kills_.submit(request); },
       [&](const redis::snapshot_request&) { snapshots_.request(); },
+      [&](redis::shard_request& request) { shards_.submit(std::move(request)); },
   };
   for (auto& request : batch.requests)
     std::visit(dispatch, request);
@@ -97,6 +100,7 @@ void server_router::on_message(committed& commit) {
 }
 
 void server_router::on_message(const install_snapshot& message) {
+  shards_.before_snapshot_load();
   applier_.begin_load(message);
   loading_.on_snapshot(*message.snapshot);
 }
@@ -194,6 +198,15 @@ void server_router::on_message(const cluster::notice_received& received) {
   std::visit(dispatch, received.notice);
 }
 
+void server_router::on_message(cluster::from_shard& received) {
+  auto* const publications = std::get_if<cluster::forwarded_publications>(&received.message);
+  if (publications == nullptr)
+    return shards_.on_message(std::move(received));
+  if (const auto* const shard = shards_.monitor().state(); shard && shard->find(received.from.shard))
+    for (auto& write : clients_.relay().on_message(std::move(*publications)))
+      clients_.start(std::move(write), now());
+}
+
 trace_coordinator::result_sender server_router::trace_result_sender() {
   return [self = host_.self, handles = std::weak_ptr(actors_)](replica_id initiator,
                                                                cluster::record_response response) {
@@ -275,10 +288,13 @@ void server_router::advance() {
       settings_.propose_node_memory();
     snapshots_.advance(); // after the trials, which can drop a view too
     monitor_.set_snapshotting(snapshots_.is_in_progress());
+    shards_.advance(leader_.is_ready());
+    if (clients_.relay().has_unsent() && shards_.monitor().view())
+      clients_.relay().send(*shards_.monitor().view());
     collect_outputs();
     has_work = clients_.advance();
     collect_outputs();
-    has_work = has_work || !to_self_.empty();
+    has_work = has_work || !to_self_.empty() || shards_.has_work();
     if (!clients_.has_room() && !clients_.responses().is_empty()) {
       send_responses();
       has_work = true;
@@ -309,8 +325,9 @@ void server_router::arm_timers() {
   if (const auto step_at = is_urgent ? now() : background_.next_step_at();
       step_at != never && !std::exchange(is_snapshot_tick_pending_, true))
     send_at(std::max(now(), step_at), snapshot_tick{});
-  const auto deadline = std::min({time_.next_deadline(), clients_.next_deadline(), next_housekeeping_,
-                                  stop_ ? stop_->at : never, busy_.must_yield() ? now() : never});
+  const auto deadline =
+      std::min({time_.next_deadline(), clients_.next_deadline(), shards_.next_deadline(), next_housekeeping_,
+                stop_ ? stop_->at : never, busy_.must_yield() ? now() : never});
   if (timers_.add(deadline, 1ms))
     send_at(deadline, tick{deadline});
 }
@@ -326,7 +343,12 @@ void server_router::deliver(Output& output) {
       to_peers_.messages.push_back(std::move(output));
   } else if constexpr (std::same_as<Output, own_write>) {
     clients_.start({cluster::requesters::node{}, 0, std::move(output.operation)}, now());
+  } else if constexpr (std::same_as<Output, cluster::pending_request>) {
+    clients_.start(std::move(output), now());
+  } else if constexpr (std::same_as<Output, coordinator_reply>) {
+    shards_.on_reply(std::move(output));
   } else if constexpr (std::same_as<Output, status_changed>) {
+    shards_.monitor().on_members_changed();
     clients_.responses().request_status();
   } else if constexpr (std::same_as<Output, stop_node>) {
     stop(std::move(output));
@@ -345,7 +367,7 @@ void server_router::collect_outputs() {
     (components.output.drain([this](auto& output) { this->deliver(output); }), ...);
   };
   collect(publisher_, applier_, settings_, admission_, monitor_, disk_, snapshots_, background_, time_,
-          leader_, clients_, clients_.writes(), watchdog_, kills_, tracer_);
+          leader_, shards_, clients_, clients_.writes(), clients_.relay(), watchdog_, kills_, tracer_);
 }
 
 /// Called in the middle of a script, when no other component may run.
@@ -408,6 +430,7 @@ std::shared_ptr<const redis::node_status> server_router::make_status() {
   status->cluster.read_consistency = context_.state.keyspace().state().settings->read_consistency();
   status->cluster.lease_reads = clients_.lease().confirmed_reads();
   status->loading = loading_.status();
+  status->shards = shards_.monitor().view();
   status->stats.counters.stale_reads = clients_.stale_read_count();
   status->stats.disk_available = disk_.local_available();
   status->stats.disk_reserve = disk_.reserve();

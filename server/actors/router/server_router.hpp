@@ -13,6 +13,7 @@
 #include "server/actors/router/member_publisher.hpp"
 #include "server/actors/router/script_watchdog.hpp"
 #include "server/actors/router/settings_proposer.hpp"
+#include "server/actors/router/shards/shard_coordinator.hpp"
 #include "server/actors/router/snapshot_scheduler.hpp"
 #include "server/actors/router/trace_coordinator.hpp"
 #include "server/actors/server_interfaces.hpp"
@@ -66,6 +67,8 @@ class server_router : public actor_base<server_router_actor, server_handles> {
     context_.gate.on_empty_node(request.sender.name);
     admission_.on_request(request);
   }
+  void on_message(cluster::from_shard& received);
+  void on_message(const cluster::shard_unreachable& failure) { shards_.on_unreachable(failure); }
   void on_peer_message(replica_id from, cluster::message& message);
   void on_leader_busy(const cluster::leader_busy& busy);
   // from the log store
@@ -110,8 +113,9 @@ class server_router : public actor_base<server_router_actor, server_handles> {
   script_watchdog watchdog_{context_, monitor_, busy_, [this] { flush_watchdog(); }};
   kill_forwarder kills_{context_, clients_.responses()};
   trace_coordinator tracer_{context_, clients_.responses(), trace_result_sender()};
+  shard_coordinator shards_{context_, context_.state, monitor_, disk_, time_, clients_.responses()};
   // the state machine
-  log_applier applier_{context_, context_.state, clients_};
+  log_applier applier_{context_, context_.state, clients_, shards_.monitor()};
   snapshot_scheduler snapshots_{context_, context_.state, monitor_, disk_};
   background_work background_{context_, context_.state};
   // members and settings

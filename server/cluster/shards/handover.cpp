@@ -409,8 +409,8 @@ struct change_rules {
     transition result{state, chunk.number == 0 ? key_effect::restage : key_effect::stage};
     auto& incoming = result.next.incoming;
     if (chunk.number == 0)
-      incoming = incoming_move{chunk.source, chunk.id, chunk.slot, chunk.epoch, chunk.stream, 0,
-                               time.ms - chunk.source_time.ms};
+      incoming = incoming_move{
+          chunk.source, chunk.id, chunk.slot, chunk.epoch, chunk.stream, 0, time.ms - chunk.source_time.ms};
     ++incoming->next_chunk;
     incoming->is_complete = chunk.is_last;
     return result;

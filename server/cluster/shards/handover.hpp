@@ -35,8 +35,8 @@ std::variant<transition, refusal> apply_change(const shard_state& state, const s
 /// Why `leave_cluster` would fail in this state, if it would.
 std::optional<refusal> find_reason_to_stay(const shard_state& state);
 
-/// Why two shards cannot meet. A shard's own nodes are not in its state, so the proposer of `add_shard` checks
-/// them.
+/// Why two shards cannot meet. A shard's own nodes are not in its state, so the proposer of `add_shard`
+/// checks them.
 refusal shared_node_name(std::string_view node, std::string_view shard, std::string_view other_shard);
 
 /// Whether a decoded change may be applied: its slots and tables are in range.

@@ -99,8 +99,8 @@ void move_source::end_round() {
   if (!is_frozen) {
     // The pause must not include the time that the target needs to catch up.
     const bool is_staged = is_complete && stream.unacknowledged.empty();
-    const bool is_last_copy = stream.round_bytes <= context_.setup.options.slot_chunk_bytes ||
-                              move_->rounds >= max_copy_rounds;
+    const bool is_last_copy =
+        stream.round_bytes <= context_.setup.options.slot_chunk_bytes || move_->rounds >= max_copy_rounds;
     // Writes that keep dropping the views stop only when the slot is frozen.
     if (move_->proposal.is_idle() && ((is_staged && is_last_copy) || move_->rounds > max_copy_rounds))
       move_->proposal.propose(proposer_, cluster::freeze_slot{move_->move.id});

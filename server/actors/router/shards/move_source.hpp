@@ -1,6 +1,6 @@
 #pragma once
-// The leader's part in an outgoing move: it copies the slot in rounds, freezes it, and releases it or cancels.
-// A new leader needs nothing but the replicated state, and copies the slot again.
+// The leader's part in an outgoing move: it copies the slot in rounds, freezes it, and releases it or
+// cancels. A new leader needs nothing but the replicated state, and copies the slot again.
 
 #include "server/actors/router/shards/shard_monitor.hpp"
 #include "server/actors/router/shards/shard_proposer.hpp"

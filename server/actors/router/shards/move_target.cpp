@@ -59,7 +59,8 @@ void move_target::advance() {
   if (incoming && ending_.is_idle())
     end_import(*incoming);
   take_replies();
-  std::erase_if(arriving_, [this](const auto& next) { return has_ended_at_source(next.first, next.second.id); });
+  std::erase_if(arriving_,
+                [this](const auto& next) { return has_ended_at_source(next.first, next.second.id); });
   for (auto& [source, arriving] : arriving_)
     propose_chunks(source, arriving);
 }
@@ -73,7 +74,8 @@ bool move_target::has_ended_at_source(const std::string& source, cluster::move_i
 
 void move_target::end_import(const cluster::incoming_move& incoming) {
   const auto* const status = monitor_.status_of(incoming.source);
-  const auto* const outgoing = status != nullptr && status->state.outgoing ? &*status->state.outgoing : nullptr;
+  const auto* const outgoing =
+      status != nullptr && status->state.outgoing ? &*status->state.outgoing : nullptr;
   if (outgoing != nullptr && outgoing->id == incoming.id && outgoing->phase == cluster::move_phase::released)
     ending_.propose(proposer_, cluster::acquire_slot{incoming.source, incoming.id});
   else if (has_ended_at_source(incoming.source, incoming.id))
@@ -99,8 +101,9 @@ void move_target::propose_chunks(const std::string& source, arriving_stream& arr
   while (!arriving.chunks.empty() && proposed_.size() < chunk_window) {
     const auto& state = proposed_.empty() ? *monitor_.state() : projected_;
     const auto& [number, chunk] = *arriving.chunks.begin();
-    if (const auto& staged = state.incoming; staged && staged->source == source && staged->id == arriving.id &&
-                                             staged->stream == arriving.stream && number < staged->next_chunk) {
+    if (const auto& staged = state.incoming; staged && staged->source == source &&
+                                             staged->id == arriving.id && staged->stream == arriving.stream &&
+                                             number < staged->next_chunk) {
       arriving.chunks.erase(arriving.chunks.begin());
       continue;
     }

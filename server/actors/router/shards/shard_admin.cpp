@@ -12,8 +12,8 @@ constexpr std::size_t max_shard_answers = 64;
 
 } // namespace
 
-shard_admin::shard_admin(const router_context& context, const shard_monitor& monitor, shard_proposer& proposer,
-                         response_builder& responses)
+shard_admin::shard_admin(const router_context& context, const shard_monitor& monitor,
+                         shard_proposer& proposer, response_builder& responses)
     : context_{context, monitor, proposer, output}, responses_(responses),
       last_id_(cluster::initial_request_id(context.setup.session)) {}
 

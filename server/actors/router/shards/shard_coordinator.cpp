@@ -53,9 +53,10 @@ void shard_coordinator::advance(bool is_leading) {
       output.push(stop_node{"this node's cluster is a shard: start it with --topology sharded"});
     return;
   }
-  const auto term = is_leading && !context_.state.loading() ? std::optional(context_.soft_state.term)
-                                                            : std::nullopt;
-  if (std::exchange(leading_term_, term) != term) {
+  const auto term =
+      is_leading && !context_.state.loading() ? std::optional(context_.soft_state.term) : std::nullopt;
+  if (leading_term_ != term) {
+    leading_term_ = term;
     source_.reset();
     target_.reset();
     has_work_ = true;

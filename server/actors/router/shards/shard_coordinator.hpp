@@ -13,8 +13,9 @@ namespace troupe::actors {
 /// lost messages and failures wait for that timer.
 class shard_coordinator {
  public:
-  shard_coordinator(const router_context& context, server_state_machine& state, const cluster_monitor& members,
-                    const disk_monitor& disk, const timekeeper& time, response_builder& responses);
+  shard_coordinator(const router_context& context, server_state_machine& state,
+                    const cluster_monitor& members, const disk_monitor& disk, const timekeeper& time,
+                    response_builder& responses);
 
   shard_monitor& monitor() { return monitor_; }
 

@@ -12,7 +12,8 @@ std::string_view shard_learner::mismatch() const {
   const bool is_refused = failure != nullptr && cluster::failure_of(failure->outcome)->code == "ERR";
   if (!is_refused && std::ranges::all_of(data.databases, [](const auto& keys) { return keys.size() == 0; }))
     return {};
-  return "--topology sharded needs an empty cluster, but this one has keys. Start it without that option, and "
+  return "--topology sharded needs an empty cluster, but this one has keys. Start it without that option, "
+         "and "
          "copy its data to new shards with troupe-server import";
 }
 

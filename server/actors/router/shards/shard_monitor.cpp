@@ -124,8 +124,9 @@ void shard_monitor::on_state_changed() {
 void shard_monitor::log_changes(const cluster::shard_state& before, const cluster::shard_state& after) const {
   const auto& log = context_.host.log;
   if (after.cancelled_moves > before.cancelled_moves && before.outgoing)
-    log(log_level::warning, fmt::format("cancelled the move of slot {} to shard {}: {}", before.outgoing->slot,
-                                        before.outgoing->target, after.last_cancelled.reason));
+    log(log_level::warning,
+        fmt::format("cancelled the move of slot {} to shard {}: {}", before.outgoing->slot,
+                    before.outgoing->target, after.last_cancelled.reason));
   if (after.has_left && !before.has_left && after.stored_slots().empty())
     log(log_level::info, "this shard has left the cluster");
   else if (after.has_left && !before.has_left)
@@ -144,9 +145,10 @@ bool shard_monitor::have_requirements_changed() const {
 
 void shard_monitor::update_digests() {
   const auto& data = context_.state.keyspace().state();
+  if (data.users != requirements_.users)
+    users_digest_ = store::users_digest(data);
+  functions_digest_ = store::functions_digest(data); // a library may be replaced with one of the same size
   requirements_ = {data.users, data.settings, data.libraries.used_bytes()};
-  users_digest_ = store::users_digest(data);
-  functions_digest_ = store::functions_digest(data);
 }
 
 void shard_monitor::update_nodes() {
@@ -157,12 +159,13 @@ void shard_monitor::update_nodes() {
     if (const auto port = context_.setup.advertised.peer_port;
         member.id == to_string(context_.self()) && port != 0)
       address.port = port;
-    nodes_.push_back({{redis::cluster_node_id(context_.setup.cluster_name, member.id), member.name,
-                       address.port == 0 ? std::string() : to_string(address), member.host, latest.client_port},
-                      member.is_leader,
-                      member.is_reachable && !member.is_stalled && !latest.is_loading,
-                      latest.applied,
-                      latest.http_port});
+    nodes_.push_back(
+        {{redis::cluster_node_id(context_.setup.cluster_name, member.id), member.name,
+          address.port == 0 ? std::string() : to_string(address), member.host, latest.client_port},
+         member.is_leader,
+         member.is_reachable && !member.is_stalled && !latest.is_loading,
+         latest.applied,
+         latest.http_port});
   }
 }
 
@@ -171,9 +174,9 @@ void shard_monitor::update_own_status() {
     return own_status_.reset();
   const auto& keyspace = context_.state.keyspace();
   const auto level = disk_.cluster_level();
-  auto write_refusal = context_.is_forming()              ? std::string("it waits for its nodes")
+  auto write_refusal = context_.is_forming()             ? std::string("it waits for its nodes")
                        : level > cluster::disk_level::ok ? fmt::format("its disks are {}", to_string(level))
-                                                          : std::string();
+                                                         : std::string();
   own_status_ = std::make_shared<cluster::shard_status>(cluster::shard_status{
       context_.soft_state.term, context_.state.applied(), *applied_, nodes_,
       keyspace.state().databases.front().size(), keyspace.used_bytes(), keyspace.state().limits.maxmemory,
@@ -229,7 +232,7 @@ bool shard_monitor::has_work() const {
 
 void shard_monitor::advance(bool is_leading) {
   const bool is_due = context_.now() >= next_broadcast_ || have_requirements_changed();
-  if (is_due) { // a library may also be replaced with one of the same size
+  if (is_due) {
     next_broadcast_ = context_.now() + shard_status_interval;
     update_digests();
   }

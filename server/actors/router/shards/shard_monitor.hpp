@@ -40,7 +40,8 @@ class shard_monitor {
   std::optional<cluster::shard_contact> leader_of(std::string_view shard) const;
   bool is_reachable(std::string_view shard) const;
   /// Fills in the addresses that the sender does not know.
-  cluster::shard_status with_addresses(cluster::shard_status status, const cluster::shard_contact& from) const;
+  cluster::shard_status with_addresses(cluster::shard_status status,
+                                       const cluster::shard_contact& from) const;
 
   /// Call after each write and each snapshot, before their replies.
   void on_applied() {

@@ -36,13 +36,15 @@ future_reply ready_reply(typed_reply reply) { return std::make_shared<maybe_repl
 /// What most tasks need.
 class timed_task : public shard_task {
  protected:
-  explicit timed_task(const shard_task_context& context) : context_(context), started_at_(context.node.now()) {}
+  explicit timed_task(const shard_task_context& context)
+      : context_(context), started_at_(context.node.now()) {}
 
   const cluster::shard_state& state() const { return *context_.monitor.state(); }
   instant now() const { return context_.node.now(); }
   /// Nullopt while the obstacle may still go away.
   maybe_reply fail_after_patience(const obstacle& found) const {
-    const auto extension = found.patience == duration::zero() ? duration::zero() : context_.node.timeout_extension;
+    const auto extension =
+        found.patience == duration::zero() ? duration::zero() : context_.node.timeout_extension;
     return now() < started_at_ + found.patience + extension ? maybe_reply() : typed_reply::error(found.error);
   }
   /// Whether a request to another shard is to be sent now. It is repeated, because it may be lost.
@@ -210,7 +212,8 @@ class move_task final : public timed_task {
       const bool may_change = is_owner ? state().outgoing || !state().is_serving : is_acquiring();
       return obstacle{refused->message, may_change ? wait_for_shard : duration::zero()};
     }
-    if (const auto limit = context().node.state.keyspace().state().limits.slot_move_bytes; slot_bytes() > limit)
+    if (const auto limit = context().node.state.keyspace().state().limits.slot_move_bytes;
+        slot_bytes() > limit)
       return obstacle{fmt::format("ERR Slot {} holds {} bytes, but max-slot-move-bytes is {}. Raise it with "
                                   "CONFIG SET on this shard",
                                   slot_, slot_bytes(), limit)};
@@ -229,12 +232,13 @@ class move_task final : public timed_task {
     if (!target.state.is_serving)
       return because("it does not know the owners of all slots");
     if (target.state.incoming)
-      return because(fmt::format("it is still importing slot {}", target.state.incoming->slot), wait_for_shard);
+      return because(fmt::format("it is still importing slot {}", target.state.incoming->slot),
+                     wait_for_shard);
     if (!target.write_refusal.empty())
       return because(target.write_refusal);
     if (target.maxmemory != 0 && target.used_memory + slot_bytes() > target.maxmemory)
-      return because(fmt::format("it has no room for {} bytes; it uses {} of its maxmemory of {}", slot_bytes(),
-                                 target.used_memory, target.maxmemory));
+      return because(fmt::format("it has no room for {} bytes; it uses {} of its maxmemory of {}",
+                                 slot_bytes(), target.used_memory, target.maxmemory));
     if (target.users_digest != own.users_digest)
       return because("its ACL users differ from this shard's");
     if (target.functions_digest != own.functions_digest)
@@ -252,8 +256,8 @@ class move_task final : public timed_task {
     if (now() < last_progress_at_ + move_stall_timeout + context().node.request_timeout())
       return std::nullopt;
     return typed_reply::error(fmt::format(
-        "TIMEOUT The move of slot {} makes no progress. It will end by itself when shards {} and {} can.", slot_,
-        state().name, target_));
+        "TIMEOUT The move of slot {} makes no progress. It will end by itself when shards {} and {} can.",
+        slot_, state().name, target_));
   }
 
   /// The slot may have moved on before this node has learned of the end.
@@ -343,8 +347,10 @@ future_reply propose_meeting(const shard_task_context& context, const cluster::s
       continue;
     for (const auto& condition : own.nodes)
       if (const auto& name = condition.node.name;
-          !name.empty() && std::ranges::find(entry.nodes, name, &cluster::shard_node::name) != entry.nodes.end())
-        return ready_reply(typed_reply::error(cluster::shared_node_name(name, own.state.name, entry.name).message));
+          !name.empty() &&
+          std::ranges::find(entry.nodes, name, &cluster::shard_node::name) != entry.nodes.end())
+        return ready_reply(
+            typed_reply::error(cluster::shared_node_name(name, own.state.name, entry.name).message));
   }
   return context.proposer.propose(cluster::add_shard{std::move(other)});
 }
