@@ -74,6 +74,7 @@ troupe_test(test_redis UNIT
     resp/parser_test.cpp
     resp/redis_fixture.cpp
     resp/settings_test.cpp
+    resp/shards_test.cpp
     resp/topology_test.cpp
     resp/transaction_test.cpp
     resp/tracking_test.cpp
