@@ -18,6 +18,7 @@ jobs:
           - scripts/run chaos --runs 100000 --jobs 2
           - scripts/run chaos --runs 20000 --jobs 2 --durable
           - scripts/run chaos --runs 20000 --jobs 2 --server
+          - scripts/run chaos --runs 10000 --jobs 2 --server --shards 3
           - scripts/faults 1200
           - TROUPE_READ_CONSISTENCY=lease scripts/faults 600
           - scripts/faults --limits 600
