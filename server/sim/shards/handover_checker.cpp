@@ -143,10 +143,11 @@ void handover_checker::check_acquisition(std::size_t shard, cluster::hash_slot s
 /// loses no time, and gains less than the move has taken.
 std::string handover_checker::compare(const export_record& source, const ledger& target,
                                       cluster::hash_slot slot) {
+  constexpr std::int64_t slew_ms = 2; // by which a leader may set its log time back
   const auto& first = target.incoming;
   // The log time of a new leader may lag behind that of the previous one.
-  if (first.sent_at < source.started_at ||
-      (first.term == source.release_term && first.sent_at > source.released_at))
+  if (first.sent_at.ms + slew_ms < source.started_at.ms ||
+      (first.term == source.release_term && first.sent_at.ms - slew_ms > source.released_at.ms))
     return fmt::format("a move keeps TTLs: chunk 0 has the time {}, but the move has lasted from {} to {}",
                        first.sent_at.ms, source.started_at.ms, source.released_at.ms);
   const auto shift = first.staged_at.ms - first.sent_at.ms;

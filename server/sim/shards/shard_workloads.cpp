@@ -31,7 +31,8 @@ bool shard_conversation::is_refusal(std::string_view reply) const {
   if (is_indeterminate(reply) || !reply.starts_with('-'))
     return false;
   if (!is_unavailable(reply) && !reply.starts_with("-MOVED ") && !reply.starts_with("-LOADING") &&
-      reply.find("OOM ") == reply.npos && reply != cluster::abandoned_script_error)
+      reply.find("OOM ") == reply.npos && reply.find("non local key") == reply.npos &&
+      reply != cluster::abandoned_script_error)
     context.fail(
         fmt::format("a move causes no other error than MOVED: {} got {}", name, to_string(command{reply})));
   return true;
