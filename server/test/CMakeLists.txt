@@ -10,6 +10,7 @@ troupe_test(test_cluster UNIT
   SOURCES
     cluster/bootstrap_test.cpp
     cluster/cluster_clock_test.cpp
+    cluster/handover_test.cpp
     cluster/link_monitor_test.cpp
     cluster/log_payload_test.cpp
     cluster/members_test.cpp
