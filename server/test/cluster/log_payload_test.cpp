@@ -27,7 +27,7 @@ const std::vector<operation> all_operations{
     get_settings{},
     change_settings{{{"maxmemory", "1"}, {"save", ""}}, true},
     script_effects{{replay_command{3, {"SET", "k", "v"}}, cache_script{"sha1", "return 1", true},
-                    reported_command{3, {"GET", "k"}}, report_truncated{},
+                    reported_command{3, {"GET", "k"}}, report_truncated{}, unserved_slot{4, true},
                     register_library{"name", "sha1", "source", {{"f", "description", {"no-writes"}}}},
                     access_denied{denial_reason::key, denial_context::lua, "k", "user"}},
                    ":1\r\n"},
@@ -41,7 +41,10 @@ const std::vector<operation> all_operations{
     request_checksum{},
     read_barrier{},
     check_no_writes{{command{"FCALL", "f", "0"}}},
-    found_cluster{{{{1}, "alpha", "host:1", 3}}}};
+    found_cluster{{{{1}, "alpha", "host:1", 3}}},
+    change_shard{import_chunk{"source", {4}, 5, 6, {{7}, 8}, 9, {10}, true, "data"}},
+    relay_publication{"session", 4, "channel", "message"},
+    read_slot{4, 5, node_origin{}}};
 
 bool is_accepted(database_index database, const operation& op) {
   return decode_payload(encode_payload({{"s", 1}, database, op})).has_value();
@@ -114,7 +117,7 @@ TEST_CASE("payload: the encoding is stable") {
                         "\0\0\0\0\0\0\0\0"
                         "\0"sv;
   CHECK(encode_payload({{"s", 2, 4, 7}, 3, run_command{{"DEL", "k"}}}).view() == expected);
-  const std::uint8_t codes[] = {1, 2, 3, 4, 5, 6, 16, 17, 18, 19, 20, 21, 22, 23, 12, 13, 30};
+  const std::uint8_t codes[] = {1, 2, 3, 4, 5, 6, 16, 17, 18, 19, 20, 21, 22, 23, 12, 13, 30, 7, 8, 9};
   REQUIRE(all_operations.size() == std::size(codes));
   for (std::size_t n = 0; n < all_operations.size(); ++n)
     CHECK(std::visit([](const auto& op) { return op.code; }, all_operations[n]) == codes[n]);
@@ -157,6 +160,8 @@ TEST_CASE("payload: values out of range and empty commands are rejected") {
   CHECK_FALSE(is_accepted(0, run_command{}));
   CHECK_FALSE(is_accepted(0, run_command{{"PING"}, blocking_phase{4}}));
   CHECK_FALSE(is_accepted(0, watch_keys{}));
+  CHECK_FALSE(is_accepted(0, change_shard{start_move{slot_count, "target"}}));
+  CHECK_FALSE(is_accepted(0, script_effects{{unserved_slot{slot_count}}, "-ERR\r\n"}));
   CHECK_FALSE(is_accepted(0, run_transaction{{{16, "k", 1}}, {}}));
   CHECK_FALSE(is_accepted(0, run_transaction{{}, {{16, {"PING"}}}}));
   CHECK_FALSE(is_accepted(0, run_transaction{{}, {{0, {}}}}));

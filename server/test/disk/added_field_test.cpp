@@ -2,6 +2,7 @@
 
 #include "actors/disk/metadata_file.hpp"
 #include "server/cluster/log_payload.hpp"
+#include "server/disk/backup_manifest.hpp"
 #include "server/peer/frames.hpp"
 #include "test/actors/disk/disk_support.hpp"
 
@@ -60,6 +61,19 @@ TEST_CASE("formats: both versions read each other's frames") {
   CHECK_FALSE(network::decode_frame(bytes.substr(0, bytes.size() - 1), error).has_value());
   CHECK_FALSE(
       network::decode_frame(bytes + bytes.substr(bytes.size() - 12), error).has_value()); // tag 2 again
+}
+
+TEST_CASE("formats: a manifest names its shard after the checksum, which may look like a tag") {
+  disk::backup_manifest manifest{.is_complete = true, .checksum = 1};
+  const auto unsharded = encode(manifest);
+  manifest.header.shard.value = {"name", {{5, 9}}};
+  const auto sharded = encode(manifest);
+  CHECK(sharded.starts_with(unsharded));
+  encoding::reader in(sharded);
+  disk::backup_manifest decoded;
+  encoding::serializer<disk::backup_manifest>::read(in, decoded);
+  CHECK(in.is_at_end());
+  CHECK(encode(decoded) == sharded);
 }
 
 TEST_CASE("formats: a payload is unchanged until its added field is used, and is never half understood") {

@@ -105,6 +105,34 @@ TEST_CASE("split_front leaves two valid trees") {
   }
 }
 
+TEST_CASE("append joins trees of any heights") {
+  random_source rng(1, 0);
+  for (int round = 0; round < 60; ++round) {
+    int_tree actual;
+    model expected;
+    int next_key = 0;
+    for (int part = 0; part < 8; ++part) {
+      int_tree tail;
+      for (auto count = rng.below(rng.pick(std::vector<std::uint64_t>{3, 60, 2'000})); count > 0; --count) {
+        expected[next_key += 2] = "";
+        tail.insert(next_key);
+      }
+      actual.append(tail);
+      auto front = actual.split_front(rng.below(actual.size() + 1));
+      front.append(std::exchange(actual, {}));
+      actual = front;
+    }
+    for (int step = 0; step < 300; ++step) {
+      const auto key = static_cast<int>(rng.below(static_cast<std::uint64_t>(next_key) + 1));
+      if (expected.erase(key) > 0)
+        actual.erase(key);
+      else
+        expected[key] = "", actual.insert(key);
+    }
+    check_matches_model(actual, expected);
+  }
+}
+
 TEST_CASE("a tree without keys is a sequence") {
   random_source rng(1, 0);
   sequence actual;
