@@ -162,6 +162,12 @@ troupe_test(test_server_tools
   RUNS troupe-check troupe-sim troupe-trace)
 add_dependencies(test_server_tools troupe-server-tools)
 
+find_program(TROUPE_PYTHON python3)
+if(TROUPE_PYTHON)
+  add_test(NAME "the model of the handover holds, and its mutants fail"
+    COMMAND ${TROUPE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/model/handover.py)
+endif()
+
 add_subdirectory(bench)
 add_subdirectory(fuzz)
 
