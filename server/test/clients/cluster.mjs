@@ -15,10 +15,13 @@ export class Cluster {
   nodes = new Map();
 
   /** Starts three nodes with these options. They are killed when the process exits. */
-  static async create(...options) {
+  static create(...options) {
+    return Cluster.createNamed(["alpha", "beta", "gamma"], ...options);
+  }
+
+  static async createNamed(names, ...options) {
     const cluster = Object.assign(new Cluster(), { options });
     process.on("exit", () => cluster.stop());
-    const names = ["alpha", "beta", "gamma"];
     const listeners = names.map(() => createServer().listen(0, "127.0.0.1"));
     await Promise.all(listeners.map((listener) => once(listener, "listening")));
     names.forEach((name, n) => cluster.nodes.set(name, { peer: listeners[n].address().port }));
@@ -32,7 +35,8 @@ export class Cluster {
   async start(name) {
     const { port = 0, sentinel = 0, peer } = this.nodes.get(name);
     const members = [...this.nodes].map(([member, node]) => `${member}=127.0.0.1:${node.peer}`).join();
-    const child = spawn(process.argv[2], ["--name", name, "--port", port, "--sentinel-port", sentinel,
+    const sentinelOptions = this.options.includes("sharded") ? [] : ["--sentinel-port", sentinel];
+    const child = spawn(process.argv[2], ["--name", name, "--port", port, ...sentinelOptions,
       "--peer-port", peer, "--data", join(this.directory, name), "--initial-cluster", members, ...this.options],
       { stdio: ["ignore", "ignore", "pipe"] });
     const server = { process: child, peer };
