@@ -154,6 +154,29 @@ class forget_task final : public timed_task {
   std::string refusal_;
 };
 
+/// FORGET of this node's own shard. Its nodes may be deleted after the reply, so another shard must know by
+/// then.
+class leave_task final : public timed_task {
+ public:
+  explicit leave_task(const shard_task_context& tools)
+      : timed_task(tools), reply_(tools.proposer.propose(cluster::leave_cluster{state().generation})) {}
+
+  maybe_reply advance() override {
+    const auto knows = [this](const cluster::shard_entry& entry) {
+      const auto* const other = context().monitor.status_of(entry.name);
+      const auto* const self = other ? cluster::find_entry(other->state.directory, state().name) : nullptr;
+      return self != nullptr && self->has_left && self->generation == state().generation;
+    };
+    if (!*reply_ || (*reply_)->has_failed() || std::ranges::any_of(state().directory, knows))
+      return *reply_;
+    return fail_after_patience({"TIMEOUT This shard has left, but no other shard has confirmed that yet.",
+                                context().node.setup.options.request_timeout});
+  }
+
+ private:
+  future_reply reply_;
+};
+
 /// Starts a move, or joins it if it is under way, and waits for its end. The leaders do the rest.
 class move_task final : public timed_task {
  public:
@@ -313,7 +336,7 @@ std::unique_ptr<shard_task> make_shard_task(const shard_task_context& context,
       [&](const commands::forget& command) -> task_ptr {
         const auto& state = *context.monitor.state();
         if (!command.is_forced && command.shard == state.name)
-          return propose(cluster::leave_cluster{state.generation});
+          return std::make_unique<leave_task>(context);
         if (const auto* const entry = state.find(command.shard); entry != nullptr && !command.is_forced)
           return std::make_unique<forget_task>(context, *entry, id);
         if (command.is_forced)
