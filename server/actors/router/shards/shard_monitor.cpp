@@ -23,6 +23,20 @@ auto age_key(const cluster::shard_status& status) {
   return std::tie(status.state.generation, status.term, status.applied);
 }
 
+bool is_from_leader(const cluster::shard_status& status, const cluster::shard_contact& from) {
+  return std::ranges::any_of(status.nodes,
+                             [&](const auto& next) { return next.is_leader && next.node.name == from.node; });
+}
+
+/// Whether the sender's directory lacks the address of the leader that `own` names.
+bool misses_leader(const cluster::shard_status& sender, const cluster::shard_status& own) {
+  const auto* const entry = sender.state.find(own.state.name);
+  const auto leader = std::ranges::find_if(own.nodes, &cluster::node_condition::is_leader);
+  return entry != nullptr && leader != own.nodes.end() &&
+         std::ranges::find(entry->nodes, leader->node.peer_address, &cluster::shard_node::peer_address) ==
+             entry->nodes.end();
+}
+
 } // namespace
 
 bool has_met(const cluster::shard_state& sender, const cluster::shard_state& own) {
@@ -104,6 +118,14 @@ void shard_monitor::on_status(const cluster::shard_contact& from, cluster::shard
   if (!is_known &&
       (!has_met(status.state, *state()) || reports_.size() >= state()->directory.size() + max_newcomers))
     return;
+  // If each shard knows only a follower of the other, neither leader would ever get a status. So a follower
+  // introduces its leader, and is believed only while that leader is silent.
+  if (!is_from_leader(status, from)) {
+    if (is_reachable(from.shard))
+      return;
+  } else if (!context_.is_leader() && misses_leader(status, *own_status_)) {
+    output.push(cluster::to_shard{from, *own_status_});
+  }
   auto& newest = reports_[from.shard];
   if (newest.status && age_key(status) < age_key(*newest.status))
     return;
