@@ -271,12 +271,26 @@ task run_queue(shard_conversation self) {
   }
 }
 
-/// `sharded_cluster::verify` finds repeated messages.
+/// A subscriber at any shard may miss a message, but gets none twice or out of order.
 task run_publisher(shard_conversation self) {
-  cluster_client client(self.context.shards, self.any_node());
-  for (auto rounds = 1 + self.rng.below(4); rounds > 0; --rounds) {
-    client.send({"PUBLISH", "channel", fmt::format("{}.{}", self.name, rounds)});
+  auto& shards = self.context.shards;
+  const auto listening = self.any_node();
+  redis_client subscriber(shards.shard(listening.shard), listening.node);
+  subscriber.send({"SUBSCRIBE", self.name});
+  co_await subscriber.replies();
+  cluster_client client(shards, self.any_node());
+  for (std::uint64_t number = 1, count = 1 + self.rng.below(4); number <= count; ++number) {
+    client.send({"PUBLISH", self.name, std::to_string(number)});
     co_await client.reply();
+  }
+  co_await shards.sleep(1s);
+  const auto received = shards.shard(listening.shard).sockets().receive(subscriber.id());
+  std::string_view rest = received;
+  for (std::int64_t last = 0; const auto length = resp::reply_length(rest); rest.remove_prefix(*length)) {
+    const auto number = resp::leading_number(resp::last_bulk(rest.substr(0, *length)));
+    if (number <= std::exchange(last, number))
+      self.context.fail(fmt::format("messages arrive once and in order: {} got {}", self.name,
+                                    to_string(command{received})));
   }
 }
 

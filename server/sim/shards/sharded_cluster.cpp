@@ -117,16 +117,9 @@ std::string sharded_cluster::unrest(std::size_t index) const {
 
 std::vector<std::string> sharded_cluster::verify() {
   std::vector<std::string> violations;
-  for (std::size_t index = 0; index < size(); ++index) {
-    auto replayed = shard(index).replay();
-    std::set<std::pair<std::string, std::string>> published;
-    for (const auto& next : replayed.publications)
-      if (!published.emplace(next.channel, next.message).second)
-        replayed.violations.push_back(
-            fmt::format("a message is published once: entry {} repeats {}", next.index.value, next.message));
-    for (const auto& violation : replayed.violations)
+  for (std::size_t index = 0; index < size(); ++index)
+    for (const auto& violation : shard(index).verify())
       violations.push_back(fmt::format("{} (shard {})", violation, index));
-  }
   return violations;
 }
 

@@ -55,8 +55,7 @@ class sharded_cluster {
   /// Why the shards are not at rest, or an empty string. At rest, all nodes run and have caught up, nothing
   /// moves or is staged, all tables agree, and every key is at the owner of its slot.
   std::string unrest() const;
-  /// The violations that `server_cluster::replay` finds in each shard, and publications that one has
-  /// repeated.
+  /// What `server_cluster::verify` finds in each shard.
   std::vector<std::string> verify();
 
  private:
