@@ -383,10 +383,18 @@ void database::erase_slot(cluster::hash_slot slot) {
     else
       with_ttl.emplace_back(next->value->expires_at, &*next);
   }
-  // In the order of the expiry index, each removal finds its path in the cache.
-  std::ranges::stable_sort(with_ttl, {}, &timed_entry::first);
-  for (const auto& [time, entry] : with_ttl)
-    untrack(entry->key, *entry->value);
+  if (with_ttl.size() > items_.size()) { // indexing the other keys again is less work
+    auto kept = std::exchange(items_, {});
+    drop_contents();
+    items_ = std::move(kept);
+    for (const auto& entry : items_)
+      track(entry.key, *entry.value);
+  } else {
+    // In the order of the expiry index, each removal finds its path in the cache.
+    std::ranges::stable_sort(with_ttl, {}, &timed_entry::first);
+    for (const auto& [time, entry] : with_ttl)
+      untrack(entry->key, *entry->value);
+  }
   shared_->lazy_free.add(std::move(erased));
   shared_->watches.invalidate_if([slot](watch_table::key_id key) { return slot_of_hash(key.hash) == slot; });
 }

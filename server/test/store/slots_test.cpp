@@ -417,6 +417,17 @@ TEST_CASE_FIXTURE(two_shards, "slots: what has expired at the source does not co
   CHECK(target.run("HKEYS {b}h") == R"(["g"])");
 }
 
+TEST_CASE_FIXTURE(two_shards, "slots: the keys that stay keep their TTLs when most others leave") {
+  source.run("SET {c} v PX 10");
+  const auto kept_bytes = source.state.used_bytes();
+  fill();
+  slot_move(source, target, slot_b).finish();
+  CHECK(source.state.used_bytes() == kept_bytes);
+  source.wait(10);
+  CHECK(source.state.state().databases[0].items().empty());
+  CHECK(source.state.next_expiry() == max_wall_time);
+}
+
 TEST_CASE_FIXTURE(two_shards, "slots: a later round has only what has changed") {
   for (int n = 0; n < 1'000; ++n)
     source.run(fmt::format("SET {{b}}{} v", n));
