@@ -76,7 +76,8 @@ export function renderShards(status: ClusterStatus): void {
   const colour = (i: number) => `var(${nodeColour(i)})`;
   const sum = (value: (shard: ShardStatus) => number | undefined) => shards.reduce((total, shard) => total + (value(shard) ?? 0), 0);
   const unassigned = slotCount - sum(countSlots);
-  const totals = `${formatCount(sum((shard) => shard.keys))} keys, ${formatBytes(sum((shard) => shard.memory))}`;
+  const keys = sum((shard) => shard.keys);
+  const totals = `${formatCount(keys)} ${keys === 1 ? "key" : "keys"}, ${formatBytes(sum((shard) => shard.memory))}`;
   find("#shard-totals").textContent = unassigned > 0 ? `${totals}; unassigned slots: ${formatCount(unassigned)}` : totals;
   find("#slot-map").replaceChildren(...shards.flatMap((shard, i) => slotBars(shard, colour(i))));
   find("#shards tbody").replaceChildren(...shards.map((shard, i) => shardRow(shard, colour(i), status)));
