@@ -106,7 +106,8 @@ void slot_router::on_changed(shard_view_ptr view) {
     server_.resume_postponed();
   if (!has_lost_slots(before.get(), state_.get()))
     return;
-  server_.tracking().invalidate_everything();
+  if (!released_move(state_.get())) // the store reports a release as a change of all keys
+    server_.tracking().invalidate_everything();
   server_.channels().end_shard_subscriptions(
       [this](std::string_view name) { return !state_ || !keeps_slot(*state_, cluster::slot_of(name)); });
 }
