@@ -11,7 +11,6 @@ namespace {
 /// A follower of the source that learns of the move from its log, or from a snapshot.
 struct watched_move : shards_fixture {
   void move_away() {
-    bool needs_snapshot = false;
     SUBCASE("through the log") {}
     SUBCASE("through a snapshot") { needs_snapshot = true; }
     run_for(100ms);
@@ -31,6 +30,7 @@ struct watched_move : shards_fixture {
   }
 
   const shard_machine watcher = follower(source);
+  bool needs_snapshot = false;
 };
 
 bool contains_text(std::string_view reply, std::string_view text) { return reply.find(text) != reply.npos; }
@@ -100,7 +100,10 @@ TEST_CASE_FIXTURE(watched_move, "shards: a move ends the subscriptions to the sh
   await_reply(subscriber);
   await_reply(bystander);
   move_away();
-  CHECK(await_reply(subscriber) == "*3\r\n$12\r\nsunsubscribe\r\n$7\r\n{b}news\r\n:0\r\n");
+  if (needs_snapshot) // the node has missed messages, so it disconnects all subscribers
+    CHECK(!shard(source).sockets().is_connected(subscriber.id));
+  else
+    CHECK(await_reply(subscriber) == "*3\r\n$12\r\nsunsubscribe\r\n$7\r\n{b}news\r\n:0\r\n");
   CHECK(read(bystander) == "");
   CHECK(call(watcher, "SSUBSCRIBE {b}news") == moved_to(target));
   CHECK(call(watcher, "SPUBLISH {b}news late") == moved_to(target));

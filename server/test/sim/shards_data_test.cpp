@@ -23,7 +23,10 @@ std::string keys_of(shards_fixture& shards, std::size_t index) {
 } // namespace
 
 TEST_CASE_FIXTURE(shards_fixture, "shards: values of every type arrive equal, also across several chunks") {
-  call(source, "EVAL \"for i = 1, 1500 do redis.call('rpush', KEYS[1], i * 7919) end\" 1 {b}list");
+  std::string push = "RPUSH {b}list";
+  for (int i = 0; i < 1'500; ++i)
+    push += fmt::format(" {}", i * 7'919);
+  REQUIRE(call(source, push) == ":1500\r\n");
   call(source,
        "SADD {b}set a b 1\r\nZADD {b}zset 1.5 a -inf b\r\nHSET {b}hash f 1 g 2\r\n"
        "HEXPIRE {b}hash 1000 FIELDS 1 f\r\nXADD {b}stream 1-1 f v\r\nXADD {b}stream 2-1 f w\r\n"
