@@ -17,7 +17,11 @@ using namespace std::chrono_literals;
 using id_list = std::vector<std::uint64_t>;
 
 cluster::shard_message numbered(std::uint64_t id, std::size_t bytes = 0) {
-  return cluster::leave_refused{id, std::string(bytes, 'x')};
+  return cluster::forwarded_publications{{{"", id, "", std::string(bytes, 'x')}}};
+}
+
+std::uint64_t number_of(const cluster::shard_message& message) {
+  return std::get<cluster::forwarded_publications>(message).list.at(0).sequence;
 }
 
 id_list ids_below(std::size_t end) {
@@ -49,7 +53,7 @@ struct node {
   void on_events(const std::vector<cluster::link_event>& events) {
     for (const auto& event : events)
       if (const auto* const received = std::get_if<cluster::from_shard>(&event)) {
-        ids.push_back(std::get<cluster::leave_refused>(received->message).id);
+        ids.push_back(number_of(received->message));
         last_sender = received->from;
       } else {
         failures.push_back(std::get<cluster::shard_unreachable>(event).reason);
@@ -85,7 +89,7 @@ struct raw_node {
         reply = frames.next(network::max_handshake_frame_bytes);
       while (const auto message =
                  reply ? frames.next(network::max_frame_bytes, network::decode_shard_frame) : std::nullopt)
-        ids.push_back(std::get<cluster::leave_refused>(*message).id);
+        ids.push_back(number_of(*message));
       if (!has_ended)
         read();
     });
