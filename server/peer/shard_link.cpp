@@ -116,7 +116,8 @@ void shard_link::enqueue(const cluster::shard_contact& to, std::string_view byte
 // ---- dialing
 
 void shard_link::start_attempt(const dial_ptr& pending) {
-  constexpr std::chrono::seconds lookup_and_handshake(10);
+  // CLUSTER MEET must learn of a failure before it times out itself.
+  const std::chrono::seconds lookup_and_handshake(pending->to.node.empty() ? 0 : 10);
   const auto address = parse_host_port(pending->to.address);
   if (!address)
     return on_failure(pending, "invalid address");
