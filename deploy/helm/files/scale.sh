@@ -76,16 +76,24 @@ undo_drain() {
   done
 }
 
-# A removed node votes until the others no longer need it, and only then closes its ports.
+# A removed node is no longer listed, but votes until the others can do without it. Only then does it close its ports.
+# An earlier Job may have removed it.
+find_remaining_voter() {
+  for ordinal in $(seq "$REPLICAS" 6); do
+    if answers "$GROUP-$ordinal" && cli "$GROUP-$ordinal" info raft | grep -q '^raft_leader:[[:graph:]]'; then
+      echo "$GROUP-$ordinal"
+      return
+    fi
+  done
+}
+
 remove() {
   if ! cli "$contact" troupe remove "$1" >/dev/null; then
     wait_or_fail "the removal of $1 failed"
     return
   fi
-  while answers "$1"; do
-    wait_or_fail "$1 is removed, but the others still need its vote"
-  done
-  echo "Removed $1"
+  # A node that has not caught up joins again at once, so this may be repeated.
+  wait_or_fail "$1 is leaving"
 }
 
 # An upgrade that deletes no pod must go ahead, because it may be what repairs the cluster.
@@ -106,11 +114,16 @@ while :; do
   leaving=$(select_members '!stays')
   serving=$(select_members '!stays && is_healthy')
   unhealthy=$(select_members 'stays && !is_healthy')
+  staying=$(select_members stays)
   if [ -z "$contact" ]; then
     ! may_skip_without_quorum || break
     wait_or_fail "no node has a quorum and accepts the login. Restore the former number of replicas first"
   elif [ -z "$leaving" ]; then
-    break
+    voter=$(find_remaining_voter)
+    [ -n "$voter" ] || break
+    wait_or_fail "$voter is not listed as a member, but still takes part in a cluster, which may need its vote"
+  elif [ "$(echo "$staying" | wc -w)" -lt 3 ]; then
+    wait_or_fail "fewer than three members would stay: $staying. Delete the pods that are not members, so that they join"
   elif [ -n "$unhealthy" ]; then
     wait_or_fail "these members would stay, but are not healthy: $unhealthy"
   elif [ -z "$drained" ] && [ -n "$serving" ]; then

@@ -79,6 +79,9 @@ spec:
 {{- fail "restore.backup requires replicas=0. Clear it before you start the pods" }}
 {{- else if ne ($statefulSet | dig "spec" "replicas" 0 | int) 0 }}
 {{- fail "restore.backup would replace the data of a running cluster. First upgrade with: --set restore.backup=,replicas=0" }}
+{{- else if eq ($statefulSet | dig "metadata" "annotations" "troupe/restored" "") $.Values.restore.backup }}
+{{- /* A rollback brings the value back, and the cluster may have run since. */}}
+{{- fail "restore.backup is left over from an earlier restore. First upgrade with: --set restore.backup=" }}
 {{- end }}
 {{- $verify := `[ -d "$BACKUP" ] || { echo "There is no backup named $BACKUP."; ls; exit 1; }; troupe-server verify "$BACKUP"` }}
 {{- if not $statefulSet }}
@@ -100,10 +103,15 @@ metadata:
     helm.sh/hook-delete-policy: before-hook-creation{{ if $ordinal }},hook-succeeded{{ end }}
 spec: {{- include "troupe.claimSpec" $.Values.storage | nindent 2 }}
 {{- end }}
-{{- else if and (ne (int $.Values.replicas) 0) (lookup "batch/v1" "Job" $namespace (print $group "-restore")) }}
-{{- /* The Job remains only after a failure. Without the old volumes, the pods would found an empty cluster. */}}
+{{- else if ne (int $.Values.replicas) 0 }}
+{{- /* The Job remains only if the restore has not ended well. */}}
+{{- with lookup "batch/v1" "Job" $namespace (print $group "-restore") }}
 {{- if not (lookup "v1" "PersistentVolumeClaim" $namespace (printf "data-%s-1" $group)) }}
 {{- fail (printf "the restore has failed, and there is no other data. Repeat it, or to start an empty cluster, delete the Job %s-restore" $group) }}
+{{- else if eq (first .spec.template.spec.containers).name "restore" }}
+{{- /* The first pod would start the restored cluster, and the others the old one. */}}
+{{- fail (printf "the restore has not finished. Repeat it, or to start the old cluster, delete the Job %s-restore and the claim data-%s-0" $group $group) }}
+{{- end }}
 {{- end }}
 {{- end }}
 {{- end }}

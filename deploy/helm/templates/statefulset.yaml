@@ -8,6 +8,9 @@ kind: StatefulSet
 metadata:
   name: {{ $group }}
   labels: {{- include "troupe.labels" . | nindent 4 }}
+  {{- with .Values.restore.backup }}
+  annotations: {troupe/restored: {{ quote . }}}
+  {{- end }}
 spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ include "troupe.name" . }}-peers
