@@ -1,7 +1,13 @@
-# The procedures are in docs/kubernetes.md and docs/kubernetes-backups.md.
+# The procedures are in docs/kubernetes.md, docs/kubernetes-backups.md and docs/kubernetes-shards.md.
 
 # 3 to 7 nodes; the chart adds and removes the members. 0 stops the pods and removes no member.
 replicas: 3
+
+# 1 to 32 shards of `replicas` nodes each, for cluster clients; the chart moves the slots. 0: not sharded. An upgrade
+# cannot change it from 0 or to 0.
+shards: 0
+# Each upgrade evens out the numbers of slots. With false, new shards stay empty until you move slots to them.
+rebalance: true
 
 # No image is published. Build deploy/Containerfile and push it to your registry.
 image:
@@ -16,7 +22,7 @@ clusterDomain: cluster.local
 # "::" on an IPv6 cluster.
 bind: 0.0.0.0
 
-# standalone: clients use the Service. sentinel, cluster: they discover the pods through it.
+# standalone: clients use the Service. sentinel, cluster: they discover the pods through it. Ignored with shards.
 topology: standalone
 
 # Further options of troupe-server, such as: ["--maxmemory=1GB", "--log-format=json"]

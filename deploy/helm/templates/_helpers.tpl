@@ -8,9 +8,13 @@ A group is one Raft cluster: a StatefulSet with its disruption budget, volumes a
 {{- ternary .Release.Name (print .Release.Name "-troupe") (contains "troupe" .Release.Name) | trunc 45 | trimSuffix "-" -}}
 {{- end }}
 
-{{/* The names of the groups, separated by spaces. A release has one. */}}
+{{/* The names of the groups, separated by spaces. A sharded release has one for each shard. */}}
 {{- define "troupe.groups" -}}
-{{ include "troupe.name" . }}
+{{- range $index := until (int .Values.shards) }}
+{{- if $index }} {{ end }}{{ include "troupe.name" $ }}-s{{ $index }}
+{{- else }}
+{{- include "troupe.name" . }}
+{{- end }}
 {{- end }}
 
 {{- define "troupe.labels" -}}

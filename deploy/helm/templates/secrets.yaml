@@ -21,8 +21,11 @@ data:
 
 {{- if not (or .Values.peerCertificates.existingSecret .Values.peerCertificates.certManager) }}
 {{- $ca := dict }}
+{{- $trusted := list }}
 {{- range $group := splitList " " (include "troupe.groups" .) }}
-{{- if not (lookup "v1" "Secret" $.Release.Namespace (print $group "-peers")) }}
+{{- with lookup "v1" "Secret" $.Release.Namespace (print $group "-peers") }}
+{{- $trusted = append $trusted (get .data "ca.pem" | b64dec) }}
+{{- else }}
 {{- /* No pod mounts the CA's Secret. It signs the certificates of a group whose Secret is missing. */}}
 {{- if not $ca }}
 {{- with lookup "v1" "Secret" $.Release.Namespace (print $name "-peer-ca") }}
@@ -41,6 +44,11 @@ data:
   {{ $pod }}.pem: {{ $issued.Cert | b64enc }}
   {{ $pod }}.key: {{ $issued.Key | b64enc }}
   {{- end }}
+{{- end }}
+{{- end }}
+{{- range $bundle := $trusted }}
+{{- if and $ca (not (contains (trim $ca.Cert) $bundle)) }}
+{{- fail (printf "a new shard needs certificates, but the Secret %s-peer-ca is missing or is not the CA of the other shards. Put their CA into it as ca.pem and ca.key, or create the new shard's Secret GROUP-peers" $name) }}
 {{- end }}
 {{- end }}
 {{- end }}

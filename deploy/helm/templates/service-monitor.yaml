@@ -29,6 +29,10 @@ spec:
       # A pod keeps its name, but not its address.
       relabelings:
         - {sourceLabels: [__meta_kubernetes_pod_name], targetLabel: instance, action: replace}
+        {{- if .Values.shards }}
+        # The alert rules take a job for one Raft cluster.
+        - {sourceLabels: [__meta_kubernetes_pod_label_troupe_group], targetLabel: job, action: replace}
+        {{- end }}
       {{- with .Values.clientTLS.existingSecret }}
       scheme: https
       tlsConfig:

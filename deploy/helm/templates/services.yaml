@@ -13,7 +13,12 @@ spec:
   {{ $field }}: {{- toYaml . | nindent 4 }}
   {{- end }}
   {{- end }}
+  {{- if .Values.shards }}
+  # The first shard names all others. They may be ready before they have joined the cluster, or after they have left it.
+  selector: {{- include "troupe.groupSelector" (dict "root" . "group" (print (include "troupe.name" .) "-s0")) | nindent 4 }}
+  {{- else }}
   selector: {{- include "troupe.selector" . | nindent 4 }}
+  {{- end }}
   ports:
     - {name: redis, port: 6379, targetPort: redis{{ with .Values.service.nodePort }}, nodePort: {{ . }}{{ end }}}
     {{- if eq .Values.topology "sentinel" }}

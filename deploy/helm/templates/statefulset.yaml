@@ -63,7 +63,7 @@ spec:
             - --http-port=8080
             - --peer-certs=/run/troupe/peers
             - --password-file=/run/troupe/password/password
-            - --topology={{ .Values.topology }}
+            - --topology={{ if .Values.shards }}sharded{{ else }}{{ .Values.topology }}{{ end }}
             {{- if eq .Values.topology "sentinel" }}
             - --sentinel-port=26379
             {{- end }}
