@@ -52,11 +52,15 @@ shuffle() {
   done
 }
 
-# redis-cli stops at the first error, and continues when it is run again. It leaves out a shard without a live leader, and
-# may then succeed without having done anything.
+# has_rebalanced SLOTS: gives c about that many. redis-cli stops at the first error, and continues when it is run again.
+# It may succeed without having done anything while a shard has no leader.
 has_rebalanced() {
-  REDISCLI_AUTH=$(cat "$work_dir/password") timeout 20 redis-cli --cluster rebalance "$(any_node_of a):6379" \
-    --cluster-use-empty-masters </dev/null >>"$work_dir/rebalance" 2>&1 && [ "$(slots_of c | wc -l)" -gt 5000 ]
+  leader=$(info "$(any_node_of c)" raft_leader) && [ -n "$leader" ] || return 1
+  weight=$(cli "$leader" cluster myid)=$(awk -v slots="$1" 'BEGIN { print 2 * slots / (16384 - slots) }')
+  REDISCLI_AUTH=$(cat "$work_dir/password") timeout 60 redis-cli --cluster rebalance "$(any_node_of a):6379" \
+    --cluster-use-empty-masters --cluster-weight "$weight" </dev/null >>"$work_dir/rebalance" 2>&1 &&
+    owned=$(info "$leader" shard_slots) && [ -n "$owned" ] &&
+    [ "$owned" -ge $(($1 * 9 / 10 - 2)) ] && [ "$owned" -le $(($1 * 11 / 10 + 10)) ]
 }
 
 # know_shards COUNT SHARD...
@@ -75,7 +79,7 @@ has_met_c() {
 
 # A move that was under way can still bring c a slot, in which case FORGET is refused.
 has_forgotten_c() {
-  slots_of c | head -n 2000 | awk '{ print $1, ($1 < 8192 ? "a" : "b") }' | send_moves c
+  slots_of c | awk '{ print $1, ($1 < 8192 ? "a" : "b") }' | send_moves c
   cli "$(any_node_of a)" cluster forget "$(cat "$work_dir/c.id")" >>"$work_dir/moves" || true
   know_shards 2 a b
 }
@@ -89,9 +93,12 @@ grow_and_shrink() {
   shuffle b a c &
   shuffle c a b &
   wait
-  if [ -n "$FAULTS_REBALANCE" ]; then
+  if [ "$FAULTS_SHARD_SLOTS" -gt 0 ]; then
     wait_seconds=1800
-    wait_until has_rebalanced
+    touch "$work_dir/rebalancing"
+    wait_until has_rebalanced "$FAULTS_SHARD_SLOTS"
+    wait_until has_rebalanced 0
+    rm "$work_dir/rebalancing"
   fi
   wait_until has_forgotten_c
 }

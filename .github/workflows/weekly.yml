@@ -22,7 +22,7 @@ jobs:
           - scripts/faults 1200
           - TROUPE_READ_CONSISTENCY=lease scripts/faults 600
           - scripts/faults --limits 600
-          - scripts/faults --shards 600 rebalance
+          - scripts/faults --shards 600 5461
           - scripts/bench speed --rounds 1 --seconds 0.2
           - scripts/package
     uses: ./.github/workflows/run.yml
