@@ -3,6 +3,7 @@
 #include "testkit/cluster/chaos/random_values.hpp"
 
 #include <algorithm>
+#include <array>
 
 namespace troupe::testkit::chaos {
 
@@ -30,9 +31,11 @@ struct shard_conversation {
 bool shard_conversation::is_refusal(std::string_view reply) const {
   if (is_indeterminate(reply) || !reply.starts_with('-'))
     return false;
-  if (!is_unavailable(reply) && !reply.starts_with("-MOVED ") && !reply.starts_with("-LOADING") &&
-      reply.find("OOM ") == reply.npos && reply.find("non local key") == reply.npos &&
-      reply != cluster::abandoned_script_error)
+  // A node that is loading refuses to queue commands, and EXEC then names "previous errors".
+  constexpr std::array<std::string_view, 6> expected{"-MOVED ", "-LOADING ",     "CLUSTERDOWN ",
+                                                     "OOM ",    "non local key", "previous errors"};
+  if (!is_unavailable(reply) && reply != cluster::abandoned_script_error &&
+      std::ranges::none_of(expected, [&](std::string_view text) { return reply.find(text) != reply.npos; }))
     context.fail(
         fmt::format("a move causes no other error than MOVED: {} got {}", name, to_string(command{reply})));
   return true;
