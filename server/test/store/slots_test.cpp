@@ -685,8 +685,8 @@ TEST_CASE_FIXTURE(two_shards,
   };
   const auto add = [](shard& node, const std::string& name) {
     node.execute({"ACL", "SETUSER", name, "on", "+get"});
-    node.execute(
-        {"FUNCTION", "LOAD", fmt::format("#!lua name={0}\nredis.register_function('{0}', type)", name)});
+    node.execute({"FUNCTION", "LOAD",
+                  fmt::format("#!lua name={0}\nredis.register_function('{0}', function() end)", name)});
   };
   add(source, "first");
   add(target, "second");
