@@ -31,7 +31,7 @@ struct shard_conversation {
 bool shard_conversation::is_refusal(std::string_view reply) const {
   if (is_indeterminate(reply) || !reply.starts_with('-'))
     return false;
-  // A node that is loading refuses to queue commands, and EXEC then names "previous errors".
+  // A node that is loading or full refuses to queue commands, and EXEC then names "previous errors".
   constexpr std::array<std::string_view, 6> expected{"-MOVED ", "-LOADING ",     "CLUSTERDOWN ",
                                                      "OOM ",    "non local key", "previous errors"};
   if (!is_unavailable(reply) && reply != cluster::abandoned_script_error &&

@@ -33,7 +33,7 @@ shards_fixture::shards_fixture(const shards_fixture_options& options) : sharded_
   const auto forming = form_shards(*this, options.owners);
   await([&] { return forming.is_done(); });
   settle();
-  run_for(1s); // every node has heard from every shard
+  run_for(3s); // the members have learned their addresses, and every node has heard from every shard
 }
 
 shards_fixture::~shards_fixture() {
