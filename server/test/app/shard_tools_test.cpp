@@ -147,3 +147,45 @@ TEST_CASE("sharded tools: a trace names its shard, and has the messages of the o
                                 info_value(shards.high.port(), "shard_name"));
   CHECK(run_shell_command("grep -q shard_status " + path).status == 0);
 }
+
+TEST_CASE("sharded tools: a node whose topology contradicts its data stops, and changes nothing") {
+  server_process node;
+  const auto check_refused = [&](const std::string& topology, std::string_view error) {
+    node.kill();
+    node.start({"--topology", topology, "--name", "alone"});
+    node.await_log(error);
+    node.wait();
+  };
+  SUBCASE("a cluster with keys") {
+    node.start({"--name", "alone"});
+    REQUIRE(ask_shard(node, "SET k v") == "+OK");
+    check_refused("sharded", "needs an empty cluster");
+    node.start({"--name", "alone"});
+  }
+  SUBCASE("a shard") {
+    start_shard(node, "alone");
+    REQUIRE(ask_shard(node, "CLUSTER ADDSLOTSRANGE 0 16383") == "+OK");
+    REQUIRE(ask_shard(node, "SET k v") == "+OK");
+    check_refused("cluster", "start it with --topology sharded");
+    start_shard(node, "alone");
+  }
+  await_value(node, "k", "v");
+}
+
+TEST_CASE("sharded tools: one node with --topology sharded does not make its empty cluster a shard") {
+  server_process odd, second, third;
+  odd.initial_cluster = second.initial_cluster = third.initial_cluster =
+      fmt::format("{},{},{}", odd.list_entry("odd"), second.list_entry("second"), third.list_entry("third"));
+  odd.start({"--topology", "sharded", "--name", "odd"});
+  second.start({"--name", "second"});
+  third.start({"--name", "third"});
+  for (auto* const node : {&odd, &second, &third})
+    node->await_serving();
+  await([&] {
+    ask_shard(second, "TROUPE TRANSFER-LEADER odd");
+    return info_value(odd.port(), "raft_leader") == "odd";
+  });
+  ::usleep(500'000); // a leader that proposes `enable_slots` does so at once
+  await([&] { return ask_shard(second, "SET k v") == "+OK"; });
+  odd.await_log("needs an empty cluster");
+}

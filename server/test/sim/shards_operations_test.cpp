@@ -234,3 +234,32 @@ TEST_CASE_FIXTURE(three_shards, "shards: giving up the target of a released slot
   CHECK(call(source, "GET {b}k").starts_with("-CLUSTERDOWN")); // the keys were deleted at the release
   CHECK(move(source, spare, 0) == ok);
 }
+
+TEST_CASE_FIXTURE(shards_fixture,
+                  "shards: a follower moves slots back to back, and a repetition is no error") {
+  const auto asked = follower(source);
+  for (const auto slot : {hot_slot, cluster::hash_slot{0}, cluster::hash_slot{1}, hot_slot}) {
+    CHECK(await_reply(begin_move(asked, target, slot)) == ok);
+    CHECK(holder(slot) == target);
+  }
+  settle();
+  CHECK(state(source).completed_moves == 3);
+}
+
+TEST_CASE_FIXTURE(shards_fixture, "shards: a MEET whose responses are lost completes by itself") {
+  const auto added = start_shard(1);
+  network().set_filter(
+      [](const auto& packet) { return !std::holds_alternative<cluster::meet_response>(packet.message()); });
+  CHECK(meet(added, target).starts_with("-TIMEOUT"));
+  settle();
+  CHECK(move(source, added) == ok);
+}
+
+TEST_CASE_FIXTURE(three_shards, "shards: a shard that forgets itself replies OK only when another knows") {
+  const auto command = "CLUSTER FORGET " + name(spare);
+  network().set_filter([](const auto& packet) { return packet.from.shard != spare; });
+  CHECK(call(spare, command).starts_with("-TIMEOUT"));
+  proceed();
+  CHECK(call(spare, command) == ok);
+  CHECK((!state(source).find(name(spare)) || !state(target).find(name(spare))));
+}
