@@ -201,6 +201,7 @@ TEST_CASE_FIXTURE(three_shards, "shards: a forgotten shard stays away until it i
 
 TEST_CASE_FIXTURE(three_shards, "shards: a lost shard is given up by force, and replaced") {
   REQUIRE(call(source, "SET {b}k v") == ok);
+  check_refused(source, "CLUSTER FORGET " + name(target) + " FORCE", "is running");
   crash_shard(target);
   run_for(5s);
   check_refused(source, "CLUSTER FORGET " + name(target));

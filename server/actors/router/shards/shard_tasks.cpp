@@ -339,6 +339,11 @@ std::unique_ptr<shard_task> make_shard_task(const shard_task_context& context,
           return std::make_unique<leave_task>(context);
         if (const auto* const entry = state.find(command.shard); entry != nullptr && !command.is_forced)
           return std::make_unique<forget_task>(context, *entry, id);
+        // It cannot be undone, so a mistaken name must not end a shard that works.
+        if (command.is_forced && context.monitor.is_reachable(command.shard))
+          return std::make_unique<entry_task>(ready_reply(typed_reply::error(fmt::format(
+              "ERR Shard {} is running. FORCE is only for a shard that is lost, and whose nodes are stopped",
+              command.shard))));
         if (command.is_forced)
           return propose(cluster::remove_shard{command.shard});
         const bool has_left = cluster::find_entry(state.directory, command.shard) != nullptr;
