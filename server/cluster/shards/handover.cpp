@@ -273,7 +273,10 @@ struct change_rules {
 
   verdict operator()(const claim_slots& change) const {
     if (state.has_left || has_live_shards(state))
-      return refusal{"ERR A shard can claim slots only before it meets another. Move slots to it instead"};
+      return refusal{fmt::format("ERR A shard can claim slots only before it meets another. {}",
+                                 state.has_left || state.table.slots_of({}).empty()
+                                     ? "Move slots to it instead"
+                                     : "Give the unassigned slots to a new shard, and then meet that")};
     transition result{state};
     auto& table = result.next.table;
     for (const auto& range : change.ranges)

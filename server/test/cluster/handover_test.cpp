@@ -96,6 +96,14 @@ TEST_CASE("a shard serves nothing until every slot has an owner") {
   CHECK(a.refuses(claim_slots{{{5, 5}}}, "only before"));
 }
 
+TEST_CASE("slots that no shard has claimed go to a new one") {
+  lone_shard a("a", {{0, 99}}), b("b", {{200, 16383}}), c("c", {{100, 199}});
+  a.meet(b);
+  CHECK(a.refuses(claim_slots{{{100, 199}}}, "to a new shard"));
+  a.meet(c);
+  CHECK(a.state.access(99) == slot_access::served);
+}
+
 TEST_CASE("a shard cannot claim a slot twice") {
   lone_shard a("a", {{10, 20}});
   CHECK(a.refuses(claim_slots{{{0, 10}}}, "Slot 10 is already busy"));
