@@ -100,9 +100,12 @@ void slot_table::assign(const slot_assignment& assignment) {
   add(assignment, first, last);
   if (after.slots.last > last)
     add(after, last + 1, after.slots.last);
-  const auto position = assignments_.erase(assignments_.begin() + (&before - assignments_.data()),
-                                           assignments_.begin() + (&after - assignments_.data()) + 1);
-  assignments_.insert(position, pieces.begin(), pieces.end());
+  // Overwriting spares the rest of the table a shift, which made the merging of fragmented tables quadratic.
+  const auto replaced = assignments_.begin() + (&before - assignments_.data());
+  const auto replaced_end = replaced + (&after - &before) + 1;
+  const auto surplus = pieces.begin() + std::min(std::ssize(pieces), replaced_end - replaced);
+  const auto position = assignments_.erase(std::move(pieces.begin(), surplus, replaced), replaced_end);
+  assignments_.insert(position, surplus, pieces.end());
 }
 
 bool slot_table::is_valid() const {
