@@ -1,5 +1,6 @@
 #include "server/cluster/shards/shard_messages.hpp"
 
+#include "protocol/encoding.hpp"
 #include "protocol/overloaded.hpp"
 #include "server/cluster/shards/shard_validation.hpp"
 
@@ -7,10 +8,13 @@ namespace troupe::cluster {
 
 namespace {
 
+/// Every node keeps the latest status of each shard. A table with another owner for every slot has 1 MB.
+constexpr std::size_t max_status_bytes = 4 << 20;
+
 bool is_valid_status(const shard_status& status) {
   const auto has_valid_node = [](const node_condition& condition) { return is_valid_node(condition.node); };
   return status.state.is_valid() && std::ranges::all_of(status.nodes, has_valid_node) &&
-         is_valid_text(status.write_refusal);
+         is_valid_text(status.write_refusal) && encoding::encoded_size(status) <= max_status_bytes;
 }
 
 } // namespace

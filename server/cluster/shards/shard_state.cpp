@@ -44,8 +44,9 @@ bool shard_state::is_valid() const {
     return false;
   if (incoming && (incoming->slot >= slot_count || !is_valid_name(incoming->source)))
     return false;
-  return is_valid_name(name) && table.is_valid() && is_valid_directory(directory, name) &&
-         is_valid_text(last_cancelled.reason);
+  return is_valid_name(name) && table.is_valid() &&
+         std::ranges::all_of(table.assignments(), is_valid_text, &slot_assignment::owner) &&
+         is_valid_directory(directory, name) && is_valid_text(last_cancelled.reason);
 }
 
 } // namespace troupe::cluster

@@ -308,6 +308,8 @@ TEST_CASE_FIXTURE(three_shards, "what another shard sends is checked before it i
   CHECK_FALSE(is_valid_after([](shard_state& state) { state.outgoing = outgoing_move{{}, 16384, "b"}; }));
   CHECK_FALSE(is_valid_after([](shard_state& state) { state.directory[0].name = "z"; }));
   CHECK_FALSE(is_valid_after([](shard_state& state) { state.directory[0].name = "a"; }));
+  CHECK_FALSE(is_valid_after([](shard_state& state) { state.table.assign({{7, 7}, "b\r\n+OK", 9}); }));
+  CHECK_FALSE(is_valid_after([](shard_state& state) { state.directory[0].nodes.resize(300'000); }));
   CHECK_FALSE(is_valid(shard_message(slot_chunk{{"a", {}, 16384}})));
   CHECK_FALSE(is_valid(shard_change(claim_slots{{{2, 1}}})));
 }

@@ -68,7 +68,8 @@ std::string move_source::reason_to_cancel() const {
     return "the copy had to begin again too often";
   if (const auto limit = move_stall_timeout + context_.timeout_extension;
       context_.now() >= move_->last_progress_at + limit)
-    return fmt::format("the target has acknowledged nothing for {:.0f} s", in_seconds(limit));
+    return fmt::format("the copy has made no progress for {:.0f} s: one of the shards is busy or unreachable",
+                       in_seconds(limit));
   return {};
 }
 
