@@ -257,6 +257,9 @@ task run_bulk(shard_conversation self) {
   for (auto rounds = 2 + self.rng.below(8); rounds > 0; --rounds) {
     client.send(random_bulk_write(self));
     const auto reply = co_await client.reply();
+    // A shard lacks the commands of later versions until each of its first members has reported its own.
+    if (reply.starts_with("-ERR unknown command 'HPEXPIRE'"))
+      continue;
     if (self.is_refusal(reply) || is_indeterminate(reply))
       client.connect(self.any_node());
   }
