@@ -61,8 +61,11 @@ void shard_network::send(shard_machine from, cluster::shard_contact sender, clus
   if (!to || from.shard >= shards_.size() || envelope.to.address != site{to->shard}.peer_address(to->node))
     return;
   auto& earlier = similar_[{from.shard, to->shard, envelope.message.index()}];
-  if (!earlier.empty() && rng_.bernoulli(replay_probability_))
-    replay(*rng_.pick(earlier));
+  // Chunks are rare, and only one with the right number could be taken for a new one.
+  const auto tries = std::holds_alternative<cluster::slot_chunk>(envelope.message) ? 4 : 1;
+  for (int i = 0; i < tries && !earlier.empty(); ++i)
+    if (rng_.bernoulli(replay_probability_))
+      replay(*rng_.pick(earlier));
   std::string frame;
   network::append_shard_frame(frame, envelope.message);
   sent_.push_back({from, *to, std::move(sender), std::move(envelope.to), std::move(frame)});

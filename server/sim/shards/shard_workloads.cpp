@@ -32,8 +32,9 @@ bool shard_conversation::is_refusal(std::string_view reply) const {
   if (is_indeterminate(reply) || !reply.starts_with('-'))
     return false;
   // A node that is loading or full refuses to queue commands, and EXEC then names "previous errors".
-  constexpr std::array<std::string_view, 6> expected{"-MOVED ", "-LOADING ",     "CLUSTERDOWN ",
-                                                     "OOM ",    "non local key", "previous errors"};
+  // A shard lacks the commands of later versions until each of its first members has reported its own.
+  constexpr std::array<std::string_view, 7> expected{
+      "unknown command", "-MOVED ", "-LOADING ", "CLUSTERDOWN ", "OOM ", "non local key", "previous errors"};
   if (!is_unavailable(reply) && reply != cluster::abandoned_script_error &&
       std::ranges::none_of(expected, [&](std::string_view text) { return reply.find(text) != reply.npos; }))
     context.fail(
@@ -257,9 +258,6 @@ task run_bulk(shard_conversation self) {
   for (auto rounds = 2 + self.rng.below(8); rounds > 0; --rounds) {
     client.send(random_bulk_write(self));
     const auto reply = co_await client.reply();
-    // A shard lacks the commands of later versions until each of its first members has reported its own.
-    if (reply.starts_with("-ERR unknown command 'HPEXPIRE'"))
-      continue;
     if (self.is_refusal(reply) || is_indeterminate(reply))
       client.connect(self.any_node());
   }
@@ -322,12 +320,15 @@ task move_between(shard_conversation self, std::size_t source, std::size_t targe
     self.context.fail(fmt::format("SETSLOT replies when the slot has moved: {} got OK", self.name));
 }
 
-/// Sometimes names a wrong source or target.
+/// Sometimes names a wrong source or target. Prefers the first two shards, because an old chunk is most
+/// dangerous when its slot takes the same way again.
 task run_move(shard_conversation self) {
   const auto shards = self.context.shards.size();
   const auto holder = self.context.shards.handovers().holder(self.slot());
   const auto source = holder && self.rng.bernoulli(0.9) ? *holder : self.any_shard();
-  const auto target = self.rng.bernoulli(0.95) ? (source + 1 + self.rng.below(shards - 1)) % shards : source;
+  auto target = self.rng.bernoulli(0.95) ? (source + 1 + self.rng.below(shards - 1)) % shards : source;
+  if (self.rng.bernoulli(0.5))
+    target = source == 0 ? 1 : 0;
   return move_between(std::move(self), source, target);
 }
 

@@ -94,6 +94,8 @@ void add_link_faults(random_source& rng, const schedule& plan, std::size_t shard
       // The longest outlasts the timeout of a move.
       const auto longest = one_of<duration>(rng, {100ms, 1s, 8s});
       spec.length = std::min(uniform(rng, 1ms, longest), plan.fault_phase - spec.at);
+      if (kind == duplicate && rng.bernoulli(0.2)) // it delays nothing, so it may as well meet many moves
+        spec.length = plan.fault_phase - spec.at;
       spec.targets = {replica_id{static_cast<std::uint16_t>(rng.below(shards))}};
       spec.inbound = rng.bernoulli(0.5);
       spec.probability = uniform(rng, 0.01, 0.6);
@@ -182,7 +184,7 @@ class sharded_server_simulation final : public sharded_simulation {
     sharded_settings all;
     all.owners = rng.bernoulli(0.4) ? shards - 1 : shards;
     all.tags = {"{a}", "{b}", "{c}", "{d}"}; // the slots 15495, 3300, 7365 and 11298
-    all.tags.resize(1 + rng.below(all.tags.size()));
+    all.tags.resize(one_of<std::size_t>(rng, {1, 1, 2, 4}));
     all.forms_under_faults = rng.bernoulli(0.1);
     all.network.delay = uniform(rng, 10us, 2ms);
     all.network.jitter = rng.bernoulli(0.2) ? all.network.delay : duration(0);
