@@ -124,7 +124,7 @@ TEST_CASE("recover: the logged command rescues a server that an entry crashes at
   server_process node, recovered;
   node.start(); // the entry must pass its trial, so the node loses its memory only afterwards
   redis_client client(node.port());
-  REQUIRE(client.call("TROUPE LIMITS max-request-memory 2gb") == "+OK");
+  REQUIRE(client.call("CONFIG SET max-request-memory 2gb max-request-time-ms 60000") == "+OK");
   REQUIRE(client.call("SET kept yes") == "+OK");
   REQUIRE(client.call("SETRANGE big 500000000 x") == ":500000001");
   stop(node);
