@@ -37,6 +37,14 @@ int check_log(const std::string& data, std::string& out) {
   return status;
 }
 
+/// Inverts a byte. Writing a constant would change nothing if a salt or a checksum happens to have that
+/// value.
+void corrupt_byte(const std::string& path, std::streamoff offset) {
+  std::fstream file(path, std::ios::in | std::ios::out | std::ios::binary);
+  const auto byte = file.seekg(offset).get();
+  REQUIRE(file.seekp(offset).put(static_cast<char>(~byte)).good());
+}
+
 } // namespace
 
 TEST_CASE("troupe-replica: with --data, acknowledged writes survive repeated SIGKILL") {
@@ -129,9 +137,9 @@ TEST_CASE("troupe-replica: rejects a foreign, locked or damaged directory with a
   check_rejected(other, "the log has initial members 0000, not 0000 0001");
   check_rejected({sim.arguments[0], "0000", "--data", "/no/such/place"},
                  "/no/such/place: No such file or directory");
-  // Corrupt a byte of the first batch, after the header, batch, base and hard state records.
+  // Corrupt a batch that later batches follow.
   const auto segment = sim.data + "/log-0000000000000001";
-  std::fstream(segment, std::ios::in | std::ios::out | std::ios::binary).seekp(172).put('?');
+  corrupt_byte(segment, 172);
   check_rejected(sim.arguments, segment + ": at byte ");
   std::string output;
   CHECK(check_log(sim.data, output) == 1);
@@ -139,7 +147,7 @@ TEST_CASE("troupe-replica: rejects a foreign, locked or damaged directory with a
   CHECK(check_log(sim.home.path, output) == 3);
   CHECK(output.find("not a data directory") != std::string::npos);
   // Corrupt the identity file.
-  std::fstream(sim.data + "/identity", std::ios::in | std::ios::out | std::ios::binary).seekp(21).put('7');
+  corrupt_byte(sim.data + "/identity", 21);
   CHECK(check_log(sim.data, output) == 1);
   CHECK(output.starts_with(sim.data + "/identity: is damaged"));
   check_rejected(sim.arguments, "/identity: is damaged");

@@ -46,6 +46,11 @@ struct scratch_directory {
   }
 };
 
+inline void await_readable(int descriptor) {
+  pollfd readable{descriptor, POLLIN, 0};
+  REQUIRE(::poll(&readable, 1, process_timeout_ms) == 1);
+}
+
 /// A child process with captured output.
 class process {
  public:
@@ -95,10 +100,7 @@ class process {
     return WIFEXITED(status) ? WEXITSTATUS(status) : 1000 + WTERMSIG(status);
   }
   /// Waits for the first log line, by which time the signal handlers are installed.
-  void await_output() const {
-    pollfd readable{err_, POLLIN, 0};
-    REQUIRE(::poll(&readable, 1, process_timeout_ms) == 1);
-  }
+  void await_output() const { await_readable(err_); }
   void signal(int number) const { REQUIRE(::kill(pid_, number) == 0); }
   /// Closes the read end of the standard error pipe.
   void close_err() { close(err_); }
@@ -113,20 +115,19 @@ class process {
   static std::string read_all(int descriptor) {
     std::string text;
     std::array<char, 4096> buffer{};
-    ssize_t bytes_read = 0;
-    while (descriptor >= 0 && (bytes_read = ::read(descriptor, buffer.data(), buffer.size())) > 0)
+    while (descriptor >= 0) {
+      await_readable(descriptor);
+      const auto bytes_read = ::read(descriptor, buffer.data(), buffer.size());
+      if (bytes_read <= 0)
+        break;
       text.append(buffer.data(), static_cast<std::size_t>(bytes_read));
+    }
     return text;
   }
 
   pid_t pid_ = -1;
   int out_ = -1, err_ = -1;
 };
-
-inline void await_readable(int descriptor) {
-  pollfd readable{descriptor, POLLIN, 0};
-  REQUIRE(::poll(&readable, 1, process_timeout_ms) == 1);
-}
 
 /// The simulator's end of a transport.
 class simulator {
