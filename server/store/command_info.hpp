@@ -20,7 +20,7 @@ using arg_span = std::span<const std::string_view>;
 
 class command_context;
 
-/// The latest command set version. Release 0.2.0 has version 3. Increment it for the first change after a
+/// The latest command set version. Release 0.3.0 has version 3. Increment it for the first change after a
 /// release that adds a command or changes what a write does.
 inline constexpr std::uint32_t latest_command_version = 3;
 
