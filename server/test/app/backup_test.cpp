@@ -201,10 +201,10 @@ TEST_CASE("recover: a FLUSHALL can be undone after compaction, by index and by t
   check_failure(dry_run(time), 2, "See --list");
 }
 
-TEST_CASE("golden: a directory in an older format is refused untouched, and the way over is named") {
+TEST_CASE("golden: the directory and the backup of 0.2.0 are refused untouched, and the way over is named") {
   const temp_directory home;
   require_success(
-      run_shell_command(fmt::format("tar xzf {}/format-10.tar.gz -C {}", TROUPE_GOLDEN, home.path())));
+      run_shell_command(fmt::format("tar xzf {}/refused-0.2.0.tar.gz -C {}", TROUPE_GOLDEN, home.path())));
   const auto digest = [&] {
     return run_shell_command(fmt::format("cd {} && sha256sum alpha/* backup/*", home.path())).output;
   };
@@ -215,7 +215,7 @@ TEST_CASE("golden: a directory in an older format is refused untouched, and the 
   CHECK(digest() == before);
 }
 
-TEST_CASE("golden: the data directory and the backup of every release are still read") {
+TEST_CASE("golden: the data directories and backups of releases since 0.3.0 are still read") {
   int releases = 0;
   for (const auto& release : std::filesystem::directory_iterator(TROUPE_GOLDEN)) {
     if (!release.is_directory())
@@ -236,9 +236,9 @@ TEST_CASE("golden: the data directory and the backup of every release are still 
       CAPTURE(name);
       server_process node;
       std::filesystem::copy(home / name, node.data_dir(), std::filesystem::copy_options::recursive);
-      node.start({"--name", "alpha"});
+      node.start({"--name", "alpha", "--topology", golden.ends_with("-shard") ? "sharded" : "standalone"});
       REQUIRE_MESSAGE(node.port() != 0, node.lines.back());
-      await([&] { return redis_client(node.port()).call("DBSIZE").starts_with(':'); });
+      await([&] { return redis_client(node.port()).call("EXISTS absent") == ":0"; });
       redis_client client(node.port());
       client.send(contents_of(golden + "/requests.txt") + "QUIT\n");
       const auto replies = client.read_to_end();
