@@ -74,7 +74,7 @@ storage:
   size: 10Gi
   className: ""
 
-# Allow 1.5 times maxmemory, plus 300 MB: docs/operating.md#sizing. A CPU limit delays heartbeats.
+# Allow 1.5 times maxmemory, plus 300 MB: docs/operating/scale.md#size-a-node. A CPU limit delays heartbeats.
 resources:
   requests: {cpu: 250m, memory: 512Mi}
 

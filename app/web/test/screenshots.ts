@@ -1,4 +1,4 @@
-// Screenshots for README.md, docs/trace_viewer.md and docs/operating.md: node build.mjs run screenshots.ts FOLDER
+// Screenshots for README.md, docs/trace_viewer.md and docs/operating/monitor.md: node build.mjs run screenshots.ts FOLDER
 
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";

@@ -1,5 +1,5 @@
 #pragma once
-// The steps of `troupe-server import`. See "Migrating from Redis" in docs/operating.md.
+// The steps of `troupe-server import`. See docs/operating/migrate.md.
 
 #include "server/app/import/snapshot.hpp"
 
