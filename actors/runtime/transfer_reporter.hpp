@@ -23,6 +23,7 @@ class transfer_reporter {
   }
 
  private:
+  /// Raft knows no names, so a follower is identified by its id, the `raft_node_id` of its INFO.
   static std::vector<std::string> describe(const raft::core& core, instant now) {
     std::vector<std::string> lines;
     if (const auto& incoming = core.snapshot_in_transit())
@@ -31,7 +32,7 @@ class transfer_reporter {
     if (const auto* const leader = core.as_leader())
       for (const auto& peer : leader->followers)
         if (peer.in_transit.acked > 0 && !peer.is_unreachable(now, core.response_timeout()))
-          lines.push_back(fmt::format("sending the snapshot at index {} to {}: {} of {} MiB",
+          lines.push_back(fmt::format("sending the snapshot at index {} to the node with id {}: {} of {} MiB",
                                       peer.in_transit.snapshot->last_index.value, to_string(peer.id),
                                       peer.in_transit.acked >> 20,
                                       peer.in_transit.snapshot->data->size() >> 20));

@@ -44,12 +44,7 @@ void event_collector::add_key_ready(std::uint8_t database, std::string_view key)
 
 void event_collector::all_keys_changed() {
   signal_all_keys_ready();
-  used_.are_all_keys_modified = wants_modified_keys_;
-}
-
-void event_collector::release_slot(cluster::hash_slot slot) {
-  add(slot_released{slot});
-  used_.are_all_keys_modified = wants_modified_keys_;
+  invalidate_all_keys();
 }
 
 void event_collector::signal_all_keys_ready() {

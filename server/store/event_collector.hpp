@@ -27,7 +27,8 @@ class event_collector {
       add_key_modified(key, kind == key_change::fields_expired);
   }
   void all_keys_changed();
-  void release_slot(cluster::hash_slot slot);
+  /// Unlike `all_keys_changed`, this wakes no blocked client.
+  void invalidate_all_keys() { used_.are_all_keys_modified = wants_modified_keys_; }
   /// Call when log time passes the key's expiry time. `key_change::expired` follows when the key is
   /// reclaimed, which can be much later.
   void key_became_invisible(std::string_view key) { add_key_modified(key, true); }

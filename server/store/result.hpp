@@ -75,8 +75,8 @@ struct key_modified {
   bool is_expiry = false; ///< caused by time, not by the entry's operation
 };
 
-/// Any key may have changed: a database was flushed or swapped, or there were too many `key_modified` events.
-/// It is the last event of its entry.
+/// Any key may have changed: a database was flushed or swapped, a slot has left for another shard, or there
+/// were too many `key_modified` events. It is the last event of its entry.
 struct all_keys_modified {};
 
 /// A command inside a script, or a read inside a transaction; see `cluster::command_report`.
@@ -90,14 +90,8 @@ struct command_executed {
 /// Some `command_executed` events were dropped because of their size.
 struct commands_omitted {};
 
-/// The keys of a slot have left for another shard, without events of their own.
-struct slot_released {
-  cluster::hash_slot slot = 0;
-};
-
-using event =
-    std::variant<key_ready, all_keys_ready, notification, publication, messages_dropped, key_modified,
-                 all_keys_modified, command_executed, commands_omitted, slot_released>;
+using event = std::variant<key_ready, all_keys_ready, notification, publication, messages_dropped,
+                           key_modified, all_keys_modified, command_executed, commands_omitted>;
 
 /// Bounds the memory of one entry's events. A subscriber that is sent this much at once is disconnected
 /// anyway.

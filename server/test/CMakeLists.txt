@@ -40,6 +40,7 @@ troupe_test(test_store UNIT OPTIMIZE
     store/rdb_test.cpp
     store/redis_comparison_test.cpp
     store/replicated_store_test.cpp
+    store/slot_move_test.cpp
     store/slots_test.cpp
     store/snapshot_loader_test.cpp
     store/tree_test.cpp

@@ -15,7 +15,7 @@ namespace {
 struct listed_node {
   std::string id, address, flags, master_id;
   slot_list slots;
-  bool has_open_move = false;
+  bool has_open_migration = false;
 
   bool has_flag(std::string_view flag) const { return flags.find(fmt::format(",{},", flag)) != flags.npos; }
 };
@@ -44,18 +44,18 @@ std::vector<listed_node> list_nodes(connection& link, const endpoint& server) {
     for (int skipped = 0; skipped < 4; ++skipped) // two times, the epoch and the state of the link
       store::take_until(line, ' ');
     node.slots = parse_slots(line);
-    node.has_open_move = line.find('[') != line.npos;
+    node.has_open_migration = line.find('[') != line.npos;
   }
   return nodes;
 }
 
 /// Every node of a Troupe shard serves all requests, and the listed leader may just have failed.
 endpoint find_live_node(const listed_node& master, const std::vector<listed_node>& nodes,
-                        const endpoint& login) {
-  std::vector<endpoint> candidates{login.at(master.address)};
+                        const endpoint& seed) {
+  std::vector<endpoint> candidates{seed.at(master.address)};
   for (const auto& node : nodes)
     if (node.master_id == master.id)
-      candidates.push_back(login.at(node.address));
+      candidates.push_back(seed.at(node.address));
   std::string first_error;
   for (const auto& candidate : candidates) {
     try {
@@ -69,7 +69,7 @@ endpoint find_live_node(const listed_node& master, const std::vector<listed_node
       fmt::format("the shard with {} is unreachable: {}", describe_slots(master.slots), first_error));
 }
 
-bool is_as_listed(const slot_owner& owner) {
+bool has_stable_slots(const slot_owner& owner) {
   connection link(owner.node);
   const auto nodes = list_nodes(link, owner.node);
   const auto self = std::ranges::find_if(nodes, [](const auto& node) { return node.has_flag("myself"); });
@@ -79,7 +79,7 @@ bool is_as_listed(const slot_owner& owner) {
       self->has_flag("master") ? self : std::ranges::find(nodes, self->master_id, &listed_node::id);
   // Troupe's shard still lists a slot whose keys it has released.
   const auto outgoing = link.info_field("shard_move_out");
-  return master != nodes.end() && master->slots == owner.slots && !master->has_open_move &&
+  return master != nodes.end() && master->slots == owner.slots && !master->has_open_migration &&
          (outgoing.empty() || outgoing == "none");
 }
 
@@ -114,8 +114,8 @@ server_group::server_group(const endpoint& server)
   const auto nodes = list_nodes(link, server);
   for (const auto& node : nodes) {
     // Redis keeps listing a failed master after its replica has taken over.
-    const bool is_gone = node.slots.empty() && (node.has_flag("fail") || node.has_flag("noaddr"));
-    if (node.has_flag("master") && !is_gone)
+    const bool is_replaced = node.slots.empty() && (node.has_flag("fail") || node.has_flag("noaddr"));
+    if (node.has_flag("master") && !is_replaced)
       owners.push_back(
           {is_troupe ? find_live_node(node, nodes, server) : server.at(node.address), node.slots});
   }
@@ -129,11 +129,11 @@ server_group::server_group(const endpoint& server)
 }
 
 bool server_group::is_settled() const {
-  return kind == server_kind::single || std::ranges::all_of(owners, is_as_listed);
+  return kind == server_kind::single || std::ranges::all_of(owners, has_stable_slots);
 }
 
 void while_settled(const endpoint& server, const std::function<void(const server_group&)>& action) {
-  constexpr std::chrono::seconds patience(30);
+  constexpr std::chrono::seconds timeout(30);
   progress waiting;
   for (std::optional<steady::time_point> deadline; !deadline || steady::now() < *deadline;) {
     if (const server_group group(server); group.is_settled()) {
@@ -141,7 +141,7 @@ void while_settled(const endpoint& server, const std::function<void(const server
       if (group.is_settled())
         return;
     }
-    deadline = deadline.value_or(steady::now() + patience);
+    deadline = deadline.value_or(steady::now() + timeout);
     waiting.report([&] { return fmt::format("Waiting for the slots of {} to stop moving", server.address); });
     std::this_thread::sleep_for(std::chrono::milliseconds(250));
   }

@@ -91,7 +91,8 @@ void statistics_recorder::count_error(const cluster::outcomes::failed& failure,
       !counts.contains(code))
     code = "ERRORSTATS_OVERFLOW";
   ++counts[std::string(code)];
-  last_error_times_[std::string(code)] = server_.now();
+  if (command == nullptr || command->info().group != "cluster")
+    last_error_times_[std::string(code)] = server_.now();
 }
 
 std::optional<monotonic_micros> statistics_recorder::last_error_time(std::string_view code) const {

@@ -41,7 +41,8 @@ class statistics_recorder {
   std::uint64_t output_bytes_per_second() const { return output_rate_.per_second; }
   /// Command latency from arrival to reply, since startup. CONFIG RESETSTAT does not reset it.
   const histogram& latency() const { return latency_; }
-  /// When a reply last had this error code; nullopt if none had since CONFIG RESETSTAT.
+  /// When a reply last had this error code; nullopt if none had since CONFIG RESETSTAT. CLUSTER commands are
+  /// ignored, because they also fail when only another shard has a problem.
   std::optional<monotonic_micros> last_error_time(std::string_view code) const;
   redis::slow_log& slow_log() { return slow_log_; }
 

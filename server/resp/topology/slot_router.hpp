@@ -1,6 +1,6 @@
 #pragma once
-// What the slots of a shard mean for a node's clients. The store decides who may use a key; this class tells
-// the others where to go.
+// Applies a shard's slot ownership to a node's clients. The store decides whether this shard serves a key,
+// and this class redirects the client if it does not.
 
 #include "server/resp/backend.hpp"
 #include "server/resp/connection/gates.hpp"
@@ -16,19 +16,19 @@ class slot_router {
  public:
   explicit slot_router(server_state& server) : server_(server) {}
 
-  /// MOVED, or CLUSTERDOWN if no owner is known. For a slot of this shard, the client is told to come back.
+  /// MOVED, or CLUSTERDOWN if no owner is known. For a slot of this shard, MOVED makes the client retry.
   /// @param retries_here  see `outcomes::misdirected`
   std::string redirection(cluster::hash_slot slot, const connection& client, bool retries_here = false) const;
 
-  /// The gate of a shard for commands that the store cannot judge: those that arrive before `enable_slots`,
-  /// and SSUBSCRIBE.
+  /// Checks the commands whose slots the store cannot check: SSUBSCRIBE, and those that arrive before
+  /// `enable_slots` is applied.
   verdict check(command_attempt& attempt) const;
 
   /// Ends the subscriptions and the tracking that depend on a slot that has left.
   void on_changed(shard_view_ptr view);
   /// Call once per second.
   void check_timeouts();
-  /// For how long the open move has been released; 0 if none is.
+  /// How long the outgoing move has been in the `released` phase; 0 if no move is in that phase.
   monotonic_micros time_released() const;
 
  private:

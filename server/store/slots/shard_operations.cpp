@@ -69,7 +69,7 @@ void change_keys(keyspace_state& state, cluster::transition& step, const cluster
                                            state.databases[staging_database]);
   case cluster::key_effect::delete_slot:
     state.databases[0].erase_slot(state.shard->outgoing.value().slot);
-    return state.shared.events.release_slot(state.shard->outgoing.value().slot);
+    return state.shared.events.invalidate_all_keys();
   }
 }
 

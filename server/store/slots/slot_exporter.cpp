@@ -8,6 +8,7 @@
 #include "server/store/value_format.hpp"
 
 #include <algorithm>
+#include <tuple>
 
 namespace troupe::store {
 
@@ -29,6 +30,33 @@ struct round_view {
   item_table::bucket::iterator next;
 };
 
+namespace {
+
+/// The last matching command rule decides, so only neighbours with the same sign may change places.
+void sort_rules(acl_selector& selector) {
+  std::ranges::sort(selector.keys, {}, &key_rule::pattern);
+  std::ranges::sort(selector.channels);
+  for (auto first = selector.commands.begin(); first != selector.commands.end();) {
+    const auto last =
+        std::ranges::find(first, selector.commands.end(), !first->allows, &command_rule::allows);
+    std::ranges::sort(first, last, {}, [](const command_rule& rule) {
+      return std::tie(rule.category, rule.command, rule.first_argument);
+    });
+    first = last;
+  }
+}
+
+/// Like `describe_user`, but sorted wherever the order has no meaning.
+std::vector<std::string> canonical_rules(acl_user user) {
+  std::ranges::sort(user.passwords);
+  std::ranges::for_each(user.selectors, sort_rules);
+  auto rules = describe_user(user);
+  // Each selector but the root is described by one rule at the end.
+  std::sort(rules.end() - (std::ssize(user.selectors) - 1), rules.end());
+  return rules;
+}
+
+} // namespace
 } // namespace slot_export
 
 /// Merges the views of two rounds, and cuts the records of their differences into pieces.
@@ -181,11 +209,9 @@ slot_usage measure_slot(const keyspace_data& state, cluster::hash_slot slot) {
 std::uint64_t users_digest(const keyspace_data& state) {
   std::uint64_t sum = 0; // independent of the order
   for (const auto& entry : state.users->entries()) {
-    auto user = *entry.user;
-    std::ranges::sort(user.passwords);
     stable_hasher hasher;
-    hasher.add(user.name);
-    for (const auto& rule : describe_user(user))
+    hasher.add(entry.user->name);
+    for (const auto& rule : slot_export::canonical_rules(*entry.user))
       hasher.add(rule);
     sum += hasher.value();
   }

@@ -8,15 +8,15 @@ using namespace std::chrono_literals;
 
 namespace {
 
-constexpr duration patience = 30s;
+constexpr duration wait_timeout = 30s;
 
-/// It does not compress.
-std::string filler(std::size_t bytes) { return random_source(bytes, 0).hex_string(bytes); }
+/// Returns a value that does not compress.
+std::string random_value(std::size_t bytes) { return random_source(bytes, 0).hex_string(bytes); }
 
-bool goes_beyond(move_stage stage, const cluster::shard_message& message) {
-  if (const auto* const part = std::get_if<cluster::slot_chunk>(&message))
-    return stage == move_stage::copying ? part->chunk.number >= 2
-                                        : stage == move_stage::frozen && part->chunk.is_last;
+bool advances_past(move_stage stage, const cluster::shard_message& message) {
+  if (const auto* const sent = std::get_if<cluster::slot_chunk>(&message))
+    return stage == move_stage::copying ? sent->chunk.number >= 2
+                                        : stage == move_stage::frozen && sent->chunk.is_last;
   const auto* const status = std::get_if<cluster::shard_status>(&message);
   if (status && stage == move_stage::complete)
     return status->state.incoming && status->state.incoming->is_complete;
@@ -58,9 +58,9 @@ shard_machine shards_fixture::leader(std::size_t index) {
 }
 
 shard_machine shards_fixture::follower(std::size_t index) {
-  const auto leading = leader(index).node;
+  const auto leader_id = leader(index).node;
   return {index, *std::ranges::find_if(shard(index).ids(), [&](replica_id id) {
-            return id != leading && shard(index).running(id);
+            return id != leader_id && shard(index).running(id);
           })};
 }
 
@@ -99,7 +99,7 @@ std::string shards_fixture::await_reply(connection client, std::size_t count) {
     }
     return true;
   };
-  run_until(has_all, now() + patience);
+  run_until(has_all, now() + wait_timeout);
   return replies;
 }
 
@@ -128,7 +128,7 @@ std::string shards_fixture::move(std::size_t from, std::size_t to, cluster::hash
 }
 
 shards_fixture::connection shards_fixture::hold(move_stage stage) {
-  network().set_filter([stage](const auto& packet) { return !goes_beyond(stage, packet.message()); });
+  network().set_filter([stage](const auto& packet) { return !advances_past(stage, packet.message()); });
   const auto mover = begin_move(leader(source), target);
   await([&] {
     const auto& out = state(source).outgoing;
@@ -144,13 +144,14 @@ shards_fixture::connection shards_fixture::hold(move_stage stage) {
 
 void shards_fixture::fill() {
   for (std::size_t size = 1; size <= 5; ++size)
-    REQUIRE(call(holder().value(), fmt::format("SET {{b}}{} {}", size, filler(size * size * 100))) == ok);
+    REQUIRE(call(holder().value(), fmt::format("SET {{b}}{} {}", size, random_value(size * size * 100))) ==
+            ok);
 }
 
 void shards_fixture::check_filled() {
   for (std::size_t size = 1; size <= 5; ++size)
     CHECK(call(holder().value(), fmt::format("GET {{b}}{}", size)) ==
-          testkit::resp::bulk(filler(size * size * 100)));
+          testkit::resp::bulk(random_value(size * size * 100)));
 }
 
 void shards_fixture::replay_all() {
@@ -166,11 +167,11 @@ std::string shards_fixture::meet(std::size_t asked, std::size_t other) {
 }
 
 void shards_fixture::await(const std::function<bool()>& condition) {
-  REQUIRE(run_until(condition, now() + patience));
+  REQUIRE(run_until(condition, now() + wait_timeout));
 }
 
 void shards_fixture::settle() {
-  for (const auto deadline = now() + patience; !unrest().empty() && now() < deadline;)
+  for (const auto deadline = now() + wait_timeout; !unrest().empty() && now() < deadline;)
     run_for(20ms);
   REQUIRE(unrest() == "");
 }

@@ -256,6 +256,15 @@ TEST_CASE_FIXTURE(shards_fixture, "shards: a MEET whose responses are lost compl
   CHECK(move(source, added) == ok);
 }
 
+TEST_CASE_FIXTURE(shards_fixture, "shards: a MEET that times out is not reported as failing writes") {
+  const auto added = start_shard(1);
+  network().set_filter([added](const auto& packet) { return packet.from.shard != added; });
+  const auto node = leader(source);
+  REQUIRE(meet(source, added).starts_with("-TIMEOUT"));
+  CHECK(call(node, "INFO raft").find("commands failed with") == std::string::npos);
+  CHECK(call(node, "INFO errorstats").find("errorstat_TIMEOUT:count=1") != std::string::npos);
+}
+
 TEST_CASE_FIXTURE(three_shards, "shards: a shard that forgets itself replies OK only when another knows") {
   const auto command = "CLUSTER FORGET " + name(spare);
   network().set_filter([](const auto& packet) { return packet.from.shard != spare; });

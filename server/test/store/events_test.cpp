@@ -35,7 +35,6 @@ struct event_formatter {
     return to_string(executed.command);
   }
   std::string operator()(const store::commands_omitted&) const { return "omitted"; }
-  std::string operator()(const store::slot_released&) const { return "released"; }
 };
 
 std::string format_events(const std::vector<store::event>& list) {

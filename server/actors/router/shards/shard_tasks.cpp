@@ -16,24 +16,25 @@ using cluster::typed_reply;
 using maybe_reply = std::optional<typed_reply>;
 
 /// Long enough for the next status of another shard.
-constexpr duration wait_for_status = std::chrono::seconds(1);
+constexpr duration status_wait_timeout = std::chrono::seconds(1);
 /// Long enough for an election, or for the end of the previous move.
-constexpr duration wait_for_shard = std::chrono::seconds(3);
-constexpr duration shard_request_interval = std::chrono::milliseconds(500);
+constexpr duration shard_wait_timeout = std::chrono::seconds(3);
+constexpr duration retransmit_interval = std::chrono::milliseconds(500);
 
-/// Why a command cannot go on. It fails if that has not changed within `patience` of its start.
-struct obstacle {
+/// Why a command cannot proceed. The command fails with `error` if it is still blocked `timeout` after its
+/// start.
+struct blocker {
   std::string error;
-  duration patience{0};
+  duration timeout{0};
 };
 
-obstacle unreachable_shard(std::string_view shard) {
-  return {fmt::format("ERR Shard {} is unreachable", shard), wait_for_shard};
+blocker unreachable_shard(std::string_view shard) {
+  return {fmt::format("ERR Shard {} is unreachable", shard), shard_wait_timeout};
 }
 
 future_reply ready_reply(typed_reply reply) { return std::make_shared<maybe_reply>(std::move(reply)); }
 
-/// What most tasks need.
+/// The base of the tasks that time out.
 class timed_task : public shard_task {
  protected:
   explicit timed_task(const shard_task_context& context)
@@ -41,17 +42,17 @@ class timed_task : public shard_task {
 
   const cluster::shard_state& state() const { return *context_.monitor.state(); }
   instant now() const { return context_.node.now(); }
-  /// Nullopt while the obstacle may still go away.
-  maybe_reply fail_after_patience(const obstacle& found) const {
+  /// Returns nullopt until the timeout has expired.
+  maybe_reply fail_after_timeout(const blocker& found) const {
     const auto extension =
-        found.patience == duration::zero() ? duration::zero() : context_.node.timeout_extension;
-    return now() < started_at_ + found.patience + extension ? maybe_reply() : typed_reply::error(found.error);
+        found.timeout == duration::zero() ? duration::zero() : context_.node.timeout_extension;
+    return now() < started_at_ + found.timeout + extension ? maybe_reply() : typed_reply::error(found.error);
   }
-  /// Whether a request to another shard is to be sent now. It is repeated, because it may be lost.
-  bool take_turn_to_send() {
+  /// Returns true once per `retransmit_interval`, because a request to another shard may be lost.
+  bool should_send_now() {
     if (now() < next_request_at_)
       return false;
-    next_request_at_ = now() + shard_request_interval;
+    next_request_at_ = now() + retransmit_interval;
     return true;
   }
 
@@ -76,16 +77,16 @@ class entry_task final : public shard_task {
 /// The other shard commits `add_shard` first, and then this one.
 class meet_task final : public timed_task {
  public:
-  meet_task(const shard_task_context& tools, std::string address, std::uint64_t id)
-      : timed_task(tools), address_(std::move(address)), id_(id) {}
+  meet_task(const shard_task_context& task_context, std::string address, std::uint64_t id)
+      : timed_task(task_context), address_(std::move(address)), id_(id) {}
 
   maybe_reply advance() override {
     if (reply_)
       return *reply_;
-    if (take_turn_to_send())
+    if (should_send_now())
       context().output.push(
           cluster::to_shard{{{}, {}, address_}, cluster::meet_request{id_, context().monitor.own_status()}});
-    return fail_after_patience(
+    return fail_after_timeout(
         {fmt::format("TIMEOUT The node at {} has not answered. The shards may or may not meet.", address_),
          context().node.setup.options.request_timeout});
   }
@@ -112,54 +113,55 @@ class meet_task final : public timed_task {
 /// Asks another shard to leave, and waits until this one has recorded that.
 class forget_task final : public timed_task {
  public:
-  forget_task(const shard_task_context& tools, const cluster::shard_entry& shard, std::uint64_t id)
-      : timed_task(tools), shard_(shard.name), request_{id, shard.generation} {}
+  forget_task(const shard_task_context& task_context, const cluster::shard_entry& shard, std::uint64_t id)
+      : timed_task(task_context), shard_(shard.name), request_{id, shard.generation} {}
 
   maybe_reply advance() override {
     if (const auto* const entry = state().find(shard_); !entry || entry->generation != request_.generation)
       return typed_reply::ok();
-    if (!refusal_.empty())
-      return typed_reply::error(refusal_);
-    if (!has_asked_)
-      if (const auto found = find_obstacle())
-        return fail_after_patience(*found);
-    has_asked_ = true;
-    if (const auto leader = context().monitor.leader_of(shard_); leader && take_turn_to_send())
+    if (!rejection_.empty())
+      return typed_reply::error(rejection_);
+    if (!has_sent_)
+      if (const auto found = find_blocker())
+        return fail_after_timeout(*found);
+    has_sent_ = true;
+    if (const auto leader = context().monitor.leader_of(shard_); leader && should_send_now())
       context().output.push(cluster::to_shard{*leader, request_});
-    return fail_after_patience(
+    return fail_after_timeout(
         {fmt::format("TIMEOUT Shard {} has not answered. It may or may not leave.", shard_),
-         wait_for_shard + context().node.setup.options.request_timeout});
+         shard_wait_timeout + context().node.setup.options.request_timeout});
   }
 
   void on_message(const cluster::from_shard& received) override {
     if (const auto* const refused = std::get_if<cluster::leave_refused>(&received.message);
         refused != nullptr && refused->id == request_.id && received.from.shard == shard_)
-      refusal_ = refused->reason;
+      rejection_ = refused->reason;
   }
 
  private:
   /// A request that would be refused is not sent, because a late copy of it could succeed.
-  std::optional<obstacle> find_obstacle() const {
+  std::optional<blocker> find_blocker() const {
     if (!context().monitor.is_reachable(shard_))
-      return obstacle{fmt::format("ERR Shard {} is unreachable. If it is lost for good, add FORCE", shard_),
-                      wait_for_shard};
+      return blocker{fmt::format("ERR Shard {} is unreachable. If it is lost for good, add FORCE", shard_),
+                     shard_wait_timeout};
     if (auto reason = cluster::find_reason_to_stay(context().monitor.status_of(shard_)->state))
-      return obstacle{std::move(reason->message), wait_for_status};
+      return blocker{std::move(reason->message), status_wait_timeout};
     return std::nullopt;
   }
 
   std::string shard_;
   cluster::leave_request request_;
-  bool has_asked_ = false;
-  std::string refusal_;
+  bool has_sent_ = false;
+  std::string rejection_;
 };
 
 /// FORGET of this node's own shard. Its nodes may be deleted after the reply, so another shard must know by
 /// then.
 class leave_task final : public timed_task {
  public:
-  explicit leave_task(const shard_task_context& tools)
-      : timed_task(tools), reply_(tools.proposer.propose(cluster::leave_cluster{state().generation})) {}
+  explicit leave_task(const shard_task_context& task_context)
+      : timed_task(task_context),
+        reply_(task_context.proposer.propose(cluster::leave_cluster{state().generation})) {}
 
   maybe_reply advance() override {
     const auto knows = [this](const cluster::shard_entry& entry) {
@@ -169,19 +171,19 @@ class leave_task final : public timed_task {
     };
     if (!*reply_ || (*reply_)->has_failed() || std::ranges::any_of(state().directory, knows))
       return *reply_;
-    return fail_after_patience({"TIMEOUT This shard has left, but no other shard has confirmed that yet.",
-                                context().node.setup.options.request_timeout});
+    return fail_after_timeout({"TIMEOUT This shard has left, but no other shard has confirmed that yet.",
+                               context().node.setup.options.request_timeout});
   }
 
  private:
   future_reply reply_;
 };
 
-/// Starts a move, or joins it if it is under way, and waits for its end. The leaders do the rest.
+/// Starts a move, or joins it if it is in progress, and waits for its end. The leaders do the rest.
 class move_task final : public timed_task {
  public:
-  move_task(const shard_task_context& tools, redis::shard_commands::move_slot command)
-      : timed_task(tools), slot_(command.slot), target_(std::move(command.target)) {}
+  move_task(const shard_task_context& task_context, redis::shard_commands::move_slot command)
+      : timed_task(task_context), slot_(command.slot), target_(std::move(command.target)) {}
 
   maybe_reply advance() override {
     if (start_ && !*start_)
@@ -192,29 +194,29 @@ class move_task final : public timed_task {
       start_.reset(); // another command has started its move first
     }
     if (start_)
-      return is_under_way() ? wait() : outcome();
+      return is_in_progress() ? wait() : outcome();
     epoch_ = state().table.find(slot_).epoch;
     last_progress_at_ = now();
-    if (is_under_way()) {
+    if (is_in_progress()) {
       start_ = ready_reply(typed_reply::ok());
       return std::nullopt;
     }
-    if (is_repetition())
+    if (has_already_moved())
       return typed_reply::ok();
-    if (const auto found = find_obstacle())
-      return fail_after_patience(*found);
+    if (const auto found = find_blocker())
+      return fail_after_timeout(*found);
     const bool fits_one_chunk = slot_bytes() <= context().node.setup.options.slot_chunk_bytes;
     start_ = context().proposer.propose(cluster::start_move{slot_, target_, fits_one_chunk});
     return std::nullopt;
   }
 
  private:
-  bool is_under_way() const {
+  bool is_in_progress() const {
     return state().outgoing && state().outgoing->slot == slot_ && state().outgoing->target == target_;
   }
 
   /// A slot that has never moved has epoch 1.
-  bool is_repetition() const {
+  bool has_already_moved() const {
     return target_ != state().name && state().table.find(slot_).owner == target_ && epoch_ > 1 &&
            !is_acquiring();
   }
@@ -227,45 +229,47 @@ class move_task final : public timed_task {
     return *bytes_;
   }
 
-  std::optional<obstacle> find_obstacle() {
+  std::optional<blocker> find_blocker() {
     const auto result = cluster::apply_change(state(), cluster::start_move{slot_, target_}, {}, {});
     if (const auto* const refused = std::get_if<cluster::refusal>(&result)) {
       // After a MEET, this shard may not have heard of all slots yet.
       const bool is_owner = state().table.find(slot_).owner == state().name;
       const bool may_change = is_owner ? state().outgoing || !state().is_serving : is_acquiring();
-      return obstacle{refused->message, may_change ? wait_for_shard : duration::zero()};
+      return blocker{refused->message, may_change ? shard_wait_timeout : duration::zero()};
     }
     if (const auto limit = context().node.state.keyspace().state().limits.slot_move_bytes;
         slot_bytes() > limit)
-      return obstacle{fmt::format("ERR Slot {} holds {} bytes, but max-slot-move-bytes is {}. Raise it with "
-                                  "CONFIG SET on this shard",
-                                  slot_, slot_bytes(), limit)};
+      return blocker{fmt::format("ERR Slot {} holds {} bytes, but max-slot-move-bytes is {}. Raise it with "
+                                 "CONFIG SET on this shard",
+                                 slot_, slot_bytes(), limit)};
     if (!context().monitor.is_reachable(target_))
       return unreachable_shard(target_);
-    return find_obstacle_at(*context().monitor.status_of(target_));
+    return find_blocker_at(*context().monitor.status_of(target_));
   }
 
-  std::optional<obstacle> find_obstacle_at(const cluster::shard_status& target) {
+  std::optional<blocker> find_blocker_at(const cluster::shard_status& target) {
     const auto& own = context().monitor.own_status();
-    const auto because = [this](std::string_view reason, duration patience = wait_for_status) {
-      return obstacle{fmt::format("ERR Shard {} cannot take slot {}: {}", target_, slot_, reason), patience};
+    const auto blocked_by = [this](std::string_view reason, duration timeout = status_wait_timeout) {
+      return blocker{fmt::format("ERR Shard {} cannot take slot {}: {}", target_, slot_, reason), timeout};
     };
     if (target.state.has_left)
-      return because("it has left the cluster");
+      return blocked_by("it has left the cluster");
     if (!target.state.is_serving)
-      return because("it does not know the owners of all slots");
+      return blocked_by("it does not know the owners of all slots");
     if (target.state.incoming)
-      return because(fmt::format("it is still importing slot {}", target.state.incoming->slot),
-                     wait_for_shard);
+      return blocked_by(fmt::format("it is still importing slot {}", target.state.incoming->slot),
+                        shard_wait_timeout);
     if (!target.write_refusal.empty())
-      return because(target.write_refusal);
+      return blocked_by(target.write_refusal);
     if (target.maxmemory != 0 && target.used_memory + slot_bytes() > target.maxmemory)
-      return because(fmt::format("it has no room for {} bytes; it uses {} of its maxmemory of {}",
-                                 slot_bytes(), target.used_memory, target.maxmemory));
+      return blocked_by(fmt::format("it has no room for {} bytes; it uses {} of its maxmemory of {}",
+                                    slot_bytes(), target.used_memory, target.maxmemory));
     if (target.users_digest != own.users_digest)
-      return because("its ACL users differ from this shard's");
+      return blocked_by(
+          "its ACL users differ from this shard's. Compare ACL LIST on both, and make them equal");
     if (target.functions_digest != own.functions_digest)
-      return because("its function libraries differ from this shard's");
+      return blocked_by(
+          "its function libraries differ from this shard's. Compare FUNCTION LIST WITHCODE on both");
     return std::nullopt;
   }
 
@@ -303,16 +307,16 @@ class move_task final : public timed_task {
 
 class await_owner_task final : public timed_task {
  public:
-  await_owner_task(const shard_task_context& tools, redis::shard_commands::await_owner command)
-      : timed_task(tools), command_(std::move(command)) {}
+  await_owner_task(const shard_task_context& task_context, redis::shard_commands::await_owner command)
+      : timed_task(task_context), command_(std::move(command)) {}
 
   maybe_reply advance() override {
     if (state().table.find(command_.slot).owner == command_.owner)
       return typed_reply::ok();
-    return fail_after_patience(
+    return fail_after_timeout(
         {fmt::format("ERR Shard {} does not own slot {}. Only SETSLOT MIGRATING, at the owner, moves a slot",
                      command_.owner, command_.slot),
-         wait_for_shard});
+         shard_wait_timeout});
   }
 
  private:
