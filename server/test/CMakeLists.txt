@@ -136,6 +136,8 @@ troupe_test(test_server_process IO_BOUND
     app/command_line_test.cpp
     app/data_loss_test.cpp
     app/health_test.cpp
+    app/import_follow_test.cpp
+    app/import_shards_test.cpp
     app/import_test.cpp
     app/loading_test.cpp
     app/logging_test.cpp

@@ -25,6 +25,17 @@ bool affects_other_keys(const arg_list& args) {
          (args[0] == "FUNCTION" && args.size() > 1 && is_one_of(args[1], {"FLUSH"}));
 }
 
+/// The clusters of Redis 8 and Valkey 9 replicate these operations on whole slots without naming any key.
+void reject_slot_commands(const arg_list& args) {
+  const auto subcommand = args[0] == "CLUSTER" && args.size() > 1 ? args[1] : "";
+  if (is_one_of(subcommand, {"SYNCSLOTS"}))
+    throw resharding_error();
+  if (is_one_of(args[0], {"TRIMSLOTS", "SFLUSH"}) || is_one_of(subcommand, {"FLUSHSLOT"}))
+    throw std::runtime_error(
+        fmt::format("cannot replicate {}: the source has deleted a whole slot, which an import cannot follow",
+                    subcommand.empty() ? args[0] : "CLUSTER " + subcommand));
+}
+
 bool needs_other_database(const replicated_command& command) {
   const auto destination = destination_of(command);
   return command.args[0] == "SWAPDB" || (destination && destination->database != 0) ||
@@ -138,6 +149,7 @@ void follower::accept(replicated_command command) {
 
 void follower::check_support(const replicated_command& command) const {
   const auto& name = command.args[0];
+  reject_slot_commands(command.args);
   if (parts_.is_target_shared && affects_other_keys(command.args))
     throw std::runtime_error(
         fmt::format("cannot replicate {} with --add: it would affect the target's other data", name));

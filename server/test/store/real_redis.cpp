@@ -62,8 +62,8 @@ real_redis::real_redis(std::uint16_t port, std::uint16_t bus_port) {
     setenv("LC_ALL", "C", 1); // SORT ALPHA depends on the locale
     const auto socket = directory_ + "/socket";
     execl(program(), "redis-server", "--port", std::to_string(port).c_str(), "--unixsocket", socket.c_str(),
-          "--dir", directory_.c_str(), "--save", "", "--appendonly", "no",
-          bus_port != 0 ? "--cluster-enabled" : nullptr, "yes", "--cluster-port",
+          "--dir", directory_.c_str(), "--save", "", "--appendonly", "no", "--enable-debug-command",
+          port != 0 ? "local" : "no", bus_port != 0 ? "--cluster-enabled" : nullptr, "yes", "--cluster-port",
           std::to_string(bus_port).c_str(), static_cast<char*>(nullptr));
     _exit(127);
   }
