@@ -40,6 +40,7 @@ add_executable(troupe-server  addresses.cpp
   parameter_options.cpp
   process_services.cpp
   redis_conf.cpp
+  reference.cpp
   status.cpp
   status_history.cpp
   backup.cpp

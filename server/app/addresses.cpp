@@ -158,11 +158,14 @@ void add_advertise_options(CLI::App& app, server_arguments& args) {
       "the host of --advertise and the peer port)");
   const auto is_port = CLI::Range(1, 65'535).description("");
   app.add_option("--advertise-sentinel-port", args.advertised_sentinel_port,
-                 "the port that is mapped to --sentinel-port")
+                 "the port that is mapped to --sentinel-port (default: the same port)")
       ->envname("TROUPE_ADVERTISE_SENTINEL_PORT")
+      ->type_name("PORT")
       ->check(is_port);
-  app.add_option("--advertise-http-port", args.advertised_http_port, "the port that is mapped to --http-port")
+  app.add_option("--advertise-http-port", args.advertised_http_port,
+                 "the port that is mapped to --http-port (default: the same port)")
       ->envname("TROUPE_ADVERTISE_HTTP_PORT")
+      ->type_name("PORT")
       ->check(is_port);
 }
 

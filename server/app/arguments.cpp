@@ -6,10 +6,13 @@
 #include "server/app/config_file.hpp"
 #include "server/app/option_hints.hpp"
 #include "server/app/parameter_options.hpp"
+#include "server/app/reference.hpp"
 #include "server/app/resources.hpp"
 #include "server/cluster/bootstrap.hpp"
+#include "server/store/ascii.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <unistd.h>
 
 #include <charconv>
@@ -65,7 +68,7 @@ CLI::Validator size_in_bytes() {
     text = std::to_string(*bytes);
     return std::string();
   };
-  return {convert, "SIZE"};
+  return {convert, ""};
 }
 
 void add_retention_options(CLI::App& app, disk::retention_options& retention) {
@@ -82,8 +85,10 @@ void add_retention_options(CLI::App& app, disk::retention_options& retention) {
       ->default_str("24h");
   app.add_option_function<std::uint64_t>(
          "--retention-size", [&retention](const std::uint64_t& bytes) { retention.max_bytes = bytes; },
-         "disk space for that history (default: 1GB, or four times the snapshot if that is more)")
+         "disk space for the history of --retention (default: 1GB, or four times the snapshot if that is "
+         "more)")
       ->envname("TROUPE_RETENTION_SIZE")
+      ->type_name("SIZE")
       ->transform(size_in_bytes());
 }
 
@@ -105,29 +110,38 @@ struct raw_options {
 };
 
 void add_node_options(CLI::App& app, server_arguments& args) {
-  app.add_option("--data", args.data_dir, "data directory; created if necessary")->envname("TROUPE_DATA");
+  app.add_option("--data", args.data_dir,
+                 "data directory; created if necessary. Without it, all data is lost when the node stops")
+      ->envname("TROUPE_DATA")
+      ->type_name("DIR");
   app.add_option("--port", args.clients.port, "client port; 0: any free port")
       ->envname("TROUPE_PORT")
+      ->type_name("PORT")
       ->check(port_validator())
       ->capture_default_str();
   app.add_option("--bind", args.bind, "addresses to listen on; 0.0.0.0 and :: mean all interfaces")
       ->envname("TROUPE_BIND")
+      ->type_name("ADDRESS,...")
       ->delimiter(',')
-      ->capture_default_str();
+      ->default_str(fmt::format("{}", fmt::join(args.bind, ",")));
   app.add_option("--password-file", args.password_file,
                  "file whose first line is the password of user default, until the cluster has one. Without "
                  "it, the variable TROUPE_PASSWORD can hold the password itself")
-      ->envname("TROUPE_PASSWORD_FILE");
+      ->envname("TROUPE_PASSWORD_FILE")
+      ->type_name("FILE");
   app.add_option("--maxmemory", args.clients.limits.maxmemory,
                  "cluster-wide memory limit for data, such as 500MB or 4GB, unless the cluster already has "
-                 "one; CONFIG SET changes it. The default follows from the memory of the smallest node")
+                 "one; CONFIG SET changes it (default: from the memory of the smallest node)")
       ->envname("TROUPE_MAXMEMORY")
+      ->type_name("SIZE")
       ->transform(size_in_bytes());
 }
 
 void add_cluster_options(CLI::App& app, server_arguments& args, raw_options& raw) {
-  app.add_option("--name", args.clients.name, "node name, unique within the cluster and among all its shards")
+  app.add_option("--name", args.clients.name,
+                 "node name, unique within the cluster and among all its shards (default: the host name)")
       ->envname("TROUPE_NAME")
+      ->type_name("NAME")
       ->capture_default_str();
   app.add_option(
          "--initial-cluster", raw.initial_cluster,
@@ -140,19 +154,22 @@ void add_cluster_options(CLI::App& app, server_arguments& args, raw_options& raw
   app.add_option("--peer-certs", raw.peer_certificates,
                  "directory with NAME.pem, NAME.key and ca.pem from `troupe-server certificates`; without "
                  "it, the peer port is loopback only")
-      ->envname("TROUPE_PEER_CERTS");
+      ->envname("TROUPE_PEER_CERTS")
+      ->type_name("DIR");
   app.add_option("--peer-port", args.peer_port, "port for peer traffic (default: --port + 10000)")
       ->envname("TROUPE_PEER_PORT")
+      ->type_name("PORT")
       ->check(port_validator());
   app.add_option("--topology", raw.topology,
                  "how the cluster appears to clients: standalone (one primary behind any address), sentinel, "
                  "cluster, or sharded (one shard of a Redis Cluster, which holds only the keys of its "
-                 "slots); default: sentinel with --sentinel-port, else standalone")
+                 "slots) (default: sentinel with --sentinel-port, else standalone)")
       ->envname("TROUPE_TOPOLOGY")
-      ->check(CLI::IsMember({"standalone", "sentinel", "cluster", "sharded"}).description(""));
+      ->check(CLI::IsMember({"standalone", "sentinel", "cluster", "sharded"}));
   app.add_option("--sentinel-port", args.sentinel_port,
                  "port for the Redis Sentinel protocol; the master name is mymaster")
       ->envname("TROUPE_SENTINEL_PORT")
+      ->type_name("PORT")
       ->check(port_validator());
   app.add_flag("--rejoin-after-removal", args.rejoins_after_removal,
                "after TROUPE REMOVE, wait instead of exiting; at the next start, rename the data directory "
@@ -165,12 +182,14 @@ void add_monitoring_options(CLI::App& app, server_arguments& args, raw_options& 
                  "port for /livez, /readyz, the dashboard and Prometheus /metrics; remote clients need a "
                  "password or a certificate, except for the first two")
       ->envname("TROUPE_HTTP_PORT")
+      ->type_name("PORT")
       ->check(port_validator());
-  app.add_option("--log-level", raw.log_level, "error, warning, info or debug")
+  app.add_option("--log-level", raw.log_level, "the least severe messages that are logged")
       ->envname("TROUPE_LOG_LEVEL")
       ->check(CLI::IsMember({"error", "warning", "info", "debug"}))
       ->capture_default_str();
-  app.add_option("--log-format", raw.log_format, "text, or json for one object per line")
+  app.add_option("--log-format", raw.log_format,
+                 "the format of the log on standard error; json has one object per line")
       ->envname("TROUPE_LOG_FORMAT")
       ->check(CLI::IsMember({"text", "json"}))
       ->capture_default_str();
@@ -197,10 +216,14 @@ void reject_removed_options(CLI::App& app) {
 void add_tls_options(CLI::App& app, tls_files& tls) {
   auto* certificate =
       app.add_option("--tls-cert", tls.certificate, "server certificate (PEM); requires clients to use TLS")
-          ->envname("TROUPE_TLS_CERT");
-  auto* key = app.add_option("--tls-key", tls.key, "private key (PEM)")->envname("TROUPE_TLS_KEY");
+          ->envname("TROUPE_TLS_CERT")
+          ->type_name("FILE");
+  auto* key = app.add_option("--tls-key", tls.key, "private key of the server certificate (PEM)")
+                  ->envname("TROUPE_TLS_KEY")
+                  ->type_name("FILE");
   app.add_option("--tls-ca", tls.ca, "CA (PEM) whose client certificates authenticate without a password")
       ->envname("TROUPE_TLS_CA")
+      ->type_name("FILE")
       ->needs(certificate);
   certificate->needs(key);
   key->needs(certificate);
@@ -257,6 +280,21 @@ void ignore_service_links(const CLI::App& app) {
     if (value != nullptr && is_service_link(variable, value))
       ::unsetenv(variable.c_str());
   }
+}
+
+/// An unknown variable is no error, because service links and scripts use the same prefix.
+std::vector<std::string> environment_warnings(const CLI::App& app) {
+  std::vector<std::string> warnings;
+  for (char* const* entry = environ; *entry != nullptr; ++entry) {
+    std::string_view value = *entry;
+    const auto variable = store::take_until(value, '=');
+    if (value.empty() || is_service_link(variable, value))
+      continue;
+    if (const auto intended = intended_variable(app, variable); !intended.empty())
+      warnings.push_back(fmt::format(
+          "the environment variable {} is unknown and has no effect: did you mean {}?", variable, intended));
+  }
+  return warnings;
 }
 
 /// Redis's --loglevel applies unless --log-level is given.
@@ -343,11 +381,18 @@ std::optional<server_arguments> parse_server_arguments(CLI::App& app, int argc, 
   config_file config(app);
   add_server_options(app, args, raw);
   const parameter_options parameters(app);
+  std::string reference_page;
+  app.add_option("--fill-reference", reference_page)->group("")->configurable(false); // for scripts/reference
   explain_unknown_arguments(app);
   ignore_service_links(app);
   try {
     if (!parse_default_command(app, argc, argv))
       return std::nullopt;
+    if (!reference_page.empty()) {
+      fmt::print("{}", fill_reference_page(app, read_file(reference_page)));
+      return std::nullopt;
+    }
+    args.warnings = environment_warnings(app);
     args.log_level = chosen_log_level(app, raw);
     complete_arguments(args, raw, parameters);
   } catch (const usage_error& error) {

@@ -39,6 +39,7 @@ struct server_arguments {
   std::uint32_t checksum_interval_s = 3'600;      ///< 0: never
   actors::log_level log_level = actors::log_level::info;
   app::log_format log_format = log_format::text;
+  std::vector<std::string> warnings; ///< about the environment; logged at startup
 
   /// A lone node has no peer port, unless it is a shard, which needs one for the other shards.
   bool has_peer_port() const {

@@ -129,7 +129,8 @@ void add_verify(CLI::App& app, int& status) {
   const auto directory = std::make_shared<std::string>();
   auto* command = app.add_subcommand(
       "verify", "Checks that a backup or a set of backups is complete, intact and loadable");
-  command->add_option("BACKUP", *directory, "opened read-only")->required();
+  command->add_option("BACKUP", *directory, "the directory of a backup or a set of backups; opened read-only")
+      ->required();
   command->footer("Exit status: 0 if the backup is intact, 1 if not, 2 if the directory cannot be opened.");
   command->callback([directory, &status] { status = run_verify(*directory); });
 }
@@ -137,7 +138,9 @@ void add_verify(CLI::App& app, int& status) {
 void add_restore(CLI::App& app) {
   const auto paths = std::make_shared<std::pair<std::string, std::string>>();
   auto* command = app.add_subcommand("restore", "Creates the first node of a new cluster from a backup");
-  command->add_option("BACKUP", paths->first, "opened read-only")->required();
+  command
+      ->add_option("BACKUP", paths->first, "the directory of a backup or a set of backups; opened read-only")
+      ->required();
   command->add_option("DATA_DIR", paths->second, target_help)->required();
   command->footer(
       "Restore on one node only. The others start with empty directories, and join it. For a set, DATA_DIR "

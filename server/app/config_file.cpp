@@ -13,31 +13,105 @@ namespace troupe::app {
 
 namespace {
 
+/// A setting. A list in brackets can continue on further lines.
 struct config_line {
   std::size_t number = 0;
   std::string name; ///< the first word
   bool is_assignment = false;
+  std::vector<std::string> words{}; ///< of the value
+  bool is_in_list = false;          ///< the closing bracket is still to come
+  std::string_view error{};
 };
 
-/// Skips comments, and the further lines of a list in brackets. CLI11's parser reports no line numbers.
+std::string_view skip_any(std::string_view text, std::string_view letters) {
+  return text.substr(std::min(text.find_first_not_of(letters), text.size()));
+}
+
+/// Removes a word from the front of `text`, and adds it to the value.
+void take_word(std::string_view& text, config_line& line) {
+  constexpr std::string_view unclosed_quote = "a quote is not closed";
+  if (text.starts_with('"') || text.starts_with('\'')) {
+    const auto end = text.find(text.front(), 1);
+    if (end == text.npos) {
+      line.error = unclosed_quote;
+      return;
+    }
+    line.words.emplace_back(text.substr(1, end - 1));
+    text.remove_prefix(end + 1);
+    return;
+  }
+  auto word = text.substr(0, text.find_first_of(" \t\r,#"));
+  text.remove_prefix(word.size());
+  if (word.find('"') != word.npos)
+    line.error = unclosed_quote;
+  // An IPv6 address in the list has brackets of its own.
+  if (line.is_in_list && word.ends_with(']') &&
+      std::ranges::count(word, ']') > std::ranges::count(word, '[')) {
+    line.is_in_list = false;
+    word.remove_suffix(1);
+  }
+  if (!word.empty())
+    line.words.emplace_back(word);
+}
+
+/// Spaces and commas separate the words, and `#` begins a comment, except in quotes.
+void add_words(std::string_view text, config_line& line) {
+  while (line.error.empty()) {
+    text = skip_any(text, " \t\r,");
+    if (text.empty() || text.starts_with('#'))
+      return;
+    take_word(text, line);
+  }
+}
+
+/// A value such as `[::1]:6379` is an address.
+bool opens_list(std::string_view value) {
+  const auto bracket = std::min(value.find_first_of("[]", 1), value.size());
+  return value.starts_with('[') && !value.substr(bracket).starts_with("]:");
+}
+
+config_line parse_config_line(std::size_t number, std::string_view text) {
+  const auto name = text.substr(0, text.find_first_of(" \t\r=:"));
+  const auto rest = skip_any(text.substr(name.size()), " \t");
+  config_line line{number, std::string(name), rest.starts_with('=')};
+  if (line.is_assignment) {
+    const auto value = skip_any(rest.substr(1), " \t");
+    line.is_in_list = opens_list(value);
+    add_words(value.substr(line.is_in_list ? 1 : 0), line);
+  }
+  return line;
+}
+
+/// CLI11's own parser reports no line numbers and no syntax errors, and differs between its versions.
 std::vector<config_line> scan_config(const std::string& text) {
   std::vector<config_line> result;
   std::istringstream lines(text);
   std::size_t number = 0;
-  bool is_in_list = false;
   for (std::string line; std::getline(lines, line);) {
     ++number;
-    const auto begin = line.find_first_not_of(" \t\r");
-    if (is_in_list) {
-      is_in_list = line.find(']') == line.npos;
-    } else if (begin != line.npos && line[begin] != '#' && line[begin] != ';') {
-      const auto name_end = std::min(line.find_first_of(" \t\r=:", begin), line.size());
-      const auto rest = CLI::detail::trim_copy(line.substr(name_end, line.find('#', name_end) - name_end));
-      result.push_back({number, line.substr(begin, name_end - begin), rest.starts_with('=')});
-      is_in_list = rest.find('[') != rest.npos && rest.find(']') == rest.npos;
-    }
+    const auto content = skip_any(line, " \t\r");
+    if (content.empty() || content.starts_with('#') || content.starts_with(';'))
+      continue;
+    if (!result.empty() && result.back().is_in_list)
+      add_words(content, result.back());
+    else
+      result.push_back(parse_config_line(number, content));
   }
+  if (!result.empty() && result.back().is_in_list && result.back().error.empty())
+    result.back().error = "a [ is not closed";
   return result;
+}
+
+/// Further lines with the same name add to its item.
+void add_config_item(std::vector<CLI::ConfigItem>& items, const config_line& line) {
+  auto item = std::ranges::find(items, line.name, &CLI::ConfigItem::name);
+  if (item == items.end()) {
+    item = items.emplace(items.end());
+    item->name = line.name;
+  }
+  item->inputs.insert(item->inputs.end(), line.words.begin(), line.words.end());
+  if (line.words.empty())
+    item->inputs.emplace_back();
 }
 
 /// Whether further lines with this name add to the first.
@@ -89,7 +163,8 @@ config_file::config_file(CLI::App& app) : app_(app) {
   // CLI11 reads the environment only after the configuration file.
   const auto path = environment_value("TROUPE_CONFIG");
   app.set_config("--config", path, "configuration file with lines such as: port = 6379", !path.empty())
-      ->envname("TROUPE_CONFIG");
+      ->envname("TROUPE_CONFIG")
+      ->type_name("FILE");
   app.config_formatter(std::make_shared<parser>(*this));
 }
 
@@ -98,24 +173,22 @@ std::vector<CLI::ConfigItem> config_file::parse(const std::string& text) {
   const auto lines = scan_config(text);
   if (std::ranges::none_of(lines, &config_line::is_assignment))
     reject_redis_conf(app_, path_, text);
-  for (const auto& [number, name, is_assignment] : lines) {
+  std::vector<CLI::ConfigItem> items;
+  for (const auto& line : lines) {
+    const auto& name = line.name;
+    const auto number = line.number;
     if (name.starts_with('['))
       throw usage_error(position(number) + "there are no sections: remove this line");
     if (!is_setting(app_, name))
       throw usage_error(
           fmt::format("{}unknown setting {}: {}", position(number), name, advise_on_option(app_, name, "")));
-    if (!is_assignment) // The value is not shown, because it may be a password.
+    if (!line.is_assignment) // The value is not shown, because it may be a password.
       throw usage_error(fmt::format("{}expected `{} = VALUE`", position(number), name));
+    if (!line.error.empty())
+      throw usage_error(fmt::format("{}{} in the value of {}", position(number), line.error, name));
     add_name(name, number);
+    add_config_item(items, line);
   }
-  std::istringstream input(text);
-  std::vector<CLI::ConfigItem> items;
-  // CLI11 joins only adjacent lines of one name, and would ignore the others.
-  for (auto& item : CLI::ConfigTOML().from_config(input))
-    if (const auto first = std::ranges::find(items, item.name, &CLI::ConfigItem::name); first != items.end())
-      first->inputs.insert(first->inputs.end(), item.inputs.begin(), item.inputs.end());
-    else
-      items.push_back(std::move(item));
   for (const auto& item : items)
     if (item.inputs.size() > 1 && takes_one_value(app_, item.name))
       throw usage_error(

@@ -39,13 +39,20 @@ void add_login_options(CLI::App& app, location_arguments& server, const std::str
   app.add_option("--" + prefix + "password-file", server.password_file,
                  fmt::format("a file whose first line is the password of {0} (default: the file in {1}_FILE, "
                              "or the password in {1})",
-                             label, server.password_variable));
-  app.add_option("--" + prefix + "user", server.user, "ACL user name (default: default)");
+                             label, server.password_variable))
+      ->type_name("FILE");
+  app.add_option("--" + prefix + "user", server.user,
+                 fmt::format("the ACL user at {} (default: the user named default)", label))
+      ->type_name("NAME");
   auto* ca = app.add_option("--" + prefix + "tls-ca", server.tls.ca,
-                            fmt::format("connect to {} over TLS and trust this CA (PEM)", label));
+                            fmt::format("connect to {} over TLS and trust this CA (PEM)", label))
+                 ->type_name("FILE");
   auto* certificate =
-      app.add_option("--" + prefix + "tls-cert", server.tls.certificate, "client certificate (PEM)");
-  auto* key = app.add_option("--" + prefix + "tls-key", server.tls.key, "private key (PEM)");
+      app.add_option("--" + prefix + "tls-cert", server.tls.certificate, "client certificate (PEM)")
+          ->type_name("FILE");
+  auto* key =
+      app.add_option("--" + prefix + "tls-key", server.tls.key, "private key of the client certificate (PEM)")
+          ->type_name("FILE");
   certificate->needs(key)->needs(ca);
   key->needs(certificate);
 }

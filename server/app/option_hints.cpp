@@ -121,6 +121,16 @@ std::string closest_word(std::string_view word, const std::vector<std::string>& 
   return distance(*closest) <= max_distance ? *closest : std::string();
 }
 
+/// Stricter than `closest_word`, because most unknown variables are no mistake.
+bool misspells_variable(std::string_view variable, std::string_view known) {
+  for (const std::string_view suffix : {"_DIR", "_FILE", "_MS"})
+    if (variable == fmt::format("{}{}", known, suffix))
+      return true;
+  constexpr auto min_long_size = std::string_view("TROUPE_PASSWORD").size();
+  const bool allows_two = known.size() >= min_long_size || std::ranges::is_permutation(variable, known);
+  return edit_distance(in_option_style(variable), in_option_style(known)) <= (allows_two ? 2U : 1U);
+}
+
 std::vector<std::string> option_names(const CLI::App& command, bool is_for_file) {
   std::vector<std::string> names;
   for (const auto* option : command.get_options())
@@ -183,6 +193,22 @@ std::string advise_on_option(const CLI::App& command, std::string_view name, std
   if (const auto known = closest_word(wanted, option_names(command, dashes.empty())); !known.empty())
     return fmt::format("did you mean {}{}?", dashes, known);
   return "see " + help_command(command);
+}
+
+std::string intended_variable(const CLI::App& app, std::string_view variable) {
+  // The project's scripts read TROUPE_BIN, which is one letter away from TROUPE_BIND.
+  if (!variable.starts_with("TROUPE_") || variable == "TROUPE_BIN" || variable == "TROUPE_PASSWORD")
+    return {};
+  std::string intended = misspells_variable(variable, "TROUPE_PASSWORD") ? "TROUPE_PASSWORD" : "";
+  for (const auto* option : app.get_options()) {
+    const auto known = option->get_envname();
+    if (known == variable)
+      return {};
+    const bool is_hidden = option->get_group().empty();
+    if (intended.empty() && !is_hidden && misspells_variable(variable, known))
+      intended = known;
+  }
+  return intended;
 }
 
 usage_error removed_error(std::string_view name) {

@@ -10,6 +10,10 @@ namespace troupe::app {
 /// @param dashes  what precedes the options that the advice names: `--`, or nothing in a configuration file
 std::string advise_on_option(const CLI::App& command, std::string_view name, std::string_view dashes);
 
+/// The environment variable of the server that `variable` misspells. Empty if `variable` is known, or is not
+/// close to a known one.
+std::string intended_variable(const CLI::App& app, std::string_view variable);
+
 /// The error for one of the earlier ways to start a node.
 usage_error removed_error(std::string_view name);
 

@@ -1,5 +1,7 @@
 #include "server/app/parameter_options.hpp"
 
+#include "server/resp/parameter_help.hpp"
+
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -50,11 +52,13 @@ parameter_options::parameter_options(CLI::App& app) {
     const std::string name(parameter.initial.name);
     if (app.get_option_no_throw("--" + name) != nullptr)
       continue;
+    const auto help = redis::describe_parameter(name);
     options_.push_back(
         app.add_option("--" + name)
+            ->description(help.description)
             ->envname(environment_variable(name))
-            ->type_name("VALUE")
-            ->default_str(parameter.initial.value)
+            ->type_name(std::string(help.value_name))
+            ->default_str(help.default_value)
             ->group(help_group(parameter))
             ->allow_extra_args(name == "save" || parameter.initial.value.find(' ') != std::string::npos)
             ->join(' ') // the configuration file splits a value at spaces

@@ -529,6 +529,8 @@ int serve(const server_arguments& args) {
   use_small_thread_stacks();
   install_crash_report(args.data_dir);
   const auto host = make_host(args);
+  for (const auto& warning : args.warnings)
+    host.log(log_level::warning, warning);
   try {
     run_node(args, host);
   } catch (const std::exception& error) {

@@ -362,7 +362,8 @@ void add_status_command(CLI::App& app, int& status) {
                   "member has a problem; "
                   "2 if it is unavailable through this node, or on error. With shards, it is 2 if any slot "
                   "is unavailable.");
-  command->add_option("NODE", arguments->node.name, "HOST:PORT of any node")->capture_default_str();
+  command->add_option("NODE", arguments->node.name,
+                      "HOST:PORT of any node (default: 127.0.0.1, with the port in TROUPE_PORT or 6379)");
   command->add_flag("--json", arguments->as_json, "print one JSON object instead of a table");
   add_one_shard_option(*command, arguments->node, "show only the node's own shard");
   add_login_options(*command, arguments->node, "", "the node");

@@ -2,6 +2,7 @@
 
 #include "server/resp/backend.hpp"
 #include "server/resp/limits.hpp"
+#include "server/resp/parameter_help.hpp"
 #include "server/resp/text.hpp"
 #include "server/store/acl/password.hpp"
 #include "server/store/ascii.hpp"
@@ -40,8 +41,17 @@ std::string range_error(Number min_value, Number max_value) {
 
 // ---- parameters with an effect
 
+/// See `parameter_help`.
+struct parameter_text {
+  std::string_view value_name;
+  std::string_view description;
+};
+
+constexpr std::string_view yes_or_no = "{yes,no}";
+
 struct parameter {
   std::string_view name;
+  parameter_text text;
   std::string (*get)(const settings&);
   /// Returns an error, or an empty string on success. Null if the parameter is immutable.
   std::string (*set)(settings&, std::string_view value) = nullptr;
@@ -213,8 +223,8 @@ std::string set_read_consistency(settings& config, std::string_view value) {
 }
 
 template <const store::named_limit& limit>
-constexpr parameter limit_parameter() {
-  return {limit.name, [](const settings& config) { return std::to_string(config.limits.*limit.value); },
+constexpr parameter limit_parameter(parameter_text text) {
+  return {limit.name, text, [](const settings& config) { return std::to_string(config.limits.*limit.value); },
           [](settings& config, std::string_view value) {
             const auto number = parse_memory(value);
             if (!number)
@@ -230,14 +240,17 @@ constexpr parameter limit_parameter() {
 /// A parameter that is immutable here but not in Redis. Setting its current value succeeds, for setup
 /// scripts.
 template <std::string (*get)(const settings&)>
-constexpr parameter fixed_parameter(std::string_view name) {
-  return {name, get,
+constexpr parameter fixed_parameter(std::string_view name, std::string_view description) {
+  return {name,
+          {"VALUE", description},
+          get,
           [](settings& config, std::string_view value) {
             const auto bytes = parse_memory(value);
             const bool is_same = equals_ignore_case(bytes ? std::to_string(*bytes) : value, get(config));
             return is_same ? std::string() : fmt::format("only '{}' is supported", get(config));
           },
-          scope::node, true};
+          scope::node,
+          true};
 }
 
 std::string get_default_channels(const settings&) { return "resetchannels"; }
@@ -286,53 +299,137 @@ std::string set_percentiles(settings& config, std::string_view value) {
 }
 
 constexpr parameter parameters[] = {
-    {"acllog-max-len", get_number<&settings::acl_log_length>,
-     set_number<&settings::acl_log_length, 0, max_int64>, scope::cluster},
-    fixed_parameter<get_default_channels>("acl-pubsub-default"),
-    fixed_parameter<get_fsync_policy>("appendfsync"),
-    fixed_parameter<get_flag<&settings::is_durable>>("appendonly"),
-    {"busy-reply-threshold", get_number<&settings::busy_threshold_ms>,
-     set_number<&settings::busy_threshold_ms, 0, max_int64>, scope::cluster},
-    {output_limit_name, get_output_limits, set_output_limits, scope::cluster},
-    {"client-query-buffer-limit", get_number<&settings::max_query_buffer_bytes>,
-     set_memory<&settings::max_query_buffer_bytes, mebibyte>, scope::cluster},
-    {"cluster-databases", get_databases},
+    {"acllog-max-len",
+     {"COUNT", "the entries that each node keeps for ACL LOG"},
+     get_number<&settings::acl_log_length>,
+     set_number<&settings::acl_log_length, 0, max_int64>,
+     scope::cluster},
+    fixed_parameter<get_default_channels>("acl-pubsub-default", "a new user has access to no channel"),
+    fixed_parameter<get_fsync_policy>("appendfsync",
+                                      "with --data, a write is on disk before it is acknowledged"),
+    fixed_parameter<get_flag<&settings::is_durable>>(
+        "appendonly", "whether the node keeps a log on disk (default: yes with --data, else no)"),
+    {"busy-reply-threshold",
+     {"MS", "how long a script runs before other commands get -BUSY"},
+     get_number<&settings::busy_threshold_ms>,
+     set_number<&settings::busy_threshold_ms, 0, max_int64>,
+     scope::cluster},
+    {output_limit_name,
+     {"CLASS SIZE SIZE SECONDS",
+      "disconnects a client whose unread output exceeds the first size, or the second for that many seconds; "
+      "0: no limit. CLASS is normal, pubsub or replica, and the four words can be repeated"},
+     get_output_limits,
+     set_output_limits,
+     scope::cluster},
+    {"client-query-buffer-limit",
+     {"SIZE",
+      "disconnects a client whose unexecuted input, including its transaction, exceeds this; at least 1mb"},
+     get_number<&settings::max_query_buffer_bytes>,
+     set_memory<&settings::max_query_buffer_bytes, mebibyte>,
+     scope::cluster},
+    {"cluster-databases", {"COUNT", "the same as databases"}, get_databases},
     {"cluster-enabled",
+     {yes_or_no, "it is yes with --topology cluster or sharded"},
      [](const settings& config) -> std::string { return is_redis_cluster(config.topology) ? "yes" : "no"; }},
-    {"daemonize", [](const settings&) -> std::string { return "no"; }},
-    {"databases", get_databases},
-    {"draining", get_flag<&settings::is_draining>, set_flag<&settings::is_draining>},
-    {"latency-tracking", get_flag<&settings::tracks_latency>, set_flag<&settings::tracks_latency>,
+    {"daemonize",
+     {yes_or_no, "the server stays in the foreground"},
+     [](const settings&) -> std::string { return "no"; }},
+    {"databases", {"COUNT", "it is 1 with --topology sharded"}, get_databases},
+    {"draining",
+     {yes_or_no,
+      "makes /readyz fail, so that load balancers stop sending clients. The node keeps serving and voting"},
+     get_flag<&settings::is_draining>,
+     set_flag<&settings::is_draining>},
+    {"latency-tracking",
+     {yes_or_no, "records each command's latency, for INFO latencystats and LATENCY HISTOGRAM"},
+     get_flag<&settings::tracks_latency>,
+     set_flag<&settings::tracks_latency>,
      scope::cluster},
-    {"latency-tracking-info-percentiles", get_percentiles, set_percentiles, scope::cluster},
-    limit_parameter<store::reply_limit>(),
-    limit_parameter<store::memory_limit>(),
-    limit_parameter<store::time_limit>(),
-    limit_parameter<store::script_effects_limit>(),
-    limit_parameter<store::script_memory_limit>(),
-    limit_parameter<store::script_time_limit>(),
-    limit_parameter<store::slot_move_limit>(),
-    {"maxclients", get_number<&settings::max_clients>, set_max_clients},
-    limit_parameter<store::maxmemory_limit>(),
-    {"maxmemory-clients", get_client_memory, set_client_memory},
-    fixed_parameter<get_eviction_policy>("maxmemory-policy"),
-    {store::keyspace_events_setting, get_events, set_events, scope::cluster},
-    fixed_parameter<get_number<&settings::port>>("port"),
-    {"proto-max-bulk-len", get_number<&settings::max_bulk_bytes>, set_max_bulk_bytes, scope::cluster},
-    {store::rdb::dialect_setting, get_rdb_dialect, set_rdb_dialect, scope::cluster},
-    {store::read_consistency_setting, get_read_consistency, set_read_consistency, scope::cluster},
-    {store::default_password_setting, [](const settings&) { return std::string(); }}, // only a hash is kept
-    {"slowlog-log-slower-than", get_number<&settings::slow_command_us>,
-     set_number<&settings::slow_command_us, -1, max_int64>, scope::cluster},
-    {"slowlog-max-len", get_number<&settings::slow_log_length>,
-     set_number<&settings::slow_log_length, 0, max_int64>, scope::cluster},
-    {store::stale_reads_setting, get_flag<&settings::allows_stale_reads>,
-     set_flag<&settings::allows_stale_reads>, scope::cluster},
-    fixed_parameter<get_keepalive_seconds>("tcp-keepalive"),
-    {"timeout", get_number<&settings::idle_timeout_s>, set_number<&settings::idle_timeout_s, 0, max_int32>,
+    {"latency-tracking-info-percentiles",
+     {"PERCENTILE...", "the percentiles in INFO latencystats, from 0 to 100"},
+     get_percentiles,
+     set_percentiles,
      scope::cluster},
-    {"tracking-table-max-keys", get_number<&settings::max_tracked_keys>,
-     set_number<&settings::max_tracked_keys, 0, max_int64>, scope::cluster},
+    limit_parameter<store::reply_limit>({"SIZE", "the largest reply to a command or transaction; at least "
+                                                 "1kb. The default is lower if a node has less than 1gb"}),
+    limit_parameter<store::memory_limit>({"SIZE", "how much one request may grow the heap or the data. The "
+                                                  "default is lower if a node has less than 1gb"}),
+    limit_parameter<store::time_limit>({"MS", "how long the commands of one request may take"}),
+    limit_parameter<store::script_effects_limit>(
+        {"SIZE", "the size of a script's write commands together with its reply"}),
+    limit_parameter<store::script_memory_limit>(
+        {"SIZE",
+         "the Lua memory that a script may allocate. The default is lower if a node has less than 1gb"}),
+    limit_parameter<store::script_time_limit>({"MS", "how long a script may run"}),
+    limit_parameter<store::slot_move_limit>({"SIZE", "the largest slot that a shard begins to move"}),
+    {"maxclients",
+     {"COUNT", "the connections that the node accepts; at most what `ulimit -n` allows"},
+     get_number<&settings::max_clients>,
+     set_max_clients},
+    limit_parameter<store::maxmemory_limit>(
+        {"SIZE", "the limit for all data; above it, writes that need memory are rejected. 0: no limit "
+                 "(default: from the memory of the smallest node)"}),
+    {"maxmemory-clients",
+     {"SIZE", "memory for the buffers of all clients; above it, the client that uses the most is "
+              "disconnected. 0: no limit. Also accepts a percentage of maxmemory, such as 10%. A value below "
+              "128kb is raised to that (default: an eighth of the node's memory, from 80mb to 1gb)"},
+     get_client_memory,
+     set_client_memory},
+    fixed_parameter<get_eviction_policy>("maxmemory-policy", "a key is never evicted"),
+    {store::keyspace_events_setting,
+     {"CLASSES",
+      "the keyspace notifications to publish, in the letters of Redis, such as KEA (default: none)"},
+     get_events,
+     set_events,
+     scope::cluster},
+    fixed_parameter<get_number<&settings::port>>("port", "the client port (default: that of --port)"),
+    {"proto-max-bulk-len",
+     {"SIZE", "the longest argument, from 1mb to 16mb, because a command is one log entry. It does not limit "
+              "how long APPEND makes a string"},
+     get_number<&settings::max_bulk_bytes>,
+     set_max_bulk_bytes,
+     scope::cluster},
+    {store::rdb::dialect_setting,
+     {"{portable,redis,valkey}", "the format of RDB exports and of DUMP"},
+     get_rdb_dialect,
+     set_rdb_dialect,
+     scope::cluster},
+    {store::read_consistency_setting,
+     {"{quorum,lease}", "how the leader confirms that it still leads before a read: by asking a majority, or "
+                        "by a lease, which is faster but relies on the rate of the nodes' clocks"},
+     get_read_consistency,
+     set_read_consistency,
+     scope::cluster},
+    {store::default_password_setting,
+     {"PASSWORD", "the password of user default. CONFIG GET returns an empty string, because only a hash is "
+                  "kept. At startup, use --password-file or TROUPE_PASSWORD instead (default: none)"},
+     [](const settings&) { return std::string(); }}, // only a hash is kept
+    {"slowlog-log-slower-than",
+     {"MICROSECONDS", "the latency from which a command enters SLOWLOG; -1: never"},
+     get_number<&settings::slow_command_us>,
+     set_number<&settings::slow_command_us, -1, max_int64>,
+     scope::cluster},
+    {"slowlog-max-len",
+     {"COUNT", "the entries that each node keeps for SLOWLOG"},
+     get_number<&settings::slow_log_length>,
+     set_number<&settings::slow_log_length, 0, max_int64>,
+     scope::cluster},
+    {store::stale_reads_setting,
+     {yes_or_no, "lets READONLY connections read the node's own data, which may be stale"},
+     get_flag<&settings::allows_stale_reads>,
+     set_flag<&settings::allows_stale_reads>,
+     scope::cluster},
+    fixed_parameter<get_keepalive_seconds>("tcp-keepalive", "in seconds"),
+    {"timeout",
+     {"SECONDS", "closes connections that are idle for this long; 0: never"},
+     get_number<&settings::idle_timeout_s>,
+     set_number<&settings::idle_timeout_s, 0, max_int32>,
+     scope::cluster},
+    {"tracking-table-max-keys",
+     {"COUNT", "the keys that each node remembers for CLIENT TRACKING; 0: no limit"},
+     get_number<&settings::max_tracked_keys>,
+     set_number<&settings::max_tracked_keys, 0, max_int64>,
+     scope::cluster},
 };
 
 // ---- parameters without effect
@@ -452,6 +549,40 @@ std::string config_set_error(std::string_view name, std::string_view reason) {
   return fmt::format("ERR CONFIG SET failed (possibly related to argument '{}') - {}", name, reason);
 }
 
+/// Gives the sizes among the words their largest whole unit: `0 1048576` becomes `0 1mb`.
+std::string with_size_units(std::string_view words) {
+  constexpr std::string_view units[] = {"", "kb", "mb", "gb"};
+  std::vector<std::string> result;
+  while (!words.empty()) {
+    const auto word = store::take_until(words, ' ');
+    auto number = parse_memory(word).value_or(0);
+    std::size_t unit = 0;
+    for (; number > 0 && number % kibibyte == 0 && unit + 1 < std::size(units); ++unit)
+      number /= kibibyte;
+    result.push_back(unit == 0 ? std::string(word) : fmt::format("{}{}", number, units[unit]));
+  }
+  return fmt::format("{}", fmt::join(result, " "));
+}
+
+parameter_kind kind_of(const parameter& param) {
+  if (param.scope == scope::cluster || param.name == store::default_password_setting)
+    return parameter_kind::cluster_wide;
+  return param.set == nullptr || param.is_fixed ? parameter_kind::fixed : parameter_kind::per_node;
+}
+
+parameter_help help_for(const parameter& param, const std::string& value) {
+  const auto format_value = [&param](const std::string& text) {
+    return param.text.value_name.find("SIZE") == std::string_view::npos ? text : with_size_units(text);
+  };
+  std::string description(param.text.description);
+  if (const auto* const limit = store::find_limit(param.name);
+      limit != nullptr && std::cmp_less(limit->max_value, max_int64))
+    description += fmt::format(". Range: {} to {}", format_value(std::to_string(limit->min_value)),
+                               format_value(std::to_string(limit->max_value)));
+  const bool names_default = description.find("(default: ") != std::string::npos;
+  return {kind_of(param), param.text.value_name, names_default ? "" : format_value(value), description};
+}
+
 } // namespace
 
 std::optional<std::uint64_t> parse_memory(std::string_view value) {
@@ -504,6 +635,16 @@ std::vector<parameter_description> settable_parameters() {
       settable.push_back({std::move(found), param != nullptr && !param->is_fixed});
   }
   return settable;
+}
+
+parameter_help describe_parameter(std::string_view name) {
+  const auto found = get_parameter(settings{}, name).value();
+  const auto* const param = find_in(parameters, found.name);
+  auto help = param != nullptr ? help_for(*param, found.value)
+                               : parameter_help{parameter_kind::ignored, "VALUE", found.value, ""};
+  if (found.name != name)
+    help.description = fmt::format("another name for {}", found.name);
+  return help;
 }
 
 config_changes parse_changes(const settings& config, arg_span args) {

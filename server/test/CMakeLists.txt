@@ -165,6 +165,9 @@ troupe_test(test_server_tools
   RUNS troupe-check troupe-sim troupe-trace)
 add_dependencies(test_server_tools troupe-server-tools)
 
+add_test(NAME "the generated pages in docs/reference are up to date"
+  COMMAND ${CMAKE_COMMAND} -E env TROUPE_BIN=$<TARGET_FILE_DIR:troupe-server> ${PROJECT_SOURCE_DIR}/scripts/reference --check)
+
 find_program(TROUPE_PYTHON python3)
 if(TROUPE_PYTHON)
   add_test(NAME "the model of the handover holds, and its mutants fail"

@@ -62,8 +62,11 @@ void add_import(CLI::App& app, int& status) {
       ->add_option("SOURCE", arguments->source.name,
                    "an RDB file, or HOST:PORT of a server or of any node of a cluster; not modified")
       ->required();
-  command->add_option("--to", arguments->target.name, "any node of the target cluster")
-      ->capture_default_str();
+  command
+      ->add_option(
+          "--to", arguments->target.name,
+          "any node of the target cluster (default: 127.0.0.1, with the port in TROUPE_PORT or 6379)")
+      ->type_name("HOST:PORT");
   auto* replace = command->add_flag("--replace", arguments->replace, "delete all data in the target first");
   command->add_flag("--add", arguments->add, "keep the target's data, but overwrite keys of the same name")
       ->excludes(replace);
@@ -93,7 +96,7 @@ void add_compare(CLI::App& app, int& status) {
       "compare", "Compares the keys and functions of two RDB files or servers of any kind");
   command->footer("Exit status: 0 if they are equal, 1 if not, 2 on error.");
   command->add_option("SOURCE", sides->first.name, "an RDB file, or HOST:PORT of a server")->required();
-  command->add_option("TARGET", sides->second.name, "the same")->required();
+  command->add_option("TARGET", sides->second.name, "an RDB file, or HOST:PORT of a server")->required();
   add_one_shard_option(*command, sides->first, one_shard_help);
   add_login_options(*command, sides->second, "", "the target");
   add_login_options(*command, sides->first, "from-", "the source");

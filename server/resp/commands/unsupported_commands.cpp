@@ -24,6 +24,8 @@ void reject_join(local_context& ctx) {
                   "--initial-cluster.");
 }
 
+/// A summary that begins with "Not supported" puts a row among the refused ones in
+/// docs/reference/commands.md.
 constexpr std::string_view replication_summary = "Not supported: Troupe replicates with Raft.";
 
 using enum store::command_flag;
@@ -31,9 +33,10 @@ using store::no_keys;
 
 constexpr store::command_info table[] = {
     {"DEBUG", -2, reject_debug, admin | noscript | loading | stale, no_keys, "server",
-     "subcommand [argument ...]", "Not supported."},
+     "subcommand [argument ...]", "Not supported: Troupe does not implement it."},
     {"SHUTDOWN", -1, reject_shutdown, admin | noscript | loading | stale | no_multi | allow_busy, no_keys,
-     "server", "[NOSAVE | SAVE] [NOW] [FORCE] [ABORT]", "Not supported: send SIGTERM instead."},
+     "server", "[NOSAVE | SAVE] [NOW] [FORCE] [ABORT]",
+     "Not supported: send SIGTERM to the process, or stop the service."},
     {"FAILOVER", -1, reject_replication, admin | noscript | stale, no_keys, "server", "",
      replication_summary},
     {"REPLICAOF", 3, reject_replication, admin | noscript | stale | no_async_loading, no_keys, "server",

@@ -179,7 +179,11 @@ using store::no_keys;
 
 constexpr auto admin_flags = admin | stale | no_async_loading;
 constexpr auto change_flags = admin_flags | noscript | no_multi | barrier | beyond_node;
-constexpr std::string_view unsupported = "Not supported.";
+constexpr std::string_view no_epoch_change = "Not supported: only the move of a slot changes an epoch.";
+constexpr std::string_view no_slot_removal = "Not supported: move the slots to another shard instead.";
+constexpr std::string_view no_replication = "Not supported: the nodes of a shard replicate with Raft.";
+constexpr std::string_view no_reset =
+    "Not supported: use TROUPE REMOVE for a node, and CLUSTER FORGET for a shard.";
 
 constexpr store::command_info table[] = {
     {"CLUSTER ADDSLOTS", -3, if_sharded<add_slots>, change_flags, no_keys, "cluster", "slot [slot ...]",
@@ -197,21 +201,21 @@ constexpr store::command_info table[] = {
     {"CLUSTER SETSLOT", -4, if_sharded<set_slot>, change_flags, no_keys, "cluster",
      "slot <IMPORTING node-id | MIGRATING node-id | NODE node-id | STABLE>",
      "MIGRATING moves the slot with its keys. NODE waits until this node knows the new owner."},
-    {"CLUSTER BUMPEPOCH", 2, if_sharded<reject_epoch>, admin_flags, no_keys, "cluster", "", unsupported},
+    {"CLUSTER BUMPEPOCH", 2, if_sharded<reject_epoch>, admin_flags, no_keys, "cluster", "", no_epoch_change},
     {"CLUSTER DELSLOTS", -3, if_sharded<reject_slot_removal>, admin_flags, no_keys, "cluster", "",
-     unsupported},
+     no_slot_removal},
     {"CLUSTER DELSLOTSRANGE", -4, if_sharded<reject_slot_removal>, admin_flags, no_keys, "cluster", "",
-     unsupported},
+     no_slot_removal},
     {"CLUSTER FAILOVER", -2, if_sharded<reject_replication>, admin_flags, no_keys, "cluster", "",
-     unsupported},
+     no_replication},
     {"CLUSTER FLUSHSLOTS", 2, if_sharded<reject_slot_removal>, admin_flags, no_keys, "cluster", "",
-     unsupported},
+     no_slot_removal},
     {"CLUSTER REPLICATE", 3, if_sharded<reject_replication>, admin_flags, no_keys, "cluster", "",
-     unsupported},
+     no_replication},
     {"CLUSTER RESET", -2, if_sharded<reject_reset>, admin | noscript | stale, no_keys, "cluster", "",
-     unsupported},
+     no_reset},
     {"CLUSTER SET-CONFIG-EPOCH", 3, if_sharded<reject_epoch>, admin_flags, no_keys, "cluster", "",
-     unsupported},
+     no_epoch_change},
 };
 
 } // namespace

@@ -113,6 +113,10 @@ TEST_CASE("command line: an error names the line or the variable that caused it"
         {"config = other", "unknown setting config: see"},
         {"[server]", "there are no sections"},
         {"timeout = 2", "timeout is already set in line 2"},
+        {"data = \"my data", "a quote is not closed in the value of data"},
+        {"data = 'my data # comment", "a quote is not closed"},
+        {"data = data\"", "a quote is not closed"},
+        {"bind = [127.0.0.3,\nport = 0", "a [ is not closed in the value of bind"},
         {"port = x", "--port: x is not a port"},
         {"appendonly = yes", "--appendonly yes: add --data DIR"},
         {"password-file = /no/such", "--password-file: /no/such: No such file"},
@@ -124,6 +128,44 @@ TEST_CASE("command line: an error names the line or the variable that caused it"
   check_rejected("--port x --config " + file, "troupe-server: --port: x is not");
   check_rejected("--config " + file, "troupe-server: TROUPE_HTTP_PORT: --http-port", "TROUPE_HTTP_PORT=x");
   check_rejected("--dir x", "troupe-server: unknown option", "TROUPE_DATA=" + home.path());
+}
+
+TEST_CASE("command line: a bracket in a value does not hide the errors of later lines") {
+  const temp_directory home;
+  const auto file = home / "server.conf";
+  for (const std::string line : {"name = a[", "name = \"[a\"", "advertise = [::1]:6379",
+                                 "initial-cluster = [a=[::1]:1, \"b=[::2]:1\"] # ["}) {
+    std::ofstream(file) << line << "\nport = 0\nprot = 1\n";
+    check_rejected("--config " + file, file + ":3: unknown setting prot");
+  }
+}
+
+TEST_CASE("command line: quotes in the configuration file keep spaces, commas and number signs") {
+  const temp_directory home;
+  std::ofstream(home / "a #1, [b") << "secret\n";
+  std::ofstream(home / "server.conf") << "password-file = \"" << home / "a #1, [b"
+                                      << "\" # it's quoted\n";
+  server_process node;
+  node.start({"--config", home / "server.conf"});
+  CHECK(redis_client(node.port()).call("AUTH secret") == "+OK");
+}
+
+TEST_CASE("command line: a misspelt variable gets one warning, and an unrelated one gets none") {
+  server_process node;
+  node.start({}, {"/usr/bin/env", "TROUPE_MAXMEMROY=1gb", "TROUPE_PROT=1", "TROUPE_DATA_DIR=d",
+                  "TROUPE_PASSWD=hunter2", "TROUPE_TIMEOUT=300", "TROUPE_LOGLEVEL=notice", "TROUPE_BIN=bin",
+                  "TROUPE_JOBS=2", "TROUPE_SEEDS=40", "TROUPE_SERVICE_HOST=10.0.0.1",
+                  "TROUPE_PEERS_PORT=tcp://10.0.0.1:16379", "TROUPE_PORT_6379_TCP_PORT=6379"});
+  CHECK(redis_client(node.port()).call("PING") == "+PONG");
+  node.signal(SIGTERM);
+  node.wait();
+  CHECK(has_logged(node, "TROUPE_MAXMEMROY is unknown and has no effect: did you mean TROUPE_MAXMEMORY?"));
+  CHECK(has_logged(node, "did you mean TROUPE_PORT?"));
+  CHECK(has_logged(node, "did you mean TROUPE_DATA?"));
+  CHECK(has_logged(node, "did you mean TROUPE_PASSWORD?"));
+  CHECK_FALSE(has_logged(node, "hunter2"));
+  const auto is_hint = [](const auto& line) { return line.find("did you mean") != line.npos; };
+  CHECK(std::ranges::count_if(node.lines, is_hint) == 4);
 }
 
 TEST_CASE("command line: --bind takes overlapping addresses, and the notation of Redis") {
