@@ -131,6 +131,17 @@ TEST_CASE_FIXTURE(transport_fixture,
   run_until(is_done);
 }
 
+TEST_CASE_FIXTURE(transport_fixture, "tcp transport: a hello of another protocol version is rejected") {
+  transport.listen("127.0.0.1", 0);
+  socket.connect({asio::ip::address_v4::loopback(), transport.port()});
+  std::string bytes;
+  network::append_frame(bytes,
+                        network::hello{network::peer_protocol_version + 1, "cluster", peer, "beta", 1});
+  socket.send(asio::buffer(bytes));
+  const auto reason = std::get<network::rejection>(next_frame()).reason;
+  CHECK_MESSAGE(reason.starts_with("peer protocol version mismatch"), reason);
+}
+
 TEST_CASE_FIXTURE(transport_fixture, "tcp transport: a hello for another Raft group is rejected") {
   transport.listen("127.0.0.1", 0);
   socket.connect({asio::ip::address_v4::loopback(), transport.port()});
