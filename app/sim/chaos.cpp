@@ -191,6 +191,7 @@ class chaos_session {
       const std::lock_guard lock(mutex_);
       return failed_.size() < options_.max_failures && !stop_requested(stop.descriptor());
     });
+    console_.end_progress();
     const bool interrupted = stop_requested(stop.descriptor());
     const auto wall_time = std::chrono::steady_clock::now() - start_time;
     if (options_.shrink && failed_.empty())

@@ -78,6 +78,13 @@ void terminal::count(bool passed) {
   draw();
 }
 
+void terminal::end_progress() {
+  const std::lock_guard lock(mutex_);
+  counting_ = false;
+  active_.clear();
+  clear_progress();
+}
+
 std::string terminal::counts() const {
   const auto filled = done_ * bar_width / std::max<std::size_t>(runs_, 1);
   const auto seconds = in_seconds(std::chrono::steady_clock::now() - start_time_);

@@ -39,6 +39,8 @@ class terminal {
   void finished(std::size_t run);
   /// Counts a finished virtual run. These are too short for their own progress bar.
   void count(bool passed);
+  /// Removes the progress line for good, so that the caller can print to standard output.
+  void end_progress();
 
  private:
   std::string status() const;
