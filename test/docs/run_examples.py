@@ -11,7 +11,7 @@ built clone. Comments directly before a block change how it is checked:
     <!-- example: retry -->         repeats each command until its output matches, as a reader would
     <!-- example: status N -->      expects the exit status N instead of 0
     <!-- example: background -->    waits for the output, and leaves the command running
-    <!-- example: file PATH -->     the block is an excerpt of that file, apart from its indentation
+    <!-- example: file PATH -->     the block is an excerpt of that file, apart from white space
     <!-- example: skip REASON -->   does not check the block
 """
 
@@ -94,11 +94,11 @@ def matches(expected, actual, varies=None):
 
 def check_excerpt(block):
     def unindent(lines):
-        return "\n".join(line.strip() for line in lines).strip()
+        return "\n".join(line.strip() for line in lines if line.strip())
 
     path = block.directives["file"]
     source = (ROOT / path).read_text().splitlines()
-    if not matches(unindent(["...", unindent(block.lines), "..."]), unindent(source)):
+    if not matches(unindent(["...", *block.lines, "..."]), unindent(source)):
         raise Failure(f"the block is not an excerpt of {path}")
 
 
@@ -123,7 +123,7 @@ class Process:
 
     def output(self):
         """Returns what a reader sees: no colours, and no lines that were overwritten."""
-        text = self.received.decode(errors="replace").replace("\r\n", "\n").replace("\r\n", "\n")
+        text = re.sub(r"\r+\n", "\n", self.received.decode(errors="replace"))
         return re.sub(r"\x1b\[[0-9;]*[A-Za-z]|(?m:^.*\r)", "", text)
 
     def wait(self, deadline):
@@ -206,7 +206,7 @@ def main(pages):
         signal.signal(number, lambda *_: sys.exit(130))  # The exception runs the cleanup.
     # The pages assume the defaults, and the modules of the examples must not leave caches in the clone.
     for name in list(os.environ):
-        if name.startswith(("TROUPE_", "REDISCLI_")) and name != "TROUPE_BIN":
+        if name != "TROUPE_BIN" and re.match(r"TROUPE_|REDISCLI_|(?i:.*_proxy$)", name):
             del os.environ[name]
     os.environ.update(TERM="xterm", PYTHONDONTWRITEBYTECODE="1")
     status = 0
