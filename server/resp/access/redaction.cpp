@@ -33,15 +33,22 @@ std::string_view validate_command_rule(const store::command_rule& rule, dispatch
   return {};
 }
 
+/// The users also apply to the Sentinel port, which has no ACL command, so rules may name its commands too.
+dispatch_table& commands_for(const store::command_rule& rule, server_state& server) {
+  static dispatch_table sentinel_port(service::sentinel, {});
+  return server.commands().find(rule.command) != nullptr ? server.commands() : sentinel_port;
+}
+
 /// Only the store knows whether a password to remove exists, so the check adds it instead.
 std::string validate_rules(server_state& server, std::vector<std::string> rules) {
   for (auto& rule : rules)
     if (rule.starts_with('!') && store::is_password_hash(rule.substr(1)))
       rule[0] = '#';
   store::acl_user scratch;
-  return apply_rules(
-      scratch, std::vector<std::string_view>(rules.begin(), rules.end()),
-      [&](const store::command_rule& rule) { return validate_command_rule(rule, server.commands()); });
+  return apply_rules(scratch, std::vector<std::string_view>(rules.begin(), rules.end()),
+                     [&](const store::command_rule& rule) {
+                       return validate_command_rule(rule, commands_for(rule, server));
+                     });
 }
 
 } // namespace

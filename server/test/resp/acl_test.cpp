@@ -99,6 +99,12 @@ TEST_CASE_FIXTURE(acl_fixture,
   CHECK(send(first, "ACL LIST") == before);
 }
 
+TEST_CASE_FIXTURE(acl_fixture, "rules can name the commands of the Sentinel port") {
+  change("+sentinel -sentinel|failover");
+  CHECK(has(send(first, "ACL LIST"), "+sentinel -sentinel|failover"));
+  CHECK(send(first, "ACL SETUSER app +sentinel|nosuch").starts_with("ERR"));
+}
+
 TEST_CASE("the number of users is bounded") {
   auto table = *store::user_table::initial();
   while (table.entries().size() < store::user_table::max_users)
