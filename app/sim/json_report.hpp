@@ -1,5 +1,5 @@
 #pragma once
-// The --json report, specified in docs/simulator.md.
+// The --json report, specified in docs/reference/simulator.md.
 
 #include "app/sim/runner.hpp"
 

@@ -1,6 +1,6 @@
 #pragma once
 // A course scenario: cluster size, workload, fault schedule and grading thresholds. The file format is
-// described in docs/simulator.md.
+// described in docs/reference/simulator.md.
 
 #include "actors/json/transport.hpp"
 #include "protocol/types.hpp"
