@@ -31,8 +31,10 @@ bool is_removed_notice(const network::frame& message) {
 
 std::vector<cluster::listed_member> initial_cluster(const site& place, std::size_t count) {
   std::vector<cluster::listed_member> list;
-  for (replica_id node{0}; node.value < count; ++node.value)
+  for (std::size_t index = 0; index < count; ++index) {
+    const replica_id node{static_cast<std::uint16_t>(index)};
     list.push_back({place.name_of(node), place.peer_address(node)});
+  }
   std::ranges::sort(list, {}, &cluster::listed_member::name);
   return list;
 }

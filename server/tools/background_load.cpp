@@ -129,7 +129,10 @@ void background_load::send_hostile_requests(const std::stop_token& stop, std::si
     }
     const auto began = load_clock::now();
     auto replies = conn.execute_all(commands);
-    count(replies ? std::optional(std::move(replies->back())) : std::nullopt);
+    std::optional<network::resp_reply> last_reply;
+    if (replies)
+      last_reply = std::move(replies->back());
+    count(last_reply);
     // Slow requests would otherwise keep the leader so busy that the data never reaches a limit.
     const auto resume_time = load_clock::now() + (load_clock::now() - began) * 2 * options_.hostile_clients;
     while (load_clock::now() < resume_time && !stop.stop_requested())

@@ -56,7 +56,7 @@ outcome live_transactions::execute_and_record(connection& conn, int process, std
 std::optional<network::resp_reply> live_transactions::send(connection& conn,
                                                            const std::vector<micro_op>& ops) const {
   // An error before EXEC is a definite failure.
-  const network::resp_reply aborted{'-', "EXECABORT", {}};
+  static const network::resp_reply aborted{'-', "EXECABORT", {}};
   if (outcome_of(conn.execute({"MULTI"})) != outcome::ok)
     return aborted;
   for (const auto& op : ops) {
