@@ -32,16 +32,18 @@ std::string host_name() {
 /// Adds an option that takes a whole number of milliseconds, from 10 to `max`.
 CLI::Option* add_timeout(CLI::App& app, const std::string& name, std::chrono::milliseconds& value,
                          std::chrono::milliseconds max, const std::string& description) {
-  const auto parse = [name, max, &value](const std::string& text) {
+  CLI::callback_t parse = [name, max, &value](const CLI::results_t& results) {
     constexpr std::int64_t min_ms = 10;
+    const auto& text = results.at(0);
     std::int64_t ms = 0;
     const auto* const end = text.data() + text.size();
     if (std::from_chars(text.data(), end, ms).ptr != end || ms < min_ms || ms > max.count())
       throw usage_error(fmt::format("{} {}: expected a number of milliseconds from {} to {}", name, text,
                                     min_ms, max.count()));
     value = std::chrono::milliseconds(ms);
+    return true;
   };
-  return app.add_option_function<std::string>(name, parse, description)
+  return app.add_option(name, std::move(parse), description)
       ->type_name("MS")
       ->default_str(std::to_string(value.count()));
 }

@@ -166,7 +166,8 @@ task member_faults::unmount_majority(const fault& spec) {
   while (!is_quiet() || !cluster_.has_full_membership())
     co_await delay(cluster_, repair_poll_interval);
   auto nodes = cluster_.ids();
-  const auto listed = listed_node_count(cluster_.settings(), nodes.size());
+  // A lone node has no list, and is its own majority.
+  const auto listed = std::max<std::size_t>(listed_node_count(cluster_.settings(), nodes.size()), 1);
   std::rotate(nodes.begin(), nodes.begin() + static_cast<std::ptrdiff_t>(spec.targets.front().value % listed),
               nodes.begin() + static_cast<std::ptrdiff_t>(listed));
   nodes.resize(nodes.size() / 2 + 1);

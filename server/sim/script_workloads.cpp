@@ -27,8 +27,8 @@ const std::vector<std::string_view> finishing_scripts{
     "redis.call('srandmember', KEYS[3]) return {redis.call('spop', KEYS[3]), redis.call('spop', KEYS[3])}",
     "local e = redis.call('lpop', KEYS[2]) return e and redis.call('sadd', KEYS[3], e)",
     "return redis.call('setrange', 'large', math.random(600), redis.call('llen', KEYS[2]))",
-    "redis.call('rename', 'large', 'moved') redis.call('append', 'moved', 'x') redis.call('rename', 'moved', "
-    "'large')",
+    ("redis.call('rename', 'large', 'moved') redis.call('append', 'moved', 'x') "
+     "redis.call('rename', 'moved', 'large')"),
     "return redis.call('set', 'sample', redis.call('randomkey') or 'none')",
     "return redis.call('del', KEYS[math.random(3)])",
     "redis.call('incr', KEYS[1]) error('keeps its write')"};
