@@ -13,7 +13,8 @@ byte_string::byte_string(const byte_string& other) {
   auto buffer = other.heap();
   if (buffer.ref_count == nullptr) {
     buffer.ref_count = new std::uint32_t(1);
-    other.set_heap(buffer);
+    // The original gains a pointer to the shared count, but keeps its value and its tag.
+    std::memcpy(other.rep_.data, &buffer, heap_buffer_bytes);
   }
   ++*buffer.ref_count;
   set_heap(buffer);
