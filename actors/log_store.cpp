@@ -113,7 +113,8 @@ void log_store::on_sync_done(const sync_result& result) {
     return;
   if (std::exchange(is_stalled_, false))
     host_.log(log_level::info, "the disk has room again");
-  auto stored = *std::exchange(syncing_, std::nullopt);
+  auto stored = syncing_.value();
+  syncing_.reset();
   stored.sync_time = now() - sync_started_at_;
   stored.received = result.staged;
   send(actors_->raft, stored);

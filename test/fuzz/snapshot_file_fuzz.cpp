@@ -45,7 +45,7 @@ void open_and_read(std::string_view bytes) {
   try {
     if (snapshot)
       read_all(*snapshot->data);
-  } catch (const disk::log_damaged&) { // a block with a valid checksum does not decompress
+  } catch (const disk::log_damaged&) { // NOLINT(bugprone-empty-catch): a block does not decompress
   }
 }
 

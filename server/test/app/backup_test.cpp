@@ -111,10 +111,11 @@ TEST_CASE("backup: verify and restore detect a damaged or missing file") {
     CAPTURE(name);
     const auto copy = home / ("copy-" + name);
     std::filesystem::copy(home / "backup", copy);
-    std::fstream(copy + '/' + name).seekp(8) << "damage";
+    const auto file = std::filesystem::path(copy) / name;
+    std::fstream(file).seekp(8) << "damage";
     CHECK(run("verify", copy).status == 1);
     CHECK(run("restore", copy, home / "restored").status == 2);
-    std::filesystem::remove(copy + '/' + name);
+    std::filesystem::remove(file);
     CHECK(run("verify", copy).status == (name == "clean-shutdown" ? 0 : 1));
   }
   CHECK_FALSE(std::filesystem::exists(home / "restored"));

@@ -67,7 +67,7 @@ void read_as_file(std::string_view rest, std::size_t chunk_bytes) try {
   while (const auto record = reader.next())
     if (const auto* const key = std::get_if<rdb::key_record>(&*record))
       check_value(key->value);
-} catch (const rdb::format_error&) { // the expected way to reject a file
+} catch (const rdb::format_error&) { // NOLINT(bugprone-empty-catch): the file is rejected
 }
 
 void read_as_payload(std::string payload, rdb::dialect origin) try {
@@ -79,8 +79,8 @@ void read_as_payload(std::string payload, rdb::dialect origin) try {
     rdb::decode_libraries(payload, limits);
   else
     check_value(rdb::decode_payload(payload, limits));
-} catch (const rdb::format_error&) { // the expected ways to reject a payload
-} catch (const command_error&) {
+} catch (const rdb::format_error&) { // NOLINT(bugprone-empty-catch): the payload is rejected
+} catch (const command_error&) {     // NOLINT(bugprone-empty-catch): the payload exceeds a limit
 }
 
 } // namespace

@@ -77,7 +77,8 @@ TEST_CASE("an established client does not wait for a burst of TLS handshakes") {
     sockets.read(client);
     sockets.poll();
     asio::write(established, asio::buffer("x", 1));
-    if ((is_done = handshakes == burst))
+    is_done = handshakes == burst;
+    if (is_done)
       loop.stop();
     return never;
   });

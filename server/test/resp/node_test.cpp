@@ -36,7 +36,7 @@ TEST_CASE_FIXTURE(node_fixture, "an unblocked consumer can unblock or kill anoth
   for (const std::string action : {"CLIENT UNBLOCK 2", "CLIENT KILL ID 2"}) {
     apply_remote(create_group);
     // The action shares the read barrier of the first command, and so runs between the two wake-ups.
-    send(first, "CLIENT UNPAUSE;" + read_group + ";" + action);
+    send(first, fmt::format("CLIENT UNPAUSE;{};{}", read_group, action));
     send(second, read_group);
     CHECK(send(third, "DEL q") == "1");
     CHECK(read(first) == stream_deleted + "; 1");

@@ -155,8 +155,9 @@ void shards_fixture::check_filled() {
 }
 
 void shards_fixture::replay_all() {
-  for (std::size_t i = 0, count = network().sent().size(); i < count; ++i) {
-    network().replay(network().sent()[i]);
+  const auto sent = network().sent(); // a copy, because the list grows meanwhile
+  for (const auto& message : sent) {
+    network().replay(message);
     run_for(3ms); // long enough for a commit
   }
 }

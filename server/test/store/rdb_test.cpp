@@ -118,7 +118,8 @@ TEST_CASE("RDB: RESTORE reproduces what DUMP saw, in every dialect") {
       XCLAIM x1 g c 99999 0-9 -> []
     )");
     for (const auto& key : filled_keys) {
-      CAPTURE(dialect + " " + key);
+      CAPTURE(dialect);
+      CAPTURE(key);
       CHECK(keys.run_with("RESTORE copy 0 % REPLACE", keys.bulk("DUMP " + key)) == "OK");
       CHECK(keys.contents("copy") == keys.contents(key));
     }

@@ -37,8 +37,8 @@ TEST_CASE_FIXTURE(engine_fixture, "no command runs after an abort") {
     for (const std::string catcher :
          {"pcall(f)", "xpcall(f,g)", "coroutine.resume(coroutine.create(f))", "load(f)"}) {
       CAPTURE(catcher);
-      eval("local function f() " + attack + " end local function g() redis.call('x') end " + catcher +
-           " g()");
+      eval(fmt::format("local function f() {} end local function g() redis.call('x') end {} g()", attack,
+                       catcher));
       CHECK(commands.empty());
     }
 }
