@@ -111,11 +111,11 @@ TEST_CASE("backup: verify and restore detect a damaged or missing file") {
     CAPTURE(name);
     const auto copy = home / ("copy-" + name);
     std::filesystem::copy(home / "backup", copy);
-    const auto file = std::filesystem::path(copy) / name;
-    std::fstream(file).seekp(8) << "damage";
+    const auto damaged = std::filesystem::path(copy) / name;
+    std::fstream(damaged).seekp(8) << "damage";
     CHECK(run("verify", copy).status == 1);
     CHECK(run("restore", copy, home / "restored").status == 2);
-    std::filesystem::remove(file);
+    std::filesystem::remove(damaged);
     CHECK(run("verify", copy).status == (name == "clean-shutdown" ? 0 : 1));
   }
   CHECK_FALSE(std::filesystem::exists(home / "restored"));
