@@ -49,16 +49,16 @@ exit_status check_by_replay(const trace::timeline& merged, const trace::client_h
     fmt::print("replies: unknown: an installed snapshot contains entries that are in no trace\n");
     return check_unknown;
   }
-  const auto violations = trace::replay_log(merged, clients);
-  if (!violations) {
-    fmt::print("replies: unknown: replaying a server's log needs troupe-server-tools\n");
+  const auto [violations, unknown_reason] = trace::replay_log(merged, clients);
+  if (!unknown_reason.empty()) {
+    fmt::print("replies: unknown: {}\n", unknown_reason);
     return check_unknown;
   }
   fmt::print("{} client operations: {}\n", clients.observations.size(),
-             violations->empty() ? "linearizable in log order" : "not linearizable");
-  for (const auto& violation : *violations)
+             violations.empty() ? "linearizable in log order" : "not linearizable");
+  for (const auto& violation : violations)
     fmt::print("{}\n", violation);
-  return violations->empty() ? check_passed : check_failed;
+  return violations.empty() ? check_passed : check_failed;
 }
 
 exit_status check_client_history(const trace::timeline& merged, double limit_s) {
@@ -120,7 +120,8 @@ exit_status check_traces(const trace_options& options) {
   const trace::timeline merged(std::move(files));
   if (std::none_of(merged.records().begin(), merged.records().end(),
                    [](const auto& record) { return record.kind == trace::event_kind::message; })) {
-    fmt::print("unknown: the trace has no actor messages; each process writes its own file\n");
+    fmt::print("unknown: the trace has only network messages. The checks need the actor messages that "
+               "troupe-replica --trace writes, one file per process\n");
     return check_unknown;
   }
   if (const auto violation = trace::find_violation(merged)) {

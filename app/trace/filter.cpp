@@ -43,6 +43,14 @@ bool has_any_arg(const trace::value& command, const std::vector<std::string>& wa
                      [&](const auto& item) { return contains(wanted, item.text); });
 }
 
+bool carries_command(const trace::value& node, const std::vector<std::string>& names) {
+  const auto& command = node["command"].items;
+  const auto is_carrier = [&](const trace::value& child) { return carries_command(child, names); };
+  return (!command.empty() && contains(names, command.front().text)) ||
+         std::ranges::any_of(node.members, is_carrier, &trace::member::val) ||
+         std::ranges::any_of(node.items, is_carrier);
+}
+
 std::string request_key(const trace::value& id) { return id["client"].text + ' ' + id["MID"].text; }
 
 } // namespace
@@ -93,8 +101,8 @@ bool filter::matches(const trace::trace_record& record, std::int64_t start_time)
   if (types.empty() && terms.empty() && clients.empty() && mids.empty())
     return true;
   const auto content = trace::parse(record.content);
-  const bool type_matches =
-      types.empty() || contains(types, record.type) || mentions_any(content, "type", types);
+  const bool type_matches = types.empty() || contains(types, record.type) ||
+                            mentions_any(content, "type", types) || carries_command(content, types);
   if (on_network)
     return type_matches && terms.empty() && (mids.empty() || contains(mids, record.mid)) &&
            (clients.empty() || contains(clients, record.from) || contains(clients, record.to));

@@ -9,8 +9,7 @@ namespace {
 
 exit_status run(int argc, char** argv) {
   auto status = success;
-  CLI::App app("Inspect and compare the traces that troupe-sim and troupe-replica write with --trace.",
-               "troupe-trace");
+  CLI::App app("Inspect and compare the traces of replicas, simulations and servers.", "troupe-trace");
   app.require_subcommand(1);
   app.footer("Exit status: 0 on success, 1 if nothing matches or the traces differ, 2 on invalid input.");
   add_show(app, status);

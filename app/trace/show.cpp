@@ -164,7 +164,8 @@ void add_show(CLI::App& app, exit_status& status) {
       ->add_option("--actor", options->filter.actors,
                    "Filter by actor: network, peer_network, router, raft, log_store or net")
       ->check(CLI::IsMember({"network", "peer_network", "router", "raft", "log_store", "net"}));
-  command->add_option("--type", options->filter.types, "Filter by message type, including wrapped messages");
+  command->add_option("--type", options->filter.types,
+                      "Filter by message type, including wrapped messages, or by command name");
   command->add_option("--term", options->filter.terms, "Filter by Raft term")->check(app::uint64_validator());
   command->add_option("--key", options->filter.keys, "Show only requests for these keys, and their replies");
   command->add_option("--client", options->filter.clients, "Filter by client id");

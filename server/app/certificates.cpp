@@ -159,7 +159,8 @@ int make_certificates(const certificates_arguments& arguments) {
       throw usage_error(fmt::format("invalid node name: {}", name));
     write(issue_certificate(name, &ca), certificate_files(arguments.directory, name));
   }
-  fmt::print("Copy {0}/ca.pem, NAME.pem and NAME.key to each node, and start it with --peer-certs.\n",
+  fmt::print("Copy {0}/ca.pem, NAME.pem and NAME.key to each node, and start it with --peer-certs.\n"
+             "For TLS towards clients, give the same files to --tls-cert and --tls-key.\n",
              arguments.directory);
   return 0;
 }

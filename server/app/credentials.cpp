@@ -62,7 +62,7 @@ credentials::credentials(const server_arguments& arguments, const actors::host& 
     peer_.summary = summarize(*peer_.context);
   }
   if (const auto& path = arguments.password_file; !path.empty() && !is_stream(path)) {
-    add_group("password", {path}, std::bind_front(&credentials::reload_password, this, path));
+    add_group("password file", {path}, std::bind_front(&credentials::reload_password, this, path));
     reload_password(path);
   }
 }

@@ -86,6 +86,16 @@ void check_password(const target_cluster& servers) {
       throw usage_error("--password: " + conn.dial_error());
 }
 
+/// Not an error, because the servers may still be starting.
+void warn_if_unreachable(const target_cluster& servers) {
+  connection conn(servers, 0);
+  for (std::size_t attempt = 0; attempt < servers.addresses.size(); ++attempt)
+    if (conn.ensure_connected())
+      return;
+  fmt::print(stderr, "No server accepts writes yet; still trying. Last error: {}\n",
+             conn.dial_error().empty() ? "no usable reply to ROLE. TLS is not supported" : conn.dial_error());
+}
+
 /// Otherwise the load would try forever to select its database, and the test would pass without it.
 void check_load_database(const target_cluster& servers) {
   const auto reply = connection(servers, 0).execute({"SELECT", std::to_string(background_load::database)});
@@ -384,6 +394,7 @@ void set_up_live_command(CLI::App& command, exit_status& status) {
     if (options->fault_count > 0 && options->fault.empty())
       throw usage_error("--faults: the command of --fault is empty");
     check_password(options->servers);
+    warn_if_unreachable(options->servers);
     if (options->load.ballast_mb_per_s > 0)
       check_load_database(options->servers);
     status = live_test(*options).run();

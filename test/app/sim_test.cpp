@@ -163,12 +163,12 @@ TEST_CASE("detects: a redirect loop") {
   CHECK(contains(result.out, "redirect storm"));
 }
 
-TEST_CASE("detects: unresponsive replicas") {
+TEST_CASE("detects: silent replicas") {
   const auto result = run_short_scenario("silent");
   CHECK(result.status == 1);
   CHECK(result.failed("nothing was stored"));
   CHECK(result.failed("puts unanswered"));
-  CHECK(result.errors().count("0002 unresponsive") == 1);
+  CHECK(result.errors().count("0002 silent") == 1);
 }
 
 TEST_CASE("detects: a spoofed source ID") {

@@ -54,6 +54,10 @@ TEST_CASE("trace: check, show, explain, stats and diff work on a virtual run") {
   CHECK(changes.out.find("  => lease_until=") == changes.out.npos); // lease extensions are hidden
   CHECK(changes.out.find('\x1B') == changes.out.npos);              // no colors without a terminal
 
+  const auto writes = run_process(dir, {TROUPE_TRACE, "show", "--type", "SET", "a.jsonl"});
+  CHECK(writes.out.find("command=[SET, ") != writes.out.npos);
+  CHECK(writes.out.find("command=[GET, ") == writes.out.npos);
+
   const auto key = member(line_with(text, "\"type\":\"get\""), "key");
   const auto filtered = run_process(dir, {TROUPE_TRACE, "show", "--key", key, "a.jsonl"});
   CHECK(filtered.status == 0);

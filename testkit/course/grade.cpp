@@ -39,8 +39,9 @@ std::vector<std::string> failed_checks(const scenario& scenario, const run_stats
   check_fraction(failed, "gets not generated", stats.gets_not_generated,
                  scenario.maximum_get_generation_fail_fraction, stats.planned_gets());
   if (static_cast<double>(stats.total_msgs) < min_messages(scenario))
-    failed.push_back(fmt::format("{} messages between replicas: fewer than the {} that replication requires",
-                                 stats.total_msgs, min_messages(scenario)));
+    failed.push_back(
+        fmt::format("{} messages between replicas: fewer than the {:g} that replication requires",
+                    stats.total_msgs, min_messages(scenario)));
   return failed;
 }
 

@@ -44,7 +44,7 @@ std::string_view to_string(replica_error kind) {
   case replica_error::redirect_loop:
     return "redirect storm";
   case replica_error::silent:
-    return "unresponsive";
+    return "silent";
   }
   return "?";
 }

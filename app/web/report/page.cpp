@@ -40,16 +40,16 @@ void check_history(const trace::timeline& timeline, std::chrono::nanoseconds lim
   if (observed.is_truncated || trace::find_mid_run_start(timeline) ||
       !trace::missing_members(timeline.files()).empty())
     return mark_incomplete();
-  const auto mismatches = observed.has_other_commands && !observed.has_log_gaps
-                              ? trace::replay_log(timeline, observed)
-                              : std::vector<std::string>();
-  if (!mismatches) {
-    outcome.summary += "; replies not checked: that needs troupe-server-tools";
+  const auto [mismatches, unknown_reason] = observed.has_other_commands && !observed.has_log_gaps
+                                                ? trace::replay_log(timeline, observed)
+                                                : trace::replay_result();
+  if (!unknown_reason.empty()) {
+    outcome.summary += "; replies not checked: " + unknown_reason;
     return;
   }
-  if (!mismatches->empty()) {
+  if (!mismatches.empty()) {
     outcome.state = "violation";
-    outcome.summary = mismatches->front();
+    outcome.summary = mismatches.front();
     return;
   }
   if (observed.has_other_commands && observed.has_log_gaps)

@@ -13,6 +13,7 @@ TEST_CASE("live stops its clients when the fault command fails") {
   const auto result =
       run_process(dir, {TROUPE_CHECK, "live", "127.0.0.1:1", "--every", "0.01", "--fault", "false"});
   CHECK(result.status == 3);
+  CHECK(result.err.find("No server accepts writes yet") != std::string::npos);
   CHECK(result.err.find("--fault: command failed") != std::string::npos);
 }
 

@@ -186,6 +186,19 @@ TEST_CASE("trace checker: extracts the client history") {
   CHECK_FALSE(clients.is_truncated);
 }
 
+TEST_CASE("trace checker: does not judge the replies of a custom state machine") {
+  trace_builder builder;
+  const std::string request = R"("id":{"client":"C","MID":"1"},"command":["ACQUIRE","printer"])";
+  builder.add("0", "router", "client_request", "{" + request + "}");
+  builder.commit("0", R"({"term":1,"index":1,"payload":{"type":"data",)" + request + "}}");
+  builder.add("0", "network", "send_reply",
+              R"({"reply":{"type":"client_ok","id":{"client":"C","MID":"1"},"result":"acquired"}})");
+  const auto timeline = builder.build();
+  const auto result = trace::replay_log(timeline, trace::history_of(timeline));
+  CHECK(result.mismatches.empty());
+  CHECK(result.unknown_reason == "the commands are those of a custom state machine");
+}
+
 TEST_CASE("trace checker: accepts a committed write whose first request is missing from the trace") {
   trace_builder builder;
   builder.add_event("start", "0").add_event("start", "1");

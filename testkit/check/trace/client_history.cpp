@@ -30,6 +30,12 @@ bool is_from_server(const trace_record& record) {
   return record.type == "request_batch" || record.to == "peer_network";
 }
 
+/// Whether the default state machine rejects the command.
+bool is_custom(const command& cmd) {
+  const request_id id;
+  return actors::key_value_store().apply(cmd, {{}, {}, {}, id}).starts_with("error:");
+}
+
 log_replay server_replay = nullptr;
 
 std::string request_key(const value& id) { return id["client"].text + ' ' + id["MID"].text; }
@@ -152,11 +158,16 @@ void history_collector::on_snapshot(const value& snapshot) {
 
 void register_server_replay(log_replay replay) { server_replay = replay; }
 
-std::optional<std::vector<std::string>> replay_log(const timeline& timeline, const client_history& observed) {
-  if (std::ranges::any_of(timeline.records(), is_from_server))
-    return server_replay ? std::optional(server_replay(timeline, observed)) : std::nullopt;
+replay_result replay_log(const timeline& timeline, const client_history& observed) {
+  if (std::ranges::any_of(timeline.records(), is_from_server)) {
+    if (!server_replay)
+      return {.unknown_reason = "replaying a server's log needs troupe-server-tools"};
+    return {.mismatches = server_replay(timeline, observed)};
+  }
+  if (std::ranges::any_of(observed.observations, is_custom, &replay::observation::command))
+    return {.unknown_reason = "the commands are those of a custom state machine"};
   actors::key_value_store replica;
-  return replay::check(observed.observations, observed.log, replica);
+  return {.mismatches = replay::check(observed.observations, observed.log, replica)};
 }
 
 client_history history_of(const timeline& timeline) {

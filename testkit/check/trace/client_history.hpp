@@ -31,9 +31,14 @@ struct client_history {
 };
 client_history history_of(const timeline& timeline);
 
-/// Replays the log and describes each mismatching reply. Returns nullopt for a server's trace, unless
-/// `register_server_replay` was called. Precondition: no truncated values or missing entries.
-std::optional<std::vector<std::string>> replay_log(const timeline& timeline, const client_history& observed);
+struct replay_result {
+  std::vector<std::string> mismatches{}; ///< describes each wrong reply
+  std::string unknown_reason{};          ///< why the log was not replayed; empty if it was
+};
+/// Replays the log on the state machine that produced it. That is impossible for a custom state machine, and
+/// for a server unless `register_server_replay` was called. Precondition: no truncated values or missing
+/// entries.
+replay_result replay_log(const timeline& timeline, const client_history& observed);
 
 using log_replay = std::vector<std::string> (*)(const timeline&, const client_history&);
 /// Tells `replay_log` how to replay a server's log. Not thread-safe: call it at startup.

@@ -21,8 +21,8 @@ export function bestViews(trace: Trace, violation: Bookmark | undefined): NamedV
     ["Violation", violation],
     ["Failover", failover],
     ["First election", first],
-    ["A write", typicalOperation(trace, (op) => op.index > 0)],
-    ["A read", typicalOperation(trace, (op) => op.index === 0)],
+    ["A write", typicalOperation(trace, isWrite)],
+    ["A read", typicalOperation(trace, (op) => !isWrite(op))],
   ];
   const found = views.flatMap(([name, view]) => (view ? [{ ...view, name }] : []));
   if (found.length === 0) found.push({ name: "Messages", label: "The middle of the run", row: -1, time: middle(trace), span: trace.last - trace.first });
@@ -56,6 +56,11 @@ function wonElections(trace: Trace): { first?: Bookmark; failover?: Bookmark } {
   const failover = later.find((e) => faultBefore(e.time)) ?? later[0];
   const fault = failover && faultBefore(failover.time);
   return { first, failover: fault ? { ...failover, label: `${failover.label} (last fault: ${faultLabel(trace, fault)})` } : failover };
+}
+
+/** A trace of only the network has no log indexes, but then SET is the only write. */
+function isWrite(op: Operation): boolean {
+  return op.index > 0 || op.kind === "SET";
 }
 
 /** The successful operation with the median latency. */

@@ -162,8 +162,9 @@ export class Timeline {
     const ratio = devicePixelRatio || 1;
     const height = this.layout.height;
     this.element.style.height = `${height}px`;
-    this.element.width = Math.round(this.width * ratio);
-    this.element.height = Math.round(height * ratio);
+    // Assigning a size clears the canvas until the next frame, even if the size is the same.
+    const pixels = { width: Math.round(this.width * ratio), height: Math.round(height * ratio) };
+    if (this.element.width !== pixels.width || this.element.height !== pixels.height) Object.assign(this.element, pixels);
     this.element.getContext("2d")!.setTransform(ratio, 0, 0, ratio, 0, 0);
   }
 
