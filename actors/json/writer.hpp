@@ -65,7 +65,7 @@ class json_writer {
           member(name, item);
       });
     else
-      array(data, [this](const auto& item) { value(item); });
+      array(data, [this](const auto& item) { this->value(item); });
   }
 
   template <class T>

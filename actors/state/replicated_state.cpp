@@ -107,7 +107,7 @@ void replicated_state::begin_snapshot(std::optional<std::uint64_t> keep_bytes) {
     keep_bytes = options_.needs_data ? std::max(options_.snapshot_after_bytes / 4, interval_bytes_ / 8) : 0;
   const auto entries = applied_ - last_snapshot_.index;
   const auto bytes = last_snapshot_.later_bytes;
-  auto& pending = pending_.emplace();
+  auto& pending = pending_.emplace(pending_snapshot{});
   pending.result = {applied_, nullptr, bytes == 0 ? 0 : entries * *keep_bytes / bytes, applied_time_};
   pending.covered_bytes = bytes;
   pending.writer = state_.take_snapshot();
