@@ -31,10 +31,11 @@ bool lacks_peer_certificates(const server_arguments& args, const std::string& ho
 
 void add_address_option(CLI::App& app, const std::string& name, const std::string& variable,
                         host_port& address, const std::string& description) {
-  const auto parse = [name, &address](const std::string& text) {
-    address = parse_reachable_address(fmt::format("{} {}", name, text), text);
+  const auto parse = [name, &address](const CLI::results_t& texts) {
+    address = parse_reachable_address(fmt::format("{} {}", name, texts.front()), texts.front());
+    return true;
   };
-  app.add_option_function<std::string>(name, parse, description)->type_name("HOST[:PORT]")->envname(variable);
+  app.add_option(name, CLI::callback_t(parse), description)->type_name("HOST[:PORT]")->envname(variable);
 }
 
 cluster::listed_member parse_listed_member(std::string_view entry) {

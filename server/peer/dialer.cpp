@@ -30,8 +30,9 @@ void dialer::on_resolved(const resolver::result& found) {
     std::erase_if(addresses_, [](const auto& address) { return !address.is_loopback(); });
   if (addresses_.empty())
     return finish(nullptr, "an address other than loopback requires --peer-certs");
-  std::ranges::rotate(addresses_,
-                      addresses_.begin() + static_cast<std::ptrdiff_t>(target_.skip % addresses_.size()));
+  std::rotate(addresses_.begin(),
+              addresses_.begin() + static_cast<std::ptrdiff_t>(target_.skip % addresses_.size()),
+              addresses_.end());
   connect_next();
 }
 

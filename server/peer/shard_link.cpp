@@ -227,7 +227,8 @@ void shard_link::close_outdated(const shard_connection::remote_node& newest) {
 /// Takes over the messages that wait for the node, because an attempt at its old address may hang for
 /// seconds.
 void shard_link::on_opened(shard_connection& source) {
-  std::ranges::stable_partition(connections_, [&](const auto& open) { return open.get() != &source; });
+  std::stable_partition(connections_.begin(), connections_.end(),
+                        [&](const auto& open) { return open.get() != &source; });
   const auto is_served = [&](const dial_ptr& pending) { return leads_to(source.remote(), pending->to); };
   for (const auto& pending : dials_)
     if (is_served(pending))

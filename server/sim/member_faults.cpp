@@ -132,7 +132,7 @@ bool member_faults::is_quiet() const {
 
 task member_faults::roll_back(const fault& spec) {
   auto nodes = cluster_.ids();
-  std::ranges::rotate(nodes, nodes.begin() + spec.targets.front().value);
+  std::rotate(nodes.begin(), nodes.begin() + spec.targets.front().value, nodes.end());
   std::vector<directory_copy> copies;
   // A copy in which the node is the only voter would elect itself before any peer could notice the rollback.
   for (const auto node : nodes)

@@ -137,7 +137,7 @@ class server_driver final : public cluster_driver {
     if (cluster_.is_founding()) // the checkers know the first entries in advance, and those hold the versions
       return;
     auto nodes = cluster_.ids();
-    std::ranges::rotate(nodes, nodes.begin() + target.value);
+    std::rotate(nodes.begin(), nodes.begin() + target.value, nodes.end());
     const auto node = std::ranges::find_if(
         nodes, [this](replica_id id) { return cluster_.version_of(id) < store::latest_command_version; });
     if (node == nodes.end())

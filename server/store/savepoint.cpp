@@ -4,7 +4,6 @@
 #include "server/store/keyspace_state.hpp"
 
 #include <algorithm>
-#include <ranges>
 
 namespace troupe::store {
 
@@ -49,8 +48,8 @@ void savepoint::merge_into_enclosing() {
   };
   const auto first = undo.records_.begin() + static_cast<std::ptrdiff_t>(first_record_);
   // Such a record may hold the last reference to a large collection.
-  for (auto& change : std::ranges::subrange(first, undo.records_.end()))
-    if (auto* const replaced = std::get_if<undo_log::replaced_item>(&change);
+  for (auto change = first; change != undo.records_.end(); ++change)
+    if (auto* const replaced = std::get_if<undo_log::replaced_item>(&*change);
         !undo.is_active() && replaced && replaced->old)
       state_.shared.lazy_free.add(*std::exchange(replaced->old, std::nullopt));
   undo.records_.erase(std::remove_if(first, undo.records_.end(), is_obsolete), undo.records_.end());

@@ -1,7 +1,6 @@
 #include "server/resp/access/acl_log.hpp"
 
 #include <algorithm>
-#include <ranges>
 
 namespace troupe::redis {
 
@@ -34,8 +33,8 @@ void acl_log::add(cluster::acl_log_entry entry, std::size_t max_length) {
 std::deque<cluster::acl_log_entry> acl_log::merge(std::vector<cluster::acl_log_entry> all) {
   std::ranges::stable_sort(all, std::greater(), &cluster::acl_log_entry::updated_us);
   acl_log merged;
-  for (auto& entry : std::views::reverse(all))
-    merged.push(std::move(entry));
+  for (auto entry = all.rbegin(); entry != all.rend(); ++entry)
+    merged.push(std::move(*entry));
   return std::move(merged.entries_);
 }
 

@@ -23,9 +23,10 @@ void monitor_feed::show(const connection& from, const store::command_info& comma
   push(from.session().database, from.address(), args);
   if (!command.has(store::command_flag::calls_script))
     return;
-  for (const auto& call : std::ranges::equal_range(from.requests().script_calls(), position, {},
-                                                   &store::command_executed::position))
-    push(call.database, "lua", call.command.args());
+  const auto& calls = from.requests().script_calls();
+  for (auto call = std::ranges::lower_bound(calls, position, {}, &store::command_executed::position);
+       call != calls.end() && call->position == position; ++call)
+    push(call->database, "lua", call->command.args());
 }
 
 void monitor_feed::push(int database, std::string_view source, arg_span args) {

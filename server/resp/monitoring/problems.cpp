@@ -109,7 +109,8 @@ std::vector<problem> find_problems(const cluster_status& status, bool is_loading
     add_member_problems(member, problems);
   for (const auto& [from, to] : status.broken_links)
     problems.push_back({fmt::format("the link {} -> {} is broken", from, to)});
-  std::ranges::stable_partition(problems, [](const problem& found) { return found.failure.has_value(); });
+  std::stable_partition(problems.begin(), problems.end(),
+                        [](const problem& found) { return found.failure.has_value(); });
   return problems;
 }
 
@@ -126,7 +127,8 @@ std::vector<problem> find_problems(server_state& server) {
         {"the node has reached maxclients: new connections are refused", write_failure::maxclients});
   if (overall_health(problems) != health::unavailable)
     add_recent_refusals(server, problems);
-  std::ranges::stable_partition(problems, [](const problem& found) { return found.failure.has_value(); });
+  std::stable_partition(problems.begin(), problems.end(),
+                        [](const problem& found) { return found.failure.has_value(); });
   return problems;
 }
 

@@ -8,7 +8,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <ranges>
 
 namespace troupe::store {
 
@@ -93,9 +92,9 @@ class request_checker {
  private:
   bool allows_command(const acl_selector& selector) const {
     const auto categories = acl_categories(info_);
-    for (const auto& rule : std::views::reverse(selector.commands))
-      if (rule.category != acl::none ? intersects(categories, rule.category) : names_request(rule))
-        return rule.allows;
+    for (auto rule = selector.commands.rbegin(); rule != selector.commands.rend(); ++rule)
+      if (rule->category != acl::none ? intersects(categories, rule->category) : names_request(*rule))
+        return rule->allows;
     return selector.has_all_commands;
   }
   bool names_request(const command_rule& rule) const {

@@ -60,8 +60,9 @@ TEST_CASE_FIXTURE(acl_fixture, "rules allow commands, keys and channels") {
       {"+@all &a*", "PSUBSCRIBE a*", "PSUBSCRIBE ab*"},
       {"(+@all %R~r) ( +@all %W~w )", "DEL w", "COPY r w"},
   };
-  for (const auto& [rules, allowed, denied] : examples) {
-    INFO(std::string(rules));
+  for (const auto& each : examples) {
+    const auto& [rules, allowed, denied] = each;
+    INFO(std::string(each.rules));
     CHECK(is_allowed(rules, allowed));
     CHECK_FALSE(is_allowed(rules, denied));
   }
@@ -153,14 +154,15 @@ TEST_CASE("the store denies the operation of a local command that was allowed wh
                                                           {"WATCH app:k", "-@fast"},
                                                           {"WATCH app:k", "resetkeys"},
                                                           {"MULTI;CONFIG SET timeout 7;EXEC", "-exec"}};
-  for (const auto& [request, rule] : examples) {
+  for (const auto& example : examples) {
+    const auto& [request, rule] = example;
     acl_fixture node;
     node.change("+@all");
     node.hold();
     node.send(node.second, request);
     node.apply_remote(std::string("ACL SETUSER app ") + rule);
     node.step();
-    CHECK_MESSAGE(node.read(node.second).starts_with("NOPERM"), request);
+    CHECK_MESSAGE(node.read(node.second).starts_with("NOPERM"), example.first);
     CHECK(node.server().acl_log().entries().size() == 1);
     CHECK(node.replica.state.state().settings->values().empty());
   }

@@ -44,8 +44,9 @@ TEST_CASE_FIXTURE(limits_fixture, "a message for many clients counts once toward
       {"HELLO 3;CLIENT TRACKING ON BCAST PREFIX x", "SET " + text + " 1"},
       {"HELLO 3;CLIENT TRACKING ON;GET y" + text, "SET y" + text + " 1"},
       {"MONITOR", "EXISTS " + text}};
-  for (const auto& [listen, command] : kinds) {
-    CAPTURE(listen.substr(0, 40));
+  for (const auto& kind : kinds) {
+    const auto& [listen, command] = kind;
+    CAPTURE(kind.first.substr(0, 40));
     std::vector<client> listeners;
     listeners.reserve(30);
     for (int n = 0; n < 30; ++n)

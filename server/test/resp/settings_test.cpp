@@ -85,8 +85,10 @@ TEST_CASE_FIXTURE(node_fixture, "a limit of clients that cannot be set is refuse
       {"proto-max-bulk-len 512mb", "must fit into one log entry"},
       {"maxmemory-clients 101%", "less or equal to 100"},
       {"tcp-keepalive 60", "only '300' is supported"}};
-  for (const auto& [change, reason] : refusals)
-    CHECK_MESSAGE(send(first, "CONFIG SET " + change).find(reason) != std::string::npos, change);
+  for (const auto& [change, reason] : refusals) {
+    const auto reply = send(first, "CONFIG SET " + change);
+    CHECK_MESSAGE(reply.find(reason) != std::string::npos, reply);
+  }
   CHECK(replica.run(cluster::by_node(cluster::get_settings{})) == "{}");
 }
 

@@ -25,10 +25,11 @@ struct follower : redis_fixture {
   std::string call(const std::string& command) { return format_reply(send(command + "\r\n")); }
   /// Each pair is a command and a part of its formatted reply.
   void expect(std::initializer_list<std::pair<const char*, const char*>> expectations) {
-    for (const auto& [command, part] : expectations) {
+    for (const auto& expectation : expectations) {
+      const auto& [command, part] = expectation;
       const auto text = call(command);
       CAPTURE(text);
-      CHECK_MESSAGE(text.find(part) != std::string::npos, std::string(part));
+      CHECK_MESSAGE(text.find(part) != std::string::npos, std::string(expectation.second));
     }
   }
 };

@@ -174,8 +174,9 @@ TEST_CASE("a list is a listpack for as many pushes as in Valkey") {
                                                          {std::string(64, 'x'), 123},
                                                          {std::string(126, 'x'), 63},
                                                          {std::string(8'185, 'x'), 2}};
-  for (const auto& [element, count] : first_quicklist) {
-    CAPTURE(count);
+  for (const auto& example : first_quicklist) {
+    const auto& [element, count] = example;
+    CAPTURE(example.second);
     keyspace_fixture fixture;
     arg_list push{"RPUSH", "k"};
     push.insert(push.end(), static_cast<std::size_t>(count - 1), element);

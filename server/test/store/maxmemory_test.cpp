@@ -50,10 +50,11 @@ TEST_CASE("accounting is the same on every platform and in every release of a co
       {"SCRIPT LOAD \"return 1\"", 200},
       {"FUNCTION LOAD \"#!lua name=a\nredis.register_function(('f'):rep(500), function() end)\"", 1480}};
   keyspace_fixture node;
-  for (const auto& [line, added_bytes] : steps) {
+  for (const auto& step : steps) {
+    const auto& [line, added_bytes] = step;
     const auto before = node.state.used_bytes();
     node.run(line);
-    CHECK_MESSAGE(node.state.used_bytes() == before + added_bytes, line);
+    CHECK_MESSAGE(node.state.used_bytes() == before + added_bytes, step.first);
   }
 }
 

@@ -132,7 +132,7 @@ TEST_CASE("RDB: RESTORE reproduces what DUMP saw, in every dialect") {
 
 TEST_CASE("RDB: RESTORE reads the encodings of old and new versions") {
   const std::string pair = R"({"a" "5"})", elements = R"(["a" "5"])", scored = R"([["a" 5]])";
-  const std::tuple<std::string, std::string> cases[] = {
+  const std::pair<std::string, std::string> cases[] = {
       {"00 c1 d4fe", R"("-300")"},
       {"00 c3 05 0a 0061 e00000", R"("aaaaaaaaaa")"},
       {"0a" + ziplist_hex, elements},
@@ -150,8 +150,9 @@ TEST_CASE("RDB: RESTORE reads the encodings of old and new versions") {
       {"19" + time_hex + "15 15000000 0600 816102 0501 0001 816202 0501 0101 ff", pair}, // `b` has expired
       {"18 0100000000000000 01 02 0161 0135", "0"},                                      // all have expired
   };
-  for (const auto& [hex, expected] : cases) {
-    CAPTURE(hex);
+  for (const auto& example : cases) {
+    const auto& [hex, expected] = example;
+    CAPTURE(example.first);
     dump_fixture keys;
     CHECK((keys.run_with("RESTORE k 0 %", sealed(from_hex(hex))) == "OK" ? keys.contents("k") : "corrupt") ==
           expected);
@@ -177,7 +178,7 @@ TEST_CASE("RDB: the dialect selects the listpack layout for an entry of 16383 by
 }
 
 TEST_CASE("RDB: a corrupt payload gets an error that names the key, and changes nothing") {
-  const std::tuple<std::string, std::string> cases[] = {
+  const std::pair<std::string, std::string> cases[] = {
       {"", "ends unexpectedly"},
       {"00 0161 00", "bytes follow"},
       {"00 81 7fffffffffffffff", "longer than"},
@@ -207,10 +208,11 @@ TEST_CASE("RDB: a corrupt payload gets an error that names the key, and changes 
   };
   dump_fixture keys;
   keys.run("SET k old");
-  for (const auto& [hex, problem] : cases) {
+  for (const auto& example : cases) {
+    const auto& [hex, problem] = example;
     const auto error = keys.run_with("RESTORE k 0 % REPLACE", sealed(from_hex(hex)));
     CHECK_MESSAGE((error.starts_with("ERR Bad data format for key 'k'") && error.find(problem) != error.npos),
-                  hex, ": ", error);
+                  example.first, ": ", error);
   }
   for (const auto& payload : {std::string(), sealed(from_hex("00 00"), 99), "x" + keys.bulk("DUMP k")})
     CHECK(keys.run_with("RESTORE k 0 % REPLACE", payload) ==
