@@ -8,6 +8,8 @@ option(TROUPE_FAST_REBUILDS "Use precompiled headers, and ccache and a faster li
 option(TROUPE_WERROR "Treat warnings as errors" OFF)
 option(TROUPE_FUZZ "Build the libFuzzer targets (needs clang)" OFF)
 set(TROUPE_SANITIZE "" CACHE STRING "Sanitizers, as for -fsanitize= (for example address,undefined)")
+set(TROUPE_SEPARATE_SOURCES "" CACHE STRING "Library sources that a unity build compiles on their own")
+mark_as_advanced(TROUPE_SEPARATE_SOURCES)
 
 set(CMAKE_CXX_STANDARD 20)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
