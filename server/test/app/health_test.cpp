@@ -225,8 +225,9 @@ TEST_CASE_FIXTURE(rotation_fixture, "health: bad credentials leave the old ones 
            {"cp /dev/null live/ca.pem", "ca.pem: the file is empty"},
            {"echo > password", "keeping the old password"},
        }) {
-    INFO(std::string(damage));
-    shell(fmt::format("cp old/* live && {}", damage));
+    const auto command = fmt::format("cp old/* live && {}", damage);
+    INFO(command);
+    shell(command);
     reload(error);
   }
   set_remaining_seconds("127.0.0.1.pem", -3'600);
