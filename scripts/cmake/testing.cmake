@@ -39,8 +39,9 @@ function(troupe_test name)
   list(APPEND properties SKIP_REGULAR_EXPRESSION "skipped: ") # printed when a prerequisite is missing
   if(TROUPE_SANITIZE MATCHES "thread")
     list(APPEND properties ENVIRONMENT "TSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/test/support/tsan.supp")
-  elseif(TROUPE_SANITIZE)
-    list(APPEND properties ENVIRONMENT TROUPE_SEEDS=40) # fewer seeds: sanitizers are ten times slower
+  endif()
+  if(TROUPE_SANITIZE)
+    list(APPEND properties ENVIRONMENT_MODIFICATION TROUPE_SEEDS=set:40) # fewer seeds: sanitizers are ten times slower
   endif()
   doctest_discover_tests(${name} PROPERTIES ${properties})
 endfunction()

@@ -16,7 +16,7 @@ testkit::chaos::run_result run_with_oversized_request(const testkit::chaos::sche
   request.client = {0xC000};
   request.to = no_replica;
   request.command = command{"SET", "k0", std::string(100'000, 'x')};
-  request.retry.retry_after = std::chrono::seconds(1);
+  request.retry.retry_after = std::chrono::seconds(10); // each retry adds 100 KB to the trace
   failing.requests.push_back(std::move(request));
   return testkit::chaos::run_schedule(failing, logger, recorder);
 }

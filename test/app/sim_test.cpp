@@ -1,4 +1,5 @@
 #include "test/app/sim_support.hpp"
+#include "test/support/sanitizers.hpp"
 
 #include <algorithm>
 #include <csignal>
@@ -310,9 +311,8 @@ TEST_CASE("a fail fraction outside the tests object causes a warning") {
   CHECK(result.run()["tiers"].IsNull());
 }
 
-// Sanitizers reserve terabytes of address space, which ulimit -v would prevent.
-#if !defined(__SANITIZE_ADDRESS__) && !defined(__SANITIZE_THREAD__)
-TEST_CASE("out-of-memory errors on any thread and thread creation failures are reported") {
+TEST_CASE("out-of-memory errors on any thread and thread creation failures are reported" *
+          doctest::skip(is_sanitized)) {
   const scratch_dir dir;
   std::set<std::string> errors;
   int status = 2;
@@ -343,7 +343,6 @@ TEST_CASE("out-of-memory errors on any thread and thread creation failures are r
         (line == "troupe-sim: out of memory\n" || line.starts_with("troupe-sim: cannot start a thread: ")),
         line);
 }
-#endif
 
 TEST_CASE("a second signal aborts a virtual run, and ignored signals stay ignored") {
   const scratch_dir dir;

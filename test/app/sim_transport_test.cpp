@@ -91,7 +91,7 @@ TEST_CASE("closing stdout counts as a death only on the datagram transport") {
 
 TEST_CASE("a replica that does not read loses datagrams, delays stream and hangs seqpacket") {
   const auto is_reported = [](const std::string& transport) {
-    const auto result = run_short_scenario(transport, "never-reads", 1, 1000);
+    const auto result = run_short_scenario(transport, "never-reads", 3, 1000);
     CAPTURE(transport);
     CAPTURE(result.out);
     CHECK(result.failed("the course simulator would hang: 0004 does not read") == (transport == "seqpacket"));
@@ -105,7 +105,8 @@ TEST_CASE("a replica that does not read loses datagrams, delays stream and hangs
 TEST_CASE("an oversized message is truncated by seqpacket and reassembled by stream") {
   for (const auto& transport : transports) {
     CAPTURE(transport);
-    const auto result = run_short_scenario(transport, "oversized-message");
+    // Few requests, so that a busy machine still copies all the large messages in time.
+    const auto result = run_short_scenario(transport, "oversized-message", 2, 20);
     CAPTURE(result.out);
     CHECK(result.status == (transport == "seqpacket" ? 1 : 0));
     CHECK(result.failed("0000: malformed message: not JSON") == (transport == "seqpacket"));

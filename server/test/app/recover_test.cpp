@@ -1,6 +1,7 @@
 // End-to-end tests of the crash report and of troupe-server recover.
 
 #include "server/test/app/server_support.hpp"
+#include "test/support/sanitizers.hpp"
 
 #include <fstream>
 #include <map>
@@ -9,12 +10,6 @@
 using namespace troupe::test;
 
 namespace {
-
-#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
-constexpr bool is_sanitized = true; // a sanitizer appends its own report, and cannot run under ulimit -d
-#else
-constexpr bool is_sanitized = false;
-#endif
 
 command_result crash_program(const std::string& fault, const std::string& when) {
   return run_shell_command(fmt::format("exec {} {} {}", CRASHING_APPLY, fault, when));

@@ -3,6 +3,7 @@
 
 #include "protocol/random_source.hpp"
 #include "server/test/app/server_support.hpp"
+#include "test/support/sanitizers.hpp"
 
 #include <sys/resource.h>
 
@@ -169,9 +170,8 @@ TEST_CASE("server: idle clients, oversized requests and slow readers do not affe
   std::string line;
   while (!line.starts_with("used_memory_rss:"))
     line = good.read_line();
-#ifndef __SANITIZE_THREAD__ // its shadow memory is several times the heap
-  CHECK(std::stol(line.substr(line.find(':') + 1)) < 400'000'000);
-#endif
+  if (!has_thread_sanitizer) // its shadow memory is several times the heap
+    CHECK(std::stol(line.substr(line.find(':') + 1)) < 400'000'000);
   server.kill();
 }
 
