@@ -446,13 +446,15 @@ TEST_CASE("trace: closed standard descriptors do not corrupt the trace file") {
   const scratch_dir dir;
   for (const std::string closed : {"0<&- 2>/dev/null", "1>&- 2>&-", "0<&- 1>&- 2>&-"}) {
     CAPTURE(closed);
-    const auto result =
-        run_process(dir, {"/bin/sh", "-c",
-                          // Avoid timeout(1): it also sends SIGCONT, which cancels the stop that
-                          // LeakSanitizer waits for at exit.
-                          "rm -f t; " TROUPE_REPLICA " --trace t --data d 9 0000 0001 " + closed +
-                              " & n=0; until [ -s t ] || [ $((n += 1)) -gt 300 ]; do sleep 0.1; done; "
-                              "kill -TERM $!; wait $! && " TROUPE_TRACE " stats t"});
+    const auto result = run_process(
+        dir, {"/bin/sh", "-c",
+              // Avoid timeout(1): it also sends SIGCONT, which cancels the stop that
+              // LeakSanitizer waits for at exit.
+              "rm -f t; " TROUPE_REPLICA " --trace t --data d 9 0000 0001 " + closed +
+                  // The trace starts before the replica catches SIGTERM, which is bit 0x4000.
+                  " & n=0; until { [ -s t ] && grep -q '^SigCgt.*[4-7c-f]...$' /proc/$!/status; } || "
+                  "[ $((n += 1)) -gt 300 ]; do sleep 0.1; done; "
+                  "kill -TERM $!; wait $! && " TROUPE_TRACE " stats t"});
     CHECK(result.status == 0);
     CHECK(result.err.empty());
   }
