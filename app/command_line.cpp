@@ -54,6 +54,15 @@ void reject_empty_values(CLI::App& app) {
     reject_empty_values(*command);
 }
 
+/// CLI11 2.4 silently drops an environment variable that fails validation. Throws that validation error.
+void reject_dropped_variables(CLI::App& app) {
+  for (auto* option : app.get_options()) {
+    const char* const value = std::getenv(option->get_envname().c_str());
+    if (option->count() == 0 && value != nullptr && *value != '\0')
+      option->add_result(std::string(value))->run_callback();
+  }
+}
+
 /// The options of a default action are many, and would push the subcommands off the screen.
 class subcommands_first_formatter : public CLI::Formatter {
  public:
@@ -81,6 +90,7 @@ bool parse_command_line(CLI::App& app, int argc, char** argv) {
   reject_empty_values(app);
   try {
     app.parse(argc, argv);
+    reject_dropped_variables(app);
     return true;
   } catch (const CLI::Success& help) {
     app.exit(help);
