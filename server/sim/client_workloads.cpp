@@ -52,6 +52,26 @@ task run_repeat(conversation self) {
   }
 }
 
+task run_read_back(conversation self) {
+  constexpr int max_reads = 10;
+  auto& cluster = self.context.cluster;
+  const auto key = fmt::format("read back {}", self.request.number);
+  redis_client client(cluster, self.node);
+  client.send({"SET", key, "first"});
+  const auto written = co_await client.replies();
+  if (!written.back().starts_with("-TIMEOUT"))
+    co_return;
+  redis_client other(cluster, self.context.pick_node(self.rng, {self.node}));
+  other.send({"SET", key, "second"});
+  co_await other.replies();
+  for (int n = 0; n < max_reads && client.is_connected(); ++n) {
+    client.send({"GET", key});
+    const auto read = co_await client.replies();
+    if (!is_unavailable(read.back()))
+      break;
+  }
+}
+
 task run_local_commands(conversation self) {
   redis_client client(self.context.cluster, self.node);
   std::string bytes;

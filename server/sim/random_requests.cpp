@@ -278,6 +278,21 @@ void add_steady_clients(const schedule& plan, std::vector<planned_request>& all)
   }
 }
 
+/// A node that can send but not receive lets a write time out although it is committed. Random requests
+/// rarely meet a fault that is long enough, so such a fault starts with a write through each node.
+void add_read_back_clients(const schedule& plan, std::vector<planned_request>& all) {
+  constexpr std::uint64_t read_back_rng_stream = 341;
+  random_source rng(plan.seed, read_back_rng_stream);
+  for (const auto& spec : plan.faults) {
+    if (spec.kind != fault_kind::one_way || spec.length <= plan.request_timeout)
+      continue;
+    for (std::uint16_t node = 0; node < plan.setup.replicas; ++node) {
+      all.push_back(plan_request(rng, plan, spec.at + 1ms, {workload_kind::read_back}));
+      all.back().to = {node};
+    }
+  }
+}
+
 } // namespace
 
 void set_random_server_setup(random_source& rng, schedule& plan) {
@@ -337,6 +352,7 @@ std::vector<planned_request> random_server_requests(random_source& rng, const sc
   if (rng.bernoulli(0.03)) // rare, because it takes as long as the rest of a run
     all.front().workload = planned_workload{workload_kind::slow_reader, {}, workload_of(all.front()).seed};
   add_steady_clients(plan, all);
+  add_read_back_clients(plan, all);
   std::ranges::stable_sort(all, {}, &planned_request::at);
   for (std::size_t i = 0; i < all.size(); ++i)
     all[i].number = i;

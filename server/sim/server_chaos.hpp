@@ -37,6 +37,7 @@ enum class workload_kind {
   permissions,
   revocation,
   repeat,
+  read_back,
   disconnect,
 };
 

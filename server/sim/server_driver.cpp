@@ -57,6 +57,8 @@ task start_workload(conversation self) {
     return run_revocation(std::move(self));
   case workload_kind::repeat:
     return run_repeat(std::move(self));
+  case workload_kind::read_back:
+    return run_read_back(std::move(self));
   case workload_kind::disconnect:
     break;
   }

@@ -86,6 +86,9 @@ task run_pipeline(conversation self);
 /// Sends the request's command again and again, often enough to keep a lease alive. GET prefers the leader,
 /// and other commands avoid it, so that a deposed leader is read while its successor is written.
 task run_repeat(conversation self);
+/// Writes a key. If that times out, another client overwrites the key, and the first reads it back. The late
+/// write must not hide the newer value.
+task run_read_back(conversation self);
 /// Sends commands that may change how the connection replies. RESET makes it usable again.
 task run_local_commands(conversation self);
 /// Sends a part of the request's bytes, and closes the connection.
