@@ -286,9 +286,9 @@ void add_read_back_clients(const schedule& plan, std::vector<planned_request>& a
   for (const auto& spec : plan.faults) {
     if (spec.kind != fault_kind::one_way || spec.length <= plan.request_timeout)
       continue;
-    for (std::uint16_t node = 0; node < plan.setup.replicas; ++node) {
+    for (std::size_t node = 0; node < plan.setup.replicas; ++node) {
       all.push_back(plan_request(rng, plan, spec.at + 1ms, {workload_kind::read_back}));
-      all.back().to = {node};
+      all.back().to = replica_id{static_cast<std::uint16_t>(node)};
     }
   }
 }
