@@ -48,10 +48,15 @@ required_packages() {
   ! has_part tests || echo "$test_packages"
 }
 
+# Prints the header comment of a script.
+print_help() {
+  sed -n '2,/^[^#]/s/^# \{0,1\}//p' "$1"
+}
+
 handle_help() {
   case ${1:-} in
     -h | --help)
-      sed -n '2,/^[^#]/s/^# \{0,1\}//p' "$0"
+      print_help "$0"
       exit 0
       ;;
   esac
