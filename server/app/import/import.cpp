@@ -57,7 +57,8 @@ void add_import(CLI::App& app, int& status) {
       "Copies keys and functions from an RDB file, Redis 5 or later, or Valkey, then verifies them");
   arguments->target.name = local_node_address();
   command->footer(
-      "Exit status: 0 if the target equals the source, 1 if not or if that is unknown, 2 on error.");
+      "Exit status: 0 if the target equals the source, apart from what --add has kept, 1 if not or if that "
+      "is unknown, 2 on error.");
   command
       ->add_option("SOURCE", arguments->source.name,
                    "an RDB file, or HOST:PORT of a server or of any node of a cluster; not modified")

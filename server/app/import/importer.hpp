@@ -16,8 +16,8 @@ struct import_options {
   slot_list slots = {}; ///< unless it is empty, copy only their keys. Precondition then: !follow
 };
 
-// These return whether the target equals the source in the end. They skip what cannot be copied, with a
-// warning, and throw if the import cannot go on.
+// These return whether the target equals the source in the end, apart from data that it was told to keep.
+// They skip what cannot be copied, with a warning, and throw if the import cannot go on.
 
 bool import_file(dataset file, const import_options& options);
 /// Copies all masters of a Redis Cluster, and all shards of a Troupe.
