@@ -20,6 +20,13 @@ bool has_logged(const server_process& node, std::string_view text) {
   return std::ranges::any_of(node.lines, [text](const auto& line) { return line.find(text) != line.npos; });
 }
 
+/// A node listens before it has caught up, and `status` calls it degraded until then.
+void await_healthy(const server_process& node, const std::string& password) {
+  await([&] {
+    return run_server_command("status " + join_address(node), "TROUPE_PASSWORD=" + password).status == 0;
+  });
+}
+
 TEST_CASE("command line: the server and every subcommand take the password from the same variables") {
   const temp_directory home;
   std::ofstream(home / "password") << "secret\n";
@@ -30,6 +37,7 @@ TEST_CASE("command line: the server and every subcommand take the password from 
   source.start({}, {"/usr/bin/env", "TROUPE_PASSWORD=other"});
   node.start({}, {"/usr/bin/env", variable});
   CHECK(redis_client(node.port()).call("SET k v").starts_with("-NOAUTH"));
+  await_healthy(node, "secret");
   const auto from = join_address(source), to = join_address(node);
   for (const auto& arguments :
        {"status " + to, std::string("status"), fmt::format("backup {} {}", to, home / "backup"),
@@ -48,6 +56,7 @@ TEST_CASE("command line: --password-file overrides the variables, which exclude 
   std::ofstream(file) << "secret\n";
   server_process node;
   node.start({"--password-file", file}, {"/usr/bin/env", "TROUPE_PASSWORD=wrong"});
+  await_healthy(node, "secret");
   const auto status = "status " + join_address(node);
   CHECK(run_server_command(status + " --password-file " + file, "TROUPE_PASSWORD=wrong").status == 0);
   for (const auto& arguments : {std::string("--port 0"), status})
