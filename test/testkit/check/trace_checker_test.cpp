@@ -186,7 +186,7 @@ TEST_CASE("trace checker: extracts the client history") {
   CHECK_FALSE(clients.is_truncated);
 }
 
-TEST_CASE("trace checker: does not judge the replies of a custom state machine") {
+TEST_CASE("trace checker: does not check the replies of a custom state machine") {
   trace_builder builder;
   const std::string request = R"("id":{"client":"C","MID":"1"},"command":["ACQUIRE","printer"])";
   builder.add("0", "router", "client_request", "{" + request + "}");
