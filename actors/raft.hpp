@@ -29,7 +29,6 @@ struct raft_setup {
 
 /// The part of the core's state that traces record.
 struct raft_view {
-  static constexpr std::string_view type_name = "raft_view";
   raft::role_kind role = raft::role_kind::follower;
   term_number term;
   replica_id voted_for = no_replica;
@@ -39,16 +38,7 @@ struct raft_view {
   log_index commit;
   instant lease_until; ///< on the actor system's clock; 0: no lease
   bool operator==(const raft_view&) const = default;
-  static constexpr auto fields() {
-    return std::tuple{field{"role", &raft_view::role},
-                      field{"term", &raft_view::term},
-                      field{"voted_for", &raft_view::voted_for},
-                      field{"leader", &raft_view::leader},
-                      field{"last_index", &raft_view::last_index},
-                      field{"last_term", &raft_view::last_term},
-                      field{"commit", &raft_view::commit},
-                      field{"lease_until", &raft_view::lease_until}};
-  }
+  TROUPE_FIELDS("raft_view", role, term, voted_for, leader, last_index, last_term, commit, lease_until);
 };
 
 /// The Raft actor: feeds inputs to raft::core and applies its effects in order. Contains no Raft rules.

@@ -4,7 +4,6 @@
 #include <compare>
 #include <string>
 #include <string_view>
-#include <tuple>
 
 namespace troupe {
 
@@ -15,8 +14,10 @@ struct request_id {
   std::string client;
   std::string mid;
   auto operator<=>(const request_id&) const = default;
-  static constexpr auto fields() {
-    return std::tuple{field{"client", &request_id::client}, field{"MID", &request_id::mid}};
+  template <class Self, class Visit>
+  static constexpr void fields(Visit&& visit) {
+    visit("client", &Self::client);
+    visit("MID", &Self::mid);
   }
 };
 

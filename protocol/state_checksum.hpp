@@ -7,21 +7,15 @@
 #include <cstddef>
 #include <cstdint>
 #include <string_view>
-#include <tuple>
 #include <vector>
 
 namespace troupe {
 
 struct state_checksum {
-  static constexpr std::string_view type_name = "state_checksum";
-  static constexpr std::uint8_t code = 10;
   std::uint32_t version = 0; ///< command version; versions may serialize the same state differently
   log_index index;           ///< the applied index; 0: no checksum yet
   std::uint64_t value = 0;   ///< equal for equal states
-  static constexpr auto fields() {
-    return std::tuple{field{"version", &state_checksum::version}, field{"index", &state_checksum::index},
-                      field{"value", &state_checksum::value}};
-  }
+  TROUPE_CODED_FIELDS("state_checksum", 10, version, index, value);
   bool is_comparable(const state_checksum& other) const {
     return index != log_index{} && index == other.index && version == other.version;
   }

@@ -56,13 +56,9 @@ std::optional<Metadata> read_metadata(file_system& files) {
 /// Where the log ended at the last clean shutdown. Segments are append-only, so this stays a valid lower
 /// bound after later restarts and crashes, and the file is never removed.
 struct shutdown_marker {
-  static constexpr std::string_view type_name = "clean-shutdown";
   std::uint64_t segment = 0;
   std::uint64_t durable_bytes = 0;
-  static constexpr auto fields() {
-    return std::tuple{field{"segment", &shutdown_marker::segment},
-                      field{"durable_bytes", &shutdown_marker::durable_bytes}};
-  }
+  TROUPE_FIELDS("clean-shutdown", segment, durable_bytes);
 };
 
 } // namespace troupe::disk

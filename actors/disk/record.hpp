@@ -22,68 +22,46 @@ std::uint32_t checksum(std::string_view bytes, std::uint32_t previous = 0);
 
 /// Identifies a log entry, or the last entry of a snapshot. (0, 0) precedes the first entry.
 struct position {
-  static constexpr std::string_view type_name = "position";
   log_index index;
   term_number term;
   bool operator==(const position&) const = default;
-  static constexpr auto fields() {
-    return std::tuple{field{"index", &position::index}, field{"term", &position::term}};
-  }
+  TROUPE_FIELDS("position", index, term);
 };
 
 // ---- records, encoded by protocol/encoding.hpp. Codes and field order are part of the format.
 
 /// Starts a batch. Everything before this record was durable when it was written.
 struct batch_record {
-  static constexpr std::string_view type_name = "batch";
-  static constexpr std::uint8_t code = 1;
   /// The same random number throughout a segment, so that a client cannot forge this record inside a value.
   std::uint64_t key = 0;
   std::uint64_t offset = 0; ///< the record's own location: a copy elsewhere is invalid
-  static constexpr auto fields() {
-    return std::tuple{field{"key", &batch_record::key}, field{"offset", &batch_record::offset}};
-  }
+  TROUPE_CODED_FIELDS("batch", 1, key, offset);
 };
 struct entry_record {
-  static constexpr std::string_view type_name = "entry";
-  static constexpr std::uint8_t code = 3;
   raft::entry_ptr entry; ///< never null
-  static constexpr auto fields() { return std::tuple{field{"entry", &entry_record::entry}}; }
+  TROUPE_CODED_FIELDS("entry", 3, entry);
 };
 struct truncate_record {
-  static constexpr std::string_view type_name = "truncate";
-  static constexpr std::uint8_t code = 4;
   log_index after;
-  static constexpr auto fields() { return std::tuple{field{"after", &truncate_record::after}}; }
+  TROUPE_CODED_FIELDS("truncate", 4, after);
 };
 /// A snapshot replaces the log up to and including `last`.
 struct snapshot_record {
-  static constexpr std::string_view type_name = "snapshot";
-  static constexpr std::uint8_t code = 5;
   position last;
   bool keeps_suffix = false; ///< the entries after `last` remain valid
-  static constexpr auto fields() {
-    return std::tuple{field{"last", &snapshot_record::last},
-                      field{"keeps_suffix", &snapshot_record::keeps_suffix}};
-  }
+  TROUPE_CODED_FIELDS("snapshot", 5, last, keeps_suffix);
 };
 /// Starts a segment with the snapshot position and the end of the log at that time. Recovery uses it to
 /// detect missing data in earlier segments.
 struct base_record {
-  static constexpr std::string_view type_name = "base";
-  static constexpr std::uint8_t code = 6;
   position last;
   position end;
-  static constexpr auto fields() {
-    return std::tuple{field{"last", &base_record::last}, field{"end", &base_record::end}};
-  }
+  TROUPE_CODED_FIELDS("base", 6, last, end);
 };
 /// A lower bound on the commit index.
 struct commit_record {
-  static constexpr std::string_view type_name = "commit";
-  static constexpr std::uint8_t code = 7;
   log_index index;
-  static constexpr auto fields() { return std::tuple{field{"index", &commit_record::index}}; }
+  TROUPE_CODED_FIELDS("commit", 7, index);
 };
 using record = std::variant<batch_record, raft::hard_state, entry_record, truncate_record, snapshot_record,
                             base_record, commit_record>;

@@ -24,11 +24,7 @@ struct log_identity {
   replica_id self;
   std::vector<replica_id> cluster; ///< the initial members, sorted
   std::string cluster_name = {};   ///< contains no spaces; may be empty
-  static constexpr std::string_view type_name = "log_identity";
-  static constexpr auto fields() {
-    return std::tuple{field{"self", &log_identity::self}, field{"cluster", &log_identity::cluster},
-                      field{"cluster_name", &log_identity::cluster_name}};
-  }
+  TROUPE_FIELDS("log_identity", self, cluster, cluster_name);
 };
 
 /// A file is written under this suffix and renamed when it is complete.

@@ -8,16 +8,11 @@ namespace troupe::disk {
 
 /// While this file exists, the node must not take part in Raft.
 struct rejoin_marker {
-  static constexpr std::string_view type_name = "rejoin";
   log_identity identity;          ///< the member to be replaced
   std::string evidence;           ///< describes the data loss, for the operator
   replica_id new_id = no_replica; ///< `no_replica` until the cluster has assigned one
   bool is_set_aside = false;      ///< all old files were moved: log files in the directory belong to `new_id`
-  static constexpr auto fields() {
-    return std::tuple{field{"identity", &rejoin_marker::identity},
-                      field{"evidence", &rejoin_marker::evidence}, field{"new_id", &rejoin_marker::new_id},
-                      field{"is_set_aside", &rejoin_marker::is_set_aside}};
-  }
+  TROUPE_FIELDS("rejoin", identity, evidence, new_id, is_set_aside);
 };
 
 } // namespace troupe::disk

@@ -43,7 +43,7 @@ class value_reader {
   /// Returns a required member, or nullptr on failure.
   const json_value* find(const json_value& object, std::string_view name);
 
-  /// Reads every field in `T::fields()`.
+  /// Reads every field that `T` lists.
   template <class T>
   void read_fields(const json_value& object, T& out) {
     for_each_field(out, [&](std::string_view name, auto& value) {

@@ -89,16 +89,11 @@ class actor_base : public instrumented<tsan_annotated<typename Interface::base>>
                       trace::message_header::print_fn& print) {
     if (!content.match_element<Message>(0))
       return false;
-    if constexpr (has_fields<Message>)
-      encoding::serializer<Message>::write(out, content.get_as<Message>(0));
+    encoding::serializer<Message>::write(out, content.get_as<Message>(0));
     print = [](trace::unpacker& in, trace::json_writer& json) {
-      if constexpr (has_fields<Message>) {
-        json.member("type", Message::type_name);
-        json.key("content");
-        trace::printer<Message>::print(in, json);
-      } else {
-        json.member("type", "unnamed");
-      }
+      json.member("type", Message::type_name);
+      json.key("content");
+      trace::printer<Message>::print(in, json);
     };
     return true;
   }

@@ -1,6 +1,8 @@
 #pragma once
 // The only header that includes CAF. It isolates the differences between CAF versions.
 
+#include "protocol/fields.hpp"
+
 #include <caf/actor_system.hpp>
 #include <caf/actor_system_config.hpp>
 #include <caf/allowed_unsafe_message_type.hpp>
@@ -12,6 +14,10 @@
 #include <caf/type_id.hpp>
 #include <caf/typed_actor.hpp>
 #include <caf/typed_event_based_actor.hpp>
+
+/// Actor messages never leave the process, so CAF does not need to serialize them.
+template <troupe::has_fields Message>
+struct caf::allowed_unsafe_message_type<Message> : std::true_type {};
 
 namespace troupe::actors {
 

@@ -134,6 +134,18 @@ class unpacker {
   std::string_view rest_;
 };
 
+template <class T>
+struct printer;
+
+/// Prints the next value as a member of an object, unless it is absent.
+template <class T>
+void print_field(unpacker& in, json_writer& writer, std::string_view name) {
+  if (printer<T>::skip_absent(in))
+    return;
+  writer.key(name);
+  printer<T>::print(in, writer);
+}
+
 /// Formats a packed value of type `T` as JSON.
 template <class T>
 struct printer {
@@ -159,20 +171,12 @@ struct printer {
 
   /// Prints the fields without braces, omitting absent ones.
   static void print_members(unpacker& in, json_writer& writer) {
-    std::apply([&](const auto&... descriptor) { (print_member(in, writer, descriptor), ...); }, T::fields());
+    for_each_member<T>(
+        [&]<class Member>(std::string_view name, Member T::*) { print_field<Member>(in, writer, name); });
   }
 
   /// Consumes the next value if it represents an absent field, and returns whether it did.
   static bool skip_absent(unpacker&) { return false; }
-
- private:
-  template <class Member>
-  static void print_member(unpacker& in, json_writer& writer, const field<T, Member>& descriptor) {
-    if (printer<Member>::skip_absent(in))
-      return;
-    writer.key(descriptor.name);
-    printer<Member>::print(in, writer);
-  }
 };
 
 template <class Tag>
@@ -275,19 +279,17 @@ template <class T>
 void pack_changes(packer& out, const std::optional<T>& before, const T& after) {
   std::uint64_t changed = 0;
   std::uint64_t bit = 1;
-  const auto mark_changed = [&](const auto& descriptor) {
-    if (!before || !((*before).*(descriptor.member) == after.*(descriptor.member)))
+  for_each_member<T>([&](std::string_view, auto member) {
+    if (!before || !((*before).*member == after.*member))
       changed |= bit;
     bit <<= 1U;
-  };
-  std::apply([&](const auto&... descriptor) { (mark_changed(descriptor), ...); }, T::fields());
+  });
   out.raw(changed);
-  const auto pack_field = [&]<class Member>(const field<T, Member>& descriptor) {
+  for_each_field(after, [&]<class Member>(std::string_view, const Member& value) {
     if ((changed & 1U) != 0)
-      encoding::serializer<Member>::write(out, after.*(descriptor.member));
+      encoding::serializer<Member>::write(out, value);
     changed >>= 1U;
-  };
-  std::apply([&](const auto&... descriptor) { (pack_field(descriptor), ...); }, T::fields());
+  });
 }
 
 /// Prints the output of pack_changes<T> as a JSON object.
@@ -295,14 +297,13 @@ template <class T>
 void print_changes(unpacker& in, json_writer& writer) {
   auto changed = in.raw<std::uint64_t>();
   writer.start_object();
-  const auto print = [&]<class Member>(const field<T, Member>& descriptor) {
+  for_each_member<T>([&]<class Member>(std::string_view name, Member T::*) {
     if ((changed & 1U) != 0) {
-      writer.key(descriptor.name);
+      writer.key(name);
       printer<Member>::print(in, writer);
     }
     changed >>= 1U;
-  };
-  std::apply([&](const auto&... descriptor) { (print(descriptor), ...); }, T::fields());
+  });
   writer.end_object();
 }
 

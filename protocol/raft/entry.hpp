@@ -15,43 +15,33 @@ namespace troupe::raft {
 /// An entry without data. A new leader appends one to commit the entries of earlier terms (sections
 /// 5.4.2 and 8); later ones advance log time.
 struct no_op {
-  static constexpr std::string_view type_name = "no_op";
-  static constexpr std::uint8_t code = 1;
   bool operator==(const no_op&) const = default;
-  static constexpr auto fields() { return std::tuple{}; }
+  TROUPE_CODED_FIELDS("no_op", 1);
 };
 
 /// The cluster membership. A replica uses the latest configuration in its log, committed or not (thesis 4.1).
 /// Learners receive the log, but do not count towards a quorum. The lists are sorted and disjoint.
 struct configuration {
-  static constexpr std::string_view type_name = "configuration";
-  static constexpr std::uint8_t code = 3;
   std::vector<replica_id> voters;
   std::vector<replica_id> learners;
   bool operator==(const configuration&) const = default;
 
   bool is_voter(replica_id id) const { return std::binary_search(voters.begin(), voters.end(), id); }
   bool is_learner(replica_id id) const { return std::binary_search(learners.begin(), learners.end(), id); }
-  static constexpr auto fields() {
-    return std::tuple{field{"voters", &configuration::voters}, field{"learners", &configuration::learners}};
-  }
+  TROUPE_CODED_FIELDS("configuration", 3, voters, learners);
 };
 
 using payload = std::variant<no_op, entry_data, configuration>;
 
 /// A log entry. Immutable once created, so that threads can share it.
 struct entry {
-  static constexpr std::string_view type_name = "entry";
   term_number term;
   log_index index;
   raft::payload payload;
   wall_time time = {}; ///< log time at which the leader appended it; 0 if timestamps are unused
 
   bool operator==(const entry&) const = default;
-  static constexpr auto fields() {
-    return std::tuple{field{"term", &entry::term}, field{"index", &entry::index}, field{"time", &entry::time},
-                      field{"payload", &entry::payload}};
-  }
+  TROUPE_FIELDS("entry", term, index, time, payload);
 };
 
 /// Returns an upper bound on an entry's size in a message, in bytes. Depends on the transport's encoding.

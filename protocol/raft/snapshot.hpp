@@ -30,32 +30,24 @@ using snapshot_data_ptr = std::shared_ptr<const snapshot_data>;
 
 /// The state machine as of `last_index`. Replaces the log up to that index.
 struct snapshot {
-  static constexpr std::string_view type_name = "snapshot";
   log_index last_index;
   term_number last_term;
   raft::configuration configuration;
   snapshot_data_ptr data; ///< never null
   wall_time time = {};    ///< the log time of the last entry
   /// The metadata, without `data`.
-  static constexpr auto fields() {
-    return std::tuple{field{"last_index", &snapshot::last_index}, field{"last_term", &snapshot::last_term},
-                      field{"configuration", &snapshot::configuration}, field{"time", &snapshot::time}};
-  }
+  TROUPE_FIELDS("snapshot", last_index, last_term, configuration, time);
 };
 using snapshot_ptr = std::shared_ptr<const snapshot>;
 
 /// A part of a snapshot's data on its way to storage. Parts are consecutive, and one at offset 0 replaces any
 /// unfinished snapshot from the same source.
 struct snapshot_part {
-  static constexpr std::string_view type_name = "snapshot_part";
   log_index last_index; ///< identifies the snapshot
   std::uint64_t offset = 0;
   std::string data;
   bool is_last = false;
-  static constexpr auto fields() {
-    return std::tuple{field{"last_index", &snapshot_part::last_index},
-                      field{"offset", &snapshot_part::offset}, field{"is_last", &snapshot_part::is_last}};
-  }
+  TROUPE_FIELDS("snapshot_part", last_index, offset, is_last);
 };
 
 /// Snapshot data that storage holds in full, but that the log does not refer to yet. A restart discards it.

@@ -19,14 +19,10 @@ namespace troupe::raft {
 // ---- persistent state (figure 2)
 
 struct hard_state {
-  static constexpr std::string_view type_name = "hard_state";
-  static constexpr std::uint8_t code = 2; ///< on-disk record type
   term_number term;
   replica_id voted_for = no_replica;
   bool operator==(const hard_state&) const = default;
-  static constexpr auto fields() {
-    return std::tuple{field{"term", &hard_state::term}, field{"voted_for", &hard_state::voted_for}};
-  }
+  TROUPE_CODED_FIELDS("hard_state", 2, term, voted_for); // the code is its record type on disk
 };
 
 /// The state recovered from storage at startup.
@@ -63,24 +59,17 @@ struct stored_state {
 
 /// A validated message from a peer.
 struct received {
-  static constexpr std::string_view type_name = "received";
   replica_id from;
   peer_message message;
-  static constexpr auto fields() {
-    return std::tuple{field{"from", &received::from}, field{"message", &received::message}};
-  }
+  TROUPE_FIELDS("received", from, message);
 };
 
 /// The end of the log for which a batch of writes was prepared.
 struct proposal_base {
-  static constexpr std::string_view type_name = "proposal_base";
   log_index index;  ///< of the entry that the batch must directly follow
   term_number term; ///< of the leader
   wall_time time;   ///< the timestamp that the new entries must have
-  static constexpr auto fields() {
-    return std::tuple{field{"index", &proposal_base::index}, field{"term", &proposal_base::term},
-                      field{"time", &proposal_base::time}};
-  }
+  TROUPE_FIELDS("proposal_base", index, term, time);
 };
 
 /// Proposes client writes, which are replicated as one batch.
@@ -96,15 +85,11 @@ struct advance_time {};
 
 /// Reads of another replica, which has asked the leader for a read index.
 struct forwarded_read {
-  static constexpr std::string_view type_name = "forwarded_read";
   std::uint64_t id = 0;
   replica_id from;
   /// At some moment after those reads began, `from` had sent nothing in a term above this one.
   term_number term;
-  static constexpr auto fields() {
-    return std::tuple{field{"id", &forwarded_read::id}, field{"from", &forwarded_read::from},
-                      field{"term", &forwarded_read::term}};
-  }
+  TROUPE_FIELDS("forwarded_read", id, from, term);
 };
 
 /// Requests linearizable reads (thesis 6.4; implemented in read_index.cpp). Each id comes back in
@@ -118,9 +103,8 @@ struct read_index {
 /// read is confirmed, `read_ready::until` is its end. A renewal replaces any earlier one that is still
 /// pending.
 struct renew_lease {
-  static constexpr std::string_view type_name = "renew_lease";
   std::uint64_t id = 0;
-  static constexpr auto fields() { return std::tuple{field{"id", &renew_lease::id}}; }
+  TROUPE_FIELDS("renew_lease", id);
 };
 
 /// The log is durable up to this entry. The term detects an entry that was overwritten in the meantime.
@@ -158,21 +142,16 @@ struct compact {
 /// The connection on which a peer sends to this replica has closed. Must follow the last message that arrived
 /// on it. The peer may be alive. See options::failover_stagger.
 struct connection_closed {
-  static constexpr std::string_view type_name = "connection_closed";
   replica_id peer;
-  static constexpr auto fields() { return std::tuple{field{"peer", &connection_closed::peer}}; }
+  TROUPE_FIELDS("connection_closed", peer);
 };
 
 /// A sign of life from the state machine. With options::stall_margin, it must arrive several times per
 /// margin, and whenever `max_pause` changes.
 struct apply_progress {
-  static constexpr std::string_view type_name = "apply_progress";
   log_index applied;
   duration max_pause{0}; ///< how long one request may keep the state machine busy, such as the script timeout
-  static constexpr auto fields() {
-    return std::tuple{field{"applied", &apply_progress::applied},
-                      field{"max_pause", &apply_progress::max_pause}};
-  }
+  TROUPE_FIELDS("apply_progress", applied, max_pause);
 };
 
 using input =
@@ -183,7 +162,6 @@ using input =
 
 /// Changes to persist, in field order.
 struct storage_write {
-  static constexpr std::string_view type_name = "storage_write";
   std::optional<raft::hard_state> hard_state;
   /// Replaces the log up to its last index, or the whole log if that entry does not match.
   snapshot_ptr snapshot;
@@ -200,21 +178,13 @@ struct storage_write {
   bool empty() const {
     return !hard_state && !snapshot && !truncate_after && entries.empty() && !received_part;
   }
-  static constexpr auto fields() {
-    return std::tuple{
-        field{"hard_state", &storage_write::hard_state}, field{"snapshot", &storage_write::snapshot},
-        field{"truncate_after", &storage_write::truncate_after}, field{"entries", &storage_write::entries},
-        field{"received_part", &storage_write::received_part}};
-  }
+  TROUPE_FIELDS("storage_write", hard_state, snapshot, truncate_after, entries, received_part);
 };
 
 struct outgoing {
-  static constexpr std::string_view type_name = "outgoing";
   replica_id to;
   peer_message message;
-  static constexpr auto fields() {
-    return std::tuple{field{"to", &outgoing::to}, field{"message", &outgoing::message}};
-  }
+  TROUPE_FIELDS("outgoing", to, message);
 };
 
 /// Why a proposal or a read was rejected.
@@ -235,35 +205,25 @@ constexpr std::string_view to_string(reject_reason reason) {
 /// The log position of a proposal, or why it was rejected. For `stale_base`, the position is the end of the
 /// log. Outcomes come in the order of the proposals, which is how a caller matches them.
 struct proposal_outcome {
-  static constexpr std::string_view type_name = "proposal_outcome";
   log_index index;
   term_number term;
   raft::reject_reason reason = reject_reason::none;
-  static constexpr auto fields() {
-    return std::tuple{field{"index", &proposal_outcome::index}, field{"term", &proposal_outcome::term},
-                      field{"reason", &proposal_outcome::reason}};
-  }
+  TROUPE_FIELDS("proposal_outcome", index, term, reason);
 };
 
 /// Read `id` may be served once all entries committed so far are applied. With a lease, any read may be
 /// served before `until`, unless `lease_expired` is signalled. After `until`, the read must be requested
 /// again.
 struct read_ready {
-  static constexpr std::string_view type_name = "read_ready";
   std::uint64_t id = 0;
   instant until = never;
-  static constexpr auto fields() {
-    return std::tuple{field{"id", &read_ready::id}, field{"until", &read_ready::until}};
-  }
+  TROUPE_FIELDS("read_ready", id, until);
 };
 
 struct rejected_read {
-  static constexpr std::string_view type_name = "rejected_read";
   std::uint64_t id = 0;
   raft::reject_reason reason = reject_reason::none;
-  static constexpr auto fields() {
-    return std::tuple{field{"id", &rejected_read::id}, field{"reason", &rejected_read::reason}};
-  }
+  TROUPE_FIELDS("rejected_read", id, reason);
 };
 
 enum class role_kind { follower, pre_candidate, candidate, leader };
@@ -274,15 +234,11 @@ constexpr std::string_view to_string(role_kind role) {
 
 /// This replica's role and its view of the leader, like etcd's SoftState.
 struct soft_state {
-  static constexpr std::string_view type_name = "soft_state";
   role_kind role = role_kind::follower;
   term_number term;
   replica_id leader = no_replica; ///< `no_replica` if unknown
   bool operator==(const soft_state&) const = default;
-  static constexpr auto fields() {
-    return std::tuple{field{"role", &soft_state::role}, field{"term", &soft_state::term},
-                      field{"leader", &soft_state::leader}};
-  }
+  TROUPE_FIELDS("soft_state", role, term, leader);
 };
 
 /// Proof that a follower no longer has entries that it acknowledged in this term.

@@ -4,32 +4,6 @@
 #include "actors/interfaces.hpp"
 #include "server/actors/server_messages.hpp"
 
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::broadcast_status)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::client_stats)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::drain_clients)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::link_events)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::members_changed)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::password_changed)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::peer_stats)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::rejoin_result)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::response_credit)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::send_notice)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::socket_events)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::status_update)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::tick)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::to_peers)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::cluster::bootstrap_requested)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::cluster::bootstrap_response)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::cluster::from_peer)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::cluster::from_shard)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::cluster::notice_received)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::cluster::peer_disconnected)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::cluster::rejoin_requested)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::cluster::shard_unreachable)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::cluster::to_shard)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::redis::request_batch)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::redis::response_batch)
-
 namespace troupe::actors {
 
 /// Owns the client connections, and translates between RESP and typed requests.

@@ -33,127 +33,100 @@ namespace troupe::actors {
 
 /// What happened on the client sockets in one iteration of their event loop.
 struct socket_events {
-  static constexpr std::string_view type_name = "socket_events";
   std::vector<redis::socket_event> events;
-  static constexpr auto fields() { return std::tuple{field{"events", &socket_events::events}}; }
+  TROUPE_FIELDS("socket_events", events);
 };
 
 /// Sent once per second.
 struct status_update {
-  static constexpr std::string_view type_name = "status_update";
   std::shared_ptr<const redis::node_status> status;
-  static constexpr auto fields() { return std::tuple{}; }
+  TROUPE_FIELDS("status_update");
 };
 
 /// Stops reading commands, and calls `server_hooks::on_drained` when the pending ones have been answered.
 struct drain_clients {
-  static constexpr std::string_view type_name = "drain_clients";
-  static constexpr auto fields() { return std::tuple{}; }
+  TROUPE_FIELDS("drain_clients");
 };
 
 /// The contents of `--password-file` have changed.
 struct password_changed {
-  static constexpr std::string_view type_name = "password_changed";
   std::string password; ///< not traced
-  static constexpr auto fields() { return std::tuple{}; }
+  TROUPE_FIELDS("password_changed");
 };
 
 /// The timer of the client network actor or the router.
 struct tick {
-  static constexpr std::string_view type_name = "tick";
   instant deadline; ///< on the node's clock
-  static constexpr auto fields() { return std::tuple{field{"deadline", &tick::deadline}}; }
+  TROUPE_FIELDS("tick", deadline);
 };
 
 // ---- to the peer network
 
 /// The member list has changed.
 struct members_changed {
-  static constexpr std::string_view type_name = "members_changed";
   std::vector<cluster::peer_info> members; ///< sorted by id
-  static constexpr auto fields() { return std::tuple{field{"members", &members_changed::members}}; }
+  TROUPE_FIELDS("members_changed", members);
 };
 
 /// The frames of one read from a peer's connection, or a change in that connection's state.
 struct link_events {
-  static constexpr std::string_view type_name = "link_events";
   std::vector<cluster::link_event> events;
   /// The events are not traced, because the trace records each one when it is passed on.
-  static constexpr auto fields() { return std::tuple{}; }
+  TROUPE_FIELDS("link_events");
 };
 
 /// Messages to send to the routers or client network actors of peers.
 struct to_peers {
-  static constexpr std::string_view type_name = "to_peers";
   struct envelope {
-    static constexpr std::string_view type_name = "envelope";
     replica_id to;
     cluster::message message;
-    static constexpr auto fields() {
-      return std::tuple{field{"to", &envelope::to}, field{"message", &envelope::message}};
-    }
+    TROUPE_FIELDS("envelope", to, message);
   };
   std::vector<envelope> messages;
-  static constexpr auto fields() { return std::tuple{field{"messages", &to_peers::messages}}; }
+  TROUPE_FIELDS("to_peers", messages);
 };
 
 /// A monitoring message for one peer.
 struct send_notice {
-  static constexpr std::string_view type_name = "send_notice";
   replica_id to;
   cluster::notice notice;
-  static constexpr auto fields() {
-    return std::tuple{field{"to", &send_notice::to}, field{"notice", &send_notice::notice}};
-  }
+  TROUPE_FIELDS("send_notice", to, notice);
 };
 
 /// This node's status for all peers. The response is `peer_stats`.
 struct broadcast_status {
-  static constexpr std::string_view type_name = "broadcast_status";
   cluster::status_report report;
   state_checksum checksum;
-  static constexpr auto fields() {
-    return std::tuple{field{"report", &broadcast_status::report},
-                      field{"checksum", &broadcast_status::checksum}};
-  }
+  TROUPE_FIELDS("broadcast_status", report, checksum);
 };
 
 /// The response to `cluster::rejoin_requested`.
 struct rejoin_result {
-  static constexpr std::string_view type_name = "rejoin_result";
   replica_id requester;
   cluster::rejoin_response response;
-  static constexpr auto fields() {
-    return std::tuple{field{"requester", &rejoin_result::requester},
-                      field{"response", &rejoin_result::response}};
-  }
+  TROUPE_FIELDS("rejoin_result", requester, response);
 };
 
 // ---- to the router
 
 /// The client network actor has processed a batch that had `returns_credit` set; see credit_window.hpp.
 struct response_credit {
-  static constexpr std::string_view type_name = "response_credit";
-  static constexpr auto fields() { return std::tuple{}; }
+  TROUPE_FIELDS("response_credit");
 };
 
 /// Sent once per second, for the router's next report to its peers.
 struct client_stats {
-  static constexpr std::string_view type_name = "client_stats";
   std::uint64_t clients = 0;
   // In the last second:
   std::uint64_t commands = 0;
   duration latency_p50{0};
   duration latency_p99{0};
-  static constexpr auto fields() {
-    return std::tuple{field{"clients", &client_stats::clients}, field{"commands", &client_stats::commands}};
-  }
+  TROUPE_FIELDS("client_stats", clients, commands);
 };
 
 struct peer_stats {
-  static constexpr std::string_view type_name = "peer_stats";
   std::map<replica_id, cluster::traffic_stats> traffic;
-  static constexpr auto fields() { return std::tuple{}; }
+  TROUPE_FIELDS("peer_stats");
 };
 
 } // namespace troupe::actors

@@ -8,16 +8,11 @@ namespace troupe::trace {
 namespace {
 
 struct traced_write {
-  [[maybe_unused]] static constexpr std::string_view type_name = "traced_write";
-  std::string session;
+  [[maybe_unused]] std::string session;
   std::uint64_t sequence = 0;
   cluster::database_index database = 0;
   std::optional<cluster::operation> operation;
-  static constexpr auto fields() {
-    return std::tuple{field{"session", &traced_write::session}, field{"sequence", &traced_write::sequence},
-                      field{"database", &traced_write::database},
-                      field{"operation", &traced_write::operation}};
-  }
+  TROUPE_FIELDS("traced_write", session, sequence, database, operation);
 };
 
 bool is_plain_command(const cluster::operation& op) {

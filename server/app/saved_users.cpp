@@ -12,9 +12,8 @@ namespace troupe::app {
 namespace {
 
 struct users_file {
-  static constexpr std::string_view type_name = "users";
   std::string table; ///< see `user_table::encode`
-  static constexpr auto fields() { return std::tuple{field{"table", &users_file::table}}; }
+  TROUPE_FIELDS("users", table);
 };
 
 } // namespace

@@ -15,36 +15,26 @@ inline constexpr user_id default_user_id = 0;
 
 /// On whose behalf a request runs.
 struct caller {
-  static constexpr std::string_view type_name = "caller";
   user_id user = default_user_id;
   /// Not 0 if the client's node checked the login against users that may be outdated. The request then fails
   /// unless the user's credentials still have this revision.
   std::uint32_t credentials = 0;
   bool operator==(const caller&) const = default;
-  static constexpr auto fields() {
-    return std::tuple{field{"user", &caller::user}, field{"credentials", &caller::credentials}};
-  }
+  TROUPE_FIELDS("caller", user, credentials);
 };
 
 /// A client has sent a command that its node translates into an operation, as CONFIG SET and TROUPE REMOVE.
 /// The store does not know these commands, so this holds all that permission rules can refer to.
 struct client_origin {
-  static constexpr std::string_view type_name = "client_origin";
-  static constexpr std::uint8_t code = 1;
   cluster::caller caller = {};
   std::string command = {};     ///< as in the command table: `CONFIG SET`
   std::uint32_t categories = 0; ///< the command's `store::acl` categories
-  static constexpr auto fields() {
-    return std::tuple{field{"caller", &client_origin::caller}, field{"command", &client_origin::command},
-                      field{"categories", &client_origin::categories}};
-  }
+  TROUPE_CODED_FIELDS("client_origin", 1, caller, command, categories);
 };
 
 /// A node acts for itself, and needs no permission.
 struct node_origin {
-  static constexpr std::string_view type_name = "node_origin";
-  static constexpr std::uint8_t code = 2;
-  static constexpr auto fields() { return std::tuple{}; }
+  TROUPE_CODED_FIELDS("node_origin", 2);
 };
 
 /// The default value names no command, and is refused.
@@ -76,18 +66,13 @@ constexpr std::string_view to_string(denial_context context) {
 
 /// A command or a login that was denied. As an effect of a script, it only reaches the client's ACL LOG.
 struct access_denied {
-  static constexpr std::string_view type_name = "access_denied";
-  static constexpr std::uint8_t code = 16;
   static constexpr std::size_t max_text_bytes = 1'024; ///< longer objects and user names are truncated
   denial_reason reason = denial_reason::command;
   denial_context context = denial_context::toplevel;
   std::string object; ///< the command, key or channel
   std::string user;
   bool operator==(const access_denied&) const = default;
-  static constexpr auto fields() {
-    return std::tuple{field{"reason", &access_denied::reason}, field{"context", &access_denied::context},
-                      field{"object", &access_denied::object}, field{"user", &access_denied::user}};
-  }
+  TROUPE_CODED_FIELDS("access_denied", 16, reason, context, object, user);
 };
 
 } // namespace troupe::cluster

@@ -15,12 +15,9 @@ namespace troupe::cluster {
 inline constexpr replica_id first_member_id{1};
 
 struct founder {
-  static constexpr std::string_view type_name = "founder";
   initial_member member;
   directory_id directory = 0;
-  static constexpr auto fields() {
-    return std::tuple{field{"member", &founder::member}, field{"directory", &founder::directory}};
-  }
+  TROUPE_FIELDS("founder", member, directory);
 };
 /// One directory for each listed member, in the order of their ids.
 using founder_set = std::vector<founder>;
@@ -33,29 +30,19 @@ std::string cluster_name_of(const founder_set& founders);
 raft::storage_write founding_log(const std::vector<initial_member>& founders);
 
 struct bootstrap_outcome {
-  static constexpr std::string_view type_name = "bootstrap_outcome";
   std::string cluster_name;
   replica_id self;
   std::vector<initial_member> founders = {}; ///< empty if the node has joined
-  static constexpr auto fields() {
-    return std::tuple{field{"cluster_name", &bootstrap_outcome::cluster_name},
-                      field{"self", &bootstrap_outcome::self},
-                      field{"founders", &bootstrap_outcome::founders}};
-  }
+  TROUPE_FIELDS("bootstrap_outcome", cluster_name, self, founders);
 };
 
 /// What must survive a crash.
 struct bootstrap_state {
-  static constexpr std::string_view type_name = "bootstrap";
   directory_id directory = 0;
   /// Oldest first. The node moves on to another set only after a listed member has changed.
   std::vector<founder_set> accepted = {};
   std::optional<bootstrap_outcome> outcome = std::nullopt;
-  static constexpr auto fields() {
-    return std::tuple{field{"directory", &bootstrap_state::directory},
-                      field{"accepted", &bootstrap_state::accepted},
-                      field{"outcome", &bootstrap_state::outcome}};
-  }
+  TROUPE_FIELDS("bootstrap", directory, accepted, outcome);
 };
 
 struct bootstrap_options {

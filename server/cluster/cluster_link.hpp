@@ -19,15 +19,11 @@ namespace troupe::cluster {
 
 /// A node's identity and peer address.
 struct peer_info {
-  static constexpr std::string_view type_name = "peer_info";
   replica_id id;
   std::string name;
   std::string address; ///< such as `192.168.1.7:16379`; empty if unknown
   bool operator==(const peer_info&) const = default;
-  static constexpr auto fields() {
-    return std::tuple{field{"id", &peer_info::id}, field{"name", &peer_info::name},
-                      field{"address", &peer_info::address}};
-  }
+  TROUPE_FIELDS("peer_info", id, name, address);
 };
 
 /// The member that has taken the place of a former one, with its name and address; null if there is none.
@@ -40,37 +36,29 @@ inline const peer_info* find_successor(const std::vector<peer_info>& members, co
 
 /// A message from a peer's router or client network actor.
 struct from_peer {
-  static constexpr std::string_view type_name = "from_peer";
   replica_id from;
   cluster::message message;
-  static constexpr auto fields() {
-    return std::tuple{field{"from", &from_peer::from}, field{"message", &from_peer::message}};
-  }
+  TROUPE_FIELDS("from_peer", from, message);
 };
 
 /// A monitoring message from a peer.
 struct notice_received {
-  static constexpr std::string_view type_name = "notice_received";
   replica_id from;
   std::string address; ///< the sender's peer address: advertised, or else as this node sees it
   cluster::notice notice;
-  static constexpr auto fields() {
-    return std::tuple{field{"from", &notice_received::from}, field{"notice", &notice_received::notice}};
-  }
+  TROUPE_FIELDS("notice_received", from, notice);
 };
 
 /// The connection on which a peer sends to this node has closed.
 struct peer_disconnected {
-  static constexpr std::string_view type_name = "peer_disconnected";
   replica_id peer;
-  static constexpr auto fields() { return std::tuple{field{"peer", &peer_disconnected::peer}}; }
+  TROUPE_FIELDS("peer_disconnected", peer);
 };
 
 /// An authenticated peer has lost data and requests a new id; see `cluster_link::respond_to_rejoin`.
 struct rejoin_requested {
-  static constexpr std::string_view type_name = "rejoin_requested";
   peer_info requester; ///< with its old id
-  static constexpr auto fields() { return std::tuple{field{"requester", &rejoin_requested::requester}}; }
+  TROUPE_FIELDS("rejoin_requested", requester);
 };
 
 /// The cluster knows this node under a newer id than the one in its data directory.

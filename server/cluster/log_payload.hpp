@@ -29,239 +29,155 @@ namespace troupe::cluster {
 
 /// One Redis command.
 struct run_command {
-  static constexpr std::string_view type_name = "run_command";
-  static constexpr std::uint8_t code = 1;
   troupe::command command;
   blocking_phase phase = blocking_phase::non_blocking;
   cluster::caller caller = {};
   command_report report = command_report::none; ///< only for scripts
-  static constexpr auto fields() {
-    return std::tuple{field{"command", &run_command::command}, field{"phase", &run_command::phase},
-                      field{"caller", &run_command::caller}, field{"report", &run_command::report}};
-  }
+  TROUPE_CODED_FIELDS("run_command", 1, command, phase, caller, report);
 };
 
 /// EXEC: runs the commands atomically, or replies null if a watched key has another version.
 struct run_transaction {
-  static constexpr std::string_view type_name = "run_transaction";
-  static constexpr std::uint8_t code = 2;
   struct watched_key {
-    static constexpr std::string_view type_name = "watched_key";
     database_index database = 0;
     std::string key;
     std::uint64_t version = 0;
-    static constexpr auto fields() {
-      return std::tuple{field{"database", &watched_key::database}, field{"key", &watched_key::key},
-                        field{"version", &watched_key::version}};
-    }
+    TROUPE_FIELDS("watched_key", database, key, version);
   };
   struct queued_command {
-    static constexpr std::string_view type_name = "queued_command";
     database_index database = 0;
     troupe::command command;
     /// Set by the leader for a command that runs Lua. `command` is then only its name.
     std::optional<script_effects> evaluated = std::nullopt;
-    static constexpr auto fields() {
-      return std::tuple{field{"database", &queued_command::database},
-                        field{"command", &queued_command::command},
-                        field{"evaluated", &queued_command::evaluated}};
-    }
+    TROUPE_FIELDS("queued_command", database, command, evaluated);
   };
   std::vector<watched_key> watched;
   std::vector<queued_command> commands;
   std::vector<setting> settings = {}; ///< of the queued CONFIG SETs; they change after the commands have run
   cluster::caller caller = {};
   command_report report = command_report::none;
-  static constexpr auto fields() {
-    return std::tuple{field{"watched", &run_transaction::watched},
-                      field{"commands", &run_transaction::commands},
-                      field{"settings", &run_transaction::settings},
-                      field{"caller", &run_transaction::caller}, field{"report", &run_transaction::report}};
-  }
+  TROUPE_CODED_FIELDS("run_transaction", 2, watched, commands, settings, caller, report);
 };
 
 /// A read that replies OK. Like every read, it waits until the node has applied all earlier writes.
 struct read_barrier {
-  static constexpr std::string_view type_name = "read_barrier";
-  static constexpr std::uint8_t code = 12;
-  static constexpr auto fields() { return std::tuple{}; }
+  TROUPE_CODED_FIELDS("read_barrier", 12);
 };
 
 /// A read that replies 1 if all these EVAL, EVALSHA and FCALL commands run code with the flag `no-writes`,
 /// and otherwise 0.
 struct check_no_writes {
-  static constexpr std::string_view type_name = "check_no_writes";
-  static constexpr std::uint8_t code = 13;
   std::vector<troupe::command> scripts;
-  static constexpr auto fields() { return std::tuple{field{"scripts", &check_no_writes::scripts}}; }
+  TROUPE_CODED_FIELDS("check_no_writes", 13, scripts);
 };
 
 /// WATCH: replies with an array of the keys' versions.
 struct watch_keys {
-  static constexpr std::string_view type_name = "watch_keys";
-  static constexpr std::uint8_t code = 3;
   troupe::command keys;
   /// False: a read, in which an absent key has version 0. True: a write that gives absent keys a version.
   bool assigns_versions = false;
   operation_origin origin = {};
-  static constexpr auto fields() {
-    return std::tuple{field{"keys", &watch_keys::keys},
-                      field{"assigns_versions", &watch_keys::assigns_versions},
-                      field{"origin", &watch_keys::origin}};
-  }
+  TROUPE_CODED_FIELDS("watch_keys", 3, keys, assigns_versions, origin);
 };
 
 /// A read that replies with a map of the settings that have been set.
 struct get_settings {
-  static constexpr std::string_view type_name = "get_settings";
-  static constexpr std::uint8_t code = 4;
   operation_origin origin = {};
-  static constexpr auto fields() { return std::tuple{field{"origin", &get_settings::origin}}; }
+  TROUPE_CODED_FIELDS("get_settings", 4, origin);
 };
 
 /// A read of the keys that a shard stores in one slot. It replies with their number for CLUSTER
 /// COUNTKEYSINSLOT, and with an array for GETKEYSINSLOT.
 struct read_slot {
-  static constexpr std::string_view type_name = "read_slot";
-  static constexpr std::uint8_t code = 9;
   hash_slot slot = 0;
   std::optional<std::uint64_t> max_keys = std::nullopt; ///< set for GETKEYSINSLOT
   operation_origin origin = {};
-  static constexpr auto fields() {
-    return std::tuple{field{"slot", &read_slot::slot}, field{"max_keys", &read_slot::max_keys},
-                      field{"origin", &read_slot::origin}};
-  }
+  TROUPE_CODED_FIELDS("read_slot", 9, slot, max_keys, origin);
 };
 
 /// Changes all of these settings from the next entry on, or none if one is invalid.
 struct change_settings {
-  static constexpr std::string_view type_name = "change_settings";
-  static constexpr std::uint8_t code = 5;
   std::vector<setting> settings;
   bool only_if_unset = false; ///< for startup options: skips the settings that have ever been set
   operation_origin origin = {};
-  static constexpr auto fields() {
-    return std::tuple{field{"settings", &change_settings::settings},
-                      field{"only_if_unset", &change_settings::only_if_unset},
-                      field{"origin", &change_settings::origin}};
-  }
+  TROUPE_CODED_FIELDS("change_settings", 5, settings, only_if_unset, origin);
 };
 
 // ---- administrative operations
 
 /// Makes the payload's session the member's current one, unless its session is no longer `replaces`.
 struct open_session {
-  static constexpr std::string_view type_name = "open_session";
-  static constexpr std::uint8_t code = 16;
   replica_id member;
   std::string name;
   std::string replaces;
   std::uint32_t version = 0; ///< the highest command version that the member supports
-  static constexpr auto fields() {
-    return std::tuple{field{"member", &open_session::member}, field{"name", &open_session::name},
-                      field{"replaces", &open_session::replaces}, field{"version", &open_session::version}};
-  }
+  TROUPE_CODED_FIELDS("open_session", 16, member, name, replaces, version);
 };
 
 /// Adds a member, which replaces any member of the same name. It fails unless `last_id` and `replaces` are
 /// still current, so a delayed request evicts no node that has joined or restarted meanwhile.
 struct add_member {
-  static constexpr std::string_view type_name = "add_member";
-  static constexpr std::uint8_t code = 17;
   std::string name;
   std::string address;
   std::uint32_t version = 0;
   replica_id last_id;          ///< the last assigned id
   std::uint64_t directory = 0; ///< the `directory_id` of the node that joins
   std::string replaces = {};   ///< the session of the member with this name; empty if there is none
-  static constexpr auto fields() {
-    return std::tuple{field{"name", &add_member::name},           field{"address", &add_member::address},
-                      field{"version", &add_member::version},     field{"last_id", &add_member::last_id},
-                      field{"directory", &add_member::directory}, field{"replaces", &add_member::replaces}};
-  }
+  TROUPE_CODED_FIELDS("add_member", 17, name, address, version, last_id, directory, replaces);
 };
 
 /// Assigns a new id to a member that has lost data. Idempotent.
 struct replace_member {
-  static constexpr std::string_view type_name = "replace_member";
-  static constexpr std::uint8_t code = 18;
   replica_id member;
   std::string address;
-  static constexpr auto fields() {
-    return std::tuple{field{"member", &replace_member::member}, field{"address", &replace_member::address}};
-  }
+  TROUPE_CODED_FIELDS("replace_member", 18, member, address);
 };
 
 /// Changes a member's peer address.
 struct update_address {
-  static constexpr std::string_view type_name = "update_address";
-  static constexpr std::uint8_t code = 19;
   replica_id member;
   std::string address;
-  static constexpr auto fields() {
-    return std::tuple{field{"member", &update_address::member}, field{"address", &update_address::address}};
-  }
+  TROUPE_CODED_FIELDS("update_address", 19, member, address);
 };
 
 struct remove_member {
-  static constexpr std::string_view type_name = "remove_member";
-  static constexpr std::uint8_t code = 20;
   std::string name;
   operation_origin origin = {};
-  static constexpr auto fields() {
-    return std::tuple{field{"name", &remove_member::name}, field{"origin", &remove_member::origin}};
-  }
+  TROUPE_CODED_FIELDS("remove_member", 20, name, origin);
 };
 
 /// Asks the leader to transfer leadership to the named member.
 struct request_transfer {
-  static constexpr std::string_view type_name = "request_transfer";
-  static constexpr std::uint8_t code = 21;
   std::string name;
   operation_origin origin = {};
-  static constexpr auto fields() {
-    return std::tuple{field{"name", &request_transfer::name}, field{"origin", &request_transfer::origin}};
-  }
+  TROUPE_CODED_FIELDS("request_transfer", 21, name, origin);
 };
 
 /// Sets Unix time to log time plus `offset_ms`.
 struct set_clock_offset {
-  static constexpr std::string_view type_name = "set_clock_offset";
-  static constexpr std::uint8_t code = 22;
   std::int64_t offset_ms = 0;
-  static constexpr auto fields() { return std::tuple{field{"offset_ms", &set_clock_offset::offset_ms}}; }
+  TROUPE_CODED_FIELDS("set_clock_offset", 22, offset_ms);
 };
 
 /// Makes all nodes compute and exchange the checksum of their state as of this entry.
 struct request_checksum {
-  static constexpr std::string_view type_name = "request_checksum";
-  static constexpr std::uint8_t code = 23;
   bool takes_snapshot = true; ///< false for the periodic comparison, which writes nothing to disk
   operation_origin origin = {};
-  static constexpr auto fields() {
-    return std::tuple{field{"takes_snapshot", &request_checksum::takes_snapshot},
-                      field{"origin", &request_checksum::origin}};
-  }
+  TROUPE_CODED_FIELDS("request_checksum", 23, takes_snapshot, origin);
 };
 
 struct initial_member {
-  static constexpr std::string_view type_name = "initial_member";
   replica_id id;
   std::string name;
   std::string address;
   std::uint32_t version = 0; ///< the highest command version that the member supports
-  static constexpr auto fields() {
-    return std::tuple{field{"id", &initial_member::id}, field{"name", &initial_member::name},
-                      field{"address", &initial_member::address}, field{"version", &initial_member::version}};
-  }
+  TROUPE_FIELDS("initial_member", id, name, address, version);
 };
 
 /// Sets the members. It is never proposed: the founders of a cluster start with it in their logs.
 struct found_cluster {
-  static constexpr std::string_view type_name = "found_cluster";
-  static constexpr std::uint8_t code = 30;
   std::vector<initial_member> members; ///< sorted by id
-  static constexpr auto fields() { return std::tuple{field{"members", &found_cluster::members}}; }
+  TROUPE_CODED_FIELDS("found_cluster", 30, members);
 };
 
 using operation =
@@ -291,32 +207,23 @@ const operation_origin* origin_of(const operation& op);
 /// The position of a write in its session. Writes apply once and in sequence order, however often they are
 /// retransmitted (thesis 6.3).
 struct write_id {
-  static constexpr std::string_view type_name = "write_id";
   std::string session;        ///< identifies one incarnation of the originating node
   std::uint64_t sequence = 0; ///< from 1; 0: the operation is idempotent and is always applied
   /// The connection and its command on the originating node. They only label the write; see `trace_id`.
   std::uint64_t client = 0;
   std::uint64_t ticket = 0;
-  static constexpr auto fields() {
-    return std::tuple{field{"session", &write_id::session}, field{"sequence", &write_id::sequence},
-                      field{"client", &write_id::client}, field{"ticket", &write_id::ticket}};
-  }
+  TROUPE_FIELDS("write_id", session, sequence, client, ticket);
 };
 
 /// One write. An entry holds either one of these, or a batch of them.
 struct log_payload {
-  static constexpr std::string_view type_name = "log_payload";
   write_id id;
   database_index database = 0;
   cluster::operation operation;
   // See `write_class`.
   bool needs_trial = false;
   disk_level tolerated = disk_level::exhausted;
-  static constexpr auto fields() {
-    return std::tuple{field{"id", &log_payload::id}, field{"needs_trial", &log_payload::needs_trial},
-                      field{"tolerated", &log_payload::tolerated}, field{"database", &log_payload::database},
-                      field{"operation", &log_payload::operation}};
-  }
+  TROUPE_FIELDS("log_payload", id, needs_trial, tolerated, database, operation);
 };
 
 /// What the leader needs to know of an entry before it proposes it.

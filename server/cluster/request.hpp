@@ -7,29 +7,20 @@ namespace troupe::cluster {
 
 /// Routes a reply to its connection, and to its position among that connection's replies.
 struct request_key {
-  static constexpr std::string_view type_name = "request_key";
   std::uint64_t client = 0; ///< the CLIENT ID
   std::uint64_t ticket = 0; ///< counts the client's commands
   auto operator<=>(const request_key&) const = default;
-  static constexpr auto fields() {
-    return std::tuple{field{"client", &request_key::client}, field{"ticket", &request_key::ticket}};
-  }
+  TROUPE_FIELDS("request_key", client, ticket);
 };
 
 /// A read or a write. The requests of one client take effect in order.
 struct store_request {
-  static constexpr std::string_view type_name = "store_request";
-  static constexpr std::uint8_t code = 1;
   request_key key;
   database_index database = 0;
   cluster::operation operation;
   bool needs_status = false; ///< the reply must come with the node's status as of that time
   bool may_be_stale = false; ///< a read that need not be linearizable while `stale-reads` is `yes`
-  static constexpr auto fields() {
-    return std::tuple{field{"key", &store_request::key}, field{"database", &store_request::database},
-                      field{"operation", &store_request::operation},
-                      field{"may_be_stale", &store_request::may_be_stale}};
-  }
+  TROUPE_CODED_FIELDS("store_request", 1, key, database, operation, may_be_stale);
 };
 
 } // namespace troupe::cluster

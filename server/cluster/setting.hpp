@@ -8,12 +8,9 @@ namespace troupe::cluster {
 
 /// The value of a cluster-wide CONFIG parameter.
 struct setting {
-  static constexpr std::string_view type_name = "setting";
   std::string name; ///< in lower case
   std::string value;
-  static constexpr auto fields() {
-    return std::tuple{field{"name", &setting::name}, field{"value", &setting::value}};
-  }
+  TROUPE_FIELDS("setting", name, value);
 };
 
 } // namespace troupe::cluster

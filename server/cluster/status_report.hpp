@@ -7,7 +7,6 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
-#include <tuple>
 #include <variant>
 #include <vector>
 
@@ -15,8 +14,6 @@ namespace troupe::cluster {
 
 /// The status that each node broadcasts once per second.
 struct status_report {
-  static constexpr std::string_view type_name = "status_report";
-  static constexpr std::uint8_t code = 5;
   // The ports are the advertised ones.
   std::uint16_t client_port = 0;
   std::uint16_t sentinel_port = 0; ///< 0: disabled
@@ -38,50 +35,24 @@ struct status_report {
   std::uint64_t disk_available = UINT64_MAX;     ///< bytes; see `actors::disk_space`. The default: no limit
   encoding::added<1, std::string> topology = {}; ///< its `--topology`; empty: unknown
   encoding::added<2, std::vector<replica_id>> heard_peers = {}; ///< those whose reports currently reach it
-  static constexpr auto fields() {
-    return std::tuple{field{"client_port", &status_report::client_port},
-                      field{"sentinel_port", &status_report::sentinel_port},
-                      field{"http_port", &status_report::http_port},
-                      field{"term", &status_report::term},
-                      field{"applied", &status_report::applied},
-                      field{"clients", &status_report::clients},
-                      field{"memory", &status_report::memory},
-                      field{"commands", &status_report::commands},
-                      field{"latency_p50", &status_report::latency_p50},
-                      field{"latency_p99", &status_report::latency_p99},
-                      field{"stored", &status_report::stored},
-                      field{"is_loading", &status_report::is_loading},
-                      field{"client_host", &status_report::client_host},
-                      field{"is_snapshotting", &status_report::is_snapshotting},
-                      field{"memory_limit", &status_report::memory_limit},
-                      field{"disk_available", &status_report::disk_available},
-                      field{"topology", &status_report::topology},
-                      field{"heard_peers", &status_report::heard_peers}};
-  }
+  TROUPE_CODED_FIELDS("status_report", 5, client_port, sentinel_port, http_port, term, applied, clients,
+                      memory, commands, latency_p50, latency_p99, stored, is_loading, client_host,
+                      is_snapshotting, memory_limit, disk_available, topology, heard_peers);
 };
 
 /// Asks a peer to record its part of a cluster-wide trace.
 struct record_request {
-  static constexpr std::string_view type_name = "record_request";
-  static constexpr std::uint8_t code = 8;
   std::uint64_t id = 0; ///< echoed in the response
   duration length{0};
-  static constexpr auto fields() {
-    return std::tuple{field{"id", &record_request::id}, field{"length", &record_request::length}};
-  }
+  TROUPE_CODED_FIELDS("record_request", 8, id, length);
 };
 
 /// Sent when the recording has finished.
 struct record_response {
-  static constexpr std::string_view type_name = "record_response";
-  static constexpr std::uint8_t code = 9;
   std::uint64_t id = 0;
   std::string path;  ///< the trace file on the responder's host; empty if none was written
   std::string error; ///< why the file is missing or incomplete; empty on success
-  static constexpr auto fields() {
-    return std::tuple{field{"id", &record_response::id}, field{"path", &record_response::path},
-                      field{"error", &record_response::error}};
-  }
+  TROUPE_CODED_FIELDS("record_response", 9, id, path, error);
 };
 
 /// Monitoring messages, which replication does not depend on.

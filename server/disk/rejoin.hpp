@@ -8,12 +8,9 @@ namespace troupe::disk {
 
 /// What a node needs to find its cluster when the log or the identity file is unreadable.
 struct peer_list {
-  static constexpr std::string_view type_name = "peers";
   log_identity identity;
   std::vector<cluster::peer_info> peers; ///< all other members
-  static constexpr auto fields() {
-    return std::tuple{field{"identity", &peer_list::identity}, field{"peers", &peer_list::peers}};
-  }
+  TROUPE_FIELDS("peers", identity, peers);
 };
 
 /// Returns nothing if the list is missing or corrupt: a node with an intact log rewrites it.

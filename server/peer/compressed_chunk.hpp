@@ -9,11 +9,9 @@ namespace troupe::network {
 
 /// Replaces the `raft_frame` of a snapshot chunk whose data compresses.
 struct compressed_chunk {
-  static constexpr std::string_view type_name = "compressed_chunk";
-  static constexpr std::uint8_t code = 27;
   /// Its data is one Zstandard frame that states its content size, followed by any padding.
   snapshot_chunk chunk;
-  static constexpr auto fields() { return std::tuple{field{"chunk", &compressed_chunk::chunk}}; }
+  TROUPE_CODED_FIELDS("compressed_chunk", 27, chunk);
 };
 
 /// These two limits bound the memory and time that a peer can make a receiver spend, for each frame and for

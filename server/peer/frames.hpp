@@ -26,8 +26,6 @@ namespace troupe::network {
 inline constexpr std::uint32_t peer_protocol_version = 8;
 
 struct hello {
-  static constexpr std::string_view type_name = "hello";
-  static constexpr std::uint8_t code = 1;
   std::uint32_t version = 0;
   std::string cluster;
   replica_id id;
@@ -39,117 +37,74 @@ struct hello {
   replica_id receiver = no_replica; ///< any other node rejects the hello; `no_replica`: any member may accept
   std::string receiver_name = {};   ///< decides instead for a sender that knows no ids yet; may be empty
   bool operator==(const hello&) const = default;
-  static constexpr auto fields() {
-    return std::tuple{field{"version", &hello::version},
-                      field{"cluster", &hello::cluster},
-                      field{"id", &hello::id},
-                      field{"name", &hello::name},
-                      field{"port", &hello::port},
-                      field{"host", &hello::host},
-                      field{"group", &hello::group},
-                      field{"bound_host", &hello::bound_host},
-                      field{"receiver", &hello::receiver},
-                      field{"receiver_name", &hello::receiver_name}};
-  }
+  TROUPE_CODED_FIELDS("hello", 1, version, cluster, id, name, port, host, group, bound_host, receiver,
+                      receiver_name);
 };
 struct raft_frame {
-  static constexpr std::string_view type_name = "raft_frame";
-  static constexpr std::uint8_t code = 2;
   peer_message message;
-  static constexpr auto fields() { return std::tuple{field{"message", &raft_frame::message}}; }
+  TROUPE_CODED_FIELDS("raft_frame", 2, message);
 };
 struct router_frame {
-  static constexpr std::string_view type_name = "router_frame";
-  static constexpr std::uint8_t code = 3;
   cluster::message message;
-  static constexpr auto fields() { return std::tuple{field{"message", &router_frame::message}}; }
+  TROUPE_CODED_FIELDS("router_frame", 3, message);
 };
 /// Accepts a `hello`. Its sender may have dialed several addresses at once, so it replies in kind on the one
 /// connection that it keeps. Only then does that connection replace the previous one.
 struct acceptance {
-  static constexpr std::string_view type_name = "acceptance";
-  static constexpr std::uint8_t code = 14;
-  static constexpr auto fields() { return std::tuple{}; }
+  TROUPE_CODED_FIELDS("acceptance", 14);
 };
 /// Rejects a `hello`. It is the last frame on the connection.
 struct rejection {
-  static constexpr std::string_view type_name = "rejection";
-  static constexpr std::uint8_t code = 4;
   std::string reason;
   bool is_final = false; ///< the receiver must not retry
-  static constexpr auto fields() {
-    return std::tuple{field{"reason", &rejection::reason}, field{"is_final", &rejection::is_final}};
-  }
+  TROUPE_CODED_FIELDS("rejection", 4, reason, is_final);
 };
 /// Where the sender is connected to a third node. Both addresses are HOST:PORT, or empty if unknown.
 struct peer_location {
-  static constexpr std::string_view type_name = "peer_location";
   replica_id id;
   std::string address; ///< the one that the node advertises
   std::string hint;    ///< the IP address at which it has accepted the sender's connection
-  static constexpr auto fields() {
-    return std::tuple{field{"id", &peer_location::id}, field{"address", &peer_location::address},
-                      field{"hint", &peer_location::hint}};
-  }
+  TROUPE_FIELDS("peer_location", id, address, hint);
 };
 /// Sent every second. Without it, two nodes that have both moved might never reconnect.
 struct peer_addresses {
-  static constexpr std::string_view type_name = "peer_addresses";
-  static constexpr std::uint8_t code = 6;
   std::vector<peer_location> peers;
-  static constexpr auto fields() { return std::tuple{field{"peers", &peer_addresses::peers}}; }
+  TROUPE_CODED_FIELDS("peer_addresses", 6, peers);
 };
 /// Measures the round-trip time. The receiver sends it back unchanged on the same connection.
 struct echo {
-  static constexpr std::string_view type_name = "echo";
-  static constexpr std::uint8_t code = 7;
   instant sent_at; ///< on the sender's clock
-  static constexpr auto fields() { return std::tuple{field{"sent_at", &echo::sent_at}}; }
+  TROUPE_CODED_FIELDS("echo", 7, sent_at);
 };
 /// Sent instead of `hello` by a node that has lost data. The receiver sends one `rejoin_response` and closes.
 struct rejoin_request {
-  static constexpr std::string_view type_name = "rejoin_request";
-  static constexpr std::uint8_t code = 11;
   hello sender; ///< with its old id
-  static constexpr auto fields() { return std::tuple{field{"sender", &rejoin_request::sender}}; }
+  TROUPE_CODED_FIELDS("rejoin_request", 11, sender);
 };
 /// The reply to a `hello` from a node that was rolled back to before its last change of id.
 struct superseded {
-  static constexpr std::string_view type_name = "superseded";
-  static constexpr std::uint8_t code = 13;
   replica_id current_id;
-  static constexpr auto fields() { return std::tuple{field{"current_id", &superseded::current_id}}; }
+  TROUPE_CODED_FIELDS("superseded", 13, current_id);
 };
 /// Sent instead of `hello` by a node that has no id yet. The receiver sends one `bootstrap_response` and
 /// closes.
 struct bootstrap_hello {
-  static constexpr std::string_view type_name = "bootstrap_hello";
-  static constexpr std::uint8_t code = 20;
   hello sender; ///< without a cluster and an id
   cluster::bootstrap_request request;
-  static constexpr auto fields() {
-    return std::tuple{field{"sender", &bootstrap_hello::sender}, field{"request", &bootstrap_hello::request}};
-  }
+  TROUPE_CODED_FIELDS("bootstrap_hello", 20, sender, request);
 };
 /// Sent instead of `hello` to learn who listens at an address. The receiver sends its `hello` and closes.
 struct identify_request {
-  static constexpr std::string_view type_name = "identify_request";
-  static constexpr std::uint8_t code = 26;
   hello sender;
-  static constexpr auto fields() { return std::tuple{field{"sender", &identify_request::sender}}; }
+  TROUPE_CODED_FIELDS("identify_request", 26, sender);
 };
 /// Sent instead of `hello` by a node of another shard. The receiver replies in kind, or with a `rejection`.
 /// The connection then carries the frames of shard_frames.hpp.
 struct shard_hello {
-  static constexpr std::string_view type_name = "shard_hello";
-  static constexpr std::uint8_t code = 28;
   hello sender;                    ///< its cluster is its shard
   std::uint64_t incarnation = 0;   ///< random; it changes when the sender restarts
   std::string receiver_shard = {}; ///< a node of any other shard rejects the hello; empty: any may accept
-  static constexpr auto fields() {
-    return std::tuple{field{"sender", &shard_hello::sender}, field{"incarnation", &shard_hello::incarnation},
-                      field{"receiver_shard", &shard_hello::receiver_shard}};
-  }
+  TROUPE_CODED_FIELDS("shard_hello", 28, sender, incarnation, receiver_shard);
 };
 using frame =
     std::variant<hello, raft_frame, router_frame, acceptance, rejection, cluster::status_report,

@@ -14,40 +14,27 @@ namespace troupe::redis {
 
 /// A client has connected, and has completed its TLS handshake if there is one.
 struct socket_opened {
-  static constexpr std::string_view type_name = "socket_opened";
-  static constexpr std::uint8_t code = 1;
   client_id client = 0;      ///< assigned by the sockets, and never reused
   std::string address;       ///< such as `127.0.0.1:50123`
   std::string local_address; ///< the address that it connected to
   redis::service service = service::data;
   bool has_certificate = false; ///< it presented a trusted certificate
-  static constexpr auto fields() {
-    return std::tuple{field{"client", &socket_opened::client}, field{"address", &socket_opened::address}};
-  }
+  TROUPE_CODED_FIELDS("socket_opened", 1, client, address);
 };
 
 /// Completes a `client_sockets::read`.
 struct socket_read {
-  static constexpr std::string_view type_name = "socket_read";
-  static constexpr std::uint8_t code = 2;
   client_id client = 0;
   std::string bytes;      ///< not traced, because they may contain a password
   bool is_at_end = false; ///< no further input follows: the client has closed or half-closed
-  static constexpr auto fields() {
-    return std::tuple{field{"client", &socket_read::client}, field{"is_at_end", &socket_read::is_at_end}};
-  }
+  TROUPE_CODED_FIELDS("socket_read", 2, client, is_at_end);
 };
 
 /// Completes a `client_sockets::write` that returned false.
 struct socket_written {
-  static constexpr std::string_view type_name = "socket_written";
-  static constexpr std::uint8_t code = 3;
   client_id client = 0;
   bool has_failed = false;
-  static constexpr auto fields() {
-    return std::tuple{field{"client", &socket_written::client},
-                      field{"has_failed", &socket_written::has_failed}};
-  }
+  TROUPE_CODED_FIELDS("socket_written", 3, client, has_failed);
 };
 
 using socket_event = std::variant<socket_opened, socket_read, socket_written>;

@@ -21,89 +21,65 @@ namespace troupe::redis {
 
 /// The response is `status_ready`.
 struct status_request {
-  static constexpr std::string_view type_name = "status_request";
-  static constexpr std::uint8_t code = 2;
   std::uint64_t client = 0;
-  static constexpr auto fields() { return std::tuple{field{"client", &status_request::client}}; }
+  TROUPE_CODED_FIELDS("status_request", 2, client);
 };
 
 /// TROUPE TRACE. The reply follows when all trace files are written.
 struct trace_request {
-  static constexpr std::string_view type_name = "trace_request";
-  static constexpr std::uint8_t code = 3;
   cluster::request_key key;
   duration length{0};
-  static constexpr auto fields() {
-    return std::tuple{field{"key", &trace_request::key}, field{"length", &trace_request::length}};
-  }
+  TROUPE_CODED_FIELDS("trace_request", 3, key, length);
 };
 
 /// Ends a blocking command as if it had timed out. If a retry is in flight and finds data, the client gets
 /// that instead.
 struct unblock_request {
-  static constexpr std::string_view type_name = "unblock_request";
-  static constexpr std::uint8_t code = 4;
   cluster::request_key key;
   bool with_error = false; ///< the reply is the error UNBLOCKED
-  static constexpr auto fields() {
-    return std::tuple{field{"key", &unblock_request::key}, field{"with_error", &unblock_request::with_error}};
-  }
+  TROUPE_CODED_FIELDS("unblock_request", 4, key, with_error);
 };
 
 /// The client has gone. Its blocking command must not consume any more data, and its export and its withheld
 /// replies end.
 struct cancel_request {
-  static constexpr std::string_view type_name = "cancel_request";
-  static constexpr std::uint8_t code = 5;
   cluster::request_key key;
-  static constexpr auto fields() { return std::tuple{field{"key", &cancel_request::key}}; }
+  TROUPE_CODED_FIELDS("cancel_request", 5, key);
 };
 
 /// SCRIPT KILL or FUNCTION KILL, if this node runs no script.
 struct kill_request {
-  static constexpr std::string_view type_name = "kill_request";
-  static constexpr std::uint8_t code = 6;
   cluster::request_key key;
   cluster::script_kind kind = cluster::script_kind::script;
   cluster::client_origin origin = {};
-  static constexpr auto fields() {
-    return std::tuple{field{"key", &kill_request::key}, field{"kind", &kill_request::kind}};
-  }
+  TROUPE_CODED_FIELDS("kill_request", 6, key, kind);
 };
 
 /// The response is `read_barrier_ended`. At most one is in flight; see read_barriers.hpp.
 struct read_barrier_request {
-  static constexpr std::string_view type_name = "read_barrier_request";
-  static constexpr std::uint8_t code = 7;
-  static constexpr auto fields() { return std::tuple{}; }
+  TROUPE_CODED_FIELDS("read_barrier_request", 7);
 };
 
 /// SYNC, PSYNC or TROUPE BACKUP. The response is an error in a `store_reply`, or a series of `export_chunk`.
 /// A `cancel_request` ends it.
 struct export_request {
-  static constexpr std::string_view type_name = "export_request";
-  static constexpr std::uint8_t code = 40;
   cluster::request_key key{};
   store::rdb::dialect dialect = store::rdb::dialect::portable;
   bool is_functions_only = false;
   bool is_psync = false;
   bool is_backup = false; ///< a snapshot instead of an RDB file; see server/cluster/backup_stream.hpp
-  static constexpr auto fields() { return std::tuple{field{"key", &export_request::key}}; }
+  TROUPE_CODED_FIELDS("export_request", 40, key);
 };
 
 /// The socket has taken the last `export_chunk`.
 struct continue_export {
-  static constexpr std::string_view type_name = "continue_export";
-  static constexpr std::uint8_t code = 41;
   cluster::request_key key;
-  static constexpr auto fields() { return std::tuple{field{"key", &continue_export::key}}; }
+  TROUPE_CODED_FIELDS("continue_export", 41, key);
 };
 
 /// BGSAVE. There is no response.
 struct snapshot_request {
-  static constexpr std::string_view type_name = "snapshot_request";
-  static constexpr std::uint8_t code = 16;
-  static constexpr auto fields() { return std::tuple{}; }
+  TROUPE_CODED_FIELDS("snapshot_request", 16);
 };
 
 /// A `store_request` blocks if its operation is a `run_command` in the phase `first_attempt`.
@@ -126,130 +102,94 @@ struct router_settings {
 };
 
 struct request_batch {
-  static constexpr std::string_view type_name = "request_batch";
   router_settings settings; ///< in force from this batch on
   std::vector<request> requests;
   std::string session{}; ///< lets a trace match the requests with their log entries
-  static constexpr auto fields() {
-    return std::tuple{field{"session", &request_batch::session}, field{"requests", &request_batch::requests}};
-  }
+  TROUPE_FIELDS("request_batch", session, requests);
 };
 
 // ---- from the router
 
 /// The reply to a request with a key, in the format of server/store/reply.hpp.
 struct store_reply {
-  static constexpr std::string_view type_name = "store_reply";
-  static constexpr std::uint8_t code = 4;
   cluster::request_key key;
   std::string bytes;
   cluster::outcome outcome; ///< not traced
-  static constexpr auto fields() {
-    return std::tuple{field{"key", &store_reply::key}, field{"bytes", &store_reply::bytes}};
-  }
+  TROUPE_CODED_FIELDS("store_reply", 4, key, bytes);
 };
 
 /// If the barrier has passed, this follows the events of all entries that were committed when it began.
 struct read_barrier_ended {
-  static constexpr std::string_view type_name = "read_barrier_ended";
-  static constexpr std::uint8_t code = 8;
   bool is_passed = false; ///< false if no quorum was reachable
-  static constexpr auto fields() { return std::tuple{field{"is_passed", &read_barrier_ended::is_passed}}; }
+  TROUPE_CODED_FIELDS("read_barrier_ended", 8, is_passed);
 };
 
 /// A blocking command found no data, and waits.
 struct request_blocked {
-  static constexpr std::string_view type_name = "request_blocked";
-  static constexpr std::uint8_t code = 5;
   cluster::request_key key;
-  static constexpr auto fields() { return std::tuple{field{"key", &request_blocked::key}}; }
+  TROUPE_CODED_FIELDS("request_blocked", 5, key);
 };
 
 /// The batch's `status` was taken after this client's `status_request`.
 struct status_ready {
-  static constexpr std::string_view type_name = "status_ready";
-  static constexpr std::uint8_t code = 6;
   std::uint64_t client = 0;
-  static constexpr auto fields() { return std::tuple{field{"client", &status_ready::client}}; }
+  TROUPE_CODED_FIELDS("status_ready", 6, client);
 };
 
 /// The leader, which is another node, is running a slow script.
 struct remote_script {
-  static constexpr std::string_view type_name = "remote_script";
-  static constexpr std::uint8_t code = 7;
   cluster::script_kind kind = cluster::script_kind::script;
   instant started_at;
   instant valid_until; ///< the script has ended by then, unless another message follows
-  static constexpr auto fields() {
-    return std::tuple{field{"kind", &remote_script::kind}, field{"started_at", &remote_script::started_at},
-                      field{"valid_until", &remote_script::valid_until}};
-  }
+  TROUPE_CODED_FIELDS("remote_script", 7, kind, started_at, valid_until);
 };
 
 /// All cluster-wide settings that have been set. The responses that follow were produced with these.
 struct settings_changed {
-  static constexpr std::string_view type_name = "settings_changed";
-  static constexpr std::uint8_t code = 24;
   std::vector<cluster::setting> settings;
-  static constexpr auto fields() { return std::tuple{field{"settings", &settings_changed::settings}}; }
+  TROUPE_CODED_FIELDS("settings_changed", 24, settings);
 };
 
 /// The users as of this position among the responses.
 struct users_changed {
-  static constexpr std::string_view type_name = "users_changed";
-  static constexpr std::uint8_t code = 30;
   store::user_table_ptr users;
-  static constexpr auto fields() { return std::tuple{}; }
+  TROUPE_CODED_FIELDS("users_changed", 30);
 };
 
 /// The store has denied a command of the request. Precedes the reply.
 struct request_denied {
-  static constexpr std::string_view type_name = "request_denied";
-  static constexpr std::uint8_t code = 31;
   cluster::request_key key;
   cluster::access_denied denial;
-  static constexpr auto fields() {
-    return std::tuple{field{"key", &request_denied::key}, field{"denial", &request_denied::denial}};
-  }
+  TROUPE_CODED_FIELDS("request_denied", 31, key, denial);
 };
 
 /// The next bytes of the response to an `export_request`; never empty.
 struct export_chunk {
-  static constexpr std::string_view type_name = "export_chunk";
-  static constexpr std::uint8_t code = 40;
   cluster::request_key key;
   std::string bytes; ///< not traced
   bool is_last = false;
-  static constexpr auto fields() {
-    return std::tuple{field{"key", &export_chunk::key}, field{"is_last", &export_chunk::is_last}};
-  }
+  TROUPE_CODED_FIELDS("export_chunk", 40, key, is_last);
 };
 
 /// An export has failed after its first chunk. Closing the connection is the only way to tell the client.
 struct export_aborted {
-  static constexpr std::string_view type_name = "export_aborted";
-  static constexpr std::uint8_t code = 41;
   cluster::request_key key;
-  static constexpr auto fields() { return std::tuple{field{"key", &export_aborted::key}}; }
+  TROUPE_CODED_FIELDS("export_aborted", 41, key);
 };
 
 /// The node is replacing its state with a snapshot, so the events of the entries up to it never come. Those
 /// entries were all committed before this response.
 struct events_skipped {
-  static constexpr std::string_view type_name = "events_skipped";
-  static constexpr std::uint8_t code = 21;
-  static constexpr auto fields() { return std::tuple{}; }
+  TROUPE_CODED_FIELDS("events_skipped", 21);
 };
 
 /// What one operation means for CLIENT TRACKING and MONITOR. It precedes the operation's `store_reply`, and
 /// follows the replies to all reads that were executed before the operation.
 struct keyspace_activity {
-  static constexpr std::string_view type_name = "keyspace_activity";
-  static constexpr std::uint8_t code = 20;
   std::optional<cluster::request_key> key; ///< empty unless a `store_reply` follows
   /// `key_modified`, `all_keys_modified`, `command_executed` and `commands_omitted`, in order.
   std::vector<store::event> events;
-  static constexpr auto fields() { return std::tuple{field{"key", &keyspace_activity::key}}; }
+  TROUPE_CODED_FIELDS("keyspace_activity", 20, key);
 };
 
 /// The `command` of a publication refers to the next `store_reply` of the batch.
@@ -259,17 +199,13 @@ using response = std::variant<store_reply, read_barrier_ended, request_blocked, 
                               request_denied, keyspace_activity, events_skipped, shards_changed>;
 
 struct response_batch {
-  static constexpr std::string_view type_name = "response_batch";
   std::vector<response> responses;
   std::chrono::microseconds unix_origin{0};  ///< cluster time minus this node's monotonic time
   std::shared_ptr<const node_status> status; ///< null unless it was requested
   bool returns_credit = false;               ///< the receiver must send `response_credit`
   std::string session;                       ///< as in `request_batch`
   bool is_out_of_memory = false;             ///< the applied state exceeds `maxmemory`
-  static constexpr auto fields() {
-    return std::tuple{field{"session", &response_batch::session},
-                      field{"responses", &response_batch::responses}};
-  }
+  TROUPE_FIELDS("response_batch", session, responses);
 };
 
 /// The reply to a blocking command that timed out.

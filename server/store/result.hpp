@@ -33,9 +33,12 @@ struct notification {
   std::string key;
   std::uint8_t event_class = 0; ///< the character in `notify-keyspace-events`, such as `l` for lists
   std::string name;             ///< such as `lpush`
-  static constexpr auto fields() {
-    return std::tuple{field{"database", &notification::database}, field{"key", &notification::key},
-                      field{"class", &notification::event_class}, field{"name", &notification::name}};
+  template <class Self, class Visit>
+  static constexpr void fields(Visit&& visit) {
+    visit("database", &Self::database);
+    visit("key", &Self::key);
+    visit("class", &Self::event_class);
+    visit("name", &Self::name);
   }
 };
 
@@ -46,27 +49,20 @@ struct reply_position {
 
 /// PUBLISH or SPUBLISH.
 struct publication {
-  static constexpr std::string_view type_name = "publication";
-  static constexpr std::uint8_t code = 2;
   std::string channel;
   std::string message;
   bool is_sharded = false;
   /// The command whose reply is the number of receivers, which only the client's node knows. Empty if no
   /// client gets that reply, as in a script.
   std::optional<reply_position> command{};
-  static constexpr auto fields() {
-    return std::tuple{field{"channel", &publication::channel}, field{"message", &publication::message},
-                      field{"is_sharded", &publication::is_sharded}};
-  }
+  TROUPE_CODED_FIELDS("publication", 2, channel, message, is_sharded);
 };
 
 /// One entry produced more notifications and publications than `max_event_bytes`, and some were dropped.
 struct messages_dropped {
-  static constexpr std::string_view type_name = "messages_dropped";
-  static constexpr std::uint8_t code = 3;
   std::optional<std::string> channel{}; ///< empty: on any channel
   bool is_sharded = false;
-  static constexpr auto fields() { return std::tuple{field{"channel", &messages_dropped::channel}}; }
+  TROUPE_CODED_FIELDS("messages_dropped", 3, channel);
 };
 
 /// A key has changed in some database, so clients must not use a cached value of it.

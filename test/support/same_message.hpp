@@ -19,11 +19,9 @@ inline bool same_value(const std::vector<raft::entry_ptr>& a, const std::vector<
 
 template <class T>
 bool same_fields(const T& a, const T& b) {
-  return std::apply(
-      [&](const auto&... descriptors) {
-        return (same_value(a.*(descriptors.member), b.*(descriptors.member)) && ...);
-      },
-      T::fields());
+  bool is_same = true;
+  for_each_member<T>([&](std::string_view, auto member) { is_same &= same_value(a.*member, b.*member); });
+  return is_same;
 }
 
 inline bool same_message(const peer_message& a, const peer_message& b) {

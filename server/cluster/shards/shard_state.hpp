@@ -12,35 +12,25 @@ namespace troupe::cluster {
 
 /// A node of any shard.
 struct shard_node {
-  static constexpr std::string_view type_name = "shard_node";
   std::string id;           ///< as in CLUSTER NODES
   std::string name;         ///< unique among all shards
   std::string peer_address; ///< HOST:PORT; the host is empty if the node does not know it
   std::string host;         ///< where clients reach it, without brackets; likewise
   std::uint16_t port = 0;
   bool operator==(const shard_node&) const = default;
-  static constexpr auto fields() {
-    return std::tuple{field{"id", &shard_node::id}, field{"name", &shard_node::name},
-                      field{"peer_address", &shard_node::peer_address}, field{"host", &shard_node::host},
-                      field{"port", &shard_node::port}};
-  }
+  TROUPE_FIELDS("shard_node", id, name, peer_address, host, port);
 };
 
 /// A shard in the directory of another. The entry stays after the shard has left, so that an old status
 /// cannot bring it back.
 struct shard_entry {
-  static constexpr std::string_view type_name = "shard_entry";
   std::string name;
   std::uint64_t generation = 0; ///< counts how often it has joined again; the higher one wins
   bool has_left = false;        ///< wins within a generation
   log_index as_of = {};         ///< the shard's applied index when it had these nodes
   std::vector<shard_node> nodes = {};
   bool operator==(const shard_entry&) const = default;
-  static constexpr auto fields() {
-    return std::tuple{field{"name", &shard_entry::name}, field{"generation", &shard_entry::generation},
-                      field{"has_left", &shard_entry::has_left}, field{"as_of", &shard_entry::as_of},
-                      field{"nodes", &shard_entry::nodes}};
-  }
+  TROUPE_FIELDS("shard_entry", name, generation, has_left, as_of, nodes);
 };
 
 /// The index of the `start_move` in the source's log.
@@ -57,31 +47,23 @@ constexpr std::string_view to_string(move_phase phase) {
 }
 
 struct outgoing_move {
-  static constexpr std::string_view type_name = "outgoing_move";
   move_id id;
   hash_slot slot = 0;
   std::string target;
   move_phase phase = move_phase::copying;
   bool operator==(const outgoing_move&) const = default;
-  static constexpr auto fields() {
-    return std::tuple{field{"id", &outgoing_move::id}, field{"slot", &outgoing_move::slot},
-                      field{"target", &outgoing_move::target}, field{"phase", &outgoing_move::phase}};
-  }
+  TROUPE_FIELDS("outgoing_move", id, slot, target, phase);
 };
 
 /// One attempt of a leader of the source to copy a slot. A later attempt compares greater.
 struct stream_id {
-  static constexpr std::string_view type_name = "stream_id";
   term_number term;
   std::uint64_t attempt = 0;
   auto operator<=>(const stream_id&) const = default;
-  static constexpr auto fields() {
-    return std::tuple{field{"term", &stream_id::term}, field{"attempt", &stream_id::attempt}};
-  }
+  TROUPE_FIELDS("stream_id", term, attempt);
 };
 
 struct incoming_move {
-  static constexpr std::string_view type_name = "incoming_move";
   std::string source;
   move_id id;
   hash_slot slot = 0;
@@ -91,27 +73,16 @@ struct incoming_move {
   std::int64_t clock_difference_ms = 0; ///< this shard's log time minus the source's, at chunk 0
   bool is_complete = false;             ///< all keys of the frozen slot are staged
   bool operator==(const incoming_move&) const = default;
-  static constexpr auto fields() {
-    return std::tuple{field{"source", &incoming_move::source},
-                      field{"id", &incoming_move::id},
-                      field{"slot", &incoming_move::slot},
-                      field{"epoch", &incoming_move::epoch},
-                      field{"stream", &incoming_move::stream},
-                      field{"next_chunk", &incoming_move::next_chunk},
-                      field{"clock_difference_ms", &incoming_move::clock_difference_ms},
-                      field{"is_complete", &incoming_move::is_complete}};
-  }
+  TROUPE_FIELDS("incoming_move", source, id, slot, epoch, stream, next_chunk, clock_difference_ms,
+                is_complete);
 };
 
 /// The latest move that this shard has cancelled, for the operator who waits for it.
 struct cancelled_move {
-  static constexpr std::string_view type_name = "cancelled_move";
   move_id id;
   std::string reason;
   bool operator==(const cancelled_move&) const = default;
-  static constexpr auto fields() {
-    return std::tuple{field{"id", &cancelled_move::id}, field{"reason", &cancelled_move::reason}};
-  }
+  TROUPE_FIELDS("cancelled_move", id, reason);
 };
 
 enum class slot_access : std::uint8_t {
@@ -122,7 +93,6 @@ enum class slot_access : std::uint8_t {
 };
 
 struct shard_state {
-  static constexpr std::string_view type_name = "shard_state";
   static constexpr std::size_t max_directory_entries = 1'024;
 
   std::string name; ///< the unique cluster name
@@ -149,19 +119,8 @@ struct shard_state {
   bool is_valid() const;
 
   bool operator==(const shard_state&) const = default;
-  static constexpr auto fields() {
-    return std::tuple{field{"name", &shard_state::name},
-                      field{"generation", &shard_state::generation},
-                      field{"has_left", &shard_state::has_left},
-                      field{"is_serving", &shard_state::is_serving},
-                      field{"table", &shard_state::table},
-                      field{"directory", &shard_state::directory},
-                      field{"outgoing", &shard_state::outgoing},
-                      field{"incoming", &shard_state::incoming},
-                      field{"last_cancelled", &shard_state::last_cancelled},
-                      field{"completed_moves", &shard_state::completed_moves},
-                      field{"cancelled_moves", &shard_state::cancelled_moves}};
-  }
+  TROUPE_FIELDS("shard_state", name, generation, has_left, is_serving, table, directory, outgoing, incoming,
+                last_cancelled, completed_moves, cancelled_moves);
 };
 
 /// Null in a cluster without shards. A change makes a new object, so savepoints and other actors share the

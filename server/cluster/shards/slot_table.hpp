@@ -20,14 +20,11 @@ hash_slot slot_of(std::string_view key);
 
 /// Includes both ends.
 struct slot_range {
-  static constexpr std::string_view type_name = "slot_range";
   hash_slot first = 0;
   hash_slot last = 0;
   std::size_t size() const { return std::size_t{last} - first + 1; }
   bool operator==(const slot_range&) const = default;
-  static constexpr auto fields() {
-    return std::tuple{field{"first", &slot_range::first}, field{"last", &slot_range::last}};
-  }
+  TROUPE_FIELDS("slot_range", first, last);
 };
 
 /// Such as `0-5460 7000`.
@@ -38,15 +35,11 @@ using slot_epoch = std::uint64_t;
 
 /// Adjacent slots with the same owner and epoch.
 struct slot_assignment {
-  static constexpr std::string_view type_name = "slot_assignment";
   slot_range slots;
   std::string owner; ///< the name of a shard; empty: none
   slot_epoch epoch = 0;
   bool operator==(const slot_assignment&) const = default;
-  static constexpr auto fields() {
-    return std::tuple{field{"slots", &slot_assignment::slots}, field{"owner", &slot_assignment::owner},
-                      field{"epoch", &slot_assignment::epoch}};
-  }
+  TROUPE_FIELDS("slot_assignment", slots, owner, epoch);
 };
 
 /// An owner and an epoch for every slot. A shard's table is authoritative for its own slots, and a hint for
@@ -67,7 +60,10 @@ class slot_table {
   bool is_valid() const;
 
   bool operator==(const slot_table&) const = default;
-  static constexpr auto fields() { return std::tuple{field{"assignments", &slot_table::assignments_}}; }
+  template <class Self, class Visit>
+  static constexpr void fields(Visit&& visit) {
+    visit("assignments", &Self::assignments_);
+  }
 
  private:
   std::vector<slot_assignment> assignments_{{{0, slot_count - 1}, {}, 0}};

@@ -16,16 +16,11 @@ namespace {
 const user_ptr no_user;
 
 struct user_record {
-  [[maybe_unused]] static constexpr std::string_view type_name = "user_record";
-  std::string name;
+  [[maybe_unused]] std::string name;
   cluster::user_id id = 0;
   std::uint32_t credentials_revision = 0;
   std::vector<std::string> rules;
-  static constexpr auto fields() {
-    return std::tuple{field{"name", &user_record::name}, field{"id", &user_record::id},
-                      field{"credentials_revision", &user_record::credentials_revision},
-                      field{"rules", &user_record::rules}};
-  }
+  TROUPE_FIELDS("user_record", name, id, credentials_revision, rules);
 };
 
 std::size_t estimated_bytes(const acl_user& user) {

@@ -14,9 +14,11 @@ template <class Today>
 struct later : Today {
   encoding::added<1, std::uint32_t> number{};
   encoding::added<2, std::string> text{};
-  static constexpr auto fields() {
-    return std::tuple_cat(Today::fields(),
-                          std::tuple{field{"number", &later::number}, field{"text", &later::text}});
+  template <class Self, class Visit>
+  static constexpr void fields(Visit&& visit) {
+    for_each_member<Today>(visit);
+    visit("number", &Self::number);
+    visit("text", &Self::text);
   }
 };
 
