@@ -263,4 +263,12 @@ void core::commit_up_to(log_index index, bool should_reply) {
     abandon_incoming_snapshot(); // appends have made it obsolete
 }
 
+void core::send(replica_id to, peer_message message) {
+  effects_.send_now.push_back({to, std::move(message)});
+}
+
+void core::send_after_persist(replica_id to, peer_message message) {
+  effects_.send_after_persist.push_back({to, std::move(message)});
+}
+
 } // namespace troupe::raft

@@ -183,10 +183,8 @@ class core {
   void become_follower(term_number term, replica_id leader);
   void restart_election_timer(int scale = 1);
   void measure_commit_latency();
-  void send(replica_id to, peer_message message) { effects_.send_now.push_back({to, std::move(message)}); }
-  void send_after_persist(replica_id to, peer_message message) {
-    effects_.send_after_persist.push_back({to, std::move(message)});
-  }
+  void send(replica_id to, peer_message message);
+  void send_after_persist(replica_id to, peer_message message);
   void reject(std::string reason) { effects_.input_error = std::move(reason); }
   void commit_up_to(log_index index, bool should_reply);
   /// @param bytes  see log::append

@@ -12,6 +12,7 @@ troupe_library(troupe_server_actors INSTALL PRECOMPILE caf
     router/data_exports.cpp
     router/disk_monitor.cpp
     router/snapshot_scheduler.cpp
+    router/kill_forwarder.cpp
     router/leader_service.cpp
     router/loading_monitor.cpp
     router/log_applier.cpp

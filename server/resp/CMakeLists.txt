@@ -1,6 +1,7 @@
 # The Redis protocol: parser, reply encoder and connection state. No socket, thread or clock, and no CAF.
 troupe_library(troupe_redis INSTALL
   SOURCES
+    backend.cpp
     frontend.cpp
     read_barriers.cpp
     server_state.cpp

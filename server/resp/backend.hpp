@@ -26,17 +26,16 @@ class backend {
  public:
   /// @param unix_origin  Unix time minus monotonic time, until the router reports cluster time
   explicit backend(std::chrono::microseconds unix_origin, std::shared_ptr<actors::running_script> script =
-                                                              std::make_shared<actors::running_script>())
-      : unix_origin_(unix_origin), script_(std::move(script)) {}
+                                                              std::make_shared<actors::running_script>());
+
+  ~backend();
 
   // ---- for connections and commands
 
   /// Responses arrive in any order.
-  void submit(request&& next) { requests_.push_back(std::move(next)); }
+  void submit(request&& next);
   /// Sends to the client network actor of another node. Messages may be lost, but not reordered.
-  void send_to_peer(replica_id peer, cluster::client_message message) {
-    peer_messages_.emplace_back(peer, std::move(message));
-  }
+  void send_to_peer(replica_id peer, cluster::client_message message);
   /// Signals that a connection has output, has finished, or wants input again.
   void wake(client_id client) {
     if (woken_.empty() || woken_.back() != client) // each reply to a pipeline wakes its client
@@ -64,29 +63,18 @@ class backend {
 
   monotonic_micros next_deadline() const { return barriers_.next_deadline(); }
   bool has_requests() const { return !requests_.empty(); }
-  std::vector<request> take_requests() { return take_batch(requests_); }
-  std::vector<std::pair<replica_id, cluster::client_message>> take_peer_messages() {
-    return std::exchange(peer_messages_, {});
-  }
+  std::vector<request> take_requests();
+  std::vector<std::pair<replica_id, cluster::client_message>> take_peer_messages();
   std::vector<client_id> take_woken() { return std::exchange(woken_, {}); }
-  void update(const response_batch& batch) {
-    unix_origin_ = batch.unix_origin;
-    is_out_of_memory_ = batch.is_out_of_memory;
-    if (batch.status)
-      set_status(batch.status);
-  }
-  void set_status(std::shared_ptr<const node_status> status) {
-    status_ = std::move(status);
-    if (status_->shards)
-      shards_ = status_->shards;
-  }
+  void update(const response_batch& batch);
+  void set_status(std::shared_ptr<const node_status> status);
   void set_shards(shard_view_ptr view) { shards_ = std::move(view); }
 
  private:
   std::vector<request> requests_;
   std::vector<std::pair<replica_id, cluster::client_message>> peer_messages_;
   std::vector<client_id> woken_;
-  std::shared_ptr<const node_status> status_ = std::make_shared<node_status>();
+  std::shared_ptr<const node_status> status_;
   shard_view_ptr shards_;
   std::chrono::microseconds unix_origin_;
   std::shared_ptr<actors::running_script> script_;

@@ -17,6 +17,8 @@ server_state::server_state(redis::settings config, std::span<const store::comman
 
 router_settings server_state::router_settings() const { return {pause_, tracking_.is_active()}; }
 
+server_state::~server_state() = default;
+
 void server_state::update_time(monotonic_micros now) {
   now_ = std::max(now_, now);
   backend_.barriers().update_time(now_);

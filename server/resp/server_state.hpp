@@ -28,6 +28,7 @@ class server_state {
   /// @param store_commands  the store's command table
   server_state(redis::settings config, std::span<const store::command_info* const> store_commands,
                backend& node_backend, monotonic_micros now);
+  ~server_state();
   server_state(const server_state&) = delete;
   server_state& operator=(const server_state&) = delete;
 

@@ -44,6 +44,7 @@ troupe_library(troupe_store INSTALL
     commands/hashes.cpp
     commands/hash_expire.cpp
     commands/hyperloglogs.cpp
+    hash_expiry_index.cpp
     item.cpp
     item_table.cpp
     commands/keys.cpp

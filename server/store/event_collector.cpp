@@ -125,4 +125,6 @@ void event_collector::publish(std::string_view channel, std::string_view message
   add(std::move(published));
 }
 
+void event_collector::add(event added) { events_.push_back(std::move(added)); }
+
 } // namespace troupe::store

@@ -55,7 +55,7 @@ class event_collector {
     bool has_dropped_messages = false; ///< on any channel
   };
 
-  void add(event added) { events_.push_back(std::move(added)); }
+  void add(event added);
   void add_key_ready(std::uint8_t database, std::string_view key);
   void signal_all_keys_ready();
   void add_key_modified(std::string_view key, bool is_expiry);

@@ -6,12 +6,7 @@
 namespace troupe::store {
 
 /// Leaves the union in `target`, and the smaller of the two in `source`. Precondition: they are disjoint.
-inline void merge_indexes(expire_index& target, expire_index& source) {
-  if (target.size() < source.size())
-    std::swap(target, source);
-  for (const auto& entry : source)
-    target.insert(entry.key);
-}
+void merge_indexes(expire_index& target, expire_index& source);
 
 /// These hashes are not in the database's own expiry index, because all nodes must reclaim them at the same
 /// log position. Copying is O(1).
@@ -20,15 +15,9 @@ class hash_expiry_index {
   /// The memory of one hash's entries.
   static constexpr std::size_t entry_bytes = 2 * expire_index::entry_bytes;
 
-  void insert(const hashed_key& key, const item& data) {
-    by_due_time_.insert({due_time(data), key});
-    by_deadline(data).insert({deadline(data), key});
-  }
+  void insert(const hashed_key& key, const item& data);
   /// Precondition: the item has not changed since `insert`.
-  void erase(const hashed_key& key, const item& data) {
-    by_due_time_.erase(expire_entry{due_time(data), key});
-    by_deadline(data).erase(expire_entry{deadline(data), key});
-  }
+  void erase(const hashed_key& key, const item& data);
 
   /// When a field or a hash is next to be reclaimed, which may be in the past; or `max_wall_time`.
   wall_time first_due_time() const { return by_due_time_.empty() ? max_wall_time : first().time; }
@@ -45,15 +34,8 @@ class hash_expiry_index {
   }
 
   /// Adds the hashes of `source`, which must be cleared afterwards.
-  void merge(hash_expiry_index& source) {
-    merge_indexes(by_due_time_, source.by_due_time_);
-    merge_indexes(with_key_ttl_, source.with_key_ttl_);
-    merge_indexes(without_key_ttl_, source.without_key_ttl_);
-  }
-  void clear(lazy_free_queue& queue) {
-    for (auto* const index : {&by_due_time_, &with_key_ttl_, &without_key_ttl_})
-      queue.add(std::exchange(*index, {}));
-  }
+  void merge(hash_expiry_index& source);
+  void clear(lazy_free_queue& queue);
 
  private:
   static wall_time due_time(const item& data) {

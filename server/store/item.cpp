@@ -34,6 +34,12 @@ std::optional<value> make_by_type_name(std::string_view type) {
 
 } // namespace
 
+value::value(const value& other) = default;
+value::value(value&& other) noexcept = default;
+value& value::operator=(const value& other) = default;
+value& value::operator=(value&& other) noexcept = default;
+value::~value() = default;
+
 std::string_view type_name(const value& val) {
   return val.visit([]<class T>(const T&) -> std::string_view {
     if constexpr (std::is_same_v<T, byte_string>)

@@ -23,6 +23,12 @@ class value {
   template <class T>
   value(T val)
       : storage_(storage_for<T>(std::move(val))) {} // NOLINT(google-explicit-constructor): implicit by design
+  // These are not inline, because they would instantiate every collection in every file that sees a value.
+  value(const value& other);
+  value(value&& other) noexcept;
+  value& operator=(const value& other);
+  value& operator=(value&& other) noexcept;
+  ~value();
 
   /// Returns null if the value has another type.
   template <class T>

@@ -300,4 +300,17 @@ key_info keyspace::peek(std::size_t database, std::string_view key) const {
 
 std::size_t keyspace::used_bytes() const { return store::used_bytes(state_); }
 
+keyspace_data::keyspace_data() {
+  for (std::size_t n = 0; n < db_count; ++n)
+    databases.emplace_back(shared, n);
+}
+
+keyspace_data::~keyspace_data() = default;
+
+keyspace::keyspace(std::uint32_t max_version) : max_version_(max_version) { state_.version = max_version; }
+
+std::unique_ptr<slot_exporter> keyspace::export_slot(cluster::hash_slot slot, std::size_t chunk_bytes) {
+  return std::make_unique<slot_exporter>(state_, slot, chunk_bytes);
+}
+
 } // namespace troupe::store

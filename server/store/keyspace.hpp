@@ -28,9 +28,7 @@ struct entry_stamp {
 class keyspace final : public snapshottable {
  public:
   /// @param max_version  the latest command set version that this node supports
-  explicit keyspace(std::uint32_t max_version = latest_command_version) : max_version_(max_version) {
-    state_.version = max_version;
-  }
+  explicit keyspace(std::uint32_t max_version = latest_command_version);
 
   /// Applies one operation of a log entry. Each one also reclaims a bounded amount of expired and deleted
   /// data. Precondition: all database indexes are valid, as in a decoded payload.
@@ -86,9 +84,7 @@ class keyspace final : public snapshottable {
   /// The keys that clients can see. The view must not outlive the keyspace.
   std::unique_ptr<keyspace_view> open_view();
   /// Precondition: this is a shard.
-  std::unique_ptr<slot_exporter> export_slot(cluster::hash_slot slot, std::size_t chunk_bytes) {
-    return std::make_unique<slot_exporter>(state_, slot, chunk_bytes);
-  }
+  std::unique_ptr<slot_exporter> export_slot(cluster::hash_slot slot, std::size_t chunk_bytes);
 
   /// Describes a key without executing a command. The type is empty if the key is missing or expired.
   key_info peek(std::size_t database, std::string_view key) const;

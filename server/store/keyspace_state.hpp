@@ -64,10 +64,8 @@ struct keyspace_metadata {
 struct keyspace_data : keyspace_metadata {
   static constexpr std::size_t db_count = 16;
 
-  keyspace_data() {
-    for (std::size_t n = 0; n < db_count; ++n)
-      databases.emplace_back(shared, n);
-  }
+  keyspace_data();
+  ~keyspace_data();
   keyspace_data(const keyspace_data&) = delete;
   keyspace_data& operator=(const keyspace_data&) = delete;
 

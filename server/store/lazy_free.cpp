@@ -49,4 +49,24 @@ void lazy_free_queue::drain(std::size_t elements) {
   }
 }
 
+void lazy_free_queue::add(item_table table) {
+  if (!table.empty())
+    tables_.push_back(std::move(table));
+}
+
+void lazy_free_queue::add(item_table::bucket items) {
+  if (!items.empty())
+    buckets_.push_back(std::move(items));
+}
+
+void lazy_free_queue::add(expire_index index) {
+  if (!index.empty())
+    expire_indexes_.push_back(std::move(index));
+}
+
+void lazy_free_queue::add(expiring_bytes sums) {
+  if (!sums.empty())
+    expiring_sums_.push_back(std::move(sums));
+}
+
 } // namespace troupe::store

@@ -16,22 +16,10 @@ class lazy_free_queue {
  public:
   void add(value val);
   void add(shared_item stored);
-  void add(item_table table) {
-    if (!table.empty())
-      tables_.push_back(std::move(table));
-  }
-  void add(item_table::bucket items) {
-    if (!items.empty())
-      buckets_.push_back(std::move(items));
-  }
-  void add(expire_index index) {
-    if (!index.empty())
-      expire_indexes_.push_back(std::move(index));
-  }
-  void add(expiring_bytes sums) {
-    if (!sums.empty())
-      expiring_sums_.push_back(std::move(sums));
-  }
+  void add(item_table table);
+  void add(item_table::bucket items);
+  void add(expire_index index);
+  void add(expiring_bytes sums);
   /// Frees approximately this many elements.
   void drain(std::size_t elements);
   /// The number of values and tables that are not completely freed.

@@ -156,4 +156,9 @@ std::uint64_t replicated_store::checksum() const {
   return troupe::checksum(snapshot);
 }
 
+replicated_store::replicated_store(const std::vector<replica_id>& initial_members, std::uint32_t max_version)
+    : cluster_(initial_members), keyspace_(max_version) {}
+
+replicated_store::~replicated_store() = default;
+
 } // namespace troupe::store

@@ -29,8 +29,8 @@ class replicated_store final : public snapshottable {
   /// @param initial_members  sorted and not empty
   /// @param max_version  the highest command version that this node supports
   explicit replicated_store(const std::vector<replica_id>& initial_members,
-                            std::uint32_t max_version = latest_command_version)
-      : cluster_(initial_members), keyspace_(max_version) {}
+                            std::uint32_t max_version = latest_command_version);
+  ~replicated_store() override;
 
   /// Applies one write of the next entry. Call it for each of `decode_writes(entry)` in turn, or once with
   /// null if there is none. Each has the effect that it would have in an entry of its own.

@@ -55,4 +55,14 @@ void savepoint::merge_into_enclosing() {
   undo.records_.erase(std::remove_if(first, undo.records_.end(), is_obsolete), undo.records_.end());
 }
 
+void undo_log::add(record change) {
+  if (is_active())
+    records_.push_back(std::move(change));
+}
+
+void undo_log::add_in_place(record change, std::uint64_t version) {
+  records_.push_back(std::move(change));
+  changed_in_place_.insert(version);
+}
+
 } // namespace troupe::store

@@ -67,15 +67,9 @@ class undo_log {
   }
 
   /// Does nothing unless a savepoint exists.
-  void add(record change) {
-    if (is_active())
-      records_.push_back(std::move(change));
-  }
+  void add(record change);
   /// @param version  of the item after the change. It is new, but no `replaced_item` covers the item.
-  void add_in_place(record change, std::uint64_t version) {
-    records_.push_back(std::move(change));
-    changed_in_place_.insert(version);
-  }
+  void add_in_place(record change, std::uint64_t version);
 
  private:
   friend class savepoint;

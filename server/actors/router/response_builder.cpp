@@ -116,4 +116,31 @@ redis::response_batch response_builder::take() {
   return batch;
 }
 
+void response_builder::add_events_skipped() { add(redis::events_skipped{}, 0); }
+
+void response_builder::add_reply(cluster::request_key key, cluster::typed_reply reply) {
+  add_result(key, store::result::of(std::move(reply)));
+}
+
+void response_builder::add_error(cluster::request_key key, std::string_view message) {
+  add_result(key, store::result::error(message));
+}
+
+void response_builder::add_barrier_ended(bool is_passed) { add(redis::read_barrier_ended{is_passed}, 0); }
+
+void response_builder::add_blocked(cluster::request_key key) { add(redis::request_blocked{key}, 0); }
+
+void response_builder::add_remote_script(const redis::remote_script& script) { add(script, 0); }
+
+void response_builder::add_chunk(redis::export_chunk chunk) {
+  const auto bytes = chunk.bytes.size();
+  add(std::move(chunk), bytes);
+}
+
+void response_builder::add_abort(redis::export_aborted failure) { add(failure, 0); }
+
+void response_builder::add_shards(const redis::shard_view_ptr& view) {
+  add(redis::shards_changed{view}, view->shards.size() * sizeof(cluster::shard_status));
+}
+
 } // namespace troupe::actors

@@ -26,22 +26,15 @@ class response_builder {
   void add_result(cluster::request_key key, store::result&& result, reply_kind kind = reply_kind::read);
   /// Adds the notifications and publications of an operation that gets no reply here.
   void add_events(std::vector<store::event>& events) { add_events(events, std::nullopt, false); }
-  void add_events_skipped() { add(redis::events_skipped{}, 0); }
-  void add_reply(cluster::request_key key, cluster::typed_reply reply) {
-    add_result(key, store::result::of(std::move(reply)));
-  }
+  void add_events_skipped();
+  void add_reply(cluster::request_key key, cluster::typed_reply reply);
   /// @param message  one line that begins with its code
-  void add_error(cluster::request_key key, std::string_view message) {
-    add_result(key, store::result::error(message));
-  }
-  void add_barrier_ended(bool is_passed) { add(redis::read_barrier_ended{is_passed}, 0); }
-  void add_blocked(cluster::request_key key) { add(redis::request_blocked{key}, 0); }
-  void add_remote_script(const redis::remote_script& script) { add(script, 0); }
-  void add_chunk(redis::export_chunk chunk) {
-    const auto bytes = chunk.bytes.size();
-    add(std::move(chunk), bytes);
-  }
-  void add_abort(redis::export_aborted failure) { add(failure, 0); }
+  void add_error(cluster::request_key key, std::string_view message);
+  void add_barrier_ended(bool is_passed);
+  void add_blocked(cluster::request_key key);
+  void add_remote_script(const redis::remote_script& script);
+  void add_chunk(redis::export_chunk chunk);
+  void add_abort(redis::export_aborted failure);
   void add_status_ready(std::uint64_t client);
   /// Adds the settings if they have changed since the last call.
   void update_settings(const store::settings_ptr& current) {
@@ -54,9 +47,7 @@ class response_builder {
       add(redis::users_changed{users_ = current},
           current->entries().size() * sizeof(store::user_table::entry));
   }
-  void add_shards(const redis::shard_view_ptr& view) {
-    add(redis::shards_changed{view}, view->shards.size() * sizeof(cluster::shard_status));
-  }
+  void add_shards(const redis::shard_view_ptr& view);
   /// Makes the batch include the node's status.
   void request_status() { needs_status_ = true; }
 

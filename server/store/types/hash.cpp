@@ -153,4 +153,33 @@ void hash::read(snapshot_parser& in) {
   }
 }
 
+wall_time field_expiries::find(const hashed_key_view& field) const {
+  const auto* const found = by_field_.find(field);
+  return found ? found->value : max_wall_time;
+}
+
+void field_expiries::put(const hashed_key& field, wall_time expires_at) {
+  if (const auto old = find(field); old != max_wall_time) {
+    by_time_.erase(expire_entry{old, field});
+    by_field_.erase(field);
+  }
+  if (expires_at != max_wall_time) {
+    by_time_.insert({expires_at, field});
+    by_field_.insert(field, expires_at);
+  }
+}
+
+std::size_t field_expiries::free_step() {
+  return by_field_.empty() ? by_time_.free_step([](unit) {}) : by_field_.free_step([](wall_time) {});
+}
+
+wall_time first_expiry_after(const expire_index& index, wall_time now) {
+  if (index.empty())
+    return max_wall_time;
+  if (const auto first = index.at(0).key.time; first > now)
+    return first;
+  const auto next = count_expired(index, now);
+  return next < index.size() ? index.at(next).key.time : max_wall_time;
+}
+
 } // namespace troupe::store

@@ -116,4 +116,10 @@ void sorted_set::read(snapshot_parser& in) {
     in.fail("member does not fit the encoding");
 }
 
+std::size_t sorted_set::rank(std::string_view member) const {
+  const auto found = score(member);
+  expects(found.has_value());
+  return count_less(scored_member{*found, member});
+}
+
 } // namespace troupe::store

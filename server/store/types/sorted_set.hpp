@@ -30,11 +30,7 @@ class sorted_set {
   std::optional<double> score(std::string_view member) const;
   bool contains(std::string_view member) const { return score(member).has_value(); }
   /// Precondition: the member exists.
-  std::size_t rank(std::string_view member) const {
-    const auto found = score(member);
-    expects(found.has_value());
-    return count_less(scored_member{*found, member});
-  }
+  std::size_t rank(std::string_view member) const;
   /// The number of elements less than `bound`, which is any type comparable with `scored_member`.
   template <class Bound>
   std::size_t count_less(const Bound& bound) const {
