@@ -6,17 +6,12 @@ tags="0 1 2 3 4 5 6 7" # troupe-check live uses these hash tags
 nodes_of() { echo "${1}1 ${1}2 ${1}3"; }
 any_node_of() { echo "$1$(shuf -n 1 -i 1-3)"; }
 
-# info NODE FIELD: gives up quickly, because the node may be paused.
-info() {
-  REDISCLI_AUTH=$(cat "$work_dir/password") timeout 1 redis-cli -h "$1" info raft shards 2>/dev/null | tr -d '\r' |
-    sed -n "s/^$2://p"
-}
-has_info() { [ "$(info "$1" "$2")" = "$3" ]; }
-has_shard_name() { [ -n "$(info "$1" shard_name)" ]; }
+# Beside the faults, a node may be paused. So these requests give up quickly.
+quickly() { cli_seconds=1 "$@"; }
 
 # usually_leader NODE: the leader of its shard, but sometimes the node itself.
 usually_leader() {
-  leader=$(info "$1" raft_leader)
+  leader=$(quickly info "$1" raft_leader)
   [ "$(shuf -n 1 -i 0-3)" != 0 ] && [ -f "$work_dir/$leader.pid" ] && echo "$leader" || echo "$1"
 }
 
@@ -30,7 +25,7 @@ split_off() {
 
 # slots_of SHARD: one per line, as one of its nodes sees them. Fails if that node does not answer.
 slots_of() {
-  line=$(info "$(any_node_of "$1")" shard0) && [ -n "$line" ] || return 1
+  line=$(quickly info "$(any_node_of "$1")" shard0) && [ -n "$line" ] || return 1
   echo "$line" | sed 's/.*,ranges=\([^,]*\),.*/\1/' | tr ' ' '\n' |
     awk -F - 'NF { for (slot = $1; slot <= $NF; slot++) print slot }'
 }
@@ -39,7 +34,7 @@ slots_of() {
 send_moves() {
   while read -r slot target; do
     echo "cluster setslot $slot migrating $(cat "$work_dir/$target.id")"
-  done | REDISCLI_AUTH=$(cat "$work_dir/password") timeout 4 redis-cli -h "$(any_node_of "$1")" >>"$work_dir/moves" 2>&1 || true
+  done | cli_seconds=4 cli "$(any_node_of "$1")" >>"$work_dir/moves" || true
 }
 
 # shuffle SOURCE TARGET TARGET: keeps giving away the slots of the load, and the first and the last.
@@ -55,11 +50,11 @@ shuffle() {
 # has_rebalanced SLOTS: gives c about that many. redis-cli stops at the first error, and continues when it is run again.
 # It may succeed without having done anything while a shard has no leader.
 has_rebalanced() {
-  leader=$(info "$(any_node_of c)" raft_leader) && [ -n "$leader" ] || return 1
+  leader=$(quickly info "$(any_node_of c)" raft_leader) && [ -n "$leader" ] || return 1
   weight=$(cli "$leader" cluster myid)=$(awk -v slots="$1" 'BEGIN { print 2 * slots / (16384 - slots) }')
-  REDISCLI_AUTH=$(cat "$work_dir/password") timeout 60 redis-cli --cluster rebalance "$(any_node_of a):6379" \
+  timeout 60 redis-cli --cluster rebalance "$(any_node_of a):6379" \
     --cluster-use-empty-masters --cluster-weight "$weight" </dev/null >>"$work_dir/rebalance" 2>&1 &&
-    owned=$(info "$leader" shard_slots) && [ -n "$owned" ] &&
+    owned=$(quickly info "$leader" shard_slots) && [ -n "$owned" ] &&
     [ "$owned" -ge $(($1 * 9 / 10 - 2)) ] && [ "$owned" -le $(($1 * 11 / 10 + 10)) ]
 }
 
@@ -68,7 +63,7 @@ know_shards() {
   expected=$1
   shift
   for shard; do
-    has_info "$(any_node_of "$shard")" shard_count "$expected" || return 1
+    quickly has_info "$(any_node_of "$shard")" shard_count "$expected" || return 1
   done
 }
 
@@ -111,32 +106,29 @@ count='local found = 0
 # on_ballast SCRIPT REPLY
 on_ballast() {
   for tag in 0 2 4 6; do
-    [ "$(cli a1 -c eval "$1" 1 "ballast{$tag}")" = "$2" ] || return 1
+    replies "$2" a1 -c eval "$1" 1 "ballast{$tag}" || return 1
   done
 }
 
 form_shards() {
   for name in $names; do
-    wait_until has_shard_name "$name"
+    wait_until has_info "$name" shard_name '..*'
   done
   for shard in a b c; do
     cli "${shard}1" cluster myid >"$work_dir/$shard.id"
   done
-  for command in "a1 cluster addslotsrange 0 8191" "b1 cluster addslotsrange 8192 16383" "b1 cluster meet a1.peers 6379"; do
-    # shellcheck disable=SC2086  # word splitting is intended
-    reply=$(cli $command) && [ "$reply" = OK ] || { echo "$command: $reply" >&2 && return 1; }
-  done
+  expect_ok a1 cluster addslotsrange 0 8191 && expect_ok b1 cluster addslotsrange 8192 16383 &&
+    expect_ok b1 cluster meet a1.peers 6379 || return
   { echo 0 && echo 16383 && for tag in $tags; do cli a1 cluster keyslot "$tag"; done; } >"$work_dir/busy-slots"
   wait_until on_ballast "$fill" OK
 }
 
-has_equal_nodes() { cli "${1}1" troupe checksum >/dev/null && wait_until has_matching_checksums "${1}1" 3; }
-is_consistent() { REDISCLI_AUTH=$(cat "$work_dir/password") redis-cli --cluster check a1:6379 >"$work_dir/check" 2>&1; }
+is_consistent() { redis-cli --cluster check a1:6379 >"$work_dir/check" 2>&1; }
 sum_of() { for shard in a b c; do info "${shard}1" "$1"; done | awk '{ sum += $1 } END { print sum }'; }
 
 check_shards() {
   for shard in a b c; do
-    wait_until has_voters "${shard}1" 3 && wait_until has_equal_nodes "$shard" || return
+    wait_until has_voters "${shard}1" 3 && wait_until compare_checksums "${shard}1" 3 || return
   done
   wait_until on_ballast "$count" 4000 && wait_until is_consistent && wait_until has_info c1 shard_state left || return
   [ "$(cli c1 dbsize)" = 0 ] || { echo "The shard that has left still has keys." >&2 && return 1; }

@@ -18,99 +18,58 @@ server=$1
 # shellcheck source=server/test/bench/servers.sh
 . "$(dirname "$0")/servers.sh"
 data_limit=unlimited
-load_pid=
-
-cli() {
-  node=$1
-  shift
-  redis-cli -p $((port + node)) "$@" 2>/dev/null
-}
-info() { cli "$1" info | tr -d '\r' | sed -n "s/^$2://p"; }
-now() { date +%s.%N; }
-report() { printf '%-58s %s\n' "$1" "$2"; }
-report_time() { report "$1" "$(echo "$(now) $2" | awk '{ printf "%.1f s", $1 - $2 }')"; }
+wait_seconds=600 cli_seconds=600
 
 # run_node NUMBER [LIST]: an empty list starts a lone node
 run_node() {
-  node=$1
-  TROUPE_INITIAL_CLUSTER=${2-$members} prlimit --data=$data_limit "$server" --name "node$node" \
-    --port $((port + node)) --data "$work_dir/$node" \
-    >>"$work_dir/log$node" 2>&1 &
-  echo $! >"$work_dir/pid$node"
-  server_pids="$server_pids $!"
+  start_server "node$1" $((port + $1)) env TROUPE_INITIAL_CLUSTER="${2-$members}" prlimit --data=$data_limit \
+    "$server" --name "node$1" --data "$work_dir/node$1"
 }
-kill_node() {
-  kill -KILL "$(cat "$work_dir/pid$1")"
-  wait "$(cat "$work_dir/pid$1")" 2>/dev/null || true
-  rm "$work_dir/pid$1"
-}
-require_alive() {
-  for file in "$work_dir"/pid?; do
-    grep -qs '^VmHWM' "/proc/$(cat "$file")/status" && continue
-    echo "node${file##*pid} has died:" >&2
-    tail -n 5 "$work_dir/log${file##*pid}" >&2
-    exit 1
-  done
-}
-# await COMMAND...: repeats it until it succeeds, for at most ten minutes
-await() {
-  deadline=$(($(date +%s) + 600))
-  until "$@"; do
-    require_alive
-    [ "$(date +%s)" -lt $deadline ] || { echo "timed out: $*" >&2 && exit 1; }
-    sleep 0.05
-  done
-}
-serves() { [ "$(cli "$1" exists absent)" = 0 ]; }
-accepts_writes() { [ "$(cli "$1" del absent)" = 0 ]; }
-has_members() { [ "$(cli "$1" troupe members | grep -c "$2")" = 3 ]; }
-is_snapshotting() { [ "$(info "$1" rdb_bgsave_in_progress)" = "$2" ]; }
-leader() { cli "$1" troupe members | grep leader | sed 's/.*node\([0-9]\).*/\1/'; }
+is_snapshotting() { has_info "node$1" rdb_bgsave_in_progress "$2"; }
+leader() { info node0 raft_leader | sed 's/^node//'; }
 
 # Turns the lone node 0 into the leader of three.
 grow_cluster() {
-  kill_node 0
+  kill_process node0
   for n in 0 1 2; do run_node $n; done
-  for n in 0 1 2; do await serves $n; done
-  for n in 0 1 2; do await has_members $n voter; done
+  for n in 0 1 2; do await serves_reads node$n; done
+  await_group node0 node1 node2
 }
 start_cluster() {
   run_node 0 ""
-  await serves 0
+  await serves_reads node0
   grow_cluster
 }
 
 # replace_node NUMBER OBSERVER
 replace_node() {
-  kill_node "$1"
-  rm -r "${work_dir:?}/$1"
+  kill_process "node$1"
+  rm -r "${work_dir:?}/node$1"
   began=$(now)
   run_node "$1"
-  await serves "$1"
+  await serves_reads "node$1"
   report_time "node replacement, until it serves reads" "$began"
-  await has_members "$2" voter
+  await has_lines 3 voter "node$2" troupe members
 }
 
 report_memory() {
-  require_alive
-  report "peak RSS of each node, MB" \
-    "$(for n in 0 1 2; do awk '/^VmHWM/ { printf "%.0f ", $2 / 1024 }' "/proc/$(cat "$work_dir/pid$n")/status"; done)"
+  require_running
+  report "peak RSS of each node, MB" "$(for n in 0 1 2; do printf '%s ' "$(peak_rss_mb node$n)"; done)"
 }
-compare_checksums() {
-  cli 0 troupe checksum >/dev/null
-  await has_members 0 "checksum ok"
-  report "checksums" "equal, with $(cli 0 dbsize) keys"
+report_checksums() {
+  compare_checksums node0 3
+  report "checksums" "equal, with $(cli node0 dbsize) keys"
 }
 
 # in_background COMMAND...: repeats it until stop_load
 in_background() {
   touch "$work_dir/load"
-  while [ -e "$work_dir/load" ]; do "$@" >/dev/null 2>&1 || sleep 0.1; done &
-  load_pid=$!
+  spawn load repeat "$@"
 }
+repeat() { while [ -e "$work_dir/load" ]; do "$@" >/dev/null 2>&1 || sleep 0.1; done; }
 stop_load() {
   rm "$work_dir/load"
-  wait $load_pid
+  reap load
 }
 
 # ---- limit
@@ -146,25 +105,25 @@ churn_next() {
 run_limit() {
   data_limit=$((2 << 30))
   start_cluster
-  cli 0 config set maxmemory 1gb >/dev/null
+  cli node0 config set maxmemory 1gb >/dev/null
   round=0
   until churn 0 -$round | grep -c "^OOM" >/dev/null; do
-    require_alive
+    require_running
     round=$((round + 1))
   done
-  report "used_memory at the first -OOM, MB" $(($(info 0 used_memory) >> 20))
-  applied=$(info 0 raft_applied_index)
+  report "used_memory at the first -OOM, MB" $(($(info node0 used_memory) >> 20))
+  applied=$(info node0 raft_applied_index)
   in_background churn_next
   sleep "$1"
-  report "entries applied in $1 s of churn" $(($(info 0 raft_applied_index) - applied))
+  report "entries applied in $1 s of churn" $(($(info node0 raft_applied_index) - applied))
   report_memory
   replace_node 2 0
   stop_load
   report_memory
-  compare_checksums
-  cli 0 flushall >/dev/null
+  report_checksums
+  cli node0 flushall >/dev/null
   sleep 30
-  report "RSS 30 s after FLUSHALL, MB" "$(for n in 0 1 2; do printf '%s ' $(($(info $n used_memory_rss) >> 20)); done)"
+  report "RSS 30 s after FLUSHALL, MB" "$(for n in 0 1 2; do printf '%s ' $(($(info node$n used_memory_rss) >> 20)); done)"
 }
 
 # ---- keys
@@ -185,7 +144,7 @@ run_keys() {
   for n in 0 1 2; do await is_snapshotting $n 0; done
   report "SET with 10 clients" "$(overwrite 0 10 20000)"
   began=$(now)
-  cli 0 troupe checksum >/dev/null
+  cli node0 troupe checksum >/dev/null
   report "the same while all nodes take a snapshot" "$(overwrite 0 10 5000)"
   is_snapshotting 0 1 || report "" "(the snapshot ended first)"
   await is_snapshotting 0 0
@@ -194,28 +153,28 @@ run_keys() {
   report_memory
 
   in_background overwrite 1 10 5000
-  for n in 0 1 2; do kill_node $n; done
+  for n in 0 1 2; do kill_process node$n; done
   began=$(now)
   for n in 0 1 2; do run_node $n; done
-  for n in 0 1 2; do await serves $n; done
+  for n in 0 1 2; do await serves_reads node$n; done
   report_time "restart of all nodes after kill -9, until all serve reads" "$began"
   stop_load
 
-  old=$(leader 0)
+  old=$(leader)
   other=$(((old + 1) % 3))
   in_background overwrite $other 10 5000
-  kill_node "$old"
+  kill_process "node$old"
   began=$(now)
-  await accepts_writes $other
+  await accepts_deletions node$other
   report_time "leader kill, until a write succeeds" "$began"
   began=$(now)
   run_node "$old"
-  await serves "$old"
+  await serves_reads "node$old"
   report_time "restart of that node, until it serves reads" "$began"
   replace_node $(((old + 2) % 3)) $other
   stop_load
   report_memory
-  compare_checksums
+  report_checksums
 }
 
 # ---- snapshot
@@ -236,12 +195,12 @@ compare_latency() {
   : >"$work_dir/busy"
   for _ in 1 2 3; do
     for _ in $(seq 15); do sample "$asked" "$@" >>"$work_dir/idle"; done
-    cli "$asked" bgsave >/dev/null
+    cli "node$asked" bgsave >/dev/null
     # A sample counts only if the snapshot outlasted it.
     while latency=$(sample "$asked" "$@") && is_snapshotting "$asked" 1; do echo "$latency" >>"$work_dir/busy"; done
     await is_snapshotting "$asked" 0
   done
-  [ -s "$work_dir/busy" ] || { echo "$label: no snapshot lasted long enough to be measured" >&2 && exit 1; }
+  [ -s "$work_dir/busy" ] || fail "$label: no snapshot lasted long enough to be measured"
   report "$label" "$(echo "$(median "$work_dir/idle") $(median "$work_dir/busy") $(wc -l <"$work_dir/busy")" |
     awk '{ printf "%.3f ms, %.3f ms during a snapshot: %.1f times (%d samples)", $1, $2, $2 / $1, $3 }')"
 }
@@ -255,13 +214,13 @@ compare_latencies() {
 run_snapshot() {
   keys=$1
   run_node 0 ""
-  await serves 0
+  await serves_reads node0
   write_keys $port 0 "$keys" 16 >/dev/null
   await is_snapshotting 0 0
   compare_latencies "one node" 0
   grow_cluster
   for n in 0 1 2; do await is_snapshotting $n 0; done
-  first=$(leader 0)
+  first=$(leader)
   compare_latencies "three nodes, client and snapshot on the leader" "$first"
   compare_latencies "three nodes, client and snapshot on a follower" $(((first + 1) % 3))
 }
@@ -275,35 +234,32 @@ write_random_bytes() {
     printf '\r\n'
   done | redis-cli -p $port --pipe >/dev/null
 }
-has_all_keys() { info "$1" db0 | grep -q '^keys=400,'; }
-has_snapshot() { [ -n "$(find "$work_dir/$1" -maxdepth 1 -name 'snapshot-*' ! -name '*.new')" ]; }
 
 # add_node NUMBER LABEL
 add_node() {
   began=$(now)
   run_node "$1" "$members,node$1=127.0.0.1:$((port + 10010 + $1))"
-  await has_all_keys "$1"
+  await has_info "node$1" db0 'keys=400,.*'
   report_time "$2, until the new node has the data" "$began"
-  await serves "$1"
+  await serves_reads "node$1"
   report_time "$2, until it serves reads" "$began"
 }
 
 run_transfer() {
   # Each node listens on its usual peer port, but is listed with the proxy's.
   # shellcheck disable=SC2046  # word splitting is intended
-  "$(dirname "$server")/delay_proxy" "$1" $(for n in 0 1 2 3 4; do echo $((port + 10010 + n)):$((port + 10000 + n)); done) &
-  server_pids="$server_pids $!"
-  members=node0=127.0.0.1:$((port + 10010)),node1=127.0.0.1:$((port + 10011)),node2=127.0.0.1:$((port + 10012))
+  spawn proxy "$bin/delay_proxy" "$1" $(for n in 0 1 2 3 4; do echo $((port + 10010 + n)):$((port + 10000 + n)); done)
+  members=$(member_list $((port + 10010)) node0 node1 node2)
   run_node 0 ""
-  await serves 0
+  await serves_reads node0
   write_random_bytes
   grow_cluster
   add_node 3 "from the log"
-  ! has_snapshot 3 || { echo "node3 was sent a snapshot" >&2 && exit 1; }
-  for n in 0 1 2; do cli $n bgsave >/dev/null; done
-  for n in 0 1 2; do await has_snapshot $n; done
+  ! has_snapshot "$work_dir/node3" || fail "node3 was sent a snapshot"
+  for n in 0 1 2; do cli node$n bgsave >/dev/null; done
+  for n in 0 1 2; do await has_snapshot "$work_dir/node$n"; done
   add_node 4 "from a snapshot"
-  has_snapshot 4 || { echo "node4 was not sent a snapshot" >&2 && exit 1; }
+  has_snapshot "$work_dir/node4" || fail "node4 was not sent a snapshot"
 }
 
 case ${2:-} in

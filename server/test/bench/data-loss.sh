@@ -22,9 +22,18 @@ faults=$(((seconds - warm_up) / (outage + recovery)))
 . "$(dirname "$0")/servers.sh"
 sentinel_port=$((port + 3))
 
-fail() {
-  echo "scripts/bench: $*" >&2
-  exit 1
+# start_replicated_redis SETTING...: starts a primary on $port and two replicas, all with an append-only file.
+# The settings are in files, because Sentinel records each server's role there.
+start_replicated_redis() {
+  for n in 0 1 2; do
+    mkdir "$work_dir/node$n"
+    printf '%s\n' "dir \"$work_dir/node$n\"" 'bind 127.0.0.1' 'save ""' 'appendonly yes' \
+      'repl-diskless-sync-delay 0' "$@" >"$work_dir/node$n/redis.conf"
+    [ $n = 0 ] || echo "replicaof 127.0.0.1 $port" >>"$work_dir/node$n/redis.conf"
+    run_node Redis $n
+    await serves_reads node$n
+  done
+  await has_lines 2 state=online node0 info replication
 }
 
 # A sentinel suspects the primary after a second; Troupe's default election timeout is 0.9 to 1.3 seconds.
@@ -32,64 +41,45 @@ start_sentinels() {
   for n in 0 1 2; do
     printf '%s\n' 'bind 127.0.0.1' "sentinel monitor mymaster 127.0.0.1 $port 2" \
       'sentinel down-after-milliseconds mymaster 1000' 'sentinel failover-timeout mymaster 3000' \
-      >"$work_dir/data/$n/sentinel.conf"
-    "$redis_server" "$work_dir/data/$n/sentinel.conf" --sentinel --port $((sentinel_port + n)) >>"$work_dir/log" 2>&1 &
-    server_pids="$server_pids $!"
+      >"$work_dir/node$n/sentinel.conf"
+    start_server sentinel$n $((sentinel_port + n)) "$redis_server" "$work_dir/node$n/sentinel.conf" --sentinel
   done
-  for n in 0 1 2; do
-    retry has_lines 1 'slaves=2,sentinels=3' $((sentinel_port + n)) info sentinel
-  done
-}
-
-start_troupe() {
-  clear_data
-  for n in 0 1 2; do
-    restart Troupe $n
-    server_pids="$server_pids $!"
-  done
-  retry has_lines 3 voter $port troupe members
-  for n in 0 1 2; do retry has_lines 1 leader $((port + n)) troupe members; done
+  for n in 0 1 2; do await has_lines 1 'slaves=2,sentinels=3' sentinel$n info sentinel; done
 }
 
 start_system() {
+  discard_servers
+  for n in 0 1 2; do require_free_port $((port + n)); done
   case $1 in
     *default) start_replicated_redis 'appendfsync everysec' ;;
     *safest) start_replicated_redis 'appendfsync always' 'min-replicas-to-write 1' 'min-replicas-max-lag 1' ;;
-    Troupe) start_troupe ;;
+    Troupe) for n in 0 1 2; do run_node Troupe $n; done ;;
   esac
-  [ "$1" = Troupe ] || start_sentinels
+  if [ "$1" = Troupe ]; then await_group node0 node1 node2; else start_sentinels; fi
 }
 
-# restart SYSTEM NODE: does not wait for the node, so that all systems have the same schedule
-restart() {
-  local data=$work_dir/data/$2
+# run_node SYSTEM NUMBER: does not wait for the node, so that all systems have the same schedule
+run_node() {
   case $1 in
-    Troupe)
-      "$server" --name "node$2" --data "$data" --port $((port + $2)) --sentinel-port $((sentinel_port + $2)) \
-        --initial-cluster "$members" &
-      ;;
-    *) "$redis_server" "$data/redis.conf" --port $((port + $2)) & ;;
-  esac >>"$work_dir/log" 2>&1
+    Troupe) start_node "node$2" $((port + $2)) --sentinel-port $((sentinel_port + $2)) --initial-cluster "$members" ;;
+    *) start_server "node$2" $((port + $2)) "$redis_server" "$work_dir/node$2/redis.conf" ;;
+  esac
 }
 
-# inject SYSTEM FAULT: `server_pids` starts with the three nodes, in the order of their ports
+# inject SYSTEM FAULT
 inject() {
-  local leader_port leader pids
+  local leader_port leader
   leader_port=$(redis-cli -p "$sentinel_port" sentinel get-master-addr-by-name mymaster | tail -n 1)
   [[ $leader_port =~ ^[0-9]+$ ]] || fail "$1 has no leader"
   leader=$((leader_port - port))
-  read -r -a pids <<<"$server_pids"
   if [ "$2" = pause ]; then
-    kill -STOP "${pids[leader]}"
+    signal STOP node$leader
     sleep $outage
-    kill -CONT "${pids[leader]}"
+    signal CONT node$leader
   else
-    disown "${pids[leader]}" # or the shell reports its death
-    kill -KILL "${pids[leader]}"
+    kill_process node$leader
     sleep $outage
-    restart "$1" $leader
-    pids[leader]=$!
-    server_pids=${pids[*]}
+    run_node "$1" $leader
   fi
 }
 
@@ -99,30 +89,26 @@ print_row() {
     / increments acknowledged, .* reads completed/ { sub(/.*: /, ""); acknowledged = $1 + $4 }
     /^lost (write|increment) \(/ { lost += substr($3, 2) }
     /^stale read \(/ { stale = substr($3, 2) }
-    END { printf format, name, fault, faults, acknowledged, lost + 0, stale + 0 }' "$work_dir/report"
+    END { printf format, name, fault, faults, acknowledged, lost + 0, stale + 0 }' "$(log_of checker)"
 }
 
 # measure SYSTEM FAULT [OPTION...]: takes options of troupe-check live
 measure() {
-  local checker status=0
+  local status=0
   start_system "$1"
-  "$(dirname "$server")/troupe-check" live --sentinel mymaster --for "$seconds" --think-time 1 "${@:3}" \
-    127.0.0.1:{"$sentinel_port",$((sentinel_port + 1)),$((sentinel_port + 2))} >"$work_dir/report" &
-  checker=$!
-  server_pids="$server_pids $checker"
+  : >"$(log_of checker)"
+  spawn checker "$bin/troupe-check" live --sentinel mymaster --for "$seconds" --think-time 1 "${@:3}" \
+    127.0.0.1:{"$sentinel_port",$((sentinel_port + 1)),$((sentinel_port + 2))}
   sleep $warm_up
   for _ in $(seq $faults); do
     inject "$1" "$2"
     sleep $recovery
   done
-  wait $checker || status=$?
-  server_pids=${server_pids% *}
+  reap checker || status=$?
   [ $status -le 1 ] || fail "$1, $2: troupe-check could not complete the check"
   print_row "$1" "$2"
   # The table does not show every kind of anomaly.
-  [ $status = 0 ] || [ "$1" != Troupe ] || fail "$(cat "$work_dir/report")"
-  stop
-  jobs >/dev/null 2>&1 # discards the shell's reports of killed servers
+  [ $status = 0 ] || [ "$1" != Troupe ] || fail "$(cat "$(log_of checker)")"
 }
 
 format='%-15s %-6s %7s %20s %8s %12s\n'

@@ -12,21 +12,15 @@ csv=
 # shellcheck source=server/test/bench/servers.sh
 . "$(dirname "$0")/servers.sh"
 
-info() { redis-cli -p $port info | tr -d '\r' | sed -n "s/^$1://p"; }
-
 # restart NAME KEYS: sets `seconds`
 restart() {
-  stop
+  kill_process node0
   began=$(date +%s%N)
   case $1 in
-    redis) "$redis_server" --save "" --appendonly yes --dir "$work_dir/data" --port $port >"$work_dir/log" 2>&1 & ;;
-    *) "$server" --name node0 --data "$work_dir/data/0" --port $port >"$work_dir/log" 2>&1 & ;;
+    redis) start_server node0 $port "$redis_server" --save "" --appendonly yes --dir "$work_dir/node0" ;;
+    *) start_node node0 $port ;;
   esac
-  server_pids=" $!"
-  until [ "$(redis-cli -p $port dbsize 2>/dev/null)" = "$2" ]; do
-    [ $(($(date +%s%N) - began)) -lt 60000000000 ] || { echo "scripts/bench: $1 did not reload its data" >&2 && exit 1; }
-    sleep 0.01
-  done
+  poll_seconds=0.01 wait_until replies "$2" node0 dbsize
   seconds=$(echo "$(date +%s%N) $began" | awk '{ printf "%.2f", ($1 - $2) / 1e9 }')
 }
 
@@ -40,14 +34,13 @@ measure() {
   for name in redis troupe; do
     start $name
     redis-benchmark -p $port -q -P 100 -c 4 -n "$requests" -r "$range" "$@" >/dev/null
-    retry has_lines 0 '_in_progress:1' $port info persistence # a snapshot, or Redis's rewrite
-    process=/proc/${server_pids# }
-    row="$row,$(awk '/^VmHWM/ { printf "%.0f", $2 / 1024 }' "$process/status")"
-    used=$(($(info used_memory) >> 20))
-    written=$(awk -v input="$(info total_net_input_bytes)" '/^write_bytes/ { printf "%.2f", $2 / input }' "$process/io")
-    restart $name "$(redis-cli -p $port dbsize)"
+    await has_lines 0 '_in_progress:1' node0 info persistence # a snapshot, or Redis's rewrite
+    row="$row,$(peak_rss_mb node0)"
+    used=$(($(info node0 used_memory) >> 20))
+    written=$(awk -v input="$(info node0 total_net_input_bytes)" '/^write_bytes/ { printf "%.2f", $2 / input }' \
+      "/proc/$(pid_of node0)/io")
+    restart $name "$(cli node0 dbsize)"
     restarts="$restarts,$seconds"
-    stop
   done
   echo "$row,$used,$written$restarts" >>"$work_dir/all"
 }

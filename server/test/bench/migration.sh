@@ -14,16 +14,10 @@ seconds=${3:-20}
 . "$(dirname "$0")/servers.sh"
 source_port=$((port + 3))
 copy_port=$((port + 4))
+wait_seconds=3600
+progress=$(log_of importer)
 
 source_cli() { redis-cli -p $source_port "$@"; }
-now() { date +%s.%N; }
-report() { printf '%-58s %s\n' "$1" "$2"; }
-report_time() { report "$1" "$(echo "$(now) $2" | awk '{ printf "%.1f s", $1 - $2 }')"; }
-fail() {
-  echo "scripts/bench: $1" >&2
-  tail -n 20 "$work_dir/import" >&2
-  exit 1
-}
 
 # Key k has the type k % 10. One key in a thousand has 300 elements.
 populate() {
@@ -75,65 +69,48 @@ write_until_stopped() {
   done
 }
 
-await_output() {
-  until grep -q "$1" "$work_dir/import"; do
-    kill -0 "$importer" 2>/dev/null || fail "the import has failed"
-    sleep 0.1
-  done
-}
-
 start cluster
-mkdir "$work_dir/source" "$work_dir/copy"
-launch $source_port "$redis_server" --save "" --dir "$work_dir/source" --enable-debug-command yes \
-  --repl-diskless-sync-delay 0
+start_redis source $source_port --enable-debug-command yes --repl-diskless-sync-delay 0
 populate
 report "source" "$("$redis_server" --version | cut -d ' ' -f 1-3)"
 report "its keys" "$(source_cli info keyspace | sed -n 's/^db0:\(keys=[0-9]*,expires=[0-9]*\).*/\1/p')"
 
-touch "$work_dir/writing" "$work_dir/import"
-write_until_stopped &
-writer=$!
+touch "$work_dir/writing"
+spawn writer write_until_stopped
 began=$(now)
-TMPDIR=$work_dir "$server" import 127.0.0.1:$source_port --to 127.0.0.1:$((port + 1)) --follow >"$work_dir/import" 2>&1 &
-importer=$!
-cluster_pids=$server_pids
-server_pids="$cluster_pids $writer $importer"
-await_output '^Following'
+spawn importer env TMPDIR="$work_dir" "$server" import 127.0.0.1:$source_port --to 127.0.0.1:$((port + 1)) --follow
+await grep -qs '^Following' "$progress"
 report_time "initial load, with verification" "$began"
-report "" "$(grep '^Verifi' "$work_dir/import")"
+report "" "$(grep '^Verifi' "$progress")"
 began=$(now)
-await_output '^Following: .*, 0\.[0-9] s, [0-9]\{1,3\} key'
+await grep -q '^Following: .*, 0\.[0-9] s, [0-9]\{1,3\} key' "$progress"
 report_time "catching up" "$began"
 sleep $((seconds / 2))
-redis-cli -p "$port" troupe transfer-leader node2 >/dev/null
+cli node0 troupe transfer-leader node2 >/dev/null
 sleep $((seconds - seconds / 2))
-report "before the cut-over" "$(sed -n 's/^Following: //p' "$work_dir/import" | tail -n 1)"
-report "peak RSS of the import so far, MB" "$(awk '/^VmHWM/ { printf "%.0f", $2 / 1024 }' /proc/$importer/status)"
+report "before the cut-over" "$(sed -n 's/^Following: //p' "$progress" | tail -n 1)"
+report "peak RSS of the import so far, MB" "$(peak_rss_mb importer)"
 
 began=$(now)
 rm "$work_dir/writing"
-wait $writer
-kill -TERM $importer
-wait $importer || fail "the cut-over has failed"
-server_pids=$cluster_pids
+reap writer
+signal TERM importer
+reap importer || fail "the cut-over has failed: $(tail -n 20 "$progress")"
 report_time "cut-over, from stopping the writer to the exit" "$began"
 
 # DEBUG DIGEST counts expired keys until they are reclaimed, which SCAN does.
 sleep 1
 source_cli --scan --pattern 'brief:*' >/dev/null
+mkdir "$work_dir/copy"
 began=$(now)
 redis-cli -p $((port + 2)) --rdb "$work_dir/copy/dump.rdb" >/dev/null 2>&1
 report_time "export of $(du -m "$work_dir/copy/dump.rdb" | cut -f 1) MB" "$began"
-"$redis_server" --port $copy_port --save "" --dir "$work_dir/copy" --enable-debug-command yes >"$work_dir/log" &
-server_pids="$server_pids $!"
-until [ "$(redis-cli -p $copy_port ping 2>/dev/null)" = PONG ]; do
-  kill -0 $! 2>/dev/null || fail "Redis does not load the export: $(tail -n 3 "$work_dir/log")"
-  sleep 0.1
-done
-"$server" compare 127.0.0.1:$source_port 127.0.0.1:$copy_port >"$work_dir/import" 2>&1 || fail "the export differs"
-report "the export in a new Redis" "$(tail -n 1 "$work_dir/import")"
+start_redis copy $copy_port --enable-debug-command yes
+"$server" compare 127.0.0.1:$source_port 127.0.0.1:$copy_port >"$work_dir/comparison" 2>&1 ||
+  fail "the export differs: $(tail -n 20 "$work_dir/comparison")"
+report "the export in a new Redis" "$(tail -n 1 "$work_dir/comparison")"
 
 digest=$(source_cli debug digest)
 case $digest in *[!0-9a-f]* | "") fail "DEBUG DIGEST: $digest" ;; esac
-[ "$(redis-cli -p $copy_port debug digest)" = "$digest" ] || fail "DEBUG DIGEST differs"
+cli_seconds=0 replies "$digest" copy debug digest || fail "DEBUG DIGEST differs"
 report "DEBUG DIGEST of both" "$digest"

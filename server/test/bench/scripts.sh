@@ -37,7 +37,6 @@ for round in $(seq "$rounds"); do
     measure $name "limiter on 1000000 keys" 1000000 "$limiter" rate:__rand_int__
     fill 1000000 "RPUSH jobs job:%d"
     measure $name "push to a list of 1000000" 1000000 "$push" jobs job:__rand_int__
-    stop
   done
 done
 

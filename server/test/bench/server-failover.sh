@@ -13,13 +13,13 @@ rounds=${2:-11}
 request() {
   printf '%s\r\n' "$1" >&3
   read -r -t 30 reply <&3 || reply="no reply"
-  [ "$reply" = "$2"$'\r' ] || { echo "scripts/bench: $1: $reply" >&2 && exit 1; }
+  [ "$reply" = "$2"$'\r' ] || fail "$1: $reply"
 }
 
 # measure SIGNAL FOLLOWER COMMAND REPLY: appends a row of command,signal,microseconds
 measure() {
   start cluster
-  read -r leader_pid _ <<<"$server_pids"
+  leader_pid=$(pid_of node0)
   exec 3<>"/dev/tcp/127.0.0.1/$((port + $2))"
   request "SET k 1" +OK
   sleep "0.$((500 + RANDOM % 250))" # a random point between two heartbeats
@@ -29,8 +29,6 @@ measure() {
   request "$3" "$4"
   echo "${3%% *},$1,$((${EPOCHREALTIME//[!0-9]/} - began))" >>"$work_dir/all"
   exec 3>&-
-  stop
-  jobs >/dev/null 2>&1 # discards the remaining reports
 }
 
 for round in $(seq "$rounds"); do

@@ -11,29 +11,15 @@ rounds=${3:-3}
 # shellcheck source=server/test/bench/servers.sh
 . "$(dirname "$0")/servers.sh"
 
-info() { redis-cli -p "$1" info | tr -d '\r' | sed -n "s/^$2://p"; }
-has_info() { [ "$(info "$1" "$2")" = "$3" ]; }
-replies_ok() { [ "$(redis-cli -p "$@")" = OK ]; }
-
-# find_leader FIRST_PORT: sets `leader` to its port
-find_leader() {
-  leader=$(info "$1" raft_leader)
-  leader=${leader#node}
-  [ -n "$leader" ] && has_lines 3 voter "$1" troupe members
-}
-
-# start_group SYSTEM FIRST_PORT OPTION...
-start_group() {
-  system=$1 ports=$(seq "$2" $(($2 + 2)))
-  shift 2
-  members=$(for n in $ports; do echo "node$n=127.0.0.1:$((n + 10000))"; done | paste -s -d ,)
-  for n in $ports; do
-    "$server" --name "node$n" --port "$n" --data "$work_dir/data/$n" --initial-cluster "$members" "$@" \
-      >>"$work_dir/log" 2>&1 &
-    server_pids="$server_pids $!"
-    echo $! >>"$work_dir/$system.pids"
-  done
-  retry find_leader "$n"
+# add_group SYSTEM FIRST_PORT OPTION...: its nodes are named after their ports. Sets `leader` to the leader's name.
+add_group() {
+  system=$1 names=$(seq -f node%g "$2" $(($2 + 2)))
+  shift
+  start_group "$names" "$@"
+  # shellcheck disable=SC2086  # word splitting is intended
+  await_group $names
+  for name in $names; do pid_of "$name"; done >>"$work_dir/$system.pids"
+  leader=$(info "node$1" raft_leader)
 }
 
 # read_proc SYSTEM FILE
@@ -41,7 +27,7 @@ read_proc() { sed "s|.*|/proc/&/$2|" "$work_dir/$1.pids" | xargs cat; }
 cpu_ticks() { read_proc "$1" stat | awk '{ sub(/.*\) /, ""); sum += $12 + $13 } END { print sum }'; }
 resident_mb() { read_proc "$1" status | awk '/^VmRSS/ { sum += $2; n++ } END { print sum / n / 1024 }'; }
 await_snapshots() {
-  for n in $(seq $port $((port + 11))); do retry has_lines 0 '_in_progress:1' "$n" info persistence; done
+  for n in $(seq $port $((port + 11))); do await has_lines 0 '_in_progress:1' "node$n" info persistence; done
 }
 
 # load SYSTEM ARGUMENT...: runs a load generator at each leader, and prints the number of requests
@@ -63,24 +49,22 @@ measure() {
     awk -v row="$3 x $5,$1" '{ print row "," ($1 - $2) * 1e6 / $3 / $4 }' >>"$work_dir/all"
 }
 
-clear_data
-start_group group $port
-echo "$leader" >"$work_dir/group.targets"
+add_group group $port
+port_of "$leader" >"$work_dir/group.targets"
 for shard in 0 1 2; do
   first=$((16384 * shard / 3)) last=$((16384 * (shard + 1) / 3 - 1))
-  start_group shards $((port + 3 + 3 * shard)) --topology sharded
-  retry replies_ok "$leader" cluster addslotsrange $first $last
-  [ $shard = 0 ] || retry replies_ok "$leader" cluster meet 127.0.0.1 $((port + 3))
-  echo "$leader/$first-$last" >>"$work_dir/shards.targets"
+  add_group shards $((port + 3 + 3 * shard)) --topology sharded
+  join_shard "$leader" $shard 3 $((port + 3))
+  echo "$(port_of "$leader")/$first-$last" >>"$work_dir/shards.targets"
 done
-for n in $(seq $((port + 3)) $((port + 11))); do retry has_info "$n" shard_state ok; done
+for n in $(seq $((port + 3)) $((port + 11))); do await has_info "node$n" shard_state ok; done
 
 for system in group shards; do load $system set 16 256 100 0 "$keys" >/dev/null; done
 await_snapshots
 printf '%-28s %10s %10s %6s\n' "memory per node, MB" "1 group" "3 shards" ratio
 row='{ printf "%-28s %10.1f %10.1f %6.2f\n", name, $1, $2, $2 / $1 }'
 echo "$(resident_mb group) $(resident_mb shards)" | awk -v name=resident "$row"
-echo "$(info $port used_memory) $(info $((port + 3)) used_memory)" | awk '{ print $1 / 2^20, $2 / 2^20 }' |
+echo "$(info node$port used_memory) $(info node$((port + 3)) used_memory)" | awk '{ print $1 / 2^20, $2 / 2^20 }' |
   awk -v name=used_memory "$row"
 
 for _ in $(seq "$rounds"); do

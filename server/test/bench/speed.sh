@@ -72,6 +72,7 @@ note() { echo "$*" >>"$work_dir/notes"; }
 progress() { echo "scripts/bench: $*" >&2; }
 
 # ---- Systems. Each has a directory, with its client ports and its process ids in the files `ports` and `pids`.
+# Its nodes are named after their ports.
 
 systems='' references=''
 
@@ -81,22 +82,17 @@ add_system() {
   systems="$systems $1" directory=$work_dir/$1 port=$((port + 10))
   mkdir "$directory"
 }
-# add_node PORT: records the process that was started last
+# add_node NAME
 add_node() {
-  echo "$1" >>"$directory/ports"
-  echo $! >>"$directory/pids"
-}
-# spawn COMMAND...
-spawn() {
-  "$@" >>"$work_dir/log" 2>&1 &
-  server_pids="$server_pids $!"
+  port_of "$1" >>"$directory/ports"
+  pid_of "$1" >>"$directory/pids"
 }
 
 find_valkey() {
   valkey=${VALKEY_SERVER:-$PWD/build/valkey/bin/valkey-server}
   if [ -z "${VALKEY_SERVER:-}" ] && [ ! -x "$valkey" ]; then
     progress "looking for Valkey"
-    micromamba create -q -y -p "$PWD/build/valkey" -c conda-forge valkey-server >"$work_dir/log" 2>&1 ||
+    micromamba create -q -y -p "$PWD/build/valkey" -c conda-forge valkey-server >"$(log_of micromamba)" 2>&1 ||
       valkey=$(command -v valkey-server || echo "$redis_server")
   fi
   version=$("$valkey" --version)
@@ -110,46 +106,50 @@ find_valkey() {
 # start_valkey NAME NODES
 start_valkey() {
   add_system "$1"
-  replica_of=
+  redis_server=$valkey replica_of=
   for node_port in $(seq $port $((port + $2 - 1))); do
-    mkdir "$directory/$node_port"
     # shellcheck disable=SC2086  # word splitting is intended
-    launch "$node_port" "$valkey" --dir "$directory/$node_port" --bind 127.0.0.1 --save "" --appendonly yes \
-      --appendfsync always --repl-diskless-sync-delay 0 $replica_of
-    add_node "$node_port"
+    start_redis "node$node_port" "$node_port" --bind 127.0.0.1 --appendonly yes --appendfsync always \
+      --repl-diskless-sync-delay 0 $replica_of
+    add_node "node$node_port"
     replica_of="--replicaof 127.0.0.1 $port"
   done
-  retry has_lines $(($2 - 1)) state=online $port info replication
+  await has_lines $(($2 - 1)) state=online node$port info replication
 }
 
-# start_node NAME BINARY
-start_node() {
+# start_lone_node NAME
+start_lone_node() {
   add_system "$1"
-  launch $port "$2" --data "$directory/data"
-  add_node $port
+  require_free_port $port
+  start_node node$port $port
+  await serves_reads node$port
+  add_node node$port
 }
 
-# start_cluster NAME BINARY [ROUND_TRIP_MS]
+# start_cluster NAME [ROUND_TRIP_MS]
 start_cluster() {
   add_system "$1"
   peer_port=$((port + 10000))
   dialed_port=$peer_port
-  if [ -n "${3:-}" ]; then
+  if [ -n "${2:-}" ]; then
     dialed_port=$((peer_port + 5))
     # The last route leads to a client port, to measure the delay.
     # shellcheck disable=SC2046  # word splitting is intended
-    spawn "$bin/delay_proxy" "$3" $(for n in 0 1 2; do echo $((dialed_port + n)):$((peer_port + n)); done) \
-      $((port + 5)):$port
+    spawn "$1-proxy" "$bin/delay_proxy" "$2" \
+      $(for n in 0 1 2; do echo $((dialed_port + n)):$((peer_port + n)); done) $((port + 5)):$port
   fi
-  list=$(for n in 0 1 2; do echo node$n=127.0.0.1:$((dialed_port + n)); done | paste -sd,)
+  names="node$port node$((port + 1)) node$((port + 2))"
+  # shellcheck disable=SC2086  # word splitting is intended
+  members=$(member_list $dialed_port $names)
   for n in 0 1 2; do
-    spawn "$2" --name node$n --port $((port + n)) --peer-port $((peer_port + n)) --data "$directory/$n" \
-      --initial-cluster "$list"
-    add_node $((port + n))
+    require_free_port $((port + n))
+    start_node node$((port + n)) $((port + n)) --peer-port $((peer_port + n)) --initial-cluster "$members"
+    add_node node$((port + n))
   done
-  for n in 0 1 2; do retry has_lines 3 role=voter,state=online $((port + n)) info raft; done
+  # shellcheck disable=SC2086
+  await_group $names
   touch "$directory/is-cluster"
-  [ -z "${3:-}" ] || note "$1: a proxy in user space, not netem, delays the traffic between the nodes." \
+  [ -z "${2:-}" ] || note "$1: a proxy in user space, not netem, delays the traffic between the nodes." \
     "It added $(added_delay $((port + 5)) $port) ms to a round trip. Its CPU time is not counted."
 }
 
@@ -181,22 +181,22 @@ start_systems() {
   if is_wanted valkey-3; then start_valkey valkey-3 3; fi
   for other in $others; do add_other "$other"; done
   for binary in $binaries; do
-    label=${binary%%=*} path=${binary#*=}
-    if is_wanted "$label-1"; then start_node "$label-1" "$path"; fi
-    if is_wanted "$label-3"; then start_cluster "$label-3" "$path"; fi
-    if is_wanted "$label-3-1ms"; then start_cluster "$label-3-1ms" "$path" 1; fi
+    label=${binary%%=*} server=${binary#*=}
+    if is_wanted "$label-1"; then start_lone_node "$label-1"; fi
+    if is_wanted "$label-3"; then start_cluster "$label-3"; fi
+    if is_wanted "$label-3-1ms"; then start_cluster "$label-3-1ms" 1; fi
   done
 }
 
-# port_of SYSTEM READ_MODE: the leader's port, unless the mode asks for a follower's. The leader may have changed.
-port_of() {
+# target_port SYSTEM READ_MODE: the leader's port, unless the mode asks for a follower's. The leader may have changed.
+target_port() {
   first=$(head -n 1 "$work_dir/$1/ports")
   [ -e "$work_dir/$1/is-cluster" ] || { echo "$first" && return; }
-  leader=$(redis-cli -p "$first" info raft | sed -n 's/^raft_leader:node\([0-2]\).*/\1/p')
+  leader=$(info "node$first" raft_leader)
   [ -n "$leader" ] || return 1
   case $2 in
-    follower*) echo $((first + (leader + 1) % 3)) ;;
-    *) echo $((first + leader)) ;;
+    follower*) echo $((first + (${leader#node} - first + 1) % 3)) ;;
+    *) echo "${leader#node}" ;;
   esac
 }
 
@@ -247,7 +247,7 @@ list_turns() {
       for mode in $(read_modes $work "$system"); do
         row=$work-$mode
         matches "$rows_pattern" "${row%-default}" || continue
-        if configure "$(port_of "$system" default)" "$mode" off; then
+        if configure "$(target_port "$system" default)" "$mode" off; then
           echo "$work $system $mode"
         else
           note "$system does not support ${mode#follower-} reads."
@@ -272,7 +272,7 @@ take_turn() {
   command=${1%-*} clients=${1#*-} pipeline=1
   case $clients in *x*) pipeline=${clients#*x} clients=${clients%x*} ;; esac
   case $3 in *stale) command=readonly-get ;; esac
-  target=$(port_of "$2" "$3") && configure "$target" "$3" on || return 1
+  target=$(target_port "$2" "$3") && configure "$target" "$3" on || return 1
   outcome=0
   measure "$@" "$bin/load_generator" "$target" "$command" "$clients" "$pipeline" "$value_bytes" 0 "$keys" "$seconds" ||
     outcome=1
@@ -319,7 +319,7 @@ exit_code=0 written=0
 for keys in $(echo "$key_counts" | tr , ' '); do
   for system in $systems; do
     progress "filling $system to $keys keys"
-    measure fill "$system" default write_keys "$(port_of "$system" default)" "$written" "$keys" "$value_bytes" ||
+    measure fill "$system" default write_keys "$(target_port "$system" default)" "$written" "$keys" "$value_bytes" ||
       give_up 1 "FAILED: filling $system to $keys keys."
   done
   written=$keys
