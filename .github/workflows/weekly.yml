@@ -23,6 +23,7 @@ jobs:
           - TROUPE_READ_CONSISTENCY=lease scripts/faults 600
           - scripts/faults --limits 600
           - scripts/faults --shards 600 5461
+          - scripts/upgrade
           - scripts/bench speed --rounds 1 --seconds 0.2
           - scripts/package
     uses: ./.github/workflows/run.yml
