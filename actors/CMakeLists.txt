@@ -1,20 +1,18 @@
-# The four actors, their wiring and their scheduler.
-troupe_library(troupe_actors INSTALL PRECOMPILE caf
+# What every node has, also a server: the raft and log store actors, their scheduler and the event loop.
+troupe_library(troupe_node INSTALL PRECOMPILE caf
   SOURCES
-    network.cpp
-    router.cpp
     raft.cpp
     log_store.cpp
-    replica.cpp
     runtime/node.cpp
     runtime/commit_queue.cpp
+    runtime/event_loop.cpp
     runtime/loop_scheduler.cpp
-  PUBLIC troupe_state troupe_disk troupe_json troupe_trace CAF::core)
+  PUBLIC troupe_replicated_state troupe_disk troupe_trace_recorder CAF::core)
 
-# The event loop and the course replica's socket.
-troupe_library(troupe_event_loop INSTALL PRECOMPILE caf
-  SOURCES runtime/event_loop.cpp json/simulator_socket.cpp
-  PUBLIC troupe_actors)
+# The course replica: its network and router actors, their wiring, and its socket.
+troupe_library(troupe_actors INSTALL PRECOMPILE caf
+  SOURCES network.cpp router.cpp replica.cpp json/simulator_socket.cpp
+  PUBLIC troupe_node troupe_state troupe_json troupe_trace)
 
 add_subdirectory(disk)
 add_subdirectory(json)

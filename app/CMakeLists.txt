@@ -9,7 +9,7 @@ troupe_library(troupe_command_line PRECOMPILE cli
 target_include_directories(troupe_command_line PUBLIC ${PROJECT_BINARY_DIR}/generated)
 
 add_executable(troupe-replica replica/arguments.cpp replica/main.cpp replica/serve.cpp replica/tracing.cpp)
-target_link_libraries(troupe-replica PRIVATE troupe_event_loop troupe_command_line troupe_options)
+target_link_libraries(troupe-replica PRIVATE troupe_actors troupe_command_line troupe_options)
 troupe_precompile(troupe-replica caf)
 
 # troupe_program(<name>): adds troupe-<name>, whose main.cpp only calls the library troupe_<name>_program. The server

@@ -1,6 +1,6 @@
 # `cpack` creates two Debian packages: troupe (programs and systemd service) and troupe-dev (libraries). scripts/package
 # builds their contents first.
-set(programs troupe-check troupe-replica troupe-server troupe-sim troupe-trace)
+set(programs troupe-admin troupe-check troupe-replica troupe-server troupe-sim troupe-trace)
 foreach(program IN LISTS programs)
   set(page ${CMAKE_CURRENT_BINARY_DIR}/${program}.1.gz)
   add_custom_command(OUTPUT ${page}
@@ -40,7 +40,8 @@ set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
 
 set(CPACK_PACKAGE_DESCRIPTION_SUMMARY "Raft-replicated key-value store for Redis clients")
 set(CPACK_COMPONENT_TROUPE_DESCRIPTION "Runs troupe-server, a linearizable Redis-compatible server, as a
-service. Also includes the course simulator, its replica, and trace analysis tools.")
+service. Also includes troupe-admin, the course simulator, its replica, and trace
+analysis tools.")
 set(CPACK_DEBIAN_TROUPE_PACKAGE_NAME troupe)
 set(CPACK_DEBIAN_TROUPE_PACKAGE_SECTION database)
 set(CPACK_DEBIAN_TROUPE_PACKAGE_SHLIBDEPS ON)

@@ -1,7 +1,7 @@
 # A three-node cluster on one machine, on the ports 7001 to 7003:
 #
 #   docker compose --file deploy/compose.yaml up --build --wait
-#   docker compose --file deploy/compose.yaml exec alpha troupe-server status
+#   docker compose --file deploy/compose.yaml exec alpha troupe-admin status
 #   export REDISCLI_AUTH=$(docker compose --file deploy/compose.yaml exec -T alpha cat /run/troupe/password)
 #   redis-cli -p 7001 troupe members
 #
@@ -46,7 +46,7 @@ services:
       - -ec
       - |
         cd /run/troupe
-        [ -s peers/gamma.key ] || troupe-server certificates peers alpha beta gamma
+        [ -s peers/gamma.key ] || troupe-admin certificates peers alpha beta gamma
         [ -s password ] || (umask 077 && od -An -N16 -tx8 /dev/urandom | tr -d ' ' >password)
         chown -R troupe:troupe .
     volumes: ["secrets:/run/troupe"]

@@ -11,7 +11,6 @@ troupe_library(troupe_protocol INSTALL
     raft/failover.cpp
     raft/follower.cpp
     raft/membership.cpp
-    raft/invariants.cpp
     raft/leader.cpp
     raft/lease.cpp
     raft/log.cpp
@@ -35,3 +34,8 @@ troupe_library(troupe_protocol INSTALL
     raft/membership_planner.cpp
   PUBLIC fmt::fmt
   PRIVATE $<BUILD_INTERFACE:troupe_xxhash>)
+
+# Raft's safety properties across nodes, which only simulations check.
+troupe_library(troupe_raft_invariants INSTALL
+  SOURCES raft/invariants.cpp
+  PUBLIC troupe_protocol)

@@ -5,7 +5,7 @@ target_compile_options(troupe_test_main PRIVATE -O0)
 
 troupe_library(troupe_test_support
   SOURCES support/core_fixture.cpp support/core_cluster.cpp
-  PUBLIC troupe_json doctest::doctest)
+  PUBLIC troupe_json troupe_raft_invariants doctest::doctest)
 
 # Property testing support. The generators are slow to compile, so they are built once.
 troupe_library(troupe_test_property

@@ -4,14 +4,17 @@ troupe_library(troupe_disk INSTALL
     background_storage.cpp
     disk_log.cpp
     durable_paths.cpp
-    log_history.cpp
     memory_storage.cpp
     posix_file_system.cpp
     record.cpp
     recover.cpp
     retention.cpp
-    salvage.cpp
     segment_index.cpp
     snapshot_file.cpp
-  PUBLIC troupe_protocol troupe_trace
+  PUBLIC troupe_protocol troupe_trace_recorder
   PRIVATE ${ISAL_LIBRARY} ${ZSTD_LIBRARY})
+
+# Reads the retained history of a log, and what is left of a damaged one. A running node does neither.
+troupe_library(troupe_log_reader INSTALL
+  SOURCES log_history.cpp salvage.cpp
+  PUBLIC troupe_disk)

@@ -382,7 +382,7 @@ log_identity read_identity(file_system& files) {
   if (magic == "troupe-log" && version != format_version && (checked || may_be_format_1))
     throw disk_error(fmt::format(
         "{}: the log has format {}; this program reads format {}. To move a server's data, "
-        "export it from the old version with `redis-cli --rdb`, and load it with `troupe-server import`",
+        "export it from the old version with `redis-cli --rdb`, and load it with `troupe-admin import`",
         path, version, format_version));
   log_identity identity;
   const auto id = parse_replica_id(self);

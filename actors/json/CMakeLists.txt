@@ -1,4 +1,8 @@
-# The JSON codec for the course protocol, and the JSON writer. No sockets.
+troupe_library(troupe_json_writer INSTALL
+  SOURCES writer.cpp
+  PUBLIC troupe_protocol)
+
+# The JSON codec for the course protocol. No sockets.
 troupe_library(troupe_json INSTALL
   SOURCES
     codec.cpp
@@ -10,6 +14,5 @@ troupe_library(troupe_json INSTALL
     simulator_codec.cpp
     size.cpp
     value_reader.cpp
-    writer.cpp
-  PUBLIC troupe_protocol
+  PUBLIC troupe_json_writer
   PRIVATE $<BUILD_INTERFACE:troupe_rapidjson>)

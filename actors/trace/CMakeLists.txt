@@ -1,6 +1,11 @@
-# Trace recorder and reader. No CAF, socket, clock or thread.
+# Records traces. No CAF, socket, clock or thread.
+troupe_library(troupe_trace_recorder INSTALL
+  SOURCES content.cpp recorder.cpp
+  PUBLIC troupe_json_writer
+  PRIVATE $<BUILD_INTERFACE:troupe_xxhash>)
+
+# What a server does not need: the trace reader, and the traced form of a course replica's entries.
 troupe_library(troupe_trace INSTALL
-  SOURCES client_records.cpp clock_alignment.cpp content.cpp reader.cpp recorder.cpp timeline.cpp
-    traced_request.cpp
-  PUBLIC troupe_json
-  PRIVATE $<BUILD_INTERFACE:troupe_xxhash> $<BUILD_INTERFACE:troupe_rapidjson>)
+  SOURCES client_records.cpp clock_alignment.cpp reader.cpp timeline.cpp traced_request.cpp
+  PUBLIC troupe_trace_recorder troupe_json
+  PRIVATE $<BUILD_INTERFACE:troupe_rapidjson>)

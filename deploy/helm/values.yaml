@@ -59,7 +59,7 @@ password:
 
 # Default: the chart generates a CA and certificates that are valid for ten years, and upgrades keep them.
 peerCertificates:
-  # A Secret with ca.pem, and POD.pem and POD.key for each pod, from `troupe-server certificates`.
+  # A Secret with ca.pem, and POD.pem and POD.key for each pod, from `troupe-admin certificates`.
   existingSecret: ""
   # cert-manager issues and renews the certificates, with a CA for this cluster only.
   certManager: false

@@ -16,7 +16,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "Writes to {{ $labels.job }} fail: {{ $labels.reason }}. troupe-server status has the details."
+          summary: "Writes to {{ $labels.job }} fail: {{ $labels.reason }}. troupe-admin status has the details."
       # Finds failures that come and go between two scrapes, and clients that stay with a node that is not ready.
       - alert: TroupeCommandsFailing
         expr: sum by (namespace, job, code) (rate(troupe_errors_total{code=~"OOM|NOSPACE|TIMEOUT|CLUSTERDOWN"}[5m])) > 0
@@ -128,4 +128,4 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "A slot that leaves {{ $labels.job }} serves no client. troupe-server status names its target."
+          summary: "A slot that leaves {{ $labels.job }} serves no client. troupe-admin status names its target."

@@ -27,12 +27,12 @@ tests:
         eval_time: 12m
         exp_alerts:
           - exp_labels: {job: troupe, reason: maxmemory, severity: critical}
-            exp_annotations: {summary: "Writes to troupe fail: maxmemory. troupe-server status has the details."}
+            exp_annotations: {summary: "Writes to troupe fail: maxmemory. troupe-admin status has the details."}
       - alertname: TroupeWritesFailing
         eval_time: 22m
         exp_alerts:
           - exp_labels: {job: troupe, reason: not_serving, severity: critical}
-            exp_annotations: {summary: "Writes to troupe fail: not_serving. troupe-server status has the details."}
+            exp_annotations: {summary: "Writes to troupe fail: not_serving. troupe-admin status has the details."}
   - name: lasting timeouts are reported, but neither one burst nor a client's mistakes
     interval: 1m
     input_series:
@@ -237,4 +237,4 @@ tests:
         eval_time: 14m
         exp_alerts:
           - exp_labels: {job: troupe, severity: critical}
-            exp_annotations: {summary: "A slot that leaves troupe serves no client. troupe-server status names its target."}
+            exp_annotations: {summary: "A slot that leaves troupe serves no client. troupe-admin status names its target."}

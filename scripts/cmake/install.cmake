@@ -8,7 +8,7 @@ set(package_directory ${CMAKE_INSTALL_LIBDIR}/cmake/Troupe)
 set(programs troupe-check troupe-replica troupe-sim troupe-trace)
 set(folders protocol actors testkit)
 if(TROUPE_BUILD_SERVER)
-  list(APPEND programs troupe-server troupe-server-tools)
+  list(APPEND programs troupe-admin troupe-server troupe-server-tools)
   list(APPEND folders server/cluster server/disk server/store server/resp server/net server/peer server/actors
        server/sim)
 endif()

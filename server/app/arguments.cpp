@@ -2,13 +2,13 @@
 
 #include "app/command_line.hpp"
 #include "server/app/addresses.hpp"
-#include "server/app/certificates.hpp"
 #include "server/app/config_file.hpp"
 #include "server/app/option_hints.hpp"
 #include "server/app/parameter_options.hpp"
 #include "server/app/reference.hpp"
 #include "server/app/resources.hpp"
 #include "server/cluster/bootstrap.hpp"
+#include "server/common/passwords.hpp"
 #include "server/store/ascii.hpp"
 
 #include <fmt/format.h>
@@ -154,7 +154,7 @@ void add_cluster_options(CLI::App& app, server_arguments& args, raw_options& raw
       ->type_name("NAME=HOST:PEERPORT,...")
       ->delimiter(',');
   app.add_option("--peer-certs", raw.peer_certificates,
-                 "directory with NAME.pem, NAME.key and ca.pem from `troupe-server certificates`; without "
+                 "directory with NAME.pem, NAME.key and ca.pem from `troupe-admin certificates`; without "
                  "it, the peer port is loopback only")
       ->envname("TROUPE_PEER_CERTS")
       ->type_name("DIR");
@@ -347,33 +347,6 @@ void complete_arguments(server_arguments& args, const raw_options& raw, const pa
 
 } // namespace
 
-std::string environment_value(const std::string& variable) {
-  const char* const value = std::getenv(variable.c_str());
-  return value != nullptr ? value : "";
-}
-
-std::string read_password(const std::string& path) {
-  if (path.empty())
-    return "";
-  auto text = read_file(path);
-  text.resize(std::min(text.find_first_of("\r\n"), text.size()));
-  if (text.empty())
-    throw usage_error(fmt::format("{}: the first line is empty, expected a password", path));
-  return text;
-}
-
-std::string find_password(const std::string& path, const std::string& variable) {
-  if (!path.empty())
-    return read_password(path);
-  const auto file = environment_value(variable + "_FILE");
-  auto password = environment_value(variable);
-  if (file.empty())
-    return password;
-  if (!password.empty())
-    throw usage_error(fmt::format("both {0} and {0}_FILE are set: unset one of them", variable));
-  return read_password(file);
-}
-
 std::optional<server_arguments> parse_server_arguments(CLI::App& app, int argc, char** argv) {
   server_arguments args;
   args.clients.name = host_name();
@@ -388,7 +361,7 @@ std::optional<server_arguments> parse_server_arguments(CLI::App& app, int argc, 
   explain_unknown_arguments(app);
   ignore_service_links(app);
   try {
-    if (!parse_default_command(app, argc, argv))
+    if (!parse_command_line(app, argc, argv))
       return std::nullopt;
     if (!reference_page.empty()) {
       fmt::print("{}", fill_reference_page(app, read_file(reference_page)));

@@ -4,8 +4,9 @@
 #include "actors/runtime/host.hpp"
 #include "app/command_line.hpp"
 #include "server/actors/server_timeouts.hpp"
-#include "server/app/logging.hpp"
 #include "server/cluster/bootstrap_messages.hpp"
+#include "server/common/logging.hpp"
+#include "server/common/tls_files.hpp"
 #include "server/resp/settings.hpp"
 
 #include <optional>
@@ -13,12 +14,6 @@
 #include <vector>
 
 namespace troupe::app {
-
-struct tls_files {
-  std::string certificate;
-  std::string key;
-  std::string ca; ///< CA that verifies the other side's certificate; may be empty
-};
 
 struct server_arguments {
   redis::settings clients;
@@ -47,19 +42,7 @@ struct server_arguments {
   }
 };
 
-/// The value of an environment variable; empty if it is not set.
-std::string environment_value(const std::string& variable);
-
-/// Returns the file's first line, or an empty string if `path` is empty. No option takes a password itself,
-/// because command lines are visible to all local users. Throws usage_error.
-std::string read_password(const std::string& path);
-
-/// The password from the file at `path`, else from the file that `VARIABLE_FILE` names, else from `variable`
-/// itself; empty if there is none. Throws usage_error, also if only the two variables are set.
-std::string find_password(const std::string& path, const std::string& variable);
-
-/// Returns nullopt if the program should exit, after --help or a subcommand. Throws usage_error or
-/// CLI::Error.
+/// Returns nullopt if the program should exit, after --help. Throws usage_error or CLI::Error.
 std::optional<server_arguments> parse_server_arguments(CLI::App& app, int argc, char** argv);
 
 } // namespace troupe::app

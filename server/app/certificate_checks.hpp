@@ -1,7 +1,7 @@
 #pragma once
 // Inspects a TLS context that no other thread uses yet.
 
-#include "server/app/tls.hpp"
+#include "server/common/tls.hpp"
 
 #include <cstdint>
 #include <set>

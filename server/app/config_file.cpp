@@ -1,8 +1,8 @@
 #include "server/app/config_file.hpp"
 
-#include "server/app/arguments.hpp"
 #include "server/app/option_hints.hpp"
 #include "server/app/redis_conf.hpp"
+#include "server/common/passwords.hpp"
 
 #include <fmt/format.h>
 

@@ -1,5 +1,6 @@
 #include "server/app/credentials.hpp"
 
+#include "server/common/passwords.hpp"
 #include "server/net/stream.hpp"
 
 #include <fmt/format.h>

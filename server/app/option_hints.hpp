@@ -5,10 +5,10 @@
 
 namespace troupe::app {
 
-/// What to do instead of an option that `command` lacks, such as `did you mean --port?`.
+/// What to do instead of an option that the server lacks, such as `did you mean --port?`.
 /// @param name  without leading dashes
 /// @param dashes  what precedes the options that the advice names: `--`, or nothing in a configuration file
-std::string advise_on_option(const CLI::App& command, std::string_view name, std::string_view dashes);
+std::string advise_on_option(const CLI::App& app, std::string_view name, std::string_view dashes);
 
 /// The environment variable of the server that `variable` misspells. Empty if `variable` is known, or is not
 /// close to a known one.
@@ -17,8 +17,7 @@ std::string intended_variable(const CLI::App& app, std::string_view variable);
 /// The error for one of the earlier ways to start a node.
 usage_error removed_error(std::string_view name);
 
-/// Makes the parser throw a usage_error with advice for the first unknown argument of `app` or a subcommand.
-/// Call it after the subcommands have been added.
+/// Makes the parser throw a usage_error with advice for the first unknown argument.
 void explain_unknown_arguments(CLI::App& app);
 
 } // namespace troupe::app

@@ -1,7 +1,7 @@
 #pragma once
 
 #include "app/version.hpp"
-#include "server/app/logging.hpp"
+#include "server/common/logging.hpp"
 #include "server/resp/node_status.hpp"
 
 #include <sys/resource.h>

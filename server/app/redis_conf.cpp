@@ -52,7 +52,7 @@ directive_map parse_directives(const std::string& text) {
 std::string translate(const CLI::App& app, const std::string& name, const std::string& value) {
   static const std::map<std::string_view, std::string_view> templates{
       {"aclfile", "# aclfile: create the users once with ACL SETUSER"},
-      {"dbfilename", "# dbfilename: load it with `troupe-server import {}`"},
+      {"dbfilename", "# dbfilename: load it with `troupe-admin import {}`"},
       {"dir", "data = {}/troupe"},
       {"logfile", "# logfile: Troupe logs to standard error"},
       {"loglevel", "loglevel = {}"},

@@ -1,5 +1,6 @@
 #include "server/app/reference.hpp"
 
+#include "server/common/reference_page.hpp"
 #include "server/resp/connection/dispatch_table.hpp"
 #include "server/resp/parameter_help.hpp"
 #include "server/store/commands.hpp"
@@ -17,87 +18,7 @@ namespace troupe::app {
 namespace reference {
 namespace {
 
-// ---- Markdown
-
-std::string code(std::string_view text) { return text.empty() ? "" : fmt::format("`{}`", text); }
-
-std::string table_row(const std::vector<std::string>& cells) {
-  std::string line = "|";
-  for (const auto& cell : cells) {
-    line += ' ';
-    for (const char letter : cell)
-      line += letter == '|' ? std::string("\\|") : std::string(1, letter);
-    line += " |";
-  }
-  return line + '\n';
-}
-
-std::string table_head(const std::vector<std::string>& titles) {
-  return table_row(titles) + table_row(std::vector<std::string>(titles.size(), "---"));
-}
-
-/// Turns a line of --help into a sentence.
-std::string sentence(std::string text) {
-  if (text.empty())
-    return text;
-  text.front() = static_cast<char>(std::toupper(static_cast<unsigned char>(text.front())));
-  return text.ends_with('.') ? text : text + '.';
-}
-
 // ---- options
-
-struct option_text {
-  std::string default_value;
-  std::string description;
-};
-
-/// A description that ends in `(default: ...)` overrides the actual default, which depends on the machine.
-option_text split_default(const std::string& description, const std::string& actual_default) {
-  constexpr std::string_view opening = " (default: ";
-  const auto at = description.rfind(opening);
-  if (at == description.npos || !description.ends_with(')'))
-    return {code(actual_default), sentence(description)};
-  const auto begin = at + opening.size();
-  return {description.substr(begin, description.size() - begin - 1), sentence(description.substr(0, at))};
-}
-
-/// Appends a unit such as `SIZE` to the name. Choices, which CLI11 writes as `TEXT:{a,b}`, become `a|b`.
-std::string with_value(std::string_view name, std::string_view type_name) {
-  std::string value(type_name);
-  if (const auto brace = value.find('{'); brace != value.npos) {
-    value = value.substr(brace + 1, value.find('}') - brace - 1);
-    std::ranges::replace(value, ',', '|');
-  }
-  return code(fmt::format("{} {}", name, value));
-}
-
-bool is_flag(const CLI::Option& option) { return option.get_items_expected_max() == 0; }
-
-std::string synopsis(const CLI::Option& option) {
-  return option.get_positional() || is_flag(option) ? code(option.get_name())
-                                                    : with_value(option.get_name(), option.get_type_name());
-}
-
-/// Such as ` Needs --tls-key.`. CLI11 orders these sets by address, so the names are sorted again.
-std::string relation(std::string_view verb, const std::set<CLI::Option*>& others) {
-  std::set<std::string> names;
-  for (const auto* other : others)
-    names.insert(code(other->get_name()));
-  return names.empty() ? "" : fmt::format(" {} {}.", verb, fmt::join(names, ", "));
-}
-
-option_text describe(const CLI::Option& option) {
-  auto text = split_default(option.get_description(), is_flag(option) ? "" : option.get_default_str());
-  text.description += relation("Needs", option.get_needs()) + relation("Excludes", option.get_excludes());
-  return text;
-}
-
-/// Leaves out the hidden options, --help and --version.
-std::vector<const CLI::Option*> listed_options(const CLI::App& command) {
-  return command.get_options([](const CLI::Option* option) {
-    return !option->get_group().empty() && !option->check_lname("help") && !option->check_lname("version");
-  });
-}
 
 std::vector<redis::parameter_value> find_parameters(std::string_view pattern) {
   const std::string_view patterns[] = {pattern};
@@ -126,35 +47,6 @@ std::string server_options(const CLI::App& app) {
     const auto about = describe(*option);
     text +=
         table_row({synopsis(*option), about.default_value, code(option->get_envname()), about.description});
-  }
-  return text;
-}
-
-std::string usage(const CLI::App& command) {
-  const auto options = listed_options(command);
-  auto line = "troupe-server " + command.get_name();
-  if (!std::ranges::all_of(options, &CLI::Option::get_positional))
-    line += " [OPTIONS]";
-  for (const auto* option : options) {
-    const auto name = option->get_name() + (option->get_items_expected_max() > 1 ? "..." : "");
-    if (option->get_positional())
-      line += option->get_required() ? fmt::format(" {}", name) : fmt::format(" [{}]", name);
-  }
-  return line;
-}
-
-std::string subcommands(const CLI::App& app) {
-  std::string text;
-  for (const auto* command : app.get_subcommands({})) {
-    text += fmt::format("\n### {}\n\n{}\n\n    {}\n\n", command->get_name(),
-                        sentence(command->get_description()), usage(*command));
-    text += table_head({"argument", "default", "description"});
-    for (const auto* option : listed_options(*command)) {
-      const auto about = describe(*option);
-      text += table_row({synopsis(*option), about.default_value, about.description});
-    }
-    if (const auto footer = command->get_footer(); !footer.empty())
-      text += fmt::format("\n{}\n", footer);
   }
   return text;
 }
@@ -290,7 +182,6 @@ std::string generate(const CLI::App& app, const std::string& name) {
   using redis::parameter_kind;
   const std::map<std::string, std::string (*)(const CLI::App&)> generators{
       {"server options", server_options},
-      {"subcommands", subcommands},
       {"cluster-wide settings", changeable_settings<parameter_kind::cluster_wide>},
       {"per-node settings", changeable_settings<parameter_kind::per_node>},
       {"fixed settings", compatibility_settings<parameter_kind::fixed>},
@@ -309,19 +200,8 @@ std::string generate(const CLI::App& app, const std::string& name) {
 } // namespace reference
 
 std::string fill_reference_page(const CLI::App& app, std::string_view page) {
-  constexpr std::string_view opening = "<!-- generated: ", after_name = " -->\n", closing = "<!-- end -->";
-  std::string filled;
-  for (auto at = page.find(opening); at != page.npos; at = page.find(opening)) {
-    const auto name_begin = at + opening.size();
-    const auto name_end = page.find(after_name, name_begin);
-    const auto end = page.find(closing, name_end);
-    if (end == page.npos)
-      throw usage_error(fmt::format("a generated part lacks its {}", closing));
-    filled += page.substr(0, name_end + after_name.size());
-    filled += reference::generate(app, std::string(page.substr(name_begin, name_end - name_begin))) + '\n';
-    page.remove_prefix(end);
-  }
-  return filled.append(page);
+  return reference::fill_page(page,
+                              [&app](const std::string& name) { return reference::generate(app, name); });
 }
 
 } // namespace troupe::app

@@ -7,7 +7,7 @@ namespace troupe::app {
 
 /// Returns a Markdown page with new contents between each `<!-- generated: NAME -->` and the next
 /// `<!-- end -->`. Throws usage_error.
-/// @param app  has all options and subcommands of troupe-server
+/// @param app  has all options of troupe-server
 std::string fill_reference_page(const CLI::App& app, std::string_view page);
 
 } // namespace troupe::app

@@ -1,6 +1,6 @@
 #include "server/app/resources.hpp"
 
-#include "server/app/memory_limit.hpp"
+#include "server/common/memory_limit.hpp"
 
 #ifdef TROUPE_HAS_JEMALLOC
 #include <jemalloc/jemalloc.h>

@@ -54,7 +54,7 @@ std::string directory_of(const file_system& files) {
 }
 
 std::string forced_recovery_hint(const file_system& files) {
-  return fmt::format("`troupe-server backup --force {} NEW_DIR` recovers what is readable, and may lose "
+  return fmt::format("`troupe-admin backup --force {} NEW_DIR` recovers what is readable, and may lose "
                      "acknowledged writes",
                      directory_of(files));
 }

@@ -1,5 +1,10 @@
 # Listeners, TLS, the sockets of Redis clients, and the HTTP server.
 troupe_library(troupe_network INSTALL
-  SOURCES http_server.cpp listener.cpp loop_deputy.cpp paced_executor.cpp pending_handshakes.cpp resp_client.cpp
-    stream.cpp tcp_sockets.cpp
-  PUBLIC troupe_event_loop troupe_redis OpenSSL::SSL)
+  SOURCES http_server.cpp listener.cpp loop_deputy.cpp paced_executor.cpp pending_handshakes.cpp stream.cpp
+    tcp_sockets.cpp
+  PUBLIC troupe_node troupe_redis OpenSSL::SSL)
+
+# The client of the tools.
+troupe_library(troupe_resp_client INSTALL
+  SOURCES resp_client.cpp
+  PUBLIC troupe_network)

@@ -10,7 +10,6 @@ troupe_library(troupe_store INSTALL
     commands/arguments.cpp
     commands/bitmaps.cpp
     commands/dump.cpp
-    rdb/file_reader.cpp
     rdb/file_writer.cpp
     rdb/format.cpp
     rdb/input.cpp
@@ -120,6 +119,12 @@ target_include_directories(troupe_store SYSTEM
   PRIVATE ${ISAL_INCLUDE_DIR} ${LZF_INCLUDE_DIR} ${LUA_INCLUDE_DIR} ${OPENSSL_INCLUDE_DIR})
 # Results must be identical on all nodes: disable fused multiply-add, and make char signed (it is unsigned on arm64).
 target_compile_options(troupe_store PRIVATE -ffp-contract=off -fsigned-char)
+
+# Reads whole RDB files, for imports. A server reads only the values of RESTORE.
+troupe_library(troupe_rdb_reader INSTALL
+  SOURCES rdb/file_reader.cpp
+  PUBLIC troupe_store)
+target_compile_options(troupe_rdb_reader PRIVATE -fsigned-char)
 
 # Replaces operator new in the programs that link it.
 troupe_library(troupe_counted_heap INSTALL

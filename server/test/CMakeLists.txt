@@ -46,7 +46,7 @@ troupe_test(test_store UNIT OPTIMIZE
     store/tree_test.cpp
     store/undo_test.cpp
     store/example_command_test.cpp
-  LIBRARIES troupe_workload troupe_test_keyspace troupe_test_support troupe_test_property)
+  LIBRARIES troupe_workload troupe_rdb_reader troupe_test_keyspace troupe_test_support troupe_test_property)
 
 troupe_test(test_lua UNIT
   SOURCES
@@ -115,7 +115,7 @@ troupe_test(test_server_sim PRECOMPILE caf
     sim/tracking_test.cpp
     sim/transfer_test.cpp
   NO_UNITY sim/clocks_test.cpp sim/timeouts_test.cpp
-  LIBRARIES troupe_server_sim)
+  LIBRARIES troupe_server_sim troupe_rdb_reader)
 
 # In-process shards.
 troupe_test(test_shards_sim PRECOMPILE caf
@@ -147,14 +147,14 @@ troupe_test(test_server_process IO_BOUND
     app/shard_tools_test.cpp
     app/tls_test.cpp
   LIBRARIES troupe_child_process troupe_test_keyspace troupe_frames OpenSSL::SSL
-  RUNS troupe-check troupe-server troupe-trace sync_logger)
+  RUNS troupe-admin troupe-check troupe-server troupe-trace sync_logger)
 add_dependencies(test_server_process troupe-server-tools)
 add_library(sync_logger MODULE app/sync_logger.cpp)
 
 troupe_test(test_recover_process IO_BOUND
   SOURCES app/backup_test.cpp app/recover_test.cpp
   LIBRARIES troupe_child_process
-  RUNS troupe-server crashing_apply)
+  RUNS troupe-admin troupe-server crashing_apply)
 target_compile_definitions(test_recover_process PRIVATE TROUPE_GOLDEN="${CMAKE_CURRENT_SOURCE_DIR}/golden")
 add_executable(crashing_apply app/crashing_apply.cpp)
 target_link_libraries(crashing_apply PRIVATE troupe_crash_report troupe_options)
@@ -181,3 +181,4 @@ troupe_test_layer(troupe_store server/resp/wire/parser.hpp)
 troupe_test_layer(troupe_redis actors/runtime/caf.hpp)
 troupe_test_layer(troupe_server_actors server/net/stream.hpp)
 troupe_test_layer(troupe-server server/sim/settings.hpp)
+troupe_test_layer(troupe-server server/admin/backup.hpp)

@@ -8,6 +8,6 @@ troupe_library(troupe_live
 
 add_executable(troupe-server-tools background_load.cpp connection.cpp live_command.cpp live_transactions.cpp main.cpp)
 target_link_libraries(troupe-server-tools
-  PRIVATE troupe_check_program troupe_sim_program troupe_trace_program troupe_live troupe_network troupe_server_sim
+  PRIVATE troupe_check_program troupe_sim_program troupe_trace_program troupe_live troupe_resp_client troupe_server_sim
           troupe_transactions troupe_options)
 troupe_precompile(troupe-server-tools cli)

@@ -18,4 +18,4 @@ troupe_test(test_actors UNIT PRECOMPILE caf
     state/key_value_store_test.cpp
     state/replicated_state_test.cpp
   NO_UNITY state/exactly_once_test.cpp
-  LIBRARIES troupe_event_loop troupe_history troupe_test_property)
+  LIBRARIES troupe_actors troupe_raft_invariants troupe_history troupe_test_property)

@@ -31,7 +31,7 @@ troupe_library(troupe_testkit INSTALL PRECOMPILE caf
     virtual_log.cpp
     virtual_network.cpp
     chaos/replica_target.cpp
-  PUBLIC troupe_course troupe_history troupe_actors)
+  PUBLIC troupe_course troupe_history troupe_actors troupe_raft_invariants)
 
 # Parser and runner for the scenario language, which controls a cluster message by message.
 troupe_library(troupe_scenarios INSTALL PRECOMPILE caf

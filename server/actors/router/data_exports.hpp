@@ -1,5 +1,5 @@
 #pragma once
-// The RDB files and backups that this node is sending, to `redis-cli --rdb` and `troupe-server backup`.
+// The RDB files and backups that this node is sending, to `redis-cli --rdb` and `troupe-admin backup`.
 
 #include "server/actors/router/response_builder.hpp"
 #include "server/actors/router/router_context.hpp"

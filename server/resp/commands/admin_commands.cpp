@@ -78,7 +78,7 @@ constexpr auto admin_flags = admin | noscript | stale | allow_paused;
 
 constexpr store::command_info table[] = {
     {"TROUPE BACKUP", 2, backup, admin | noscript | no_multi | barrier | allow_paused | beyond_node, no_keys,
-     "cluster", "", "Streams a snapshot and closes the connection. Sent by troupe-server backup."},
+     "cluster", "", "Streams a snapshot and closes the connection. Sent by troupe-admin backup."},
     {"TROUPE CHECKSUM", 2, checksum, admin_flags | no_multi, no_keys, "cluster", "",
      "Compares the state checksums of all nodes. TROUPE MEMBERS shows the result."},
     {"TROUPE TRANSFER-LEADER", 3, transfer_leader, admin_flags | no_multi, no_keys, "cluster", "name",

@@ -1,5 +1,5 @@
 #pragma once
-// What is wrong with a cluster, as one node sees it. INFO, `troupe-server status`, the dashboard, the metrics
+// What is wrong with a cluster, as one node sees it. INFO, `troupe-admin status`, the dashboard, the metrics
 // and the log all report this one list, so they cannot disagree.
 
 #include "server/resp/node_status.hpp"
@@ -10,7 +10,7 @@ namespace troupe::redis {
 
 class server_state;
 
-/// The values are the exit statuses of `troupe-server status`.
+/// The values are the exit statuses of `troupe-admin status`.
 enum class health : std::uint8_t { healthy, degraded, unavailable };
 inline constexpr std::array<std::string_view, 3> health_names{"healthy", "degraded", "unavailable"};
 constexpr std::string_view health_name(health level) { return health_names[static_cast<std::size_t>(level)]; }

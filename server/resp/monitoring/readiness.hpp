@@ -1,5 +1,5 @@
 #pragma once
-// Health checks of a node, for /readyz, INFO, the warnings and `troupe-server status`.
+// Health checks of a node, for /readyz, INFO, the warnings and `troupe-admin status`.
 
 #include "server/resp/node_status.hpp"
 

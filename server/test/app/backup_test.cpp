@@ -18,7 +18,7 @@ std::string contents_of(const std::string& path) {
 }
 
 command_result run(const std::string& command, const std::string& from, const std::string& rest = "") {
-  return run_server_command(fmt::format("{} {} {}", command, from, rest));
+  return run_admin_command(fmt::format("{} {} {}", command, from, rest));
 }
 
 void require_success(const command_result& result) { REQUIRE_MESSAGE(result.status == 0, result.output); }
@@ -212,7 +212,7 @@ TEST_CASE("golden: the directory and the backup of 0.2.0 are refused untouched, 
   const auto before = digest();
   for (const auto* const name : {"alpha", "backup"})
     check_failure(run_server_command(fmt::format("--port 0 --name alpha --data {}", home / name)), 2,
-                  "troupe-server import");
+                  "troupe-admin import");
   CHECK(digest() == before);
 }
 

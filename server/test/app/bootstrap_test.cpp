@@ -91,7 +91,7 @@ TEST_CASE_FIXTURE(listed_cluster, "initial cluster: a restored node acknowledges
   original.start();
   REQUIRE(redis_client(original.port()).call("INCR key") == ":1");
   REQUIRE(
-      run_server_command(fmt::format("backup {} {}", join_address(original), nodes[0].data_dir())).status ==
+      run_admin_command(fmt::format("backup {} {}", join_address(original), nodes[0].data_dir())).status ==
       0);
   const auto check_refused = [&](std::size_t index) {
     await([&] { return call(index, "INCR key").starts_with("-CLUSTERDOWN The nodes in --initial-cluster"); });

@@ -24,7 +24,7 @@ class certificates {
   certificates() {
     REQUIRE(::mkdtemp(directory_.data()) != nullptr);
     REQUIRE(
-        std::system(fmt::format("{} certificates {} alpha 127.0.0.1 > /dev/null", TROUPE_SERVER, directory_)
+        std::system(fmt::format("{} certificates {} alpha 127.0.0.1 > /dev/null", TROUPE_ADMIN, directory_)
                         .c_str()) == 0);
   }
   ~certificates() { std::filesystem::remove_all(directory_); }
@@ -158,7 +158,7 @@ TEST_CASE("cluster: peers with a certificate from another CA are rejected") {
   REQUIRE(::mkdtemp(temp_dir) != nullptr);
   const auto certificates = std::string(temp_dir) + "/ours";
   for (const auto* directory : {"/ours", "/theirs"})
-    REQUIRE(std::system(fmt::format("{} certificates {}{} alpha beta gamma delta > {}/log", TROUPE_SERVER,
+    REQUIRE(std::system(fmt::format("{} certificates {}{} alpha beta gamma delta > {}/log", TROUPE_ADMIN,
                                     temp_dir, directory, temp_dir)
                             .c_str()) == 0);
   {
@@ -237,7 +237,7 @@ TEST_CASE("cluster: a backup of a running node starts a new cluster that others 
   REQUIRE(::mkdtemp(temp_dir) != nullptr);
   const auto back_up = [&](const server_process& from, const std::string& to) {
     return std::system(
-        fmt::format("{} backup {} {} > {}/log 2>&1", TROUPE_SERVER, from.data_dir(), to, temp_dir).c_str());
+        fmt::format("{} backup {} {} > {}/log 2>&1", TROUPE_ADMIN, from.data_dir(), to, temp_dir).c_str());
   };
   {
     three_node_cluster servers;

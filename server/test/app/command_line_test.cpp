@@ -1,14 +1,15 @@
-// What troupe-server makes of passwords, typing errors and the habits of Redis users.
+// What troupe-server and troupe-admin make of passwords, typing errors and the habits of Redis users.
 
 #include "server/test/app/process_cluster.hpp"
 #include "server/test/app/server_support.hpp"
 
 namespace troupe::test::command_line_test {
 
-/// Checks that the server exits with a single line that contains `expected`, and returns it.
+/// Checks that the program exits with a single line that contains `expected`, and returns it.
 std::string check_rejected(const std::string& arguments, const std::string& expected,
-                           const std::string& variables = "") {
-  const auto result = run_server_command(arguments, variables + " timeout 60");
+                           const std::string& variables = "",
+                           decltype(&run_server_command) run = run_server_command) {
+  const auto result = run(arguments, variables + " timeout 60");
   INFO(arguments, " printed ", result.output);
   CHECK(result.status == 2);
   CHECK(result.contains(expected));
@@ -23,7 +24,7 @@ bool has_logged(const server_process& node, std::string_view text) {
 /// A node listens before it has caught up, and `status` calls it degraded until then.
 void await_healthy(const server_process& node, const std::string& password) {
   await([&] {
-    return run_server_command("status " + join_address(node), "TROUPE_PASSWORD=" + password).status == 0;
+    return run_admin_command("status " + join_address(node), "TROUPE_PASSWORD=" + password).status == 0;
   });
 }
 
@@ -42,12 +43,12 @@ TEST_CASE("command line: the server and every subcommand take the password from 
   for (const auto& arguments :
        {"status " + to, std::string("status"), fmt::format("backup {} {}", to, home / "backup"),
         fmt::format("import {} --to {}", from, to), fmt::format("compare {} {}", from, to)}) {
-    const auto result = run_server_command(
+    const auto result = run_admin_command(
         arguments, fmt::format("{} TROUPE_FROM_PASSWORD=other TROUPE_PORT={}", variable, node.port()));
     CHECK_MESSAGE(result.status == 0, arguments, " printed ", result.output);
   }
   // The source may belong to somebody else, so it is not sent the target's password.
-  CHECK(run_server_command(fmt::format("compare {0} {0}", to), variable).contains("No password was given"));
+  CHECK(run_admin_command(fmt::format("compare {0} {0}", to), variable).contains("No password was given"));
 }
 
 TEST_CASE("command line: --password-file overrides the variables, which exclude each other") {
@@ -58,9 +59,10 @@ TEST_CASE("command line: --password-file overrides the variables, which exclude 
   node.start({"--password-file", file}, {"/usr/bin/env", "TROUPE_PASSWORD=wrong"});
   await_healthy(node, "secret");
   const auto status = "status " + join_address(node);
-  CHECK(run_server_command(status + " --password-file " + file, "TROUPE_PASSWORD=wrong").status == 0);
-  for (const auto& arguments : {std::string("--port 0"), status})
-    check_rejected(arguments, "unset one of them", "TROUPE_PASSWORD=secret TROUPE_PASSWORD_FILE=" + file);
+  CHECK(run_admin_command(status + " --password-file " + file, "TROUPE_PASSWORD=wrong").status == 0);
+  const auto both = "TROUPE_PASSWORD=secret TROUPE_PASSWORD_FILE=" + file;
+  check_rejected("--port 0", "unset one of them", both);
+  check_rejected(status, "unset one of them", both, run_admin_command);
 }
 
 TEST_CASE("command line: a node that refuses remote clients says how to set a password") {
@@ -94,19 +96,24 @@ TEST_CASE("command line: a typing error or a habit from Redis gets the cause and
         {"--advertise-peer host", "--advertise-peer requires --initial-cluster"},
         {"--data d --name a --initial-cluster a=a:6379,b=b:6379", "lists a with its client port 6379"},
         {"redis-server --port 0", "leave it out"},
-        {"stauts", "did you mean status?"},
-        {"status --jsno", "did you mean --json?"},
-        {"status -p 7001", "HOST:PORT"},
-        {"status a:1 b:1", "unexpected argument b:1"}})
+        {"stauts", "did you mean `troupe-admin status`?"},
+        {"--port 0 status", "did you mean `troupe-admin status`?"}})
     check_rejected(arguments, expected);
+  for (const auto& [arguments, expected] : {std::pair("stauts", "expected one of: status, backup"),
+                                            {"status --jsno", "did you mean --json?"},
+                                            {"status -p 7001", "HOST:PORT"},
+                                            {"status a:1 b:1", "unexpected argument b:1"}})
+    check_rejected(arguments, expected, "", run_admin_command);
 }
 
 TEST_CASE("command line: an error does not repeat a password") {
   const temp_directory home;
   std::ofstream(home / "server.conf") << "port = 0\nrequirepass hunter2\n";
-  for (const std::string arguments :
-       {"--requirepass hunter2", "--password=hunter2", "status -a hunter2", "status redis://:hunter2@host:1"})
-    CHECK(check_rejected(arguments, "TROUPE_PASSWORD").find("hunter2") == std::string::npos);
+  for (const auto& [run, arguments] : {std::pair(&run_server_command, "--requirepass hunter2"),
+                                       {run_server_command, "--password=hunter2"},
+                                       {run_admin_command, "status -a hunter2"},
+                                       {run_admin_command, "status redis://:hunter2@host:1"}})
+    CHECK(check_rejected(arguments, "TROUPE_PASSWORD", "", run).find("hunter2") == std::string::npos);
   CHECK(check_rejected("--config " + home / "server.conf", ":2: ").find("hunter2") == std::string::npos);
 }
 
@@ -196,9 +203,37 @@ TEST_CASE("command line: the options of a typical redis-server work") {
   CHECK_FALSE(quiet.contains("info:"));
 }
 
-TEST_CASE("command line: --help lists the subcommands before the options") {
+TEST_CASE("command line: --help names troupe-admin before the options") {
   const auto help = run_server_command("--help").output;
-  CHECK(help.find("\nSubcommands:") < help.find("\n  --"));
+  CHECK(help.find("troupe-admin") < help.find("\n  --"));
+}
+
+TEST_CASE("command line: an old subcommand adds only a notice to what troupe-admin does") {
+  const auto notice = [](const std::string& command) {
+    return fmt::format("troupe-server: {0} has moved: use `troupe-admin {0}`\n", command);
+  };
+  for (const std::string command :
+       {"status", "backup", "verify", "restore", "recover", "import", "compare", "certificates"})
+    CHECK(run_server_command(command + " --help").output ==
+          notice(command) + run_admin_command(command + " --help").output);
+  const temp_directory empty;
+  const auto stdout_of = [&empty](const char* program) {
+    return run_shell_command(fmt::format("({} verify {} 2>/dev/null)", program, empty.path()));
+  };
+  CHECK(stdout_of(TROUPE_SERVER).status == 1);
+  CHECK(stdout_of(TROUPE_SERVER).output == stdout_of(TROUPE_ADMIN).output);
+}
+
+TEST_CASE("command line: an old subcommand finds troupe-admin in PATH, or says how to get it") {
+  const temp_directory home;
+  std::filesystem::copy_file(TROUPE_SERVER, home / "troupe-server");
+  const auto run_with_path = [&home](const std::string& path) {
+    return run_shell_command(fmt::format("PATH={} {} status --help", path, home / "troupe-server"));
+  };
+  CHECK(run_with_path(std::filesystem::path(TROUPE_ADMIN).parent_path()).status == 0);
+  const auto missing = run_with_path(home.path());
+  CHECK(missing.status == 2);
+  CHECK(missing.contains("`scripts/run admin` builds it"));
 }
 
 TEST_CASE("command line: the log names the leader") {

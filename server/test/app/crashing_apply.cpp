@@ -1,6 +1,6 @@
 // Crashes under the server's crash report: crashing_apply FAULT during|batch|after|beside
 
-#include "server/app/crash_report.hpp"
+#include "server/common/crash_report.hpp"
 
 #include <sys/resource.h>
 

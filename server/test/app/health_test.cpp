@@ -21,7 +21,7 @@ std::string probe(const server_process& node, const std::string& path) {
 }
 
 command_result status_of(const server_process& node, const std::string& options = "") {
-  return run_server_command(fmt::format("status 127.0.0.1:{} {}", node.port(), options));
+  return run_admin_command(fmt::format("status 127.0.0.1:{} {}", node.port(), options));
 }
 
 std::string config_value(const server_process& node, const std::string& name) {
@@ -51,8 +51,7 @@ bool corrupt_undetectably(const server_process& node, const std::string& value) 
 struct rotation_fixture {
   rotation_fixture() {
     for (const auto* const ca : {"old", "new"})
-      REQUIRE(run_server_command(fmt::format("certificates {} alpha beta 127.0.0.1", files / ca)).status ==
-              0);
+      REQUIRE(run_admin_command(fmt::format("certificates {} alpha beta 127.0.0.1", files / ca)).status == 0);
     shell("cp -r old live && echo first > password");
     const std::vector<std::string> peer_args{"--peer-certs", files / "old"};
     form_cluster({{node,
@@ -182,7 +181,7 @@ TEST_CASE("health: status survives a malformed reply, and its JSON stays valid")
   }
   const tcp_listener fake;
   auto status = std::async(std::launch::async, [&] {
-    return run_server_command(fmt::format("status --json 127.0.0.1:{}", fake.port()));
+    return run_admin_command(fmt::format("status --json 127.0.0.1:{}", fake.port()));
   });
   const int connection = fake.accept();
   CHECK(::send(connection, reply.data(), reply.size(), MSG_NOSIGNAL) == std::ssize(reply));
@@ -289,7 +288,7 @@ TEST_CASE("health: errors in the options follow --log-format") {
     CHECK(result.status == 2);
     CHECK_MESSAGE(result.contains(R"(Z","level":"error","node":"n","message":")"), result.output);
   }
-  CHECK(run_server_command("verify", "TROUPE_LOG_FORMAT=json").output.starts_with("troupe-server: "));
+  CHECK(run_admin_command("verify", "TROUPE_LOG_FORMAT=json").output.starts_with("troupe-admin: "));
 }
 
 TEST_CASE("health: a redis.conf is rejected with its equivalent") {

@@ -1,5 +1,5 @@
 #pragma once
-// Runs `troupe-server import` and `compare` against a real redis-server.
+// Runs `troupe-admin import` and `compare` against a real redis-server.
 
 #include "server/test/app/process_cluster.hpp"
 #include "server/test/app/server_support.hpp"
@@ -74,7 +74,7 @@ class background_import {
  public:
   explicit background_import(const std::string& arguments)
       : output_(
-            ::popen(fmt::format("echo $$; exec {} import {} 2>&1", TROUPE_SERVER, arguments).c_str(), "r")),
+            ::popen(fmt::format("echo $$; exec {} import {} 2>&1", TROUPE_ADMIN, arguments).c_str(), "r")),
         process_(std::stoi(read_line())) {}
   /// Returns once the import has printed `awaited`.
   background_import(const std::string& arguments, std::string_view awaited) : background_import(arguments) {
@@ -129,7 +129,7 @@ struct import_fixture {
     return fmt::format("{} --to {} {}", from, join_address(target), options);
   }
   command_result run(const std::string& from, std::string_view options = "") const {
-    return run_server_command("import " + arguments(from, options));
+    return run_admin_command("import " + arguments(from, options));
   }
   /// Starts an import with --follow, and returns once it has copied the source's snapshot.
   background_import follow(const std::string& options = "") const {
@@ -137,7 +137,7 @@ struct import_fixture {
   }
   std::string call(const std::string& command) const { return redis_client(target.port()).call(command); }
   command_result compare() const {
-    return run_server_command(fmt::format("compare {} {}", source.address, join_address(target)));
+    return run_admin_command(fmt::format("compare {} {}", source.address, join_address(target)));
   }
   /// @param records  what follows a string `k`
   std::string write_file(std::string_view records, std::string_view end = {"\xFF\0\0\0\0\0\0\0\0", 9}) const {

@@ -37,19 +37,19 @@ TEST_CASE("import: shards get their own keys and all functions, and only databas
   const auto compare = fmt::format("compare {} {}", source.address, join_address(target.high));
   source.script("for n = 1, 5000 do redis.call('SET', n, n) redis.call('SET', '{b}' .. n % 1500, n) end");
   source.execute({"FUNCTION", "LOAD", import_library});
-  check_import(run_server_command("import " + source.save(directory) + to), 0, "Verified: 6500 keys");
+  check_import(run_admin_command("import " + source.save(directory) + to), 0, "Verified: 6500 keys");
   CHECK(redis_client(target.low.port()).get("{b}1") == "4501");
 
   REQUIRE(redis_client(target.low.port()).call("FUNCTION FLUSH") == "+OK");
-  check_import(run_server_command(compare), 1, "is missing in " + join_address(target.low));
+  check_import(run_admin_command(compare), 1, "is missing in " + join_address(target.low));
   REQUIRE(redis_client(target.low.port()).call("SET b extra") == "+OK");
-  check_import(run_server_command("import " + source.address + to), 2, "is not empty");
-  check_import(run_server_command("import --replace " + join_address(target.low) + to), 2, "the same store");
+  check_import(run_admin_command("import " + source.address + to), 2, "is not empty");
+  check_import(run_admin_command("import --replace " + join_address(target.low) + to), 2, "the same store");
   source.run({"SELECT 3", "SET other 1"});
-  check_import(run_server_command("import --replace " + source.address + to), 2, "has keys in database 3");
+  check_import(run_admin_command("import --replace " + source.address + to), 2, "has keys in database 3");
   CHECK(redis_client(target.low.port()).get("b") == "extra");
   source.run({"FLUSHDB"});
-  check_import(run_server_command("import --replace " + source.address + to), 0, "Verified: 6500 keys");
+  check_import(run_admin_command("import --replace " + source.address + to), 0, "Verified: 6500 keys");
 }
 
 TEST_CASE("import: --follow keeps the order of writes while the target moves slots") {
@@ -73,7 +73,7 @@ TEST_CASE("import: --follow keeps the order of writes while the target moves slo
     source.await_import();
   }
   check_import(import.cut_over(), 0, "Caught up");
-  check_import(run_server_command(fmt::format("compare {} {}", source.address, join_address(target.high))), 0,
+  check_import(run_admin_command(fmt::format("compare {} {}", source.address, join_address(target.high))), 0,
                "Verified: 6 keys");
 
   background_import second(arguments, "Following.");
@@ -97,8 +97,8 @@ TEST_CASE("import: --follow copies all masters of a Redis Cluster, and notices a
   source.high.run({"INCR a", "DEL c"});
   check_import(import.cut_over(), 0, "from the 2 shards");
   const auto compare = fmt::format("compare {} {}", source.high.address, join_address(target.high));
-  check_import(run_server_command(compare), 0, "Verified: 2 keys");
-  check_import(run_server_command(compare + " --one-shard"), 1, "\"b\": is only in");
+  check_import(run_admin_command(compare), 0, "Verified: 2 keys");
+  check_import(run_admin_command(compare + " --one-shard"), 1, "\"b\": is only in");
 
   background_import second(arguments, "Following.");
   const auto id = source.high.client.execute({"CLUSTER", "MYID"}).substr(5, 40);

@@ -138,7 +138,7 @@ TEST_CASE("compare: names each key that differs") {
                       "LSET list 5 x", "SMOVE set moved m1", "HSET hash 1 2", "ZINCRBY zset 0.5 1",
                       "EXPIRE expiring 100", "XACK stream group 11", "XSETID gone 7-1 ENTRIESADDED 5",
                       "DEL empty", "SADD empty m", "FUNCTION FLUSH"});
-  const auto result = run_server_command(fmt::format("compare {} {}", file, fixture.source.address));
+  const auto result = run_admin_command(fmt::format("compare {} {}", file, fixture.source.address));
   for (const auto* const text :
        {"database 7, \"k\": is only in /", "\"extra\": is only in 127", "\"list\": has a different value",
         "\"set\": has", "\"hash\": has", "\"zset\": has", "\"stream\": has",
@@ -155,11 +155,11 @@ TEST_CASE("import: field TTLs are copied and compared") {
   REQUIRE(client.call("HSET h kept 1") == ":1");
   REQUIRE(client.call("HSETEX h EX 1000 FIELDS 1 expiring 2") == ":1");
   check_import(
-      run_server_command(fmt::format("import {} --to {}", join_address(source), join_address(target))), 0,
+      run_admin_command(fmt::format("import {} --to {}", join_address(source), join_address(target))), 0,
       "Verified: 1 key");
   REQUIRE(client.call("HPERSIST h FIELDS 1 expiring") == "*1");
-  check_import(run_server_command(fmt::format("compare {} {}", join_address(source), join_address(target))),
-               1, "\"h\": has different field TTLs");
+  check_import(run_admin_command(fmt::format("compare {} {}", join_address(source), join_address(target))), 1,
+               "\"h\": has different field TTLs");
 }
 
 } // namespace troupe::test::importing

@@ -15,7 +15,7 @@ void make_fresh_volume(const std::string& path) {
 }
 
 command_result run_logging_syncs(const std::string& arguments) {
-  return run_server_command(arguments, "ASAN_OPTIONS=verify_asan_link_order=0 LD_PRELOAD=" SYNC_LOGGER);
+  return run_admin_command(arguments, "ASAN_OPTIONS=verify_asan_link_order=0 LD_PRELOAD=" SYNC_LOGGER);
 }
 
 bool was_synced_last(const command_result& result, const std::string& path) {
@@ -37,7 +37,7 @@ TEST_CASE("platform: a volume with lost+found counts as empty") {
     CHECK(redis_client(second.port()).get("k") == "v");
   }
   SUBCASE("backup") {
-    CHECK(run_server_command(fmt::format("backup {} {}", first.data_dir(), second.data_dir())).status == 0);
+    CHECK(run_admin_command(fmt::format("backup {} {}", first.data_dir(), second.data_dir())).status == 0);
     second.start();
     CHECK(redis_client(second.port()).get("k") == "v");
   }
@@ -119,15 +119,15 @@ TEST_CASE("platform: a private key never goes into a file that another user may 
   const temp_directory home;
   std::ofstream(home / "alpha.key").flush();
   std::ifstream opened_before(home / "alpha.key");
-  REQUIRE(run_server_command(fmt::format("certificates {} alpha", home.path()), "umask 0;").status == 0);
+  REQUIRE(run_admin_command(fmt::format("certificates {} alpha", home.path()), "umask 0;").status == 0);
   CHECK(opened_before.get() == EOF);
   CHECK(std::filesystem::status(home / "alpha.key").permissions() == std::filesystem::perms{0600});
 }
 
 TEST_CASE("platform: a CA whose key is stored elsewhere is not replaced") {
   const temp_directory home;
-  REQUIRE(run_server_command(fmt::format("certificates {} alpha", home.path())).status == 0);
+  REQUIRE(run_admin_command(fmt::format("certificates {} alpha", home.path())).status == 0);
   std::filesystem::remove(home / "ca.key");
-  CHECK(run_server_command(fmt::format("certificates {} beta", home.path()))
+  CHECK(run_admin_command(fmt::format("certificates {} beta", home.path()))
             .contains("cannot open " + home / "ca.key"));
 }

@@ -1,4 +1,4 @@
-// End-to-end tests of the crash report and of troupe-server recover.
+// End-to-end tests of the crash report and of troupe-admin recover.
 
 #include "server/test/app/server_support.hpp"
 #include "test/support/sanitizers.hpp"
@@ -16,7 +16,7 @@ command_result crash_program(const std::string& fault, const std::string& when) 
 }
 
 command_result recover(const server_process& from, const std::string& arguments) {
-  return run_server_command(fmt::format("recover {} {}", from.data_dir(), arguments));
+  return run_admin_command(fmt::format("recover {} {}", from.data_dir(), arguments));
 }
 
 void stop(server_process& node) {
@@ -72,7 +72,7 @@ TEST_CASE("recover: a crash during apply names the entry and keeps its signal") 
     CHECK(result.status != 0);
     if (is_sanitized)
       continue;
-    CHECK(result.output.ends_with("troupe-server recover store NEWDIR --before 42 --term 3\n"));
+    CHECK(result.output.ends_with("troupe-admin recover store NEWDIR --before 42 --term 3\n"));
     CHECK(result.status == 128 + fault.second);
   }
 }
@@ -134,11 +134,11 @@ TEST_CASE("recover: the logged command rescues a server that an entry crashes at
   CHECK(node.wait() == "exited with status 2");
   CHECK(node.lines.back().ends_with(report));
   const auto backup = fmt::format("backup {} {}", node.data_dir(), recovered.data_dir());
-  CHECK(run_server_command(backup, limit_memory).contains(report));
+  CHECK(run_admin_command(backup, limit_memory).contains(report));
 
   auto command = report.substr(report.find("recover "));
   command.replace(command.find("NEWDIR"), 6, recovered.data_dir());
-  const auto result = run_server_command(command, limit_memory);
+  const auto result = run_admin_command(command, limit_memory);
   REQUIRE_MESSAGE(result.status == 0, result.output);
   CHECK(result.contains("db 0  SETRANGE big\n"));
   CHECK_FALSE(result.contains("Warning"));
@@ -238,7 +238,7 @@ TEST_CASE("recover: only an entry after the snapshot can be left out") {
   node.start();
   REQUIRE(redis_client(node.port()).call("SET kept yes") == "+OK");
   stop(node);
-  const auto backup = run_server_command(fmt::format("backup {} {}", node.data_dir(), recovered.data_dir()));
+  const auto backup = run_admin_command(fmt::format("backup {} {}", node.data_dir(), recovered.data_dir()));
   const auto snapshot = std::stoull(backup.output.substr(backup.output.find("index ") + 6));
   recovered.start();
   REQUIRE(redis_client(recovered.port()).call("SET kept no") == "+OK");

@@ -1,5 +1,5 @@
 #pragma once
-// Helpers for tests that run subcommands of troupe-server, or fake the server that it connects to.
+// Helpers for tests that run troupe-server and troupe-admin, or fake a server.
 
 #include "server/test/app/server_process.hpp"
 
@@ -32,6 +32,11 @@ inline command_result run_shell_command(const std::string& command) {
 /// @param prefix  precedes the program's path, such as `VARIABLE=value`
 inline command_result run_server_command(const std::string& arguments, const std::string& prefix = "") {
   return run_shell_command(fmt::format("{} {} {}", prefix, TROUPE_SERVER, arguments));
+}
+
+/// The same for troupe-admin.
+inline command_result run_admin_command(const std::string& arguments, const std::string& prefix = "") {
+  return run_shell_command(fmt::format("{} {} {}", prefix, TROUPE_ADMIN, arguments));
 }
 
 /// Removed with its contents on destruction.

@@ -8,7 +8,7 @@ using namespace troupe::test;
 namespace {
 
 command_result expect_exit(int status, const std::string& arguments, std::string_view text = "") {
-  auto result = run_server_command(arguments);
+  auto result = run_admin_command(arguments);
   INFO(arguments, ": ", result.output);
   CHECK(result.status == status);
   CHECK(result.contains(text));
@@ -28,9 +28,14 @@ void await_value(const server_process& node, const std::string& key, const std::
 
 TEST_CASE("sharded tools: a shard needs a data directory, and has no Sentinel port") {
   const temp_directory directory;
-  expect_exit(2, "--topology sharded", "requires --data");
-  expect_exit(2, "--topology sharded --sentinel-port 0 --data " + directory.path(),
-              "excludes --sentinel-port");
+  const auto check_rejected = [](const std::string& arguments, std::string_view text) {
+    const auto result = run_server_command(arguments);
+    CHECK(result.status == 2);
+    CHECK_MESSAGE(result.contains(text), result.output);
+  };
+  check_rejected("--topology sharded", "requires --data");
+  check_rejected("--topology sharded --sentinel-port 0 --data " + directory.path(),
+                 "excludes --sentinel-port");
 }
 
 TEST_CASE("sharded tools: a shard of one node admits no member through its peer port") {

@@ -22,7 +22,7 @@ using session_ptr = std::unique_ptr<SSL_SESSION, decltype(&SSL_SESSION_free)>;
 struct credentials : temp_directory {
   credentials() {
     std::signal(SIGPIPE, SIG_IGN); // OpenSSL writes to sockets that the server has closed
-    REQUIRE(run_server_command("certificates " + path() + " alpha beta localhost 127.0.0.1").status == 0);
+    REQUIRE(run_admin_command("certificates " + path() + " alpha beta localhost 127.0.0.1").status == 0);
     std::ofstream(*this / "password") << "secret\n";
   }
   context_ptr context(const std::string& name) const {
@@ -54,13 +54,13 @@ intercepted intercept(const tcp_listener& listener, const context_ptr& tls) {
   return {std::move(record), sni != nullptr ? sni : ""};
 }
 
-/// @param arguments  the troupe-server arguments that precede the address to connect to
+/// @param arguments  the troupe-admin arguments that precede the address to connect to
 void check_host_verification(const credentials& files, const std::string& arguments) {
   for (const std::string host : {"localhost", "127.0.0.1"})
     for (const std::string certificate : {"localhost", "127.0.0.1", "alpha"}) {
       INFO(arguments, " ", host, ", certificate of ", certificate);
       const tcp_listener listener;
-      auto result = std::async(std::launch::async, run_server_command,
+      auto result = std::async(std::launch::async, run_admin_command,
                                fmt::format("{} {}:{}", arguments, host, listener.port()), "");
       const auto seen = intercept(listener, files.context(certificate));
       if (host == certificate) {

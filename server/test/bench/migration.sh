@@ -3,9 +3,9 @@
 #
 # KEYS keys of all types (a million), each with a TTL, are imported with --follow. Once the import has caught up, the
 # writes continue for SECONDS (20), with one leader change. After the cut-over, the export of `redis-cli --rdb` is
-# loaded into a new Redis. Fails unless `troupe-server compare` and Redis's own DEBUG DIGEST find it equal to the
+# loaded into a new Redis. Fails unless `troupe-admin compare` and Redis's own DEBUG DIGEST find it equal to the
 # source. REDIS_SERVER selects the source's program.
-# Direct usage: migration.sh TROUPE_SERVER [KEYS [SECONDS]]
+# Direct usage: migration.sh TROUPE_SERVER [KEYS [SECONDS]]; troupe-admin must be in the same directory
 set -eu
 server=$1
 keys=${2:-1000000}
@@ -78,7 +78,7 @@ report "its keys" "$(source_cli info keyspace | sed -n 's/^db0:\(keys=[0-9]*,exp
 touch "$work_dir/writing"
 spawn writer write_until_stopped
 began=$(now)
-spawn importer env TMPDIR="$work_dir" "$server" import 127.0.0.1:$source_port --to 127.0.0.1:$((port + 1)) --follow
+spawn importer env TMPDIR="$work_dir" "$bin/troupe-admin" import 127.0.0.1:$source_port --to 127.0.0.1:$((port + 1)) --follow
 await grep -qs '^Following' "$progress"
 report_time "initial load, with verification" "$began"
 report "" "$(grep '^Verifi' "$progress")"
@@ -106,7 +106,7 @@ began=$(now)
 redis-cli -p $((port + 2)) --rdb "$work_dir/copy/dump.rdb" >/dev/null 2>&1
 report_time "export of $(du -m "$work_dir/copy/dump.rdb" | cut -f 1) MB" "$began"
 start_redis copy $copy_port --enable-debug-command yes
-"$server" compare 127.0.0.1:$source_port 127.0.0.1:$copy_port >"$work_dir/comparison" 2>&1 ||
+"$bin/troupe-admin" compare 127.0.0.1:$source_port 127.0.0.1:$copy_port >"$work_dir/comparison" 2>&1 ||
   fail "the export differs: $(tail -n 20 "$work_dir/comparison")"
 report "the export in a new Redis" "$(tail -n 1 "$work_dir/comparison")"
 

@@ -3,7 +3,7 @@ troupe_library(troupe_test_disk
   SOURCES
     ${PROJECT_SOURCE_DIR}/testkit/cluster/checkers/recovery_checker.cpp
     ${PROJECT_SOURCE_DIR}/testkit/cluster/virtual_disk.cpp
-  PUBLIC troupe_disk)
+  PUBLIC troupe_log_reader)
 
 # The write-ahead log, on real and fault-injecting file systems.
 troupe_test(test_disk UNIT

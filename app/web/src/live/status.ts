@@ -90,7 +90,7 @@ export interface ShardStatus {
 
 export interface ClusterStatus {
   cluster: string;
-  /** The verdict of `troupe-server status`. */
+  /** The verdict of `troupe-admin status`. */
   health: "healthy" | "degraded" | "unavailable";
   problems: Problem[];
   local: LocalStatus;

@@ -14,7 +14,7 @@ std::string_view shard_learner::mismatch() const {
     return {};
   return "--topology sharded needs an empty cluster, but this one has keys. Start it without that option, "
          "and "
-         "copy its data to new shards with troupe-server import";
+         "copy its data to new shards with troupe-admin import";
 }
 
 /// A cluster cannot stop being a shard, so one node with the wrong option must not make it one.

@@ -1,0 +1,229 @@
+#include "server/admin/backup.hpp"
+
+#include "actors/disk/durable_paths.hpp"
+#include "actors/disk/posix_file_system.hpp"
+#include "actors/disk/salvage.hpp"
+#include "actors/state/replicated_state.hpp"
+#include "server/admin/backup_directory.hpp"
+#include "server/admin/backup_download.hpp"
+#include "server/admin/backup_set.hpp"
+#include "server/admin/entry_summary.hpp"
+#include "server/admin/login_options.hpp"
+#include "server/common/crash_report.hpp"
+#include "server/disk/rejoin.hpp"
+
+#include <fmt/format.h>
+
+namespace troupe::app {
+
+namespace {
+
+struct backup_arguments {
+  location_arguments from;
+  std::string to;
+  bool force = false;
+};
+
+void print_set(const std::vector<backup_manifest>& manifests) {
+  for (std::size_t n = 0; n < manifests.size(); ++n)
+    fmt::print("{}: up to {}\n", shard_directory_name(n), describe_backup(manifests[n]));
+}
+
+void print_backup(const backup_manifest& manifest, const std::string& directory) {
+  fmt::print("Backup complete and verified up to {}. Later writes are not included.\n"
+             "To use it: troupe-admin restore {} DATA_DIR\n",
+             describe_backup(manifest), directory);
+}
+
+void back_up_node(const backup_arguments& arguments) {
+  if (arguments.force)
+    throw usage_error("--force needs a data directory, not HOST:PORT");
+  const auto node = arguments.from.server();
+  if (backup_download download(node); slots_of_backup(download.header()) == nullptr || node.is_one_shard) {
+    fmt::print(stderr, "Backing up {} from {}\n", pluralize(download.header().keys, "key"), node.address);
+    return print_backup(write_backup(download.header(), download, arguments.to), arguments.to);
+  }
+  print_set(back_up_shards(node, arguments.to));
+  fmt::print("Backup complete and verified: it has every slot once. Later writes are not included.\n"
+             "To use it: troupe-admin restore {} DIR\n",
+             arguments.to);
+}
+
+backup_manifest back_up_directory(const backup_arguments& arguments) {
+  disk::posix_file_system files(arguments.from.name, disk::posix_file_system::access::unlocked);
+  disk::read_manifest(files); // rejects an incomplete one
+  const auto owner = disk::salvage_identity(files);
+  const auto stored = arguments.force ? disk::salvage(files) : read_intact_log(files, owner.self);
+  replayed_state state(arguments.from.name, owner, stored.snapshot);
+  for (const auto& entry : stored.entries) // committed or not, since any may have been acknowledged
+    state.apply(*entry);
+  const auto view = state.take_backup();
+  return write_backup(view.header, *view.data, arguments.to);
+}
+
+void run_backup(const backup_arguments& arguments) {
+  require_empty_target(arguments.to);
+  if (arguments.from.is_path())
+    print_backup(back_up_directory(arguments), arguments.to);
+  else
+    back_up_node(arguments);
+}
+
+int run_verify(const std::string& directory) {
+  // An unreadable directory says nothing about the backup.
+  const disk::posix_file_system readable(directory, disk::posix_file_system::access::unlocked);
+  try {
+    if (is_backup_set(directory)) {
+      print_set(verify_backup_set(directory));
+      fmt::print("{} is an intact set of backups: it has every slot once.\n", directory);
+      return 0;
+    }
+    fmt::print("{} is an intact backup up to {}.\n", directory,
+               describe_backup(verify_backup(directory).manifest));
+    return 0;
+  } catch (const disk::disk_error& error) {
+    fmt::print("{}\n", error.what());
+    return 1;
+  }
+}
+
+void run_restore(const std::string& from, const std::string& to) {
+  require_empty_target(to);
+  if (is_backup_set(from)) {
+    print_set(restore_backup_set(from, to));
+    fmt::print("Restored. Start the first node of each shard with --topology sharded --data {}/shard-N, and "
+               "its other "
+               "nodes with empty directories. Then introduce each shard to the first with CLUSTER MEET.\n",
+               to);
+    return;
+  }
+  const auto source = verify_backup(from);
+  fmt::print("Restored the state up to {}.\n",
+             describe_backup(write_backup(source.manifest.header, *source.data, to)));
+  print_start_advice(to, source.manifest.header);
+}
+
+constexpr const char* target_help = "an empty directory, or one that does not exist yet";
+
+void add_backup(CLI::App& app) {
+  const auto arguments = std::make_shared<backup_arguments>();
+  auto* command = app.add_subcommand("backup", "Backs up a running cluster, or a node's data directory");
+  command
+      ->add_option("FROM", arguments->from.name,
+                   "HOST:PORT of any node's client port, or a data directory, which is opened read-only")
+      ->required();
+  command->add_option("TO", arguments->to, target_help)->required();
+  add_one_shard_option(*command, arguments->from, "back up only the node's own shard");
+  add_login_options(*command, arguments->from, "", "the node");
+  command->add_flag(
+      "--force", arguments->force,
+      "copy a damaged directory up to its first missing entry; acknowledged writes may be lost");
+  command->footer(
+      "A backup from HOST:PORT needs a quorum, and contains every write that was acknowledged before "
+      "it began. A backup of a directory also recovers a cluster that has lost its majority. With shards, TO "
+      "gets a set: the backups shard-0, shard-1 and so on, which together have every slot once.");
+  command->callback([arguments] { run_backup(*arguments); });
+}
+
+void add_verify(CLI::App& app, int& status) {
+  const auto directory = std::make_shared<std::string>();
+  auto* command = app.add_subcommand(
+      "verify", "Checks that a backup or a set of backups is complete, intact and loadable");
+  command->add_option("BACKUP", *directory, "the directory of a backup or a set of backups; opened read-only")
+      ->required();
+  command->footer("Exit status: 0 if the backup is intact, 1 if not, 2 if the directory cannot be opened.");
+  command->callback([directory, &status] { status = run_verify(*directory); });
+}
+
+void add_restore(CLI::App& app) {
+  const auto paths = std::make_shared<std::pair<std::string, std::string>>();
+  auto* command = app.add_subcommand("restore", "Creates the first node of a new cluster from a backup");
+  command
+      ->add_option("BACKUP", paths->first, "the directory of a backup or a set of backups; opened read-only")
+      ->required();
+  command->add_option("DATA_DIR", paths->second, target_help)->required();
+  command->footer(
+      "Restore on one node only. The others start with empty directories, and join it. For a set, DATA_DIR "
+      "gets one data directory for each shard; BACKUP/shard-N restores one of them.");
+  command->callback([paths] { run_restore(paths->first, paths->second); });
+}
+
+} // namespace
+
+void require_empty_target(const std::string& directory) {
+  if (!disk::is_absent_or_empty(directory))
+    throw usage_error(fmt::format("{} already exists and is not empty", directory));
+}
+
+/// A backup must not silently lack acknowledged writes.
+raft::stored_state read_intact_log(disk::file_system& files, replica_id self) {
+  try {
+    if (const auto marker = disk::read_metadata<disk::rejoin_marker>(files))
+      throw disk::log_damaged("this node has lost data: " + marker->evidence);
+    return disk::recover_existing(files, self).state;
+  } catch (const disk::log_damaged& damage) {
+    throw usage_error(damage.evidence() +
+                      ". Use another node's directory, or add --force to recover what is readable");
+  }
+}
+
+replayed_state::replayed_state(const std::string& directory, const disk::log_identity& owner,
+                               const raft::snapshot_ptr& snapshot)
+    : store_(owner.cluster) {
+  install_crash_report(directory);
+  if (!snapshot)
+    return;
+  if (const auto error = actors::replicated_state(store_, {}).load_snapshot({snapshot}))
+    throw usage_error(fmt::format("{}: cannot load snapshot: {}", directory, *error));
+  applied_ = disk::last_included(*snapshot);
+}
+
+void replayed_state::apply(const raft::entry& entry, std::size_t max_writes) {
+  set_applying_entry(&entry);
+  const auto writes = cluster::decode_writes(entry);
+  if (writes.empty())
+    apply_write(entry, nullptr, 0);
+  for (std::size_t offset = 0; offset < std::min(writes.size(), max_writes); ++offset)
+    apply_write(entry, &writes[offset], offset);
+  set_applying_entry(nullptr);
+  applied_ = {entry.index, entry.term};
+}
+
+void replayed_state::apply_write(const raft::entry& entry, const cluster::log_payload* payload,
+                                 std::size_t offset) {
+  set_applying_entry(&entry, offset);
+  try {
+    store_.apply(entry, payload, {.needs_reply = false}, offset);
+  } catch (const std::exception& error) {
+    set_applying_entry(nullptr);
+    throw usage_error(fmt::format("cannot apply entry {}: {}. See troupe-admin recover --help",
+                                  format_position({entry.index, offset}), error.what()));
+  }
+}
+
+store::backup_view replayed_state::take_backup() {
+  if (store_.cluster().version() > store::latest_command_version)
+    throw usage_error("this troupe-server is older than the cluster version: upgrade it first");
+  // A snapshot covers at least one entry, even that of a node that has never run.
+  return store_.take_backup(std::max(applied_.index, log_index{1}), std::max(applied_.term, term_number{1}));
+}
+
+void print_start_advice(const std::string& directory, const cluster::backup_header& header) {
+  const auto* const slots = slots_of_backup(header);
+  fmt::print("To use it: troupe-server --data {}{}\nFor a cluster, add --initial-cluster, and start the "
+             "other nodes with empty directories.\n",
+             directory, slots != nullptr ? " --topology sharded" : "");
+  if (slots != nullptr)
+    fmt::print(
+        "It is a new shard with {}, and knows no other shard until CLUSTER MEET. If it replaces a shard, "
+        "first remove that one with CLUSTER FORGET NAME FORCE.\n",
+        describe_slots(*slots));
+}
+
+void add_backup_commands(CLI::App& app, int& status) {
+  add_backup(app);
+  add_verify(app, status);
+  add_restore(app);
+}
+
+} // namespace troupe::app

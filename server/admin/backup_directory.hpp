@@ -1,0 +1,39 @@
+#pragma once
+// A backup is the data directory of a single-node cluster that has never run: one snapshot, an empty log and
+// a manifest (decision 34). All functions throw disk_error.
+
+#include "protocol/raft/snapshot.hpp"
+#include "protocol/state_machine.hpp"
+#include "server/admin/slot_coverage.hpp"
+#include "server/disk/backup_manifest.hpp"
+
+#include <memory>
+#include <string>
+
+namespace troupe::app {
+
+using disk::backup_manifest;
+
+/// Null unless it is the backup of a shard.
+const slot_list* slots_of_backup(const cluster::backup_header& header);
+
+/// `index 7 (2026-01-31 12:00:00 UTC)`
+std::string describe_end(const cluster::backup_header& header);
+/// The end, the number of keys, a shard's slots and the checksum.
+std::string describe_backup(const backup_manifest& manifest);
+
+/// Writes the data, reads it back to verify it, and only then gives the directory its name. Reports its
+/// progress on standard error. Propagates the exceptions of `data`.
+/// Several threads may call it at once.
+/// @param directory  absent or empty
+backup_manifest write_backup(const cluster::backup_header& header, snapshot_writer& data,
+                             std::string directory);
+
+struct verified_backup {
+  backup_manifest manifest;
+  std::unique_ptr<snapshot_writer> data; ///< reads the snapshot again
+};
+/// Checks all checksums, and parses the snapshot as a server would, but keeps only one key in memory.
+verified_backup verify_backup(const std::string& directory);
+
+} // namespace troupe::app

@@ -1,0 +1,31 @@
+#pragma once
+// The client side of TROUPE BACKUP.
+
+#include "protocol/stable_hasher.hpp"
+#include "protocol/state_machine.hpp"
+#include "server/admin/import/connection.hpp"
+#include "server/cluster/backup_stream.hpp"
+
+namespace troupe::app {
+
+/// Reads from the socket only when it is asked for data, so a slow disk slows the node's transfer down. All
+/// errors are std::runtime_errors that name the node.
+class backup_download final : public snapshot_writer {
+ public:
+  /// Returns once the node has taken its view of the data.
+  explicit backup_download(const migration::endpoint& node);
+
+  const cluster::backup_header& header() const { return header_; }
+  /// Throws instead of returning true if the data does not have the node's checksum.
+  bool write_chunk(std::string& out, std::size_t bytes) override;
+
+ private:
+  cluster::backup_part receive_part();
+
+  migration::connection node_;
+  std::string input_;
+  cluster::backup_header header_;
+  stable_hasher hasher_;
+};
+
+} // namespace troupe::app

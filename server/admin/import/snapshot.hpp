@@ -1,0 +1,60 @@
+#pragma once
+// The data of a server at one moment, as an RDB file.
+
+#include "server/admin/import/connection.hpp"
+#include "server/admin/import/omissions.hpp"
+#include "server/admin/import/spool_file.hpp"
+#include "server/admin/slot_coverage.hpp"
+#include "server/store/rdb/file_reader.hpp"
+
+#include <functional>
+#include <optional>
+#include <set>
+
+namespace troupe::app::migration {
+
+using store::rdb::key_record;
+using store::rdb::library_record;
+
+/// A point in the replication stream of a Redis server.
+struct replication_position {
+  std::string id;
+  std::uint64_t offset = 0; ///< in bytes
+};
+
+struct snapshot_summary {
+  std::uint64_t stream_database = 0;     ///< selected where the replication stream continues
+  std::set<std::string> skipped_modules; ///< they have data outside keys
+  std::vector<omission> omissions;       ///< what is missing from the file, or was skipped in it
+};
+
+struct snapshot {
+  std::string name; ///< the path or the address, for messages
+  spool_file file = {};
+  std::optional<replication_position> position = {}; ///< if it was taken with PSYNC
+  std::vector<omission> refused = {};                ///< what the server did not let a scan read
+  slot_list only_slots = {}; ///< unless it is empty, `read` skips the keys of other slots, and all libraries
+
+  /// Reads the whole file. Throws a std::runtime_error if it is corrupt or holds an unknown type.
+  /// @param activity  for progress lines: `Loading`
+  snapshot_summary read(std::string_view activity, const std::function<void(const key_record&)>& on_key,
+                        const std::function<void(const library_record&)>& on_library) const;
+  /// Whether streams have `entries-added`, `max-deleted-entry-id` and `entries-read`, as since Redis 7.0.
+  bool has_stream_counters() const;
+};
+
+/// The data behind one address: a snapshot of each shard.
+struct dataset {
+  std::string name; ///< the path or the address, for messages
+  std::vector<snapshot> parts = {};
+};
+
+using snapshot_method = snapshot (*)(const endpoint&);
+/// Takes the snapshots again if a slot has moved between them.
+dataset take_dataset(const endpoint& server, snapshot_method take);
+
+/// Builds a snapshot with SCAN and DUMP, for servers that refuse replicas. It is consistent only if no client
+/// writes meanwhile.
+snapshot scan_snapshot(const endpoint& server);
+
+} // namespace troupe::app::migration

@@ -1,0 +1,20 @@
+# What troupe-server and troupe-admin both need. Optimized less than the libraries: here, compile time dominates.
+add_compile_options($<$<CONFIG:Release>:-O1> $<$<CONFIG:RelWithDebInfo>:-O0>)
+
+# A separate target, because spdlog's compile definitions do not match the precompiled header.
+troupe_library(troupe_server_logging
+  SOURCES logging.cpp
+  PRIVATE troupe_json_writer troupe_protocol spdlog::spdlog)
+
+# A separate target, because a test program crashes with it.
+troupe_library(troupe_crash_report
+  SOURCES crash_report.cpp
+  PUBLIC troupe_protocol
+  PRIVATE troupe_server_logging)
+
+troupe_library(troupe_server_common PRECOMPILE cli
+  SOURCES option_advice.cpp passwords.cpp process.cpp reference_page.cpp tls.cpp
+  PUBLIC troupe_command_line troupe_crash_report OpenSSL::SSL)
+if(NOT TROUPE_SANITIZE) # sanitizers replace the allocator
+  target_link_libraries(troupe_server_common PUBLIC ${JEMALLOC_LIBRARY})
+endif()
