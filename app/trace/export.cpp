@@ -22,10 +22,8 @@ struct export_options {
   std::vector<std::string> files;
   std::string to;
   std::string out = "-";
-  bool actors = false;
   std::optional<double> from_s;
   std::optional<double> until_s;
-  double time_limit_s = 10;
 };
 
 /// A file, or the standard output.
@@ -63,19 +61,12 @@ class output {
   std::FILE* file_;
 };
 
-bool exports_history(const export_options& options) {
-  return options.to == "porcupine" || options.to == "history";
-}
+bool exports_history(const export_options& options) { return options.to == "history"; }
 
-std::unique_ptr<trace::exporter> exporter_for(const export_options& options, std::string& text) {
-  history::check_limits limits;
-  limits.time = std::chrono::nanoseconds(static_cast<std::int64_t>(options.time_limit_s * 1e9));
-  if (options.to == "shiviz")
-    return trace::to_shiviz(text,
-                            options.actors ? trace::shiviz_hosts::actors : trace::shiviz_hosts::processes);
-  if (options.to == "perfetto")
-    return trace::to_perfetto(text);
-  return options.to == "porcupine" ? trace::to_porcupine(text, limits) : trace::to_history(text);
+std::string reject_removed_format(const std::string& name) {
+  return name == "shiviz" || name == "porcupine"
+             ? name + " has been removed: use `troupe-trace html`, or --to perfetto"
+             : "";
 }
 
 bool in_time_range(const export_options& options, std::int64_t elapsed_ns) {
@@ -102,16 +93,13 @@ void warn_if_files_missing(const export_options& options, const std::string& mis
 
 exit_status export_trace(const export_options& options) {
   if (exports_history(options) && (options.from_s || options.until_s))
-    throw usage_error(fmt::format(
-        "--from and --until cannot be used with {}: a partial history cannot be checked", options.to));
-  if (options.actors && options.to != "shiviz")
-    throw usage_error("--actors requires --to shiviz");
+    throw usage_error("--from and --until cannot be used with history: a partial history cannot be checked");
   app::reject_overwriting_input(options.out, options.files);
   record_source records(options.files);
   warn_if_files_missing(options, records.missing_members());
   output out(options.out);
   std::string text;
-  const auto exporter = exporter_for(options, text);
+  const auto exporter = exports_history(options) ? trace::to_history(text) : trace::to_perfetto(text);
   trace::reorder_buffer ordered([&](const trace::trace_record& record) {
     exporter->add(record);
     if (text.size() >= write_chunk_bytes)
@@ -142,22 +130,16 @@ void add_export(CLI::App& app, exit_status& status) {
   auto* command = app.add_subcommand("export", "Convert a trace for another tool");
   command->footer("See docs/internals/trace_export.md for how to open each format.");
   command->add_option("files", options->files, "Trace files of one run (- for stdin)")->required();
-  command->add_option("--to", options->to, "shiviz, perfetto, porcupine, or history for troupe-check")
+  command->add_option("--to", options->to, "perfetto, or history for troupe-check")
       ->required()
-      ->check(CLI::IsMember({"shiviz", "perfetto", "porcupine", "history"}));
+      ->check(reject_removed_format)
+      ->check(CLI::IsMember({"perfetto", "history"}));
   command->add_option("-o,--out", options->out, "Output file (- for stdout)")->capture_default_str();
-  command->add_flag("--actors", options->actors, "shiviz: one host per actor instead of per replica");
   command
-      ->add_option("--from", options->from_s,
-                   "shiviz, perfetto: start time, in seconds since the start of the run")
+      ->add_option("--from", options->from_s, "perfetto: start time, in seconds since the start of the run")
       ->check(app::seconds_validator(-app::max_run_seconds, app::max_run_seconds));
-  command->add_option("--until", options->until_s, "shiviz, perfetto: end time, in seconds")
+  command->add_option("--until", options->until_s, "perfetto: end time, in seconds")
       ->check(app::seconds_validator(-app::max_run_seconds, app::max_run_seconds));
-  command
-      ->add_option("--time-limit", options->time_limit_s,
-                   "porcupine: time limit of the linearization search, in seconds")
-      ->check(app::seconds_validator(0.001, app::max_run_seconds))
-      ->capture_default_str();
   command->callback([options, &status] { status = export_trace(*options); });
 }
 

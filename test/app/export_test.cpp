@@ -4,6 +4,8 @@
 
 #include <algorithm>
 #include <doctest/doctest.h>
+#include <map>
+#include <set>
 #include <unistd.h>
 
 using troupe::test::contents;
@@ -20,7 +22,7 @@ process_result export_to(const scratch_dir& dir, const std::string& target,
   return run_process(dir, args);
 }
 
-constexpr const char* targets[] = {"shiviz", "perfetto", "porcupine", "history"};
+constexpr const char* targets[] = {"perfetto", "history"};
 
 /// Runs real processes and returns the trace files of the simulator and the replicas.
 std::vector<std::string> record_real_run(const scratch_dir& dir) {
@@ -31,6 +33,24 @@ std::vector<std::string> record_real_run(const scratch_dir& dir) {
   CAPTURE(run.err);
   REQUIRE(run.status != 2);
   return {"t.jsonl", "t.jsonl.0000", "t.jsonl.0001", "t.jsonl.0002"};
+}
+
+/// The names of the processes in a Perfetto export to which a path of arrows leads from a client.
+std::set<std::string> reached_from_clients(const rapidjson::Document& document) {
+  std::map<int, std::string> names;
+  std::set<std::string> reached;
+  std::string source; // the start of an arrow directly precedes its end
+  for (const auto& event : document["traceEvents"].GetArray()) {
+    auto& name = names[event["pid"].GetInt()];
+    if (event["name"] == "process_name")
+      name = event["args"]["name"].GetString();
+    else if (event["ph"] == "s")
+      source = name;
+    else if (event["ph"] == "f" &&
+             (source.starts_with("client ") || (reached.contains(source) && source != name)))
+      reached.insert(name);
+  }
+  return reached;
 }
 
 } // namespace
@@ -55,15 +75,13 @@ TEST_CASE("export: output is identical on stdout and in a file") {
   CHECK(checked.out == "out.file: linearizable\n");
 }
 
-TEST_CASE("export: supports a time range and one host per actor") {
+TEST_CASE("export: supports a time range") {
   const scratch_dir dir;
   REQUIRE(run_process(dir, {TROUPE_SIM, "crash-4", "--seed", "7", "--trace", "a.jsonl"}).status == 0);
-  const auto whole = export_to(dir, "shiviz", {"a.jsonl"}).out;
-  const auto excerpt = export_to(dir, "shiviz", {"a.jsonl", "--from", "12.5", "--until", "13.2"}).out;
+  const auto whole = export_to(dir, "perfetto", {"a.jsonl"}).out;
+  const auto excerpt = export_to(dir, "perfetto", {"a.jsonl", "--from", "12.5", "--until", "13.2"}).out;
   CHECK(excerpt.size() > 1000);
   CHECK(excerpt.size() < whole.size() / 10);
-  const auto actors = export_to(dir, "shiviz", {"a.jsonl", "--actors"}).out;
-  CHECK(actors.find("\n0003/raft {") != actors.npos);
 }
 
 TEST_CASE("export: merges the traces of real replicas") {
@@ -77,20 +95,13 @@ TEST_CASE("export: merges the traces of real replicas") {
     dir.write(target, result.out);
   }
   CHECK(run_process(dir, {TROUPE_CHECK, "history", "history"}).status == 0);
-  for (const auto* target : {"perfetto", "porcupine"}) {
-    rapidjson::Document document;
-    document.Parse(contents(dir.path(target)));
-    CHECK_FALSE(document.HasParseError());
-  }
-  // Each replica's final vector clock covers all replicas and a client.
-  const auto log = contents(dir.path("shiviz"));
-  for (const auto* host : {"0000", "0001", "0002"}) {
-    const auto last = log.rfind(std::string("\n").append(host).append(" {"));
-    REQUIRE(last != log.npos);
-    const auto clock = log.substr(last, log.find('}', last) - last);
-    for (const auto* other : {"\"0000\":", "\"0001\":", "\"0002\":", "\"C00"})
-      CHECK_MESSAGE(clock.find(other) != clock.npos, clock);
-  }
+  rapidjson::Document document;
+  document.Parse(contents(dir.path("perfetto")));
+  REQUIRE_FALSE(document.HasParseError());
+  // Causes cross the files: arrows lead from a client through the leader to every replica.
+  const auto reached = reached_from_clients(document);
+  for (const auto* name : {"replica 0000", "replica 0001", "replica 0002"})
+    CHECK_MESSAGE(reached.contains(name), name);
 }
 
 TEST_CASE("export: errors print one line and exit with status 2") {
@@ -114,7 +125,8 @@ TEST_CASE("export: errors print one line and exit with status 2") {
   rejected({"."});
   rejected({"a.jsonl", "other"});
   rejected({"a.jsonl"}, "paper");
-  rejected({"a.jsonl", "--actors"});
+  for (const auto* removed : {"shiviz", "porcupine"})
+    CHECK(rejected({"a.jsonl"}, removed).find("has been removed") != std::string::npos);
   rejected({"a.jsonl", "--from", "2"}, "history");
   CHECK(rejected({"a.jsonl", "-o", "no/such"}).find("no/such: No such file") != std::string::npos);
   for (const auto* target : targets)
@@ -160,7 +172,7 @@ TEST_CASE("tools: write errors are reported and inputs are never overwritten") {
     CHECK(std::count(full.err.begin(), full.err.end(), '\n') == 1);
   }
   for (const std::string args :
-       {TROUPE_TRACE " html a.jsonl -o b", TROUPE_TRACE " export a.jsonl --to shiviz -o b",
+       {TROUPE_TRACE " html a.jsonl -o b", TROUPE_TRACE " export a.jsonl --to perfetto -o b",
         TROUPE_SIM " simple-1 --trace b", TROUPE_SIM " simple-1 --json b",
         TROUPE_SIM " chaos --runs 1 --seed 1 --history b"}) {
     CAPTURE(args);

@@ -10,7 +10,6 @@ troupe_library(troupe_history INSTALL
     history/key_history.cpp
     history/line_pairing.cpp
     history/linearizable.cpp
-    history/linearization.cpp
     history/lookahead.cpp
     history/read.cpp
     history/read_edn.cpp

@@ -1,4 +1,4 @@
 # Exports traces in the formats of other tools. No socket, thread or CAF.
 troupe_library(troupe_trace_export
-  SOURCES history.cpp reorder_buffer.cpp perfetto.cpp porcupine.cpp shiviz.cpp complete_history.cpp labels.cpp
+  SOURCES history.cpp reorder_buffer.cpp perfetto.cpp
   PUBLIC troupe_trace_check)

@@ -2,7 +2,6 @@
 // Converts traces for other tools. The formats are described in docs/internals/trace_export.md.
 
 #include "actors/trace/reader.hpp"
-#include "testkit/check/history/linearizable.hpp"
 
 #include <memory>
 #include <stdexcept>
@@ -26,15 +25,8 @@ struct export_error : std::runtime_error {
   using std::runtime_error::runtime_error;
 };
 
-/// The unit that becomes a ShiViz host, with its own vector clock component.
-enum class shiviz_hosts { processes, actors };
-
-/// A ShiViz log with vector clocks.
-std::unique_ptr<exporter> to_shiviz(std::string& out, shiviz_hosts hosts);
 /// Trace Event Format JSON, for Perfetto and chrome://tracing.
 std::unique_ptr<exporter> to_perfetto(std::string& out);
-/// JSON for the Porcupine visualizer. `limits` bounds the linearization search.
-std::unique_ptr<exporter> to_porcupine(std::string& out, const history::check_limits& limits = {});
 /// The client history, as input for `troupe-check history`.
 std::unique_ptr<exporter> to_history(std::string& out);
 

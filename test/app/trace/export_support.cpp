@@ -39,22 +39,6 @@ traced_run trace_chaos(std::uint64_t seed) {
   return {fmt::format("chaos, seed {}", seed), sink.text, timeline_of(sink.text)};
 }
 
-std::unique_ptr<trace::exporter> make_exporter(target format, std::string& out) {
-  switch (format) {
-  case target::shiviz:
-    return trace::to_shiviz(out, trace::shiviz_hosts::processes);
-  case target::shiviz_actors:
-    return trace::to_shiviz(out, trace::shiviz_hosts::actors);
-  case target::perfetto:
-    return trace::to_perfetto(out);
-  case target::porcupine:
-    return trace::to_porcupine(out);
-  case target::history:
-    return trace::to_history(out);
-  }
-  return nullptr;
-}
-
 } // namespace
 
 trace::timeline timeline_of(const std::string& text) {
@@ -79,7 +63,8 @@ const std::vector<traced_run>& traced_runs() {
 
 export_result export_as(target format, const trace::timeline& timeline) {
   export_result result;
-  const auto exporter = make_exporter(format, result.text);
+  const auto exporter =
+      format == target::history ? trace::to_history(result.text) : trace::to_perfetto(result.text);
   trace::reorder_buffer ordered([&](const trace::trace_record& record) {
     result.records.push_back(record);
     exporter->add(record);

@@ -26,7 +26,7 @@ struct export_result {
   std::vector<trace::trace_record> records;
 };
 
-enum class target { shiviz, shiviz_actors, perfetto, porcupine, history };
+enum class target { perfetto, history };
 export_result export_as(target format, const trace::timeline& timeline);
 
 /// Fails the test if `text` is not valid JSON.

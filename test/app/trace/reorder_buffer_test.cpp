@@ -87,6 +87,4 @@ TEST_CASE("export: extreme timestamps and special characters produce valid outpu
   for (const auto& event : document["traceEvents"].GetArray())
     if (std::string(event["ph"].GetString()) == "X")
       CHECK(event["dur"].GetDouble() > 0);
-  const auto log = export_as(target::shiviz_actors, timeline).text;
-  CHECK(std::count(log.begin(), log.end(), '\n') == 2 + 2 * 6);
 }

@@ -4,7 +4,6 @@ troupe_test(test_history OPTIMIZE
     history_corpus_test.cpp
     history_property_test.cpp
     history_read_test.cpp
-    linearization_test.cpp
     witness_test.cpp
   NO_UNITY linearizable_test.cpp
   LIBRARIES troupe_history troupe_protocol troupe_test_property)

@@ -20,10 +20,9 @@ constexpr auto never_returns = std::numeric_limits<std::int64_t>::max();
 struct key_operations {
   std::vector<const operation*> writes; ///< in witness order
   std::vector<const operation*> reads;
-  std::vector<std::size_t> read_positions; ///< for each sorted read, the number of writes before it
 };
 
-std::optional<std::string> find_order_violation(key_operations& key_ops) {
+std::optional<std::string> find_violation_of_key(key_operations& key_ops) {
   const auto count = key_ops.writes.size();
   // Position i is the state after i writes. latest_call[i] is the latest call among those writes.
   std::unordered_map<std::string, std::vector<std::size_t>> positions_by_value;
@@ -73,16 +72,15 @@ std::optional<std::string> find_order_violation(key_operations& key_ops) {
       return fmt::format("key {}: {} read \"{}\" before it was written", read->key, name_of(*read),
                          read->result.value_or(""));
     in_flight.emplace(read->return_time, *pos);
-    key_ops.read_positions.push_back(*pos);
   }
   return std::nullopt;
 }
 
-using operations_by_key = std::map<std::string_view, key_operations>;
+} // namespace
 
 std::optional<std::string> find_order_violation(const operations& history,
-                                                const std::vector<std::size_t>& writes,
-                                                operations_by_key& keys) {
+                                                const std::vector<std::size_t>& writes) {
+  std::map<std::string_view, key_operations> keys;
   std::vector<bool> listed(history.size());
   for (const auto i : writes) {
     listed[i] = true;
@@ -96,47 +94,9 @@ std::optional<std::string> find_order_violation(const operations& history,
       return fmt::format("key {}: {} was acknowledged but never took effect", op.key, name_of(op));
   }
   for (auto& [key, ops] : keys)
-    if (auto violation = find_order_violation(ops))
+    if (auto violation = find_violation_of_key(ops))
       return violation;
   return std::nullopt;
-}
-
-/// Interleaves writes and reads. Reads at the same position are in call order, which respects real time.
-std::vector<std::size_t> order_of(const operations& history, const key_operations& key_ops) {
-  std::vector<std::vector<const operation*>> reads(key_ops.writes.size() + 1);
-  for (std::size_t i = 0; i < key_ops.reads.size(); ++i)
-    reads[key_ops.read_positions[i]].push_back(key_ops.reads[i]);
-  std::vector<std::size_t> order;
-  const auto add = [&](const operation* op) {
-    order.push_back(static_cast<std::size_t>(op - history.data()));
-  };
-  for (std::size_t i = 0; i <= key_ops.writes.size(); ++i) {
-    std::for_each(reads[i].begin(), reads[i].end(), add);
-    if (i < key_ops.writes.size())
-      add(key_ops.writes[i]);
-  }
-  return order;
-}
-
-} // namespace
-
-std::optional<std::string> find_order_violation(const operations& history,
-                                                const std::vector<std::size_t>& writes) {
-  operations_by_key keys;
-  return find_order_violation(history, writes, keys);
-}
-
-std::optional<std::vector<std::size_t>> linearize_with_witness(const operations& history,
-                                                               const std::vector<std::size_t>& writes) {
-  operations_by_key keys;
-  if (find_order_violation(history, writes, keys))
-    return std::nullopt;
-  std::vector<std::size_t> order;
-  for (const auto& [key, ops] : keys) {
-    const auto key_order = order_of(history, ops);
-    order.insert(order.end(), key_order.begin(), key_order.end());
-  }
-  return order;
 }
 
 } // namespace troupe::history

@@ -19,9 +19,4 @@ namespace troupe::history {
 std::optional<std::string> find_order_violation(const operations& history,
                                                 const std::vector<std::size_t>& writes);
 
-/// Returns the history indices of `writes` and all completed reads in linearization order, grouped by key.
-/// Returns nullopt if `find_order_violation` rejects the order.
-std::optional<std::vector<std::size_t>> linearize_with_witness(const operations& history,
-                                                               const std::vector<std::size_t>& writes);
-
 } // namespace troupe::history
