@@ -4,7 +4,7 @@ add_compile_options($<$<CONFIG:Release>:-O1> $<$<CONFIG:RelWithDebInfo>:-O0>)
 configure_file(version.hpp.in ${PROJECT_BINARY_DIR}/generated/app/version.hpp @ONLY)
 
 troupe_library(troupe_command_line PRECOMPILE cli
-  SOURCES command_line.cpp server_tools.cpp
+  SOURCES command_line.cpp
   PUBLIC CLI11::CLI11 fmt::fmt)
 target_include_directories(troupe_command_line PUBLIC ${PROJECT_BINARY_DIR}/generated)
 
@@ -12,8 +12,8 @@ add_executable(troupe-replica replica/arguments.cpp replica/main.cpp replica/ser
 target_link_libraries(troupe-replica PRIVATE troupe_actors troupe_command_line troupe_options)
 troupe_precompile(troupe-replica caf)
 
-# troupe_program(<name>): adds troupe-<name>, whose main.cpp only calls the library troupe_<name>_program. The server
-# links the same libraries into a program of its own; see server_tools.hpp.
+# troupe_program(<name>): adds troupe-<name>, whose main.cpp only calls the library troupe_<name>_program. Some of
+# its subcommands are also part of troupe-server-tools.
 function(troupe_program name)
   add_executable(troupe-${name} main.cpp)
   target_link_libraries(troupe-${name} PRIVATE troupe_${name}_program troupe_options)

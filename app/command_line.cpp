@@ -33,6 +33,12 @@ std::string validate_uint64(const std::string& text) {
 
 } // namespace
 
+usage_error server_tools_error(std::string_view input, std::string_view subcommand) {
+  return usage_error(fmt::format("{} needs the server's code: run `troupe-server-tools {}` with the same "
+                                 "arguments. In a source tree, `scripts/run chaos --server` builds it",
+                                 input, subcommand));
+}
+
 std::string one_line(std::string text) {
   while (!text.empty() && text.back() == '\n')
     text.pop_back();

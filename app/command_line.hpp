@@ -18,6 +18,10 @@ struct usage_error : std::runtime_error {
   using std::runtime_error::runtime_error;
 };
 
+/// For input that needs the server's code, which troupe-sim, troupe-check and troupe-trace do not contain.
+/// @param subcommand  the one of troupe-server-tools that takes this input
+usage_error server_tools_error(std::string_view input, std::string_view subcommand);
+
 /// Joins a multi-line text into one line.
 std::string one_line(std::string text);
 

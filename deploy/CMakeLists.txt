@@ -1,11 +1,11 @@
 # `cpack` creates two Debian packages: troupe (programs and systemd service) and troupe-dev (libraries). scripts/package
 # builds their contents first.
-set(programs troupe-admin troupe-check troupe-replica troupe-server troupe-sim troupe-trace)
+set(programs troupe-admin troupe-check troupe-replica troupe-server troupe-server-tools troupe-sim troupe-trace)
 foreach(program IN LISTS programs)
   set(page ${CMAKE_CURRENT_BINARY_DIR}/${program}.1.gz)
   add_custom_command(OUTPUT ${page}
     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/manual $<TARGET_FILE:${program}> | gzip -9n > ${page}
-    DEPENDS ${program} troupe-server-tools manual completion VERBATIM)
+    DEPENDS ${program} manual completion VERBATIM)
   list(APPEND pages ${page})
 endforeach()
 add_custom_target(manual DEPENDS ${pages}) # needs help2man

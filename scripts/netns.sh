@@ -1,6 +1,6 @@
 # Network namespaces for real server processes. Sourced by scripts/faults.
 #
-# The functions keep their state in $work_dir, so that they also work in the commands that troupe-check starts.
+# The functions keep their state in $work_dir, so that they also work in the commands that `live` starts.
 
 # $isolated COMMAND...: runs it with a private network, mounts and processes, which all end with it. Several clusters can
 # therefore use the same names and addresses.

@@ -1,7 +1,7 @@
 # The part of scripts/faults that only --shards needs. The shards are a, b and c; c starts and ends without slots.
 
 names="a1 a2 a3 b1 b2 b3 c1 c2 c3"
-tags="0 1 2 3 4 5 6 7" # troupe-check live uses these hash tags
+tags="0 1 2 3 4 5 6 7" # troupe-server-tools live uses these hash tags
 
 nodes_of() { echo "${1}1 ${1}2 ${1}3"; }
 any_node_of() { echo "$1$(shuf -n 1 -i 1-3)"; }
@@ -137,7 +137,7 @@ check_shards() {
   [ "$completed" -gt 0 ]
 }
 
-# test_shards OPTION...: takes the options of troupe-check live.
+# test_shards OPTION...: takes the options of troupe-server-tools live.
 test_shards() {
   start_nodes
   # shellcheck disable=SC2046  # word splitting is intended

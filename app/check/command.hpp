@@ -15,6 +15,7 @@ using app::usage_error;
 /// `app` and `status` must outlive the parsing.
 void add_history_command(CLI::App& app, exit_status& status);
 void add_trace_command(CLI::App& app, exit_status& status);
+/// @param pack_entry  prints the entries of a server; null in troupe-check
 void add_log_command(CLI::App& app, exit_status& status, trace::entry_packer pack_entry);
 
 } // namespace troupe::check

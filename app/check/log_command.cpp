@@ -6,7 +6,6 @@
 #include "actors/trace/traced_request.hpp"
 #include "app/check/command.hpp"
 #include "app/key_value_marker.hpp"
-#include "app/server_tools.hpp"
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
@@ -86,7 +85,7 @@ exit_status check_data_directory(const std::string& directory, bool shows_entrie
     if (disk::file_exists(files, app::key_value_marker::type_name))
       pack_entry = trace::pack_request;
     if (shows_entries && !pack_entry)
-      app::require_server_tools("--entries for a server's log");
+      throw app::server_tools_error("--entries for a server's log", "log");
     print_log_summary(files, identity, recovered);
     if (shows_entries)
       for (const auto& entry : recovered.state.entries)

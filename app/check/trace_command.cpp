@@ -1,7 +1,6 @@
 // troupe-check trace: checks a trace for Raft invariant violations and for linearizability.
 
 #include "app/check/command.hpp"
-#include "app/server_tools.hpp"
 #include "testkit/check/history/linearizable.hpp"
 #include "testkit/check/history/witness.hpp"
 #include "testkit/check/trace/client_history.hpp"
@@ -104,7 +103,6 @@ exit_status check_client_history(const trace::timeline& merged, double limit_s) 
 
 exit_status check_traces(const trace_options& options) {
   app::reject_duplicate_inputs(options.files);
-  app::hand_over_server_traces(options.files);
   std::vector<trace::recording> files;
   bool corrupt = false;
   for (const auto& path : options.files) {
@@ -118,6 +116,8 @@ exit_status check_traces(const trace_options& options) {
   if (const auto reason = trace::check_same_run(files); !reason.empty())
     throw usage_error(reason);
   const trace::timeline merged(std::move(files));
+  if (trace::lacks_server_replay(merged))
+    throw app::server_tools_error("a server's trace", "trace");
   if (std::none_of(merged.records().begin(), merged.records().end(),
                    [](const auto& record) { return record.kind == trace::event_kind::message; })) {
     fmt::print("unknown: the trace has only network messages. The checks need the actor messages that "

@@ -1,7 +1,6 @@
 #include "app/sim/chaos.hpp"
 
 #include "actors/runtime/loop_scheduler.hpp"
-#include "app/server_tools.hpp"
 #include "app/sim/chaos_report.hpp"
 #include "app/sim/options.hpp"
 #include "app/sim/output_files.hpp"
@@ -86,6 +85,9 @@ struct totals {
 double seconds_since_start(instant time) { return in_seconds(time - actors::virtual_epoch); }
 
 void add_chaos_options(CLI::App& app, chaos_options& options) {
+  // Both programs parse all options, so that each can explain those of the other. An empty group is hidden.
+  const auto* const for_servers = options.server ? "Options" : "";
+  const auto* const for_replicas = options.server ? "" : "Options";
   app.footer("Exit status: 0 if all invariants held, 1 for a violation, 2 for bad input or a write error, "
              "130 if interrupted.");
   app.add_option("--seed", options.seed, "Seed of the first run; incremented for each further run")
@@ -98,25 +100,26 @@ void add_chaos_options(CLI::App& app, chaos_options& options) {
       ->capture_default_str();
   app.add_option("--for", options.fault_phase_s,
                  "Length of the fault phase in seconds of virtual time (default: random, 2 to 20, or 2 to 12 "
-                 "with --server, or 2 to 7 with --shards)")
+                 "for servers, or 2 to 7 with --shards)")
       ->check(app::seconds_validator(0.001, 86'400.0));
   app.add_option(
          "--faults", options.faults,
          "Inject only these faults: crash, pause, partition, one-way, loss, duplicate, delay, "
          "throttle, transfer, slow-disk, "
-         "membership, with --durable disk-error and small-disk, and with --server also stall, reconnect, "
+         "membership, with --durable disk-error and small-disk, and for servers also stall, reconnect, "
          "clock-jump, startup-clock, slow-fsync, corruption, rollback, upgrade, unmount")
       ->delimiter(',');
-  app.add_flag("--server", options.server,
-               "Run troupe-server nodes and Redis clients instead of course replicas. Implies --durable");
-  app.add_option("--shards", options.shards,
-                 "With --server: run this many shards, and move slots between them")
-      ->check(CLI::Range(std::size_t{2}, std::size_t{8}));
+  app.add_flag("--server")->group(""); // `scripts/run chaos --server` passes it on
+  app.add_option("--shards", options.shards, "Run this many shards, and move slots between them")
+      ->check(CLI::Range(std::size_t{2}, std::size_t{8}))
+      ->group(for_servers);
   app.add_option("--read-consistency", options.read_consistency,
-                 "With --server: keep this setting throughout (default: random, and changed under load)")
-      ->check(CLI::IsMember({"quorum", "lease"}));
+                 "Keep this setting throughout (default: random, and changed under load)")
+      ->check(CLI::IsMember({"quorum", "lease"}))
+      ->group(for_servers);
   app.add_flag("--durable", options.durable,
-               "Store logs on simulated disks that lose unsynced data and can crash during a write");
+               "Store logs on simulated disks that lose unsynced data and can crash during a write")
+      ->group(for_replicas);
   app.add_option("--max-failures", options.max_failures, "Stop after this many failed runs")
       ->check(CLI::Range(std::size_t{1}, std::size_t{10'000'000}))
       ->capture_default_str();
@@ -128,7 +131,8 @@ void add_chaos_options(CLI::App& app, chaos_options& options) {
                  "Run only these schedule items, as printed by --shrink: f0,f3-7,r12 or none");
   app.add_option("--history", options.history,
                  "Write the client history of a single run, for troupe-check history. Covers the keys that "
-                 "are accessed only by get, put, append, cas and delete. Not available with --server");
+                 "are accessed only by get, put, append, cas and delete")
+      ->group(for_replicas);
   app.add_option("--trace", options.trace,
                  "Write the trace of a single run, or of each failed run, for troupe-trace. With several "
                  "runs or --shrink, the seed is added to the file name. Failed runs also get an HTML report. "
@@ -141,11 +145,7 @@ void validate_chaos_options(const chaos_options& options) {
   if (!options.history.empty() && options.runs != 1)
     throw usage_error("--history requires --runs 1");
   if (!options.history.empty() && options.server)
-    throw usage_error("--history cannot be combined with --server");
-  if (!options.read_consistency.empty() && !options.server)
-    throw usage_error("--read-consistency requires --server");
-  if (options.shards > 0 && !options.server)
-    throw usage_error("--shards requires --server");
+    throw usage_error("--history is not available for servers");
   if (options.shards > 0 && !(options.trace.empty() && options.html.empty()))
     throw usage_error("--trace and --html cannot be combined with --shards; use --verbose");
   if (!options.html.empty() && options.runs != 1)
@@ -168,7 +168,7 @@ class chaos_session {
     for (const auto& name : options_.faults) {
       const auto kind = testkit::chaos::parse_fault_kind(name);
       if (is_server_only(kind) && !options_.server)
-        throw usage_error(fmt::format("--faults {} requires --server", name));
+        throw app::server_tools_error("--faults " + name, "chaos");
       const bool needs_disk =
           kind == testkit::chaos::fault_kind::disk_error || kind == testkit::chaos::fault_kind::small_disk;
       if (needs_disk && !options_.durable && !options_.server)
@@ -205,7 +205,7 @@ class chaos_session {
       fmt::print("stopped after {} (--max-failures)\n", app::pluralize(failed_.size(), "failure"));
     std::fflush(stdout);
     for (const auto& error : write_errors_)
-      console_.line(fmt::format("troupe-sim: {}", error));
+      console_.line(fmt::format("{}: {}", app::program_name(), error));
     if (!failed_.empty())
       return 1;
     if (!write_errors_.empty())
@@ -369,11 +369,9 @@ class chaos_session {
   }
 
   std::string replay_command(std::uint64_t seed, const std::string& selection) const {
-    auto text = fmt::format("troupe-sim chaos --seed {} --runs 1", seed);
+    auto text = fmt::format("{} chaos --seed {} --runs 1", app::program_name(), seed);
     if (options_.fault_phase_s > 0)
       text += fmt::format(" --for {}", options_.fault_phase_s);
-    if (options_.server)
-      text += " --server";
     if (shards_)
       text += fmt::format(" --shards {}", options_.shards);
     if (!options_.read_consistency.empty())
@@ -445,11 +443,13 @@ void add_chaos_command(CLI::App& app, int& status, const testkit::chaos::target*
   const auto arguments = std::make_shared<chaos_options>();
   auto* command =
       app.add_subcommand("chaos", "Runs and checks random clusters, workloads and faults on virtual time");
+  arguments->server = server != nullptr;
   add_chaos_options(*command, *arguments);
-  command->callback([arguments, server, runner, shards, &status] {
-    if (arguments->server && !server)
-      app::require_server_tools("--server");
-    const auto& target = arguments->server ? *server : testkit::chaos::replica_target();
+  command->callback([command, arguments, server, runner, shards, &status] {
+    for (const auto* name : {"--server", "--shards", "--read-consistency"})
+      if (!server && command->count(name) > 0)
+        throw app::server_tools_error(name, "chaos");
+    const auto& target = server ? *server : testkit::chaos::replica_target();
     validate_chaos_options(*arguments);
     try {
       status = chaos_session(*arguments, target, runner, shards).run();

@@ -12,7 +12,7 @@ using schedule_runner = std::function<testkit::chaos::run_result(
     const testkit::chaos::schedule&, const testkit::chaos::event_logger&, trace::recorder*)>;
 
 /// Adds the `chaos` subcommand, which runs during parsing and stores its exit status in `status`.
-/// @param server  the target of `--server`; if null, that option hands over to troupe-server-tools
+/// @param server  what troupe-server-tools runs instead of course replicas; null in troupe-sim
 /// @param shards  runs `--shards`; null exactly if `server` is
 void add_chaos_command(CLI::App& app, int& status, const testkit::chaos::target* server,
                        const schedule_runner& runner = testkit::chaos::run_schedule,

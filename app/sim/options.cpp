@@ -50,6 +50,7 @@ std::optional<options> parse_options(CLI::App& app, int argc, char** argv) {
   auto replica = default_replica().string();
   std::string transport = json::transport_names[0];
   app.footer("Built-in scenarios: " + CLI::detail::join(course::builtin_scenario_names(), ", ") +
+             "\nFor chaos runs of servers, see troupe-server-tools."
              "\nExit status: 0 if all runs passed, 1 if one did not, 2 for bad input, 130 if interrupted.");
   app.add_option("scenario", result.scenarios, "Scenario file, built-in name or `all` (the default)");
   auto* virtual_flag =

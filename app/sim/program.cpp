@@ -107,11 +107,10 @@ exit_status simulate(const options& options) {
   return passed ? all_passed : some_failed;
 }
 
-int run(int argc, char** argv, const testkit::chaos::target* server,
-        const testkit::chaos::sharded_simulation* shards) {
+int run(int argc, char** argv) {
   CLI::App app("Grades replicas of a key-value store as the course's simulator does.", "troupe-sim");
   int status = all_passed;
-  add_chaos_command(app, status, server, testkit::chaos::run_schedule, shards);
+  add_chaos_command(app, status, nullptr);
   add_scenario_command(app, status);
   const auto options = parse_options(app, argc, argv);
   return options ? simulate(*options) : status;
@@ -119,9 +118,8 @@ int run(int argc, char** argv, const testkit::chaos::target* server,
 
 } // namespace
 
-int run_simulator(int argc, char** argv, const testkit::chaos::target* server,
-                  const testkit::chaos::sharded_simulation* shards) {
-  return app::run_program("troupe-sim", bad_input, [&] { return run(argc, argv, server, shards); });
+int run_simulator(int argc, char** argv) {
+  return app::run_program("troupe-sim", bad_input, [&] { return run(argc, argv); });
 }
 
 } // namespace troupe::sim

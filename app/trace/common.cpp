@@ -16,10 +16,10 @@ trace::timeline read_timeline(const std::vector<std::string>& paths) {
       throw usage_error(fmt::format("{}: {}", path, error.what()));
     }
     if (!files.back().parse_error.empty())
-      fmt::print(stderr, "troupe-trace: {}: {}\n", path, files.back().parse_error);
+      fmt::print(stderr, "{}: {}: {}\n", app::program_name(), path, files.back().parse_error);
     else if (!files.back().complete)
-      fmt::print(stderr, "troupe-trace: {}: no end record: the process was killed or is still running\n",
-                 path);
+      fmt::print(stderr, "{}: {}: no end record: the process was killed or is still running\n",
+                 app::program_name(), path);
   }
   if (const auto reason = trace::check_same_run(files); !reason.empty())
     throw usage_error(reason);

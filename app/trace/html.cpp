@@ -1,8 +1,8 @@
 // troupe-trace html: renders a run as an HTML report.
 
-#include "app/server_tools.hpp"
 #include "app/trace/command.hpp"
 #include "app/web/report/page.hpp"
+#include "testkit/check/trace/client_history.hpp"
 
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
@@ -20,8 +20,9 @@ struct html_options {
 
 exit_status html(const html_options& options) {
   app::reject_overwriting_input(options.output_path, options.files);
-  app::hand_over_server_traces(options.files);
   const auto timeline = read_timeline(options.files);
+  if (trace::lacks_server_replay(timeline)) // the report checks the replies
+    throw app::server_tools_error("a report on a server's trace", "html");
   if (options.output_path == "-")
     web::write(timeline, std::cout);
   else

@@ -147,8 +147,7 @@ troupe_test(test_server_process IO_BOUND
     app/shard_tools_test.cpp
     app/tls_test.cpp
   LIBRARIES troupe_child_process troupe_test_keyspace troupe_frames OpenSSL::SSL
-  RUNS troupe-admin troupe-check troupe-server troupe-trace sync_logger)
-add_dependencies(test_server_process troupe-server-tools)
+  RUNS troupe-admin troupe-check troupe-server troupe-server-tools troupe-trace sync_logger)
 add_library(sync_logger MODULE app/sync_logger.cpp)
 
 troupe_test(test_recover_process IO_BOUND
@@ -162,8 +161,7 @@ target_link_libraries(crashing_apply PRIVATE troupe_crash_report troupe_options)
 troupe_test(test_server_tools
   SOURCES app/live_test.cpp app/tools_test.cpp
   LIBRARIES troupe_live troupe_test_process
-  RUNS troupe-check troupe-sim troupe-trace)
-add_dependencies(test_server_tools troupe-server-tools)
+  RUNS troupe-check troupe-server-tools troupe-sim troupe-trace)
 
 add_test(NAME "the generated pages in docs/reference are up to date"
   COMMAND ${CMAKE_COMMAND} -E env TROUPE_BIN=$<TARGET_FILE_DIR:troupe-server> ${PROJECT_SOURCE_DIR}/scripts/reference --check)

@@ -1,5 +1,5 @@
 #pragma once
-// Unchecked load that runs next to the clients of `troupe-check live`, in a database of its own.
+// Unchecked load that runs next to the clients of `troupe-server-tools live`, in a database of its own.
 
 #include "server/tools/connection.hpp"
 

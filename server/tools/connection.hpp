@@ -1,5 +1,5 @@
 #pragma once
-// Client connection with failover, for `troupe-check live`.
+// Client connection with failover, for `troupe-server-tools live`.
 
 #include "server/net/resp_client.hpp"
 #include "server/tools/lists.hpp"

@@ -1,6 +1,6 @@
 #pragma once
-// Checkers for the append and counter workloads of `troupe-check live`, similar to Jepsen's set-full and
-// counter checkers. They detect lost writes, duplicate writes and stale reads.
+// Checkers for the append and counter workloads of `troupe-server-tools live`, similar to Jepsen's set-full
+// and counter checkers. They detect lost writes, duplicate writes and stale reads.
 
 #include <chrono>
 #include <cstddef>

@@ -1,4 +1,4 @@
-// troupe-check live: a Jepsen-style test of a running cluster under fault injection.
+// troupe-server-tools live: a Jepsen-style test of a running cluster under fault injection.
 
 #include "server/tools/live_command.hpp"
 #include "server/store/numbers.hpp"
@@ -348,7 +348,8 @@ void add_load_options(CLI::App& command, load_options& load) {
 
 } // namespace
 
-void set_up_live_command(CLI::App& command, exit_status& status) {
+void add_live_command(CLI::App& app, exit_status& status) {
+  auto& command = *app.add_subcommand("live", "Checks a running cluster under fault injection");
   auto options = std::make_shared<live_options>();
   command.footer("Works with any Redis-compatible server, and follows MOVED. Uses keys with the prefix "
                  "troupe-live: and the hash tags {0} to {7}.\nExit "

@@ -4,7 +4,7 @@
 
 namespace troupe::check {
 
-/// See `server_support`.
-void set_up_live_command(CLI::App& command, exit_status& status);
+/// Adds the `live` subcommand, which runs during parsing and stores its exit status in `status`.
+void add_live_command(CLI::App& app, exit_status& status);
 
 } // namespace troupe::check

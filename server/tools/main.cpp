@@ -1,31 +1,48 @@
-// troupe-server-tools: troupe-sim, troupe-check and troupe-trace with the server's code added. They start it
-// when they need it, under their own name; see app/server_tools.hpp.
+// troupe-server-tools: the tests and checks that need the server's code. troupe-sim, troupe-check and
+// troupe-trace are built without it, and share their subcommands with this program.
 
-#include "app/check/program.hpp"
-#include "app/sim/program.hpp"
-#include "app/trace/program.hpp"
+#include "app/check/command.hpp"
+#include "app/sim/chaos.hpp"
+#include "app/trace/command.hpp"
 #include "server/actors/traced_payload.hpp"
 #include "server/sim/shards/sharded_chaos.hpp"
 #include "server/sim/trace_replay.hpp"
 #include "server/tools/live_command.hpp"
 
-#include <cstdio>
-#include <filesystem>
+namespace troupe {
+
+namespace {
+
+int run_server_tools(int argc, char** argv) {
+  CLI::App app("Tests troupe-server in the simulator or live, and checks its traces and logs.",
+               "troupe-server-tools");
+  app.require_subcommand(1);
+  app.footer("troupe-trace shows, explains, compares and exports a server's traces.");
+  int chaos_status = 0;
+  auto check_status = check::check_passed;
+  auto html_status = trace_app::success;
+  sim::add_chaos_command(app, chaos_status, &testkit::chaos::server_target(), testkit::chaos::run_schedule,
+                         &testkit::chaos::sharded_servers());
+  check::add_live_command(app, check_status);
+  check::add_trace_command(app, check_status);
+  check::add_log_command(app, check_status, trace::pack_log_payload);
+  trace_app::add_html(app, html_status);
+  trace::register_server_replay(trace::replay_server_log);
+  app::parse_command_line(app, argc, argv);
+  return std::max<int>({chaos_status, check_status, html_status});
+}
+
+/// The exit status for bad input. The checks use 2 for an unknown verdict.
+int error_status(std::string_view subcommand) {
+  const bool is_check = subcommand == "live" || subcommand == "trace" || subcommand == "log";
+  return is_check ? check::bad_input : 2;
+}
+
+} // namespace
+
+} // namespace troupe
 
 int main(int argc, char** argv) {
-  using namespace troupe;
-  trace::register_server_replay(trace::replay_server_log);
-  const auto program = std::filesystem::path(argc > 0 ? argv[0] : "").filename();
-  if (program == "troupe-sim")
-    return sim::run_simulator(argc, argv, &testkit::chaos::server_target(),
-                              &testkit::chaos::sharded_servers());
-  if (program == "troupe-check")
-    return check::run_checker(argc, argv, {check::set_up_live_command, trace::pack_log_payload});
-  if (program == "troupe-trace")
-    return trace_app::run_trace_tool(argc, argv);
-  std::fputs(
-      "troupe-server-tools: run troupe-sim, troupe-check or troupe-trace, which start this program when "
-      "they need the server's code\n",
-      stderr);
-  return 2;
+  return troupe::app::run_program("troupe-server-tools", troupe::error_status(argc > 1 ? argv[1] : ""),
+                                  [&] { return troupe::run_server_tools(argc, argv); });
 }

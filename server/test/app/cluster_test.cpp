@@ -383,7 +383,7 @@ TEST_CASE("cluster: TROUPE TRACE writes one file per node, and the files merge i
   running = false;
   client.join();
   const auto check_args = files + " > " + follower.data_dir() + ".report";
-  const auto status = std::system((TROUPE_CHECK + (" trace" + check_args)).c_str());
+  const auto status = std::system((TROUPE_SERVER_TOOLS + (" trace" + check_args)).c_str());
   std::ifstream report(follower.data_dir() + ".report");
   const std::string text{std::istreambuf_iterator<char>(report), {}};
   CHECK_MESSAGE(text.find("no Raft invariant violated") != text.npos, text);
@@ -448,11 +448,11 @@ TEST_CASE("cluster: a password reaches no file, and protects a node that restart
   CHECK(restarted.call("TROUPE MEMBERS") == "*3");
 }
 
-TEST_CASE("cluster: troupe-check live counts only the writes that WAIT confirms") {
+TEST_CASE("cluster: troupe-server-tools live counts only the writes that WAIT confirms") {
   const three_node_cluster servers;
   const auto run_live = [&](int replicas) {
     const auto path = servers.nodes[0].data_dir() + ".report";
-    const auto command = fmt::format("{} live {} --for 0.5 --wait {} > {}", TROUPE_CHECK,
+    const auto command = fmt::format("{} live {} --for 0.5 --wait {} > {}", TROUPE_SERVER_TOOLS,
                                      join_address(servers.nodes[0]), replicas, path);
     CHECK(std::system(command.c_str()) == 0);
     std::ifstream report(path);

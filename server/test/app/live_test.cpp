@@ -1,4 +1,4 @@
-// Tests the append and counter checkers of `troupe-check live`.
+// Tests the append and counter checkers of `troupe-server-tools live`.
 
 #include "server/tools/lists.hpp"
 

@@ -198,11 +198,12 @@ TEST_CASE("server: a pipeline overruns maxmemory by at most one write, also afte
   server.await_log("ignoring --maxmemory 1073741824: the cluster uses 11534336");
 }
 
-TEST_CASE("server: troupe-check live reports a missing password at once") {
+TEST_CASE("server: troupe-server-tools live reports a missing password at once") {
   server_process server;
   server.start();
   REQUIRE(redis_client(server.port()).call("CONFIG SET requirepass secret") == "+OK");
-  const auto result = run_shell_command(fmt::format("{} live 127.0.0.1:{}", TROUPE_CHECK, server.port()));
+  const auto result =
+      run_shell_command(fmt::format("{} live 127.0.0.1:{}", TROUPE_SERVER_TOOLS, server.port()));
   CHECK(result.status == 3);
   CHECK(result.contains("NOAUTH"));
 }
@@ -254,11 +255,12 @@ TEST_CASE("server: transactions of many clients are strictly serializable") {
   server_process server;
   server.start();
   const auto history = server.data_dir() + ".edn";
-  const auto check = [](const std::string& arguments) {
-    return WEXITSTATUS(std::system((TROUPE_CHECK + (" " + arguments) + " > /dev/null").c_str()));
+  const auto check = [](const std::string& command) {
+    return WEXITSTATUS(std::system((command + " > /dev/null").c_str()));
   };
-  CHECK(check(fmt::format("live 127.0.0.1:{} --for 1 --history {}", server.port(), history)) == 0);
+  CHECK(check(fmt::format(TROUPE_SERVER_TOOLS " live 127.0.0.1:{} --for 1 --history {}", server.port(),
+                          history)) == 0);
   CHECK(std::filesystem::file_size(history) > 1'000);
-  CHECK(check("history " + history) == 0);
+  CHECK(check(TROUPE_CHECK " history " + history) == 0);
   std::filesystem::remove(history);
 }

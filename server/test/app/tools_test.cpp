@@ -1,9 +1,9 @@
-// troupe-sim, troupe-check and troupe-trace hand work that needs the server over to troupe-server-tools.
+// troupe-server-tools, and what troupe-sim, troupe-check and troupe-trace do with input that needs it.
 
 #include "test/app/sim_support.hpp"
 
+#include <algorithm>
 #include <doctest/doctest.h>
-#include <filesystem>
 
 using troupe::test::run_process;
 using troupe::test::scratch_dir;
@@ -11,20 +11,31 @@ using troupe::test::scratch_dir;
 TEST_CASE("live stops its clients when the fault command fails") {
   const scratch_dir dir;
   const auto result =
-      run_process(dir, {TROUPE_CHECK, "live", "127.0.0.1:1", "--every", "0.01", "--fault", "false"});
+      run_process(dir, {TROUPE_SERVER_TOOLS, "live", "127.0.0.1:1", "--every", "0.01", "--fault", "false"});
   CHECK(result.status == 3);
   CHECK(result.err.find("No server accepts writes yet") != std::string::npos);
   CHECK(result.err.find("--fault: command failed") != std::string::npos);
 }
 
-TEST_CASE("troupe-sim runs servers, and names what is missing if it cannot") {
+TEST_CASE("the other tools name the command of troupe-server-tools that takes their arguments") {
   const scratch_dir dir;
-  const auto result = run_process(dir, {TROUPE_SIM, "chaos", "--server", "--seed", "1", "--runs", "1"});
-  CHECK(result.status == 0);
-  CHECK(result.out.find("failed or timed out") != std::string::npos);
-
-  std::filesystem::copy_file(TROUPE_SIM, dir.path("troupe-sim"));
-  const auto alone = run_process(dir, {dir.path("troupe-sim"), "chaos", "--server"});
-  CHECK(alone.status == 2);
-  CHECK(alone.err.find("--server needs troupe-server-tools") != std::string::npos);
+  const auto check_referral = [&dir](std::vector<std::string> command, int status) {
+    CAPTURE(command[1]);
+    const auto refused = run_process(dir, command);
+    CHECK(refused.status == status);
+    CHECK(refused.err.find("run `troupe-server-tools " + command[1] + '`') != std::string::npos);
+    CHECK(std::ranges::count(refused.err, '\n') == 1);
+    command[0] = TROUPE_SERVER_TOOLS;
+    const auto result = run_process(dir, command);
+    CHECK_MESSAGE(result.status == 0, result.err);
+    return result.out;
+  };
+  const auto totals = check_referral(
+      {TROUPE_SIM, "chaos", "--server", "--seed", "1", "--runs", "1", "--for", "0.5", "--trace", "t"}, 2);
+  CHECK(totals.find("failed or timed out") != std::string::npos);
+  CHECK(troupe::test::contents(dir.path("t")).find("troupe-server-tools chaos --seed 1 ") !=
+        std::string::npos);
+  check_referral({TROUPE_CHECK, "trace", "t"}, 3);
+  check_referral({TROUPE_TRACE, "html", "t", "-o", "t.html"}, 2);
+  check_referral({TROUPE_CHECK, "live", "--help"}, 3);
 }

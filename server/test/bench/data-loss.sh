@@ -5,13 +5,13 @@
 #   Redis, safest   also appendfsync always, min-replicas-to-write 1, min-replicas-max-lag 1, and WAIT 1 after each write
 #   Troupe          three durable nodes
 #
-# Each row is one run of troupe-check live, for 40 seconds by default. Its clients ask Sentinel for the leader at the
+# Each row is one run of troupe-server-tools live, for 40 seconds by default. Its clients ask Sentinel for the leader at the
 # start and after any error, and pause for a millisecond between operations. Writes are its appends and increments.
 # The leader is killed and restarted 4 seconds later, or paused for 4 seconds. Each fault is followed by 12 seconds
 # without one, because the sentinels take about 10 seconds to turn a former primary into a replica.
 # The clients do not subscribe to +switch-master, and wait 10 seconds for a reply, so they stay with a paused leader.
 # A read is stale if it lacks a write that was acknowledged or read earlier: one lost write makes many reads stale.
-# Direct usage: data-loss.sh TROUPE_SERVER [SECONDS]; troupe-check must be in the same directory
+# Direct usage: data-loss.sh TROUPE_SERVER [SECONDS]; troupe-server-tools must be in the same directory
 set -eu
 server=$1
 seconds=${2:-40}
@@ -83,7 +83,7 @@ inject() {
   fi
 }
 
-# print_row SYSTEM FAULT: summarises the report of troupe-check
+# print_row SYSTEM FAULT: summarises the report of troupe-server-tools
 print_row() {
   awk -v format="$format" -v name="$1" -v fault="$2" -v faults=$faults '
     / increments acknowledged, .* reads completed/ { sub(/.*: /, ""); acknowledged = $1 + $4 }
@@ -92,12 +92,12 @@ print_row() {
     END { printf format, name, fault, faults, acknowledged, lost + 0, stale + 0 }' "$(log_of checker)"
 }
 
-# measure SYSTEM FAULT [OPTION...]: takes options of troupe-check live
+# measure SYSTEM FAULT [OPTION...]: takes options of troupe-server-tools live
 measure() {
   local status=0
   start_system "$1"
   : >"$(log_of checker)"
-  spawn checker "$bin/troupe-check" live --sentinel mymaster --for "$seconds" --think-time 1 "${@:3}" \
+  spawn checker "$bin/troupe-server-tools" live --sentinel mymaster --for "$seconds" --think-time 1 "${@:3}" \
     127.0.0.1:{"$sentinel_port",$((sentinel_port + 1)),$((sentinel_port + 2))}
   sleep $warm_up
   for _ in $(seq $faults); do
@@ -105,7 +105,7 @@ measure() {
     sleep $recovery
   done
   reap checker || status=$?
-  [ $status -le 1 ] || fail "$1, $2: troupe-check could not complete the check"
+  [ $status -le 1 ] || fail "$1, $2: troupe-server-tools could not complete the check"
   print_row "$1" "$2"
   # The table does not show every kind of anomaly.
   [ $status = 0 ] || [ "$1" != Troupe ] || fail "$(cat "$(log_of checker)")"

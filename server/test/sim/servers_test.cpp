@@ -1,5 +1,5 @@
 // Multi-node server tests. The numbered ones cover the bugs that Jepsen found in RedisRaft (2020), by
-// RedisRaft issue number. `troupe-sim chaos --server` covers issues 26, 28, 42 and 50 to 53, and
+// RedisRaft issue number. `troupe-server-tools chaos` covers issues 26, 28, 42 and 50 to 53, and
 // test/actors/disk covers 43.
 
 #include "server/test/sim/server_fixture.hpp"

@@ -307,7 +307,7 @@ TEST_CASE("chaos: invariants hold for shards, and runs are deterministic") {
   const auto& simulation = testkit::chaos::sharded_servers();
   std::uint64_t moves = 0;
   for (std::uint64_t seed = 1; seed <= 8; ++seed) {
-    INFO("troupe-sim chaos --server --shards 3 --runs 1 --seed ", seed);
+    INFO("troupe-server-tools chaos --shards 3 --runs 1 --seed ", seed);
     const auto plan = simulation.generate(seed, {}, 3);
     const auto run = simulation.run(plan, nullptr);
     CHECK(run.violations == std::vector<std::string>());

@@ -28,7 +28,7 @@ TEST_CASE("chaos: invariants hold for servers, and runs are deterministic") {
   std::uint64_t member_changes = 0;
   std::size_t completed = 0;
   for (std::uint64_t seed = 1; seed <= test::chaos_seeds() / 2; ++seed) {
-    INFO("troupe-sim chaos --server --runs 1 --seed ", seed);
+    INFO("troupe-server-tools chaos --runs 1 --seed ", seed);
     const auto plan =
         testkit::chaos::generate_schedule(seed, {.faults = {}, .target = &testkit::chaos::server_target()});
     const auto run = testkit::chaos::run_schedule(plan);

@@ -158,6 +158,10 @@ void history_collector::on_snapshot(const value& snapshot) {
 
 void register_server_replay(log_replay replay) { server_replay = replay; }
 
+bool lacks_server_replay(const timeline& timeline) {
+  return !server_replay && std::ranges::any_of(timeline.records(), is_from_server);
+}
+
 replay_result replay_log(const timeline& timeline, const client_history& observed) {
   if (std::ranges::any_of(timeline.records(), is_from_server)) {
     if (!server_replay)

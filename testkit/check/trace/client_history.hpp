@@ -43,6 +43,8 @@ replay_result replay_log(const timeline& timeline, const client_history& observe
 using log_replay = std::vector<std::string> (*)(const timeline&, const client_history&);
 /// Tells `replay_log` how to replay a server's log. Not thread-safe: call it at startup.
 void register_server_replay(log_replay replay);
+/// Whether the timeline is that of a server, and `register_server_replay` was not called.
+bool lacks_server_replay(const timeline& timeline);
 
 /// Returns a file that starts mid-run, and whose initial state is therefore unknown, or nullptr.
 const recording* find_mid_run_start(const timeline& timeline);
