@@ -8,13 +8,13 @@
 namespace troupe::app {
 
 backup_download::backup_download(const migration::endpoint& node) : node_(node) {
-  node_->send({"TROUPE", "BACKUP"});
+  node_.send({"TROUPE", "BACKUP"});
   const auto first = receive_part();
   const auto* const header = std::get_if<cluster::backup_header>(&first);
   constexpr std::int64_t max_ms = std::int64_t{1} << 53U;
   if (!header || header->member == no_replica || header->time.ms < 0 || header->time.ms > max_ms ||
       header->unix_offset_ms < -max_ms || header->unix_offset_ms > max_ms)
-    node_->fail("protocol error: expected the header of a backup");
+    node_.fail("protocol error: expected the header of a backup");
   header_ = *header;
 }
 
@@ -27,7 +27,7 @@ bool backup_download::write_chunk(std::string& out, std::size_t) {
   }
   const auto* const end = std::get_if<cluster::backup_end>(&part);
   if (!end || end->checksum != hasher_.value())
-    node_->fail("the backup was corrupted in transit");
+    node_.fail("the backup was corrupted in transit");
   return true;
 }
 
@@ -39,21 +39,21 @@ cluster::backup_part backup_download::receive_part() {
   auto reply = store::next_reply(rest);
   for (; reply.empty(); reply = store::next_reply(rest = input_)) {
     if (input_.size() > max_part_bytes || (!input_.empty() && input_[0] != '$' && input_[0] != '-'))
-      node_->fail("protocol error: expected a part of a backup");
-    const auto received = node_->receive(silence_timeout);
+      node_.fail("protocol error: expected a part of a backup");
+    const auto received = node_.receive(silence_timeout);
     if (received.empty())
-      node_->fail(fmt::format("nothing received for {} seconds", silence_timeout.count()));
+      node_.fail(fmt::format("nothing received for {} seconds", silence_timeout.count()));
     input_ += received;
   }
   const auto reply_bytes = reply.size();
   const auto token = *store::next_token(reply);
   if (token.kind == '-')
-    node_->fail(fmt::format("TROUPE BACKUP: {}", token.text));
+    node_.fail(fmt::format("TROUPE BACKUP: {}", token.text));
   encoding::reader in(token.text);
   cluster::backup_part part;
   encoding::serializer<cluster::backup_part>::read(in, part);
   if (!encoding::skip_added_fields(in))
-    node_->fail("protocol error: malformed part of a backup");
+    node_.fail("protocol error: malformed part of a backup");
   input_.erase(0, reply_bytes);
   return part;
 }

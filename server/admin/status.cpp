@@ -104,8 +104,7 @@ listed_shard parse_shard(field_map& info, const std::string& prefix) {
 /// Throws std::runtime_error if the node does not reply.
 void examine(const migration::endpoint& node, cluster_report& report) {
   using namespace std::chrono_literals;
-  asio::io_context io;
-  network::resp_client client(io, node.address, {node.user, node.password, node.tls.get()},
+  network::resp_client client(node.address, {node.user, node.password, node.tls.get()},
                               {.connect = 5s, .reply = 10s});
   const auto info = client.call({"INFO"});
   if (info.is_error())

@@ -1,6 +1,7 @@
 #include "server/net/resp_client.hpp"
 
 #include "protocol/host_port.hpp"
+#include "server/resp/wire/command_encoder.hpp"
 #include "server/store/reply.hpp"
 
 #include <boost/asio/connect.hpp>
@@ -17,15 +18,6 @@ constexpr std::size_t read_chunk_bytes = 64 << 10;
 /// Bounds the recursion of the parser.
 constexpr int max_reply_depth = 1'000;
 
-void add_command(std::string& out, const resp_client::arg_list& command) {
-  fmt::format_to(std::back_inserter(out), "*{}\r\n", command.size());
-  for (const auto& arg : command) {
-    fmt::format_to(std::back_inserter(out), "${}\r\n", arg.size());
-    out += arg;
-    out += "\r\n";
-  }
-}
-
 /// Consumes one reply from the front of `text`. Precondition: the reply is complete.
 resp_reply parse_reply(const resp_client& client, std::string_view& text, int depth = 0) {
   if (depth > max_reply_depth)
@@ -41,9 +33,10 @@ resp_reply parse_reply(const resp_client& client, std::string_view& text, int de
 
 } // namespace
 
-resp_client::resp_client(asio::io_context& io, std::string address, const credentials& login,
-                         client_timeouts timeouts)
-    : address_(std::move(address)), timeouts_(timeouts), io_(io), work_(io.get_executor()) {
+resp_client::resp_client(std::string address, const credentials& login, client_timeouts timeouts,
+                         asio::io_context* shared_io)
+    : address_(std::move(address)), timeouts_(timeouts), io_(shared_io ? *shared_io : own_io_.emplace()),
+      work_(io_.get_executor()) {
   connect(login.tls);
   may_be_wrong_port_ = login.tls == nullptr;
   arg_list auth{"AUTH", login.password};
@@ -101,18 +94,19 @@ void resp_client::connect(asio::ssl::context* tls) {
 
 void resp_client::call(const std::vector<arg_list>& commands, std::function<void(reply_list)> on_done) {
   for (const auto& command : commands)
-    add_command(unsent_, command);
+    redis::append_command(unsent_, command);
   pending_.push_back({commands.size(), std::move(on_done), {}});
   write();
   read();
 }
 
-resp_reply resp_client::call(const arg_list& command) {
+resp_client::reply_list resp_client::call_all(const std::vector<arg_list>& commands) {
   reply_list replies;
-  call(std::vector<arg_list>{command}, [&replies](reply_list received) { replies = std::move(received); });
-  while (replies.empty())
+  if (!commands.empty())
+    call(commands, [&replies](reply_list received) { replies = std::move(received); });
+  while (has_pending())
     wait();
-  return std::move(replies.front());
+  return replies;
 }
 
 void resp_client::wait() {
@@ -121,7 +115,7 @@ void resp_client::wait() {
 }
 
 void resp_client::send(const arg_list& command) {
-  add_command(unsent_, command);
+  redis::append_command(unsent_, command);
   write();
 }
 

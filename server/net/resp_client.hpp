@@ -11,6 +11,7 @@
 #include <deque>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -35,7 +36,7 @@ struct client_timeouts {
 };
 
 /// Meant for command-line tools: connection errors propagate out of the io_context as a std::runtime_error
-/// that contains the server's address.
+/// that contains the server's address. The client is unusable afterwards.
 class resp_client {
  public:
   using arg_list = std::vector<std::string>;
@@ -49,16 +50,20 @@ class resp_client {
 
   /// Connects and authenticates.
   /// @param address  `HOST:PORT`
+  /// @param shared_io  lets several clients wait together. Without it, any one thread can use this client,
+  /// and
+  ///   its failure affects no other.
   /// @throws std::runtime_error if either fails
-  resp_client(asio::io_context& io, std::string address, const credentials& login,
-              client_timeouts timeouts = {});
+  resp_client(std::string address, const credentials& login, client_timeouts timeouts = {},
+              asio::io_context* shared_io = nullptr);
   resp_client(const resp_client&) = delete;
   resp_client& operator=(const resp_client&) = delete;
 
   /// Pipelines the commands. `on_done` receives all their replies.
   void call(const std::vector<arg_list>& commands, std::function<void(reply_list)> on_done);
-  /// Sends one command and blocks until its reply arrives.
-  resp_reply call(const arg_list& command);
+  /// Pipelines the commands, and blocks until all their replies have arrived.
+  reply_list call_all(const std::vector<arg_list>& commands);
+  resp_reply call(const arg_list& command) { return std::move(call_all({command}).front()); }
   /// Whether any reply is outstanding.
   bool has_pending() const { return !pending_.empty(); }
   /// Runs one handler of the io_context, which may belong to another connection. Throws on timeout.
@@ -92,6 +97,7 @@ class resp_client {
 
   std::string address_;
   client_timeouts timeouts_;
+  std::optional<asio::io_context> own_io_;
   asio::io_context& io_;
   asio::executor_work_guard<asio::io_context::executor_type> work_;
   std::unique_ptr<stream> stream_;

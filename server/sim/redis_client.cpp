@@ -25,9 +25,11 @@ redis_client::awaiter redis_client::replies() {
 bool redis_client::read() {
   input_ += sockets_.receive(id_);
   std::string_view rest = input_;
-  while (const auto length = replies_.size() < expected_ ? resp::reply_length(rest) : std::nullopt) {
-    replies_.emplace_back(rest.substr(0, *length));
-    rest.remove_prefix(*length);
+  while (replies_.size() < expected_) {
+    const auto reply = store::next_reply(rest);
+    if (reply.empty())
+      break;
+    replies_.emplace_back(reply);
   }
   input_.erase(0, input_.size() - rest.size());
   return replies_.size() == expected_ || !is_connected();

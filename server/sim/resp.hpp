@@ -2,9 +2,9 @@
 // The client's side of RESP2 and RESP3, for simulated clients.
 
 #include "protocol/command.hpp"
+#include "server/store/reply.hpp"
 
 #include <cstdint>
-#include <optional>
 #include <string>
 #include <string_view>
 
@@ -13,8 +13,6 @@ namespace troupe::testkit::resp {
 std::string encode(const command& request);
 std::string bulk(std::string_view text);
 
-/// The length of the first reply in `text`, or nullopt if it is incomplete.
-std::optional<std::size_t> reply_length(std::string_view text);
 /// Parses the integer at the start of `text`; 0 if there is none.
 std::int64_t leading_number(std::string_view text);
 /// The string that ends a reply, or "" if that is null. Precondition: the string has no line break.

@@ -197,7 +197,10 @@ std::optional<std::string> server_cluster::execute(const command& request, repli
   const auto client = sockets_.connect(node);
   sockets_.send(client, resp::encode(request));
   std::string input;
-  const auto has_reply = [&] { return resp::reply_length(input += sockets_.receive(client)).has_value(); };
+  const auto has_reply = [&] {
+    std::string_view received = input += sockets_.receive(client);
+    return !store::next_reply(received).empty();
+  };
   run_until([&] { return has_reply() || !sockets_.is_connected(client); }, now() + timeout);
   sockets_.disconnect(client);
   return has_reply() ? std::optional(input) : std::nullopt;

@@ -198,7 +198,9 @@ std::size_t reply_token::elements() const {
   if (count < 0)
     return 0;
   const auto length = static_cast<std::size_t>(count);
-  return kind == '*' || kind == '~' ? length : kind == '%' || kind == '&' || kind == '@' ? 2 * length : 0;
+  if (kind == '%' || kind == '&' || kind == '@')
+    return 2 * length;
+  return kind == '*' || kind == '~' || kind == '>' ? length : 0;
 }
 
 std::optional<reply_token> next_token(std::string_view& text) {
@@ -207,7 +209,7 @@ std::optional<reply_token> next_token(std::string_view& text) {
     return {};
   reply_token token{text[0], 0, text.substr(1, line_end - 1)};
   auto rest = text.substr(line_end + 2);
-  if (std::string_view("$=*~%&@:").find(token.kind) != std::string_view::npos) {
+  if (std::string_view("$=*~>%&@:").find(token.kind) != std::string_view::npos) {
     const auto* const end = token.text.data() + token.text.size();
     if (const auto [ptr, error] = std::from_chars(token.text.data(), end, token.count);
         error != std::errc() || ptr != end)
@@ -230,7 +232,7 @@ std::string_view next_reply(std::string_view& text) {
   auto rest = text;
   for (std::size_t left = 1; left > 0; --left) {
     const auto token = next_token(rest);
-    if (!token)
+    if (!token || token->elements() > rest.size()) // with more elements than bytes, the sum could overflow
       return {};
     left += token->elements();
   }

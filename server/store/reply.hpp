@@ -124,7 +124,8 @@ struct reply_token {
 /// Consumes the next token. Returns nullopt and leaves `text` unchanged if it is incomplete or malformed.
 std::optional<reply_token> next_token(std::string_view& text);
 
-/// Consumes one complete reply. Returns an empty view if there is none.
+/// Consumes one complete reply or push message. Returns an empty view if there is none. Neither function
+/// recurses or allocates, whatever lengths the input declares.
 std::string_view next_reply(std::string_view& text);
 
 } // namespace troupe::store

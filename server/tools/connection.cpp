@@ -10,34 +10,32 @@ namespace troupe::check {
 
 using namespace std::chrono_literals;
 
-connection::session::session(const std::string& address, const std::string& password)
-    : client(io, address, {.password = password}, {.connect = 500ms, .reply = 10s}) {}
+namespace {
+
+std::unique_ptr<network::resp_client> log_in(const std::string& address, const std::string& password) {
+  return std::make_unique<network::resp_client>(address,
+                                                network::resp_client::credentials{.password = password},
+                                                network::client_timeouts{.connect = 500ms, .reply = 10s});
+}
+
+} // namespace
 
 std::optional<network::resp_reply> connection::execute(const std::vector<std::string>& command) {
-  if (!ensure_connected())
-    return std::nullopt;
-  server_ = session_->client.address();
-  try {
-    return session_->client.call(command);
-  } catch (const std::runtime_error&) {
-    disconnect();
-    return std::nullopt;
-  }
+  auto replies = execute_all({command});
+  return replies ? std::optional(std::move(replies->front())) : std::nullopt;
 }
 
 std::optional<std::vector<network::resp_reply>>
 connection::execute_all(const std::vector<std::vector<std::string>>& commands) {
   if (!ensure_connected())
     return std::nullopt;
-  std::optional<std::vector<network::resp_reply>> replies;
+  server_ = session_->address();
   try {
-    session_->client.call(commands, [&](auto all) { replies = std::move(all); });
-    while (!replies)
-      session_->client.wait();
+    return session_->call_all(commands);
   } catch (const std::runtime_error&) {
     disconnect();
+    return std::nullopt;
   }
-  return replies;
 }
 
 std::optional<network::resp_reply> connection::execute_write(const std::vector<std::string>& command) {
@@ -68,17 +66,17 @@ connection::follow_redirects(const std::function<std::optional<network::resp_rep
 
 /// Precondition: there is a session. It stays the current one if the address is unreachable.
 bool connection::switch_to(const std::string& address) {
-  if (address == session_->client.address())
+  if (address == session_->address())
     return true;
   auto& other = parked_[address];
   try {
     if (!other)
-      other = std::make_unique<session>(address, target_.password);
+      other = log_in(address, target_.password);
   } catch (const std::runtime_error&) {
     return false;
   }
   auto previous = std::exchange(session_, std::move(other));
-  const auto previous_address = previous->client.address();
+  const auto previous_address = previous->address();
   parked_[previous_address] = std::move(previous);
   return true;
 }
@@ -98,7 +96,7 @@ void connection::disconnect() {
 bool connection::dial(const std::string& address, const std::string& password) {
   server_ = address;
   try {
-    session_ = std::make_unique<session>(address, password);
+    session_ = log_in(address, password);
     return true;
   } catch (const std::runtime_error& error) {
     dial_error_ = error.what();

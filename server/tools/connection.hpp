@@ -48,14 +48,6 @@ class connection {
   const std::string& dial_error() const { return dial_error_; }
 
  private:
-  /// A failed client leaves handlers in its io_context, so the two are discarded together.
-  struct session {
-    session(const std::string& address, const std::string& password);
-
-    asio::io_context io;
-    network::resp_client client;
-  };
-
   bool dial(const std::string& address, const std::string& password);
   bool follow_sentinel(const std::string& address);
   bool switch_to(const std::string& address);
@@ -67,8 +59,8 @@ class connection {
   std::size_t next_address_;
   std::string server_;
   std::string dial_error_;
-  std::unique_ptr<session> session_;
-  std::map<std::string, std::unique_ptr<session>> parked_; ///< the sessions with other nodes, by address
+  std::unique_ptr<network::resp_client> session_;
+  std::map<std::string, std::unique_ptr<network::resp_client>> parked_; ///< to other nodes, by address
   std::size_t redirects_ = 0;
 };
 

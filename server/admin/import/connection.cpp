@@ -11,19 +11,10 @@ namespace troupe::app::migration {
 constexpr std::size_t max_argument_bytes = 200; ///< in messages
 
 resp_reply connection::execute(const arg_list& command) {
-  auto reply = client_.call(command);
+  auto reply = call(command);
   if (reply.is_error())
-    client_.fail(fmt::format("{}: {}", command[0], reply.text));
+    fail(fmt::format("{}: {}", command[0], reply.text));
   return reply;
-}
-
-reply_list connection::execute_all(const std::vector<arg_list>& commands) {
-  reply_list replies;
-  if (!commands.empty())
-    client_.call(commands, [&replies](reply_list received) { replies = std::move(received); });
-  while (client_.has_pending())
-    client_.wait();
-  return replies;
 }
 
 std::string connection::info_field(const std::string& name) {

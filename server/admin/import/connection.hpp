@@ -34,27 +34,18 @@ struct endpoint {
   endpoint at(std::string other) const { return {std::move(other), user, password, tls}; }
 };
 
-/// Has its own io_context, so that any one thread can use it, and a failure affects no other connection. All
-/// errors are std::runtime_errors that name the server.
-class connection {
+/// A blocking client with the queries that the tools share.
+class connection : public network::resp_client {
  public:
   explicit connection(const endpoint& server)
-      : client_(io_, server.address, {server.user, server.password, server.tls.get()}) {}
-
-  network::resp_client* operator->() { return &client_; }
+      : resp_client(server.address, {server.user, server.password, server.tls.get()}) {}
 
   /// Throws on an error reply.
   resp_reply execute(const arg_list& command);
-  /// Pipelines the commands, and returns all replies, including errors.
-  reply_list execute_all(const std::vector<arg_list>& commands);
   /// The value of an INFO field; empty if it is absent.
   std::string info_field(const std::string& name);
   /// The non-empty databases.
   std::vector<std::uint64_t> databases();
-
- private:
-  asio::io_context io_;
-  network::resp_client client_;
 };
 
 /// The value of a field in a reply to INFO; empty if it is absent.

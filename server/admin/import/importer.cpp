@@ -59,16 +59,16 @@ std::set<std::string> store_ids(const server_group& group) {
 void check_source(const endpoint& source_address, const endpoint& target_address) {
   connection source(source_address);
   if (server_mode(source) == "sentinel")
-    source->fail("it is a Sentinel and has no data: import from its master");
+    source.fail("it is a Sentinel and has no data: import from its master");
   const auto target_ids = store_ids(server_group(target_address));
   for (const auto& id : store_ids(server_group(source_address)))
     if (target_ids.contains(id))
       throw usage_error(fmt::format("{} and {} are the same store: specify the target with --to",
-                                    source->address(), target_address.address));
+                                    source.address(), target_address.address));
   const bool is_read_itself = source_address.is_one_shard || server_mode(source) != "cluster";
   if (is_read_itself && source.info_field("master_link_status") == "down")
     fmt::print("Warning: {} is a replica that is disconnected from its master. Its data may be stale.\n",
-               source->address());
+               source.address());
 }
 
 void check_target(const import_options& options) {
@@ -79,9 +79,9 @@ void check_target(const import_options& options) {
   for (const auto& owner : shards.owners) {
     connection target(owner.node);
     if (options.existing == existing_data::reject &&
-        (!target.databases().empty() || !target->call({"FUNCTION", "LIST"}).elements.empty()))
+        (!target.databases().empty() || !target.call({"FUNCTION", "LIST"}).elements.empty()))
       throw usage_error(fmt::format("{} is not empty: use --replace to delete its data, or --add to keep it",
-                                    target->address()));
+                                    target.address()));
   }
 }
 
@@ -257,7 +257,7 @@ class import_run {
   void load_library(const library_record& library) {
     const server_group shards(options_.target);
     for (const auto& owner : shards.owners)
-      if (const auto reply = connection(owner.node)->call({"FUNCTION", "LOAD", "REPLACE", library.code});
+      if (const auto reply = connection(owner.node).call({"FUNCTION", "LOAD", "REPLACE", library.code});
           reply.is_error())
         omissions_.add({describe_library(library.code), reply.text});
   }

@@ -29,28 +29,28 @@ replica_connection::replica_connection(const endpoint& master, purpose use) : ma
                                 {"REPLCONF", "version", "9.0.0"}};
   if (use == purpose::snapshot_only)
     options.push_back({"REPLCONF", "rdb-only", "1"});
-  master_.execute_all(options);
+  master_.call_all(options);
 }
 
 std::string replica_connection::read_reply_line() {
   auto line = read_line();
   if (line.starts_with('-'))
-    throw sync_refused(fmt::format("{} refuses PSYNC: {}", master_->address(), line.substr(1)));
+    throw sync_refused(fmt::format("{} refuses PSYNC: {}", master_.address(), line.substr(1)));
   return line;
 }
 
 snapshot replica_connection::full_sync() {
-  snapshot result{master_->address()};
-  master_->send({"PSYNC", "?", "-1"});
+  snapshot result{master_.address()};
+  master_.send({"PSYNC", "?", "-1"});
   result.position = parse_full_resync(read_reply_line());
   if (!result.position)
-    master_->fail("protocol error: expected FULLRESYNC");
+    master_.fail("protocol error: expected FULLRESYNC");
   receive_file(read_reply_line(), result.file);
   return result;
 }
 
 bool replica_connection::partial_sync(replication_position& position) {
-  master_->send({"PSYNC", position.id, std::to_string(position.offset + 1)});
+  master_.send({"PSYNC", position.id, std::to_string(position.offset + 1)});
   const auto line = read_reply_line();
   std::string_view rest = line;
   if (store::take_until(rest, ' ') != "+CONTINUE")
@@ -67,7 +67,7 @@ void replica_connection::receive_file(const std::string& header, spool_file& fil
   const auto mark = header.starts_with(mark_prefix) ? header.substr(mark_prefix.size()) : "";
   const auto length = mark.empty() ? parse_unsigned(header.substr(1)) : UINT64_MAX;
   if (!header.starts_with('$') || !length)
-    master_->fail("protocol error: expected a snapshot");
+    master_.fail("protocol error: expected a snapshot");
   progress receiving;
   for (std::uint64_t stored = 0;; read_more()) {
     const bool has_mark = !mark.empty() && input_.ends_with(mark);
@@ -79,7 +79,7 @@ void replica_connection::receive_file(const std::string& header, spool_file& fil
     if (has_mark || stored == *length)
       return;
     receiving.report(
-        [&] { return fmt::format("Receiving from {}: {}", master_->address(), format_megabytes(stored)); });
+        [&] { return fmt::format("Receiving from {}: {}", master_.address(), format_megabytes(stored)); });
   }
 }
 
@@ -92,8 +92,8 @@ std::string replica_connection::read_line() {
       return line;
     }
     if (input_.size() > redis::max_line_bytes)
-      master_->fail("protocol error: the reply is too long");
-    waiting.report([&] { return fmt::format("Waiting for {} to start a snapshot", master_->address()); });
+      master_.fail("protocol error: the reply is too long");
+    waiting.report([&] { return fmt::format("Waiting for {} to start a snapshot", master_.address()); });
   }
 }
 
@@ -104,16 +104,16 @@ void replica_connection::read_more() {
 }
 
 std::string replica_connection::receive(std::chrono::milliseconds timeout) {
-  auto bytes = input_.empty() ? master_->receive(timeout) : std::exchange(input_, {});
+  auto bytes = input_.empty() ? master_.receive(timeout) : std::exchange(input_, {});
   if (!bytes.empty())
     last_input_at_ = steady::now();
   else if (steady::now() - last_input_at_ > silence_timeout)
-    master_->fail(fmt::format("nothing received for {} seconds", silence_timeout.count()));
+    master_.fail(fmt::format("nothing received for {} seconds", silence_timeout.count()));
   return bytes;
 }
 
 void replica_connection::acknowledge(std::uint64_t offset) {
-  master_->send({"REPLCONF", "ACK", std::to_string(offset)});
+  master_.send({"REPLCONF", "ACK", std::to_string(offset)});
 }
 
 snapshot take_snapshot(const endpoint& server) {

@@ -95,7 +95,7 @@ void require_all_slots(const std::vector<slot_owner>& owners, const endpoint& se
 } // namespace
 
 server_kind kind_of(const endpoint& server) {
-  const auto info = connection(server)->call({"INFO"}).text;
+  const auto info = connection(server).call({"INFO"}).text;
   if (!find_info_field(info, "shard_state").empty())
     return server_kind::troupe_shards;
   const bool is_cluster = find_info_field(info, "cluster_enabled") == "1";
@@ -125,7 +125,7 @@ server_group::server_group(const endpoint& server)
   if (is_troupe)
     require_all_slots(owners, server);
   if (owners.empty())
-    link->fail("CLUSTER NODES lists no master");
+    link.fail("CLUSTER NODES lists no master");
 }
 
 bool server_group::is_settled() const {

@@ -187,7 +187,7 @@ network::resp_client& shard_client::client_for(const std::string& address) {
   if (const auto known = clients_.find(address); known != clients_.end())
     return known->second;
   const network::resp_client::credentials login{server_.user, server_.password, server_.tls.get()};
-  return clients_.try_emplace(address, io_, address, login).first->second;
+  return clients_.try_emplace(address, address, login, network::client_timeouts{}, &io_).first->second;
 }
 
 void shard_client::await_replies() {

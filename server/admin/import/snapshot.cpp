@@ -90,7 +90,7 @@ void dump_keys(connection& server, std::uint64_t database, const arg_list& keys,
   for (const char* name : {"PTTL", "DUMP"})
     for (const auto& key : keys)
       commands.push_back({name, key});
-  const auto replies = server.execute_all(commands);
+  const auto replies = server.call_all(commands);
   const auto now_ms =
       static_cast<std::uint64_t>(replies[0].is_error() ? unix_now_ms() : parse_time_ms(replies[0]));
   for (std::size_t n = 0; n < keys.size(); ++n) {
@@ -121,7 +121,7 @@ void dump_database(connection& server, std::uint64_t database, payload_assembler
         keys.push_back(key.text);
     dump_keys(server, database, keys, out, refused);
     scanning.report([&] {
-      return fmt::format("Scanning {}: {} keys of database {}", server->address(), seen.size(), database);
+      return fmt::format("Scanning {}: {} keys of database {}", server.address(), seen.size(), database);
     });
   } while (cursor != "0");
 }
@@ -180,7 +180,7 @@ snapshot scan_snapshot(const endpoint& server) {
   connection source(server);
   snapshot result{server.address};
   payload_assembler out(result.file);
-  if (const auto libraries = source->call({"FUNCTION", "DUMP"}); out.is_payload(libraries))
+  if (const auto libraries = source.call({"FUNCTION", "DUMP"}); out.is_payload(libraries))
     out.add_libraries(libraries.text);
   else if (!libraries.text.starts_with("ERR unknown command"))
     result.refused.push_back({"every function library", libraries.text});

@@ -82,9 +82,9 @@ void target_writer::then(reply_handler handler) {
 void target_writer::drain() {
   flush();
   while (batches_in_flight_ > 0)
-    target_->wait();
+    target_.wait();
   if (!rejections_.empty())
-    target_->fail(rejections_.begin()->second);
+    target_.fail(rejections_.begin()->second);
   confirmed_ = marked_;
 }
 
@@ -92,7 +92,7 @@ std::chrono::milliseconds target_writer::measure_clock_lead() {
   drain();
   const auto asked_at_ms = unix_now_ms();
   std::int64_t lead_ms = INT64_MIN;
-  for (const auto& reply : shards_ ? shards_->broadcast({"TIME"}) : reply_list{target_->call({"TIME"})})
+  for (const auto& reply : shards_ ? shards_->broadcast({"TIME"}) : reply_list{target_.call({"TIME"})})
     lead_ms = std::max(lead_ms, reply.is_error() ? 0 : parse_time_ms(reply) - asked_at_ms);
   return std::chrono::milliseconds(lead_ms);
 }
@@ -118,7 +118,7 @@ void target_writer::flush() {
   const auto sent = std::make_shared<batch>(std::exchange(batch_, {}));
   // Handlers without commands wait for the earlier batches here, to keep their order.
   while (batches_in_flight_ >= (sent->commands.empty() ? 1 : max_batches_in_flight))
-    target_->wait();
+    target_.wait();
   if (sent->commands.empty())
     return complete(*sent, {});
   if (shards_) {
@@ -127,7 +127,7 @@ void target_writer::flush() {
     return;
   }
   ++batches_in_flight_;
-  target_->call(sent->commands, [this, sent, offset = marked_](const reply_list& replies) {
+  target_.call(sent->commands, [this, sent, offset = marked_](const reply_list& replies) {
     complete(*sent, replies);
     confirmed_ = offset;
     --batches_in_flight_;
@@ -152,7 +152,7 @@ void target_writer::check(const arg_list& command, const resp_reply& reply) {
   if (reply.is_error()) {
     auto message = fmt::format("{}: {}", describe(command), reply.text);
     if (is_framing(command) || !is_rejection(reply.text))
-      target_->fail(message);
+      target_.fail(message);
     rejections_.emplace(answered_, std::move(message));
   }
   if (!is_framing(command))

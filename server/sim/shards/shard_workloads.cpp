@@ -120,8 +120,7 @@ void record_reply(const shard_conversation& self, std::size_t first, std::size_t
     op.completion = is_refused ? history::completion::refused : history::completion::ok;
     if (is_refused)
       continue;
-    const auto value = reply.substr(0, resp::reply_length(reply).value_or(0));
-    reply.remove_prefix(value.size());
+    const auto value = store::next_reply(reply);
     if (op.kind == operation_kind::get)
       op.result = resp::last_bulk(value);
     op.applied = value != ":0\r\n";
@@ -290,8 +289,9 @@ task run_publisher(shard_conversation self) {
   co_await shards.sleep(1s);
   const auto received = shards.shard(listening.shard).sockets().receive(subscriber.id());
   std::string_view rest = received;
-  for (std::int64_t last = 0; const auto length = resp::reply_length(rest); rest.remove_prefix(*length)) {
-    const auto number = resp::leading_number(resp::last_bulk(rest.substr(0, *length)));
+  std::int64_t last = 0;
+  for (auto message = store::next_reply(rest); !message.empty(); message = store::next_reply(rest)) {
+    const auto number = resp::leading_number(resp::last_bulk(message));
     if (number <= std::exchange(last, number))
       self.context.fail(fmt::format("messages arrive once and in order: {} got {}", self.name,
                                     to_string(command{received})));

@@ -1,7 +1,8 @@
 #pragma once
-// Runs troupe-server as a process, with a minimal TCP client.
+// Runs troupe-server as a process.
 
 #include "app/sim/child_process.hpp"
+#include "server/test/redis_client.hpp"
 
 #include <doctest/doctest.h>
 
@@ -23,83 +24,6 @@
 #include <vector>
 
 namespace troupe::test {
-
-/// Only reached if a test hangs.
-inline constexpr int server_timeout_ms = 60'000;
-
-class redis_client {
- public:
-  explicit redis_client(std::uint16_t port) : redis_client() { REQUIRE(connect(port)); }
-  ~redis_client() { ::close(socket_); }
-  redis_client(const redis_client&) = delete;
-  redis_client& operator=(const redis_client&) = delete;
-
-  /// Returns false if the connection is closed.
-  bool send(std::string_view bytes) {
-    while (!bytes.empty()) {
-      const auto bytes_sent = ::send(socket_, bytes.data(), bytes.size(), MSG_NOSIGNAL);
-      if (bytes_sent <= 0)
-        return false;
-      bytes.remove_prefix(static_cast<std::size_t>(bytes_sent));
-    }
-    return true;
-  }
-  /// Reads a line and strips the CRLF. Returns an empty string if the connection is closed.
-  std::string read_line() {
-    while (input_.find("\r\n") == input_.npos)
-      if (!read())
-        return "";
-    const auto end = input_.find("\r\n");
-    auto text = input_.substr(0, end);
-    input_.erase(0, end + 2);
-    return text;
-  }
-  /// Reads until the server closes the connection.
-  std::string read_to_end() {
-    while (read()) {
-    }
-    return std::move(input_);
-  }
-  std::string call(std::string_view command) {
-    send(std::string(command) + "\r\n");
-    return read_line();
-  }
-  /// Returns the key's value, or an empty string if it does not exist.
-  std::string get(const std::string& key) { return call("GET " + key) == "$-1" ? "" : read_line(); }
-
- private:
-  friend std::unique_ptr<redis_client> try_to_connect(std::uint16_t port);
-
-  redis_client() : socket_(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)) {}
-  bool connect(std::uint16_t port) {
-    sockaddr_in address{};
-    address.sin_family = AF_INET;
-    address.sin_port = htons(port);
-    address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    return ::connect(socket_, reinterpret_cast<sockaddr*>(&address), sizeof address) == 0;
-  }
-  bool read() {
-    pollfd readable{socket_, POLLIN, 0};
-    REQUIRE(::poll(&readable, 1, server_timeout_ms) == 1);
-    char buffer[16'384];
-    const auto bytes_read = ::recv(socket_, buffer, sizeof buffer, 0);
-    if (bytes_read <= 0)
-      return false;
-    input_.append(buffer, static_cast<std::size_t>(bytes_read));
-    return true;
-  }
-
-  int socket_;
-  std::string input_;
-};
-
-/// Returns null if the connection fails.
-inline std::unique_ptr<redis_client> try_to_connect(std::uint16_t port) {
-  std::unique_ptr<redis_client> client(new redis_client);
-  if (!client->connect(port))
-    client.reset();
-  return client;
-}
 
 /// A port that the system gives to no other program, but on which a server can listen.
 class reserved_port {

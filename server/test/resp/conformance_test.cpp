@@ -30,10 +30,7 @@ struct server_pair {
   server_pair() { ours({"HELLO", "3"}); }
 
   std::string ours(const arguments& args) {
-    auto request = fmt::format("*{}\r\n", args.size());
-    for (const auto& arg : args)
-      redis::append_bulk(request, arg);
-    node.receive(node.first, request);
+    node.receive(node.first, redis::encode_command(args));
     return node.read_bytes(node.first);
   }
   void check_same_reply(const arguments& args) {
@@ -255,7 +252,7 @@ TEST_CASE("every sequence of CLIENT REPLY modes suppresses the same replies as R
         std::string ours;
         for (const auto& command : arguments{first, second, third, "PING", "CLIENT REPLY ON", "ECHO end"}) {
           ours += servers.ours(split_args(command));
-          servers.theirs.send(split_args(command));
+          servers.theirs.send_command(split_args(command));
         }
         std::string theirs;
         while (!theirs.ends_with("end\r\n"))

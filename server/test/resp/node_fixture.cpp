@@ -41,13 +41,10 @@ std::string node_fixture::send(client from, std::string commands) {
 }
 
 std::string node_fixture::read(client from) {
-  auto bytes = read_bytes(from);
+  const auto bytes = read_bytes(from);
   std::string replies;
-  for (std::string_view rest = bytes; !rest.empty();) {
-    if (rest.starts_with('>')) // a push message is shown as an array
-      bytes[bytes.size() - rest.size()] = '*';
+  for (std::string_view rest = bytes; !rest.empty();)
     replies += (replies.empty() ? "" : "; ") + format_reply(store::next_reply(rest));
-  }
   return replies;
 }
 

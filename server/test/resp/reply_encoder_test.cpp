@@ -1,5 +1,6 @@
 #include "server/resp/limits.hpp"
 #include "server/resp/wire/reply_encoder.hpp"
+#include "server/store/reply.hpp"
 
 #include <doctest/doctest.h>
 
@@ -78,4 +79,14 @@ TEST_CASE("a large reply is moved, not copied") {
   std::string out;
   encode_reply(std::move(reply), protocol::resp3, out);
   CHECK((out.data() == original_data));
+}
+
+TEST_CASE("a reply is incomplete until all that it declares has arrived, even if the counts overflow") {
+  const std::string push = ">2\r\n$1\r\na\r\n%1\r\n+k\r\n_\r\n";
+  std::string_view input = push;
+  CHECK(troupe::store::next_reply(input) == push);
+  for (std::size_t size = 0; size < push.size(); ++size)
+    CHECK(troupe::store::next_reply(input = std::string_view(push).substr(0, size)).empty());
+  CHECK(troupe::store::next_reply(input = "*2\r\n%9223372036854775807\r\n*2\r\n").empty());
+  CHECK(troupe::store::next_reply(input = "$9223372036854775807\r\nshort\r\n").empty());
 }

@@ -135,8 +135,10 @@ class stale_cluster : public server_fixture {
     INFO(to_string(command{sent.commands, bytes}));
     CHECK((login_.empty() || bytes.starts_with(ok))); // otherwise the node was not stale
     std::vector<std::string_view> replies;
-    for (std::string_view rest = bytes; !rest.empty(); rest.remove_prefix(replies.back().size()))
-      replies.push_back(rest.substr(0, testkit::resp::reply_length(rest).value_or(rest.size())));
+    for (std::string_view rest = bytes; !rest.empty();) {
+      const auto reply = store::next_reply(rest);
+      replies.push_back(reply.empty() ? std::exchange(rest, {}) : reply);
+    }
     if (sent.replies > 0 && replies.size() >= sent.replies)
       CHECK(replies[sent.replies - 1].starts_with('-'));
   }

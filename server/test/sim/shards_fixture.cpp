@@ -92,10 +92,10 @@ std::string shards_fixture::await_reply(connection client, std::size_t count) {
   const auto has_all = [&] {
     replies += read(client);
     for (; count > 0; --count) {
-      const auto length = testkit::resp::reply_length(std::string_view(replies).substr(parsed));
-      if (!length)
+      auto rest = std::string_view(replies).substr(parsed);
+      if (store::next_reply(rest).empty())
         return !shard(client.shard).sockets().is_connected(client.id);
-      parsed += *length;
+      parsed = replies.size() - rest.size();
     }
     return true;
   };

@@ -44,6 +44,7 @@ std::string format_next(std::string_view& rest, bool is_unordered) {
   case '$':
     return quote(token->text);
   case '*':
+  case '>':
     return '[' + format_elements(rest, count, 1, is_unordered) + ']';
   case '~':
     return '{' + format_elements(rest, count, 1, true) + '}';

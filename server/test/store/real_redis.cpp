@@ -1,7 +1,5 @@
 #include "server/test/store/real_redis.hpp"
 
-#include "server/store/reply.hpp"
-
 #include <array>
 #include <cstdio>
 #include <filesystem>
@@ -9,10 +7,7 @@
 
 #include <csignal>
 #include <cstdlib>
-#include <cstring>
 #include <sys/prctl.h>
-#include <sys/socket.h>
-#include <sys/un.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -90,46 +85,6 @@ redis_version real_redis::version() const {
 
 bool real_redis::is_valkey() const {
   return client(*this).execute({"INFO", "server"}).find("valkey_version:") != std::string::npos;
-}
-
-real_redis::client::client(const real_redis& server) : socket_(socket(AF_UNIX, SOCK_STREAM, 0)) {
-  sockaddr_un address{};
-  address.sun_family = AF_UNIX;
-  const auto path = server.directory_ + "/socket";
-  std::strncpy(address.sun_path, path.c_str(), sizeof address.sun_path - 1);
-  if (connect(socket_, reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0)
-    throw std::runtime_error("failed to connect to redis-server");
-  execute({"HELLO", "3"});
-}
-
-real_redis::client::~client() { close(socket_); }
-
-void real_redis::client::send(const std::vector<std::string>& args) {
-  auto request = "*" + std::to_string(args.size()) + "\r\n";
-  for (const auto& arg : args)
-    request += "$" + std::to_string(arg.size()) + "\r\n" + arg + "\r\n";
-  for (std::string_view rest = request; !rest.empty();) {
-    const auto sent = write(socket_, rest.data(), rest.size());
-    if (sent <= 0)
-      throw std::runtime_error("failed to write to redis-server");
-    rest.remove_prefix(static_cast<std::size_t>(sent));
-  }
-}
-
-std::string real_redis::client::read_reply() {
-  while (true) {
-    std::string_view rest = received_;
-    if (const auto reply = store::next_reply(rest); !reply.empty()) {
-      std::string taken(reply);
-      received_.erase(0, taken.size());
-      return taken;
-    }
-    std::array<char, 1 << 16> buffer;
-    const auto size = read(socket_, buffer.data(), buffer.size());
-    if (size <= 0)
-      throw std::runtime_error("redis-server has closed the connection");
-    received_.append(buffer.data(), static_cast<std::size_t>(size));
-  }
 }
 
 } // namespace troupe::test

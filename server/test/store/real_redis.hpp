@@ -2,11 +2,11 @@
 // Runs Debian's redis-server as the reference for differential tests. The environment variable
 // TROUPE_REDIS_SERVER names another binary, such as valkey-server.
 
+#include "server/test/redis_client.hpp"
+
 #include <compare>
 #include <cstdint>
 #include <string>
-#include <string_view>
-#include <vector>
 
 #include <sys/types.h>
 
@@ -39,24 +39,10 @@ class real_redis {
   bool is_valkey() const;
 
   /// A blocking RESP3 connection.
-  class client {
-   public:
-    explicit client(const real_redis& server);
-    ~client();
-    client(const client&) = delete;
-    client& operator=(const client&) = delete;
-
-    /// Sends a command and returns the raw reply.
-    std::string execute(const std::vector<std::string>& args) {
-      send(args);
-      return read_reply();
+  struct client : redis_client {
+    explicit client(const real_redis& server) : redis_client(server.directory_ + "/socket") {
+      execute({"HELLO", "3"});
     }
-    void send(const std::vector<std::string>& args);
-    std::string read_reply();
-
-   private:
-    int socket_;
-    std::string received_;
   };
 
  private:

@@ -223,7 +223,7 @@ class differential_fixture {
  private:
   event_set redis_events() {
     event_set result;
-    subscriber_.send({"PING"});
+    subscriber_.send_command({"PING"});
     while (true) {
       const auto reply = subscriber_.read_reply();
       std::vector<std::string_view> strings;
