@@ -63,7 +63,7 @@ struct totals {
   duration elapsed{0};
   duration longest_recovery{0};
 
-  void add(const testkit::chaos::schedule& schedule, const testkit::chaos::sharded_result& outcome) {
+  void add(const testkit::chaos::schedule& schedule, const testkit::chaos::run_result& outcome) {
     ++runs;
     answered += outcome.completed;
     abandoned += outcome.abandoned;
@@ -161,10 +161,8 @@ void validate_chaos_options(const chaos_options& options) {
 
 class chaos_session {
  public:
-  chaos_session(chaos_options options, const testkit::chaos::target& target, const schedule_runner& runner,
-                const testkit::chaos::sharded_simulation* shards)
-      : options_(std::move(options)), runner_(runner), shards_(options_.shards > 0 ? shards : nullptr),
-        console_(options_.runs) {
+  chaos_session(chaos_options options, const testkit::chaos::target& target, const schedule_runner& runner)
+      : options_(std::move(options)), runner_(runner), console_(options_.runs) {
     for (const auto& name : options_.faults) {
       const auto kind = testkit::chaos::parse_fault_kind(name);
       if (is_server_only(kind) && !options_.server)
@@ -180,6 +178,7 @@ class chaos_session {
         std::chrono::duration_cast<duration>(std::chrono::duration<double>(options_.fault_phase_s));
     schedule_options_.durable = options_.durable;
     schedule_options_.read_consistency = options_.read_consistency;
+    schedule_options_.shards = options_.shards;
     first_seed_ = options_.seed.value_or(std::random_device{}());
   }
 
@@ -215,17 +214,10 @@ class chaos_session {
 
  private:
   testkit::chaos::schedule schedule_of(std::uint64_t seed) const {
-    auto schedule = shards_ ? shards_->generate(seed, schedule_options_, options_.shards)
-                            : testkit::chaos::generate_schedule(seed, schedule_options_);
+    auto schedule = testkit::chaos::generate_schedule(seed, schedule_options_);
     if (!options_.keep.empty())
       testkit::chaos::apply_selection(schedule, options_.keep);
     return schedule;
-  }
-
-  testkit::chaos::run_result run_untraced(const testkit::chaos::schedule& schedule) const {
-    if (shards_)
-      return shards_->run(schedule, nullptr);
-    return runner_(schedule, nullptr, nullptr);
   }
 
   void run_seed(std::uint64_t seed) {
@@ -235,8 +227,7 @@ class chaos_session {
       logger = [&](instant time, const std::string& text) {
         console_.line(fmt::format("{:.6f} {}", seconds_since_start(time), text));
       };
-    auto outcome = shards_ ? shards_->run(schedule, logger)
-                           : testkit::chaos::sharded_result{run_with_outputs(schedule, logger)};
+    const auto outcome = run_with_outputs(schedule, logger);
     {
       const std::lock_guard lock(mutex_);
       totals_.add(schedule, outcome);
@@ -341,8 +332,8 @@ class chaos_session {
     const bool trace_requested = !options_.trace.empty();
     failure_artifacts artifacts;
     std::vector<std::string> write_errors;
-    if (shards_) {
-      shards_->run(schedule, keep_last);
+    if (options_.shards > 0) {
+      runner_(schedule, keep_last, nullptr);
     } else if (trace_requested && options_.runs == 1 && selection.empty()) {
       artifacts.trace = trace_failed_ ? "" : options_.trace;
       runner_(schedule, keep_last, nullptr); // the first run already wrote the trace
@@ -372,7 +363,7 @@ class chaos_session {
     auto text = fmt::format("{} chaos --seed {} --runs 1", app::program_name(), seed);
     if (options_.fault_phase_s > 0)
       text += fmt::format(" --for {}", options_.fault_phase_s);
-    if (shards_)
+    if (options_.shards > 0)
       text += fmt::format(" --shards {}", options_.shards);
     if (!options_.read_consistency.empty())
       text += " --read-consistency " + options_.read_consistency;
@@ -389,7 +380,7 @@ class chaos_session {
     const auto result = testkit::chaos::shrink(
         schedule_of(seed), invariant,
         [this](const testkit::chaos::schedule& schedule) {
-          return run_untraced(schedule).violated_invariant();
+          return runner_(schedule, nullptr, nullptr).violated_invariant();
         },
         options_.shrink_trials);
     const auto& schedule = result.schedule;
@@ -402,7 +393,7 @@ class chaos_session {
       text += fmt::format("  {}\n", testkit::chaos::describe(schedule, request));
     text.pop_back();
     console_.line(text);
-    report(schedule, run_untraced(schedule), testkit::chaos::selection_of(schedule));
+    report(schedule, runner_(schedule, nullptr, nullptr), testkit::chaos::selection_of(schedule));
   }
 
   void print_totals(std::chrono::steady_clock::duration wall_time) {
@@ -419,13 +410,12 @@ class chaos_session {
         totals_.member_changes, totals_.messages, totals_.steps, totals_.terms,
         faults.empty() ? "none" : faults, in_seconds(totals_.longest_recovery), in_seconds(totals_.elapsed),
         real_seconds, in_seconds(totals_.elapsed) / std::max(real_seconds, 1e-9));
-    if (shards_)
+    if (options_.shards > 0)
       fmt::print("{} moves completed, {} cancelled\n", totals_.completed_moves, totals_.cancelled_moves);
   }
 
   chaos_options options_;
   const schedule_runner& runner_;
-  const testkit::chaos::sharded_simulation* shards_; ///< null without `--shards`
   terminal console_;
   testkit::chaos::schedule_options schedule_options_;
   std::uint64_t first_seed_ = 0;
@@ -439,20 +429,20 @@ class chaos_session {
 } // namespace
 
 void add_chaos_command(CLI::App& app, int& status, const testkit::chaos::target* server,
-                       const schedule_runner& runner, const testkit::chaos::sharded_simulation* shards) {
+                       const schedule_runner& runner) {
   const auto arguments = std::make_shared<chaos_options>();
   auto* command =
       app.add_subcommand("chaos", "Runs and checks random clusters, workloads and faults on virtual time");
   arguments->server = server != nullptr;
   add_chaos_options(*command, *arguments);
-  command->callback([command, arguments, server, runner, shards, &status] {
+  command->callback([command, arguments, server, runner, &status] {
     for (const auto* name : {"--server", "--shards", "--read-consistency"})
       if (!server && command->count(name) > 0)
         throw app::server_tools_error(name, "chaos");
     const auto& target = server ? *server : testkit::chaos::replica_target();
     validate_chaos_options(*arguments);
     try {
-      status = chaos_session(*arguments, target, runner, shards).run();
+      status = chaos_session(*arguments, target, runner).run();
     } catch (const std::invalid_argument& error) {
       throw usage_error(error.what());
     }

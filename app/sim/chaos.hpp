@@ -1,7 +1,7 @@
 #pragma once
 
 #include "app/command_line.hpp"
-#include "testkit/cluster/chaos/sharded_simulation.hpp"
+#include "testkit/cluster/chaos/run.hpp"
 
 #include <functional>
 
@@ -13,9 +13,7 @@ using schedule_runner = std::function<testkit::chaos::run_result(
 
 /// Adds the `chaos` subcommand, which runs during parsing and stores its exit status in `status`.
 /// @param server  what troupe-server-tools runs instead of course replicas; null in troupe-sim
-/// @param shards  runs `--shards`; null exactly if `server` is
 void add_chaos_command(CLI::App& app, int& status, const testkit::chaos::target* server,
-                       const schedule_runner& runner = testkit::chaos::run_schedule,
-                       const testkit::chaos::sharded_simulation* shards = nullptr);
+                       const schedule_runner& runner = testkit::chaos::run_schedule);
 
 } // namespace troupe::sim

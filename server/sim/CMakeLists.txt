@@ -7,7 +7,6 @@ troupe_library(troupe_server_sim INSTALL PRECOMPILE caf
     cache_workload.cpp
     client_workloads.cpp
     key_workloads.cpp
-    member_faults.cpp
     messaging_workloads.cpp
     random_requests.cpp
     read_operation.cpp
@@ -18,6 +17,7 @@ troupe_library(troupe_server_sim INSTALL PRECOMPILE caf
     server_cluster.cpp
     server_driver.cpp
     server_history.cpp
+    server_nodes.cpp
     server_process.cpp
     server_process_lifecycle.cpp
     server_target.cpp

@@ -62,11 +62,6 @@ void set_random_server_setup(random_source& rng, schedule& plan);
 std::vector<planned_request> random_server_requests(random_source& rng, const schedule& plan);
 
 server_cluster_options cluster_options_of(const schedule& plan, trace::recorder* recorder);
-/// See `cluster_driver::describe_message`.
-std::string describe_server_message(replica_id from, replica_id to, std::string_view bytes);
-
-/// @param plan  must outlive the driver
-std::unique_ptr<cluster_driver> make_server_driver(const schedule& plan, trace::recorder* recorder,
-                                                   note_logger log);
+driver_factory make_server_driver;
 
 } // namespace troupe::testkit::chaos

@@ -1,9 +1,7 @@
 // Chaos runs of the server.
 
-#include "server/sim/member_faults.hpp"
 #include "server/sim/server_chaos.hpp"
-
-#include <algorithm>
+#include "server/sim/server_nodes.hpp"
 
 namespace troupe::testkit::chaos {
 
@@ -74,16 +72,9 @@ class server_driver final : public cluster_driver {
  public:
   server_driver(const schedule& plan, trace::recorder* recorder, note_logger log)
       : seed_(plan.seed), cluster_(cluster_options_of(plan, recorder)),
-        members_(context_, {plan.seed, repair_rng_stream}, std::move(log)) {}
+        nodes_(context_, {plan.seed, repair_rng_stream}, std::move(log)) {}
 
-  virtual_cluster& cluster() override { return cluster_; }
-  virtual_network& network() override { return cluster_.network(); }
-  void on_delivery_status(virtual_network::status_hook hook) override {
-    cluster_.streams().on_delivery_status(std::move(hook));
-  }
-  std::string describe_message(replica_id from, replica_id to, std::string_view bytes) const override {
-    return describe_server_message(from, to, bytes);
-  }
+  node_driver& nodes() override { return nodes_; }
 
   void submit(const planned_request& request) override {
     random_source rng(workload_of(request).seed, 0);
@@ -93,15 +84,6 @@ class server_driver final : public cluster_driver {
     (is_endless ? endless_ : requests_).push_back(start_workload({context_, request, node, rng}));
   }
 
-  void inject(const fault& spec, const std::vector<replica_id>& targets) override {
-    if (spec.kind == fault_kind::upgrade)
-      upgrade_from(targets.front());
-    else
-      members_.inject(spec, targets.front());
-  }
-  void on_faults_changed(bool is_any_active) override { members_.on_faults_changed(is_any_active); }
-  bool accepts_faults() const override { return !members_.needs_quiet(); }
-
   /// Ordinary requests do not prove availability, because an error completes them.
   void submit_probes(const std::set<replica_id>& faulty) override {
     probes_.push_back(probe_service(context_, faulty, {seed_, driver_rng_stream}));
@@ -110,9 +92,8 @@ class server_driver final : public cluster_driver {
   std::size_t pending_requests() override { return count_pending(requests_) + pending_probes(); }
 
   bool restore_membership(instant deadline) override {
-    const auto is_restored = [this] { return members_.is_done() && cluster_.has_full_membership(); };
-    cluster_.run_until([&] { return is_restored() || !cluster_.violations().empty(); }, deadline);
-    return is_restored();
+    cluster_.run_until([this] { return nodes_.is_restored() || !cluster_.violations().empty(); }, deadline);
+    return nodes_.is_restored();
   }
 
   void submit_final_requests() override { requests_.push_back(run_final_checks()); }
@@ -129,28 +110,10 @@ class server_driver final : public cluster_driver {
     result.violations = std::move(replayed.violations);
     result.violations.insert(result.violations.end(), cluster_.violations().begin() + known,
                              cluster_.violations().end());
-    for (const auto& request : cluster_.history().requests())
-      ++(request.return_time == replay::observation::never_returned ? result.abandoned : result.completed);
+    nodes_.count_requests(result);
   }
 
  private:
-  /// Upgrades the first node from `target` on that needs it.
-  void upgrade_from(replica_id target) {
-    if (cluster_.is_founding()) // the checkers know the first entries in advance, and those hold the versions
-      return;
-    auto nodes = cluster_.ids();
-    std::rotate(nodes.begin(), nodes.begin() + target.value, nodes.end());
-    const auto node = std::ranges::find_if(
-        nodes, [this](replica_id id) { return cluster_.version_of(id) < store::latest_command_version; });
-    if (node == nodes.end())
-      return;
-    cluster_.set_version(*node, store::latest_command_version);
-    if (!cluster_.is_alive(*node))
-      return;
-    cluster_.shut_down(*node);
-    cluster_.start(*node);
-  }
-
   /// The checks run one at a time, because each needs a cluster without other clients.
   task run_final_checks() {
     constexpr duration poll_interval = 20ms, settling_time = 300ms;
@@ -178,7 +141,7 @@ class server_driver final : public cluster_driver {
   std::uint64_t seed_;
   server_cluster cluster_;
   workload_context context_{cluster_};
-  member_faults members_;
+  server_nodes nodes_;
   std::list<task> requests_; ///< must complete
   std::list<task> probes_;
   std::list<task> endless_;
@@ -196,12 +159,6 @@ server_cluster_options cluster_options_of(const schedule& plan, trace::recorder*
           .clock_offsets = plan.setup.clock_offsets,
           .storage_latency = plan.setup.storage_latency,
           .recorder = recorder};
-}
-
-std::string describe_server_message(replica_id from, replica_id to, std::string_view bytes) {
-  constexpr std::size_t max_bytes = 1'000;
-  return is_client(from) || is_client(to) ? to_string(command{bytes.substr(0, max_bytes)})
-                                          : virtual_link::describe(bytes);
 }
 
 std::unique_ptr<cluster_driver> make_server_driver(const schedule& plan, trace::recorder* recorder,

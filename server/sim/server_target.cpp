@@ -1,4 +1,4 @@
-#include "server/sim/server_chaos.hpp"
+#include "server/sim/shards/sharded_chaos.hpp"
 #include "testkit/cluster/chaos/random_values.hpp"
 
 #include <fmt/format.h>
@@ -22,6 +22,9 @@ class redis_server final : public target {
  public:
   bool is_server() const override { return true; }
 
+  schedule generate(std::uint64_t seed, const schedule_options& options) const override {
+    return options.shards > 0 ? generate_sharded_schedule(seed, options) : target::generate(seed, options);
+  }
   void choose_setup(random_source& rng, schedule& plan) const override {
     set_random_server_setup(rng, plan);
     plan.setup.durable = true;
@@ -56,9 +59,8 @@ class redis_server final : public target {
     return random_server_requests(rng, plan);
   }
 
-  std::unique_ptr<cluster_driver> make_driver(const schedule& plan, trace::recorder* recorder,
-                                              note_logger log) const override {
-    return make_server_driver(plan, recorder, std::move(log));
+  run_result run(const schedule& plan, const event_logger& logger, trace::recorder* recorder) const override {
+    return run_one_cluster(plan, logger, recorder, make_server_driver);
   }
   std::string describe(const schedule& plan) const override {
     const auto& server = settings_of(plan);

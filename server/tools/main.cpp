@@ -5,7 +5,7 @@
 #include "app/sim/chaos.hpp"
 #include "app/trace/command.hpp"
 #include "server/actors/traced_payload.hpp"
-#include "server/sim/shards/sharded_chaos.hpp"
+#include "server/sim/server_chaos.hpp"
 #include "server/sim/trace_replay.hpp"
 #include "server/tools/live_command.hpp"
 
@@ -21,8 +21,7 @@ int run_server_tools(int argc, char** argv) {
   int chaos_status = 0;
   auto check_status = check::check_passed;
   auto html_status = trace_app::success;
-  sim::add_chaos_command(app, chaos_status, &testkit::chaos::server_target(), testkit::chaos::run_schedule,
-                         &testkit::chaos::sharded_servers());
+  sim::add_chaos_command(app, chaos_status, &testkit::chaos::server_target());
   check::add_live_command(app, check_status);
   check::add_trace_command(app, check_status);
   check::add_log_command(app, check_status, trace::pack_log_payload);

@@ -9,6 +9,7 @@ troupe_library(troupe_testkit INSTALL PRECOMPILE caf
     chaos/schedule_text.cpp
     chaos/steady_state_checker.cpp
     chaos/run.cpp
+    chaos/run_monitor.cpp
     chaos/schedule.cpp
     chaos/shrink.cpp
     test_cluster.cpp

@@ -3,11 +3,8 @@
 // so that the shrinker and `--keep` work as for one cluster.
 
 #include "server/sim/server_chaos.hpp"
-#include "testkit/cluster/chaos/sharded_simulation.hpp"
 
 namespace troupe::testkit::chaos {
-
-const sharded_simulation& sharded_servers();
 
 /// The `settings` of a sharded schedule.
 struct sharded_settings {
@@ -32,7 +29,7 @@ struct shard_workload {
   std::uint64_t seed = 0; ///< of the workload's own choices
 };
 
-// These two throw std::bad_any_cast unless `sharded_servers` has generated the schedule.
+// These two throw std::bad_any_cast unless the schedule has shards.
 inline const sharded_settings& sharded_settings_of(const schedule& plan) {
   return std::any_cast<const sharded_settings&>(plan.settings);
 }
@@ -40,7 +37,8 @@ inline const shard_workload& shard_workload_of(const planned_request& request) {
   return std::any_cast<const shard_workload&>(request.workload);
 }
 
-/// See `sharded_simulation::run`.
-sharded_result run_sharded_schedule(const schedule& plan, const event_logger& logger);
+// What `generate_schedule` and `run_schedule` do if `schedule_options::shards` is set.
+schedule generate_sharded_schedule(std::uint64_t seed, const schedule_options& options);
+run_result run_sharded_schedule(const schedule& plan, const event_logger& logger);
 
 } // namespace troupe::testkit::chaos

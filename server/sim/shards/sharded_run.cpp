@@ -1,10 +1,10 @@
 // Runs a sharded schedule: the shards form, the fault phase follows, and then they must come to rest.
 
-#include "server/sim/member_faults.hpp"
+#include "server/sim/server_nodes.hpp"
 #include "server/sim/shards/shard_workloads.hpp"
 #include "testkit/check/history/linearizable.hpp"
 #include "testkit/cluster/chaos/fault_injector.hpp"
-#include "testkit/course/history_hash.hpp"
+#include "testkit/cluster/chaos/run_monitor.hpp"
 
 #include <algorithm>
 
@@ -17,51 +17,6 @@ using namespace std::chrono_literals;
 constexpr std::uint64_t shard_repair_rng_stream = 407;
 constexpr std::uint64_t shard_operator_rng_stream = 408;
 constexpr duration recovery_timeout = 60s;
-
-/// What the fault injector needs of one shard. The clients belong to the whole run.
-class shard_driver final : public cluster_driver {
- public:
-  shard_driver(server_cluster& shard, std::uint64_t seed, note_logger log)
-      : context_{shard}, members_(context_, {seed, shard_repair_rng_stream}, std::move(log)) {}
-
-  server_cluster& cluster() override { return context_.cluster; }
-  virtual_network& network() override { return cluster().network(); }
-  void on_delivery_status(virtual_network::status_hook hook) override {
-    cluster().streams().on_delivery_status(std::move(hook));
-  }
-  std::string describe_message(replica_id from, replica_id to, std::string_view bytes) const override {
-    return describe_server_message(from, to, bytes);
-  }
-  void inject(const fault& spec, const std::vector<replica_id>& targets) override {
-    members_.inject(spec, targets.front());
-  }
-  void on_faults_changed(bool is_any_active) override { members_.on_faults_changed(is_any_active); }
-  bool accepts_faults() const override { return !members_.needs_quiet(); }
-  /// Only tells whether the repairs have ended, because one shard cannot run alone.
-  bool restore_membership(instant) override { return members_.is_done() && cluster().has_full_membership(); }
-
-  void submit(const planned_request&) override {}
-  std::size_t pending_requests() override { return 0; }
-  void submit_final_requests() override {}
-
-  /// Adds this shard's counts.
-  void verify(run_result& result) override {
-    for (const auto& request : cluster().history().requests())
-      ++(request.return_time == replay::observation::never_returned ? result.abandoned : result.completed);
-    result.steps += cluster().steps();
-    result.committed += cluster().committed().size();
-    term_number term;
-    for (const auto& entry : cluster().committed()) {
-      result.member_changes += entry && std::holds_alternative<raft::configuration>(entry->payload) ? 1 : 0;
-      term = entry ? entry->term : term;
-    }
-    result.terms += term.value;
-  }
-
- private:
-  workload_context context_;
-  member_faults members_;
-};
 
 /// Injects the faults between shards.
 class link_faults {
@@ -94,16 +49,10 @@ class link_faults {
     auto quality = healthy_;
     network.links().heal();
     for (const auto* const spec : active_)
-      if (spec->kind == fault_kind::loss) {
-        quality.loss = std::max(quality.loss, spec->probability);
-      } else if (spec->kind == fault_kind::duplicate) {
-        quality.duplicate = std::max(quality.duplicate, spec->probability);
-      } else if (spec->kind == fault_kind::delay) {
-        quality.spike_probability = std::max(quality.spike_probability, spec->probability);
-        quality.max_spike = std::max(quality.max_spike, spec->latency);
-      } else {
+      if (spec->kind == fault_kind::partition || spec->kind == fault_kind::one_way)
         cut(*spec);
-      }
+      else
+        degrade(quality, *spec);
     network.links().set_quality(quality);
     network.set_replay_probability(quality.duplicate);
   }
@@ -150,16 +99,14 @@ class link_faults {
 class sharded_run {
  public:
   sharded_run(const schedule& plan, const event_logger& logger)
-      : plan_(plan), settings_(sharded_settings_of(plan)), logger_(logger), shard_plans_(settings_.shards),
-        shards_(plan.seed),
-        links_(shards_, settings_.network, notes("between shards: ")), context_{shards_, settings_,
-                                                                                notes("")} {
+      : plan_(plan), settings_(sharded_settings_of(plan)), shard_plans_(settings_.shards),
+        monitor_([this] { return shards_.now(); }, logger), shards_(plan.seed) {
     for (const auto& shard_plan : shard_plans_)
       add_shard(shard_plan);
     shards_.network().on_delivery_status(std::bind_front(&sharded_run::on_packet, this));
   }
 
-  sharded_result run() {
+  run_result run() {
     tasks_.push_back(form_shards(shards_, settings_.owners));
     if (settings_.forms_under_faults || await_tasks("shards form")) {
       begin_fault_phase();
@@ -170,39 +117,20 @@ class sharded_run {
   }
 
  private:
-  note_logger notes(std::string prefix) {
-    return [this, prefix = std::move(prefix)](const std::string& text) {
-      if (logger_)
-        logger_(shards_.now(), prefix + text);
-    };
-  }
+  static std::string prefix_of(std::size_t shard) { return fmt::format("shard {}: ", shard); }
 
+  /// The clients belong to the whole run, so a shard's own context serves only its repairs.
   void add_shard(const schedule& plan) {
     const auto index = shards_.add_shard(cluster_options_of(plan, nullptr));
-    const auto log = notes(fmt::format("shard {}: ", index));
-    auto& driver = drivers_.emplace_back(shards_.shard(index), plan.seed, log);
-    driver.on_delivery_status(
-        [this, log, &driver](replica_id from, replica_id to, std::string_view bytes, delivery_status status) {
-          constexpr std::size_t max_shown_bytes = 200;
-          count_message(from, bytes, status);
-          if (logger_)
-            log(fmt::format("{} -> {} {}: {}", to_string(from), to_string(to), to_string(status),
-                            driver.describe_message(from, to, bytes).substr(0, max_shown_bytes)));
-        });
-    if (logger_)
-      shards_.shard(index).on_log([log](replica_id id, actors::log_level, const std::string& text) {
-        log(fmt::format("{}: {}", to_string(id), text));
-      });
-  }
-
-  void count_message(replica_id from, std::string_view bytes, delivery_status status) {
-    ++result_.messages;
-    hash_.add(static_cast<char>('0' + static_cast<int>(status)), shards_.now(), from, bytes);
+    repair_contexts_.push_back({shards_.shard(index)});
+    nodes_.emplace_back(repair_contexts_.back(), random_source(plan.seed, shard_repair_rng_stream),
+                        monitor_.notes(prefix_of(index)));
+    monitor_.watch(nodes_.back(), prefix_of(index));
   }
 
   void on_packet(const shard_network::packet& sent, delivery_status status) {
-    count_message(sent.from.node, sent.frame, status);
-    if (logger_)
+    monitor_.count_message(sent.from.node, sent.frame, status);
+    if (monitor_.is_logging())
       context_.log(fmt::format("{} of shard {} -> {} of shard {} {}: {}", to_string(sent.from.node),
                                sent.from.shard, to_string(sent.to.node), sent.to.shard, to_string(status),
                                testkit::describe(sent.message())));
@@ -216,13 +144,10 @@ class sharded_run {
       else
         shard_plans_[place].faults.push_back(spec);
     for (std::size_t index = 0; index < shards_.size(); ++index)
-      injectors_.emplace_back(shard_plans_[index], drivers_[index], notes(fmt::format("shard {}: ", index)));
-    for (const auto& request : plan_.requests)
-      shards_.shard(0).schedule_at(shards_.now() + request.at, [this, &request] {
-        if (logger_)
-          context_.log(describe(plan_, request));
-        tasks_.push_back(start_shard_workload(context_, request));
-      });
+      injectors_.emplace_back(shard_plans_[index], nodes_[index], monitor_.notes(prefix_of(index)));
+    monitor_.schedule_requests(plan_, shards_.shard(0), [this](const auto& request) {
+      tasks_.push_back(start_shard_workload(context_, request));
+    });
   }
 
   /// Waits until `obstacle` returns an empty string. Returns false after a violation.
@@ -249,7 +174,7 @@ class sharded_run {
   bool await_members() {
     return await("membership changes eventually succeed", [this] {
       for (std::size_t index = 0; index < shards_.size(); ++index)
-        if (!drivers_[index].restore_membership(never))
+        if (!nodes_[index].is_restored())
           return fmt::format("not all nodes of shard {} are voters", index);
       return std::string();
     });
@@ -280,23 +205,33 @@ class sharded_run {
       await_rest();
   }
 
-  sharded_result finish() {
+  void add_counts(std::size_t index) {
+    auto& shard = shards_.shard(index);
+    nodes_[index].count_requests(result_);
+    monitor_.count_progress(shard);
+    result_.committed += shard.committed().size();
+    term_number term;
+    for (const auto& entry : shard.committed())
+      term = entry ? entry->term : term;
+    result_.terms += term.value;
+    result_.cancelled_moves += shards_.handovers().state(index).cancelled_moves;
+  }
+
+  run_result finish() {
     result_.violations = shards_.verify();
     const auto checked = history::check(context_.history);
     if (checked.counterexample)
       result_.violations.push_back("each key is linearizable: " + checked.counterexample->message);
     else if (checked.verdict == history::verdict::unknown)
       result_.violations.push_back("the history can be checked: " + checked.unknown_reason);
-    for (std::size_t index = 0; index < shards_.size(); ++index) {
-      drivers_[index].verify(result_);
-      result_.cancelled_moves += shards_.handovers().state(index).cancelled_moves;
-    }
+    for (std::size_t index = 0; index < shards_.size(); ++index)
+      add_counts(index);
     result_.completed_moves = shards_.handovers().completed_moves();
     result_.history = context_.history;
     result_.elapsed = shards_.now() - actors::virtual_epoch;
-    result_.hash = hash_.value();
+    result_.hash = monitor_.hash.value();
     for (std::size_t index = 0; index < shards_.size(); ++index) { // these hooks do not outlive the shards
-      drivers_[index].on_delivery_status(nullptr);
+      nodes_[index].on_delivery_status(nullptr);
       shards_.shard(index).on_log(nullptr);
     }
     return std::move(result_);
@@ -304,21 +239,21 @@ class sharded_run {
 
   const schedule& plan_;
   const sharded_settings& settings_;
-  const event_logger& logger_;
   std::vector<schedule> shard_plans_; ///< with the faults of each shard
-  course::history_hash hash_;
-  sharded_result result_;
+  run_monitor monitor_;
+  run_result& result_ = monitor_.result;
   sharded_cluster shards_;
-  link_faults links_;
-  std::deque<shard_driver> drivers_;
+  link_faults links_{shards_, settings_.network, monitor_.notes("between shards: ")};
+  std::deque<workload_context> repair_contexts_;
+  std::deque<server_nodes> nodes_;
   std::deque<fault_injector> injectors_;
-  shard_context context_;
+  shard_context context_{shards_, settings_, monitor_.notes("")};
   std::list<task> tasks_;
 };
 
 } // namespace
 
-sharded_result run_sharded_schedule(const schedule& plan, const event_logger& logger) {
+run_result run_sharded_schedule(const schedule& plan, const event_logger& logger) {
   return sharded_run(plan, logger).run();
 }
 

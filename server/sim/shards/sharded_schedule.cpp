@@ -7,7 +7,6 @@
 
 #include <algorithm>
 #include <array>
-#include <stdexcept>
 
 namespace troupe::testkit::chaos {
 
@@ -19,7 +18,7 @@ constexpr std::uint64_t sharded_setup_rng_stream = 404;
 constexpr std::uint64_t sharded_fault_rng_stream = 405;
 constexpr std::uint64_t sharded_request_rng_stream = 406;
 
-/// Generates the setup and faults of one shard, and describes the schedule of all.
+/// Generates the setup and faults of one shard, and runs and describes the schedule of all.
 class shard_target final : public target {
  public:
   bool is_server() const override { return true; }
@@ -41,10 +40,10 @@ class shard_target final : public target {
     return server_target().choose_fault_limit(rng, kind, plan);
   }
   std::vector<planned_request> choose_requests(random_source&, const schedule&) const override { return {}; }
-  std::unique_ptr<cluster_driver> make_driver(const schedule&, trace::recorder*, note_logger) const override {
-    throw std::logic_error("only sharded_simulation::run can run a sharded schedule");
-  }
 
+  run_result run(const schedule& plan, const event_logger& logger, trace::recorder*) const override {
+    return run_sharded_schedule(plan, logger);
+  }
   std::string describe(const schedule& plan) const override {
     const auto& all = sharded_settings_of(plan);
     auto text = fmt::format("{} shards, {} with slots at first; {} faults and {} requests in {:.3f} s{}",
@@ -82,8 +81,8 @@ const shard_target any_shard;
 
 using placed_fault = std::pair<fault, std::size_t>;
 
-void add_link_faults(random_source& rng, const schedule& plan, std::size_t shards,
-                     const schedule_options& options, std::vector<placed_fault>& all) {
+void add_link_faults(random_source& rng, const schedule& plan, const schedule_options& options,
+                     std::vector<placed_fault>& all) {
   using enum fault_kind;
   for (const auto kind : {partition, one_way, loss, duplicate, delay}) {
     const auto limit = one_of<std::uint64_t>(rng, {0, 1, kind == duplicate ? 10U : 3U});
@@ -96,7 +95,7 @@ void add_link_faults(random_source& rng, const schedule& plan, std::size_t shard
       spec.length = std::min(uniform(rng, 1ms, longest), plan.fault_phase - spec.at);
       if (kind == duplicate && rng.bernoulli(0.2)) // it delays nothing, so it may as well meet many moves
         spec.length = plan.fault_phase - spec.at;
-      spec.targets = {replica_id{static_cast<std::uint16_t>(rng.below(shards))}};
+      spec.targets = {replica_id{static_cast<std::uint16_t>(rng.below(options.shards))}};
       spec.inbound = rng.bernoulli(0.5);
       spec.probability = uniform(rng, 0.01, 0.6);
       spec.latency = uniform(rng, 1ms, longest);
@@ -108,20 +107,18 @@ void add_link_faults(random_source& rng, const schedule& plan, std::size_t shard
 }
 
 /// With the faults of a lone cluster in every shard, two shards would rarely be available together.
-void choose_shards_and_faults(schedule& plan, sharded_settings& all, std::size_t shards,
-                              schedule_options options) {
+void choose_shards_and_faults(schedule& plan, sharded_settings& all, schedule_options options) {
   random_source rng(plan.seed, sharded_fault_rng_stream);
-  options.target = &any_shard;
   options.fault_phase = plan.fault_phase;
   std::vector<placed_fault> faults;
-  for (std::size_t shard = 0; shard < shards; ++shard) {
-    all.shards.push_back(generate_schedule(rng.below(UINT64_MAX), options));
+  for (std::size_t shard = 0; shard < options.shards; ++shard) {
+    all.shards.push_back(any_shard.generate(rng.below(UINT64_MAX), options));
     const auto share = one_of(rng, {0.0, 0.2, 0.5, 1.0});
     for (auto& spec : std::exchange(all.shards.back().faults, {}))
       if (rng.bernoulli(share))
         faults.emplace_back(std::move(spec), shard);
   }
-  add_link_faults(rng, plan, shards, options, faults);
+  add_link_faults(rng, plan, options, faults);
   std::ranges::stable_sort(faults, {}, [](const placed_fault& any) { return any.first.at; });
   for (auto& [spec, place] : faults) {
     spec.number = plan.faults.size();
@@ -171,38 +168,27 @@ std::vector<planned_request> choose_shard_requests(const schedule& plan, const s
   return requests;
 }
 
-class sharded_server_simulation final : public sharded_simulation {
- public:
-  schedule generate(std::uint64_t seed, const schedule_options& options, std::size_t shards) const override {
-    random_source rng(seed, sharded_setup_rng_stream);
-    schedule plan;
-    plan.target = &any_shard;
-    plan.seed = seed;
-    plan.fault_phase = uniform(rng, 2s, 7s);
-    if (options.fault_phase > duration(0))
-      plan.fault_phase = options.fault_phase;
-    sharded_settings all;
-    all.owners = rng.bernoulli(0.4) ? shards - 1 : shards;
-    all.tags = {"{a}", "{b}", "{c}", "{d}"}; // the slots 15495, 3300, 7365 and 11298
-    all.tags.resize(one_of<std::size_t>(rng, {1, 1, 2, 4}));
-    all.forms_under_faults = rng.bernoulli(0.1);
-    all.network.delay = uniform(rng, 10us, 2ms);
-    all.network.jitter = rng.bernoulli(0.2) ? all.network.delay : duration(0);
-    choose_shards_and_faults(plan, all, shards, options);
-    plan.requests = choose_shard_requests(plan, all);
-    plan.settings = std::move(all);
-    return plan;
-  }
-  sharded_result run(const schedule& plan, const event_logger& logger) const override {
-    return run_sharded_schedule(plan, logger);
-  }
-};
-
 } // namespace
 
-const sharded_simulation& sharded_servers() {
-  static const sharded_server_simulation instance;
-  return instance;
+schedule generate_sharded_schedule(std::uint64_t seed, const schedule_options& options) {
+  random_source rng(seed, sharded_setup_rng_stream);
+  schedule plan;
+  plan.target = &any_shard;
+  plan.seed = seed;
+  plan.fault_phase = uniform(rng, 2s, 7s);
+  if (options.fault_phase > duration(0))
+    plan.fault_phase = options.fault_phase;
+  sharded_settings all;
+  all.owners = rng.bernoulli(0.4) ? options.shards - 1 : options.shards;
+  all.tags = {"{a}", "{b}", "{c}", "{d}"}; // the slots 15495, 3300, 7365 and 11298
+  all.tags.resize(one_of<std::size_t>(rng, {1, 1, 2, 4}));
+  all.forms_under_faults = rng.bernoulli(0.1);
+  all.network.delay = uniform(rng, 10us, 2ms);
+  all.network.jitter = rng.bernoulli(0.2) ? all.network.delay : duration(0);
+  choose_shards_and_faults(plan, all, options);
+  plan.requests = choose_shard_requests(plan, all);
+  plan.settings = std::move(all);
+  return plan;
 }
 
 } // namespace troupe::testkit::chaos

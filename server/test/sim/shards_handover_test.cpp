@@ -304,15 +304,15 @@ TEST_CASE("shards: a source ends its move although the slot has moved on before 
 }
 
 TEST_CASE("chaos: invariants hold for shards, and runs are deterministic") {
-  const auto& simulation = testkit::chaos::sharded_servers();
   std::uint64_t moves = 0;
   for (std::uint64_t seed = 1; seed <= 8; ++seed) {
     INFO("troupe-server-tools chaos --shards 3 --runs 1 --seed ", seed);
-    const auto plan = simulation.generate(seed, {}, 3);
-    const auto run = simulation.run(plan, nullptr);
+    const auto plan = testkit::chaos::generate_schedule(
+        seed, {.faults = {}, .target = &testkit::chaos::server_target(), .shards = 3});
+    const auto run = run_schedule(plan);
     CHECK(run.violations == std::vector<std::string>());
     if (seed % 4 == 0)
-      CHECK(simulation.run(plan, [](instant, const std::string&) {}).hash == run.hash);
+      CHECK(run_schedule(plan, [](instant, const std::string&) {}).hash == run.hash);
     moves += run.completed_moves;
   }
   CHECK(moves > 8);

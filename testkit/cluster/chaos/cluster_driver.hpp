@@ -12,10 +12,10 @@ namespace troupe::testkit::chaos {
 /// Adds a line to the run's log and trace.
 using note_logger = std::function<void(const std::string&)>;
 
-/// Owns a cluster whose nodes have been started, and its clients.
-class cluster_driver {
+/// The nodes of one cluster, as the fault injector and the log of a run see them.
+class node_driver {
  public:
-  virtual ~cluster_driver() = default;
+  virtual ~node_driver() = default;
 
   virtual virtual_cluster& cluster() = 0;
   virtual virtual_network& network() = 0;
@@ -23,16 +23,22 @@ class cluster_driver {
   /// A printable form of a message that was passed to that hook.
   virtual std::string describe_message(replica_id from, replica_id to, std::string_view bytes) const = 0;
 
-  // ---- fault phase
-
-  /// @param request  must outlive the driver
-  virtual void submit(const planned_request& request) = 0;
   /// Injects a membership change, or an event that only servers know.
   virtual void inject(const fault& spec, const std::vector<replica_id>& targets) = 0;
   /// Called whenever a fault begins or ends.
   virtual void on_faults_changed(bool /*is_any_active*/) {}
   /// False while another fault would exceed what the nodes are designed to survive.
   virtual bool accepts_faults() const { return true; }
+};
+
+/// Owns a cluster whose nodes have been started, and its clients.
+class cluster_driver {
+ public:
+  virtual ~cluster_driver() = default;
+
+  virtual node_driver& nodes() = 0;
+  /// @param request  must outlive the driver
+  virtual void submit(const planned_request& request) = 0;
 
   // ---- recovery
 
@@ -51,7 +57,12 @@ class cluster_driver {
   virtual void verify(run_result& result) = 0;
 };
 
-/// @param plan  must outlive the driver
-std::unique_ptr<cluster_driver> make_replica_driver(const schedule& plan, trace::recorder* recorder);
+/// The schedule must outlive the driver.
+using driver_factory = std::unique_ptr<cluster_driver>(const schedule&, trace::recorder*, note_logger);
+driver_factory make_replica_driver;
+
+/// Implements `target::run` for a schedule without shards.
+run_result run_one_cluster(const schedule& plan, const event_logger& logger, trace::recorder* recorder,
+                           driver_factory& make_driver);
 
 } // namespace troupe::testkit::chaos

@@ -13,6 +13,15 @@ namespace {
 
 using namespace std::chrono_literals;
 
+/// Whether the fault is an event, rather than a condition that lasts until it is ended.
+bool is_event(fault_kind kind) {
+  using enum fault_kind;
+  return kind == transfer || kind == membership || kind == reconnect || kind == corruption ||
+         kind == rollback || kind == upgrade || kind == unmount;
+}
+
+} // namespace
+
 void degrade(link_quality& params, const fault& spec) {
   if (spec.kind == fault_kind::loss)
     params.loss = std::max(params.loss, spec.probability);
@@ -26,16 +35,7 @@ void degrade(link_quality& params, const fault& spec) {
     params.bandwidth = params.bandwidth == 0 ? spec.bandwidth : std::min(params.bandwidth, spec.bandwidth);
 }
 
-/// Whether the fault is an event, rather than a condition that lasts until it is ended.
-bool is_event(fault_kind kind) {
-  using enum fault_kind;
-  return kind == transfer || kind == membership || kind == reconnect || kind == corruption ||
-         kind == rollback || kind == upgrade || kind == unmount;
-}
-
-} // namespace
-
-fault_injector::fault_injector(const schedule& plan, cluster_driver& driver, note_logger log)
+fault_injector::fault_injector(const schedule& plan, node_driver& driver, note_logger log)
     : schedule_(plan), driver_(driver), cluster_(driver.cluster()), log_(std::move(log)) {
   for (const auto& spec : schedule_.faults)
     cluster_.schedule_at(cluster_.now() + spec.at, [this, &spec] { inject(spec); });

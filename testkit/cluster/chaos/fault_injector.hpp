@@ -9,10 +9,13 @@
 
 namespace troupe::testkit::chaos {
 
+/// Applies a loss, duplicate, delay or throttle fault to a link. Other kinds have no effect.
+void degrade(link_quality& params, const fault& spec);
+
 class fault_injector {
  public:
   /// Schedules all faults, relative to the cluster's current time. The arguments must outlive the injector.
-  fault_injector(const schedule& plan, cluster_driver& driver, note_logger log);
+  fault_injector(const schedule& plan, node_driver& driver, note_logger log);
   fault_injector(const fault_injector&) = delete;
   fault_injector& operator=(const fault_injector&) = delete;
 
@@ -41,7 +44,7 @@ class fault_injector {
   void apply_partition(const fault& spec, const std::vector<replica_id>& targets);
 
   const schedule& schedule_;
-  cluster_driver& driver_;
+  node_driver& driver_;
   virtual_cluster& cluster_;
   note_logger log_;
   std::list<active_fault> active_;

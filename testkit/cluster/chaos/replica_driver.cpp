@@ -9,11 +9,12 @@ namespace troupe::testkit::chaos {
 
 namespace {
 
-class replica_driver final : public cluster_driver {
+class replica_driver final : public cluster_driver, private node_driver {
  public:
   replica_driver(const schedule& plan, trace::recorder* recorder)
       : schedule_(plan), cluster_(with_recorder(plan.setup, recorder)), steady_state_(cluster_, plan) {}
 
+  node_driver& nodes() override { return *this; }
   virtual_cluster& cluster() override { return cluster_; }
   virtual_network& network() override { return cluster_.network(); }
   void on_delivery_status(virtual_network::status_hook hook) override {
@@ -108,7 +109,8 @@ class replica_driver final : public cluster_driver {
 
 } // namespace
 
-std::unique_ptr<cluster_driver> make_replica_driver(const schedule& plan, trace::recorder* recorder) {
+std::unique_ptr<cluster_driver> make_replica_driver(const schedule& plan, trace::recorder* recorder,
+                                                    note_logger) {
   return std::make_unique<replica_driver>(plan, recorder);
 }
 

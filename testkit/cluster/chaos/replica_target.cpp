@@ -151,9 +151,8 @@ class course_replica final : public target {
     return random_requests(rng, plan);
   }
 
-  std::unique_ptr<cluster_driver> make_driver(const schedule& plan, trace::recorder* recorder,
-                                              note_logger) const override {
-    return make_replica_driver(plan, recorder);
+  run_result run(const schedule& plan, const event_logger& logger, trace::recorder* recorder) const override {
+    return run_one_cluster(plan, logger, recorder, make_replica_driver);
   }
   std::string describe(const schedule& plan) const override {
     const auto& options = plan.setup.raft;

@@ -1,8 +1,8 @@
 #include "testkit/cluster/chaos/run.hpp"
 
 #include "testkit/cluster/chaos/fault_injector.hpp"
+#include "testkit/cluster/chaos/run_monitor.hpp"
 #include "testkit/cluster/chaos/target.hpp"
-#include "testkit/course/history_hash.hpp"
 
 #include <fmt/format.h>
 
@@ -16,22 +16,13 @@ using namespace std::chrono_literals;
 
 class chaos_run {
  public:
-  chaos_run(const schedule& plan, const event_logger& logger, trace::recorder* recorder)
-      : schedule_(plan), logger_(logger), recorder_(recorder),
-        driver_(plan.target->make_driver(plan, recorder, notes())), cluster_(driver_->cluster()),
-        start_(cluster_.now()), faults_(plan, *driver_, notes()) {
-    driver_->on_delivery_status([this](replica_id from, replica_id to, std::string_view bytes,
-                                       delivery_status status) { on_message(from, to, bytes, status); });
-    if (logger_)
-      cluster_.on_log([this](replica_id id, actors::log_level, const std::string& text) {
-        logger_(cluster_.now(), fmt::format("{}: {}", to_string(id), text));
-      });
-    for (const auto& request : schedule_.requests)
-      cluster_.schedule_at(start_ + request.at, [this, &request] {
-        if (logger_)
-          logger_(cluster_.now(), describe(schedule_, request));
-        driver_->submit(request);
-      });
+  chaos_run(const schedule& plan, const event_logger& logger, trace::recorder* recorder,
+            driver_factory& make_driver)
+      : schedule_(plan), recorder_(recorder), monitor_([this] { return cluster_.now(); }, logger),
+        driver_(make_driver(plan, recorder, notes())), cluster_(driver_->nodes().cluster()),
+        start_(cluster_.now()), faults_(plan, driver_->nodes(), notes()) {
+    monitor_.watch(driver_->nodes(), "");
+    monitor_.schedule_requests(plan, cluster_, [this](const auto& request) { driver_->submit(request); });
   }
 
   run_result run_schedule() {
@@ -51,23 +42,10 @@ class chaos_run {
  private:
   note_logger notes() {
     return [this](const std::string& text) {
-      if (logger_)
-        logger_(cluster_.now(), text);
+      monitor_.log(text);
       if (recorder_)
         recorder_->record_event("fault", "", text, cluster_.now());
     };
-  }
-
-  void on_message(replica_id from, replica_id to, std::string_view bytes, delivery_status status) {
-    constexpr std::size_t max_shown_bytes = 200;
-    ++result_.messages;
-    hash_.add(static_cast<char>('0' + static_cast<int>(status)), cluster_.now(), from, bytes);
-    if (!logger_)
-      return;
-    const auto text = driver_->describe_message(from, to, bytes);
-    logger_(cluster_.now(),
-            fmt::format("{} -> {} {}: {}{}", to_string(from), to_string(to), to_string(status),
-                        text.substr(0, max_shown_bytes), text.size() > max_shown_bytes ? "..." : ""));
   }
 
   bool has_violation() const { return !violations_.empty() || !cluster_.violations().empty(); }
@@ -157,29 +135,27 @@ class chaos_run {
         recorder_->record_violation("", violation, cluster_.now());
       result_.violations.push_back(violation);
     }
-    result_.steps = cluster_.steps();
+    monitor_.count_progress(cluster_);
     result_.elapsed = cluster_.now() - start_;
     for (auto id : cluster_.ids())
       if (cluster_.running(id)) {
         result_.terms = std::max(result_.terms, cluster_.core(id).term().value);
         result_.committed = std::max(result_.committed, cluster_.core(id).commit_index().value);
-        hash_.add('e', cluster_.now(), id,
-                  fmt::format("{} {}", cluster_.core(id).commit_index().value, cluster_.checksum(id)));
+        monitor_.hash.add(
+            'e', cluster_.now(), id,
+            fmt::format("{} {}", cluster_.core(id).commit_index().value, cluster_.checksum(id)));
       }
-    for (const auto& entry : cluster_.committed())
-      result_.member_changes += entry && std::holds_alternative<raft::configuration>(entry->payload) ? 1 : 0;
-    result_.hash = hash_.value();
+    result_.hash = monitor_.hash.value();
     if (recorder_)
       recorder_->end(cluster_.now());
     return std::move(result_);
   }
 
   const schedule& schedule_;
-  const event_logger& logger_;
   trace::recorder* recorder_;
   std::vector<std::string> violations_; ///< of liveness and the steady state
-  course::history_hash hash_;
-  run_result result_;
+  run_monitor monitor_;
+  run_result& result_ = monitor_.result;
   std::unique_ptr<cluster_driver> driver_;
   virtual_cluster& cluster_;
   instant start_;
@@ -193,7 +169,12 @@ std::string run_result::violated_invariant() const {
 }
 
 run_result run_schedule(const schedule& plan, const event_logger& logger, trace::recorder* recorder) {
-  return chaos_run(plan, logger, recorder).run_schedule();
+  return plan.target->run(plan, logger, recorder);
+}
+
+run_result run_one_cluster(const schedule& plan, const event_logger& logger, trace::recorder* recorder,
+                           driver_factory& make_driver) {
+  return chaos_run(plan, logger, recorder, make_driver).run_schedule();
 }
 
 } // namespace troupe::testkit::chaos

@@ -14,6 +14,7 @@ namespace troupe::testkit::chaos {
 /// Receives one line for each event of a run.
 using event_logger = std::function<void(instant, const std::string&)>;
 
+/// With shards, the counts are sums over all of them.
 struct run_result {
   /// The first invariant violations; empty if the run passed.
   std::vector<std::string> violations;
@@ -24,8 +25,10 @@ struct run_result {
   std::size_t completed = 0;
   std::size_t abandoned = 0; ///< requests that never completed
   std::uint64_t terms = 0;
-  std::uint64_t committed = 0;      ///< entries
-  std::uint64_t member_changes = 0; ///< committed configuration entries
+  std::uint64_t committed = 0;       ///< entries
+  std::uint64_t member_changes = 0;  ///< committed configuration entries
+  std::uint64_t completed_moves = 0; ///< of slots between shards
+  std::uint64_t cancelled_moves = 0;
   /// Time from the end of all faults until all requests completed and the replicas converged.
   duration recovery_time{0};
   duration elapsed{0};
@@ -36,7 +39,7 @@ struct run_result {
 };
 
 /// Runs a schedule to its end or to the first violation. The result is deterministic. `logger` and `recorder`
-/// are optional and slow the run down.
+/// are optional and slow the run down. Shards record no trace, because their nodes have the same ids.
 run_result run_schedule(const schedule& plan, const event_logger& logger = nullptr,
                         trace::recorder* recorder = nullptr);
 

@@ -207,15 +207,19 @@ std::vector<fault> random_faults(random_source& rng, random_source& membership_r
 } // namespace
 
 schedule generate_schedule(std::uint64_t seed, const schedule_options& options) {
+  return options.target->generate(seed, options);
+}
+
+schedule target::generate(std::uint64_t seed, const schedule_options& options) const {
   random_source setup_rng(seed, setup_rng_stream);
   random_source fault_rng(seed, fault_rng_stream);
   random_source request_rng(seed, request_rng_stream);
   random_source membership_rng(seed, membership_rng_stream);
   schedule plan;
   plan.seed = seed;
-  plan.target = options.target;
+  plan.target = this;
   plan.read_consistency = options.read_consistency;
-  plan.target->choose_setup(setup_rng, plan);
+  choose_setup(setup_rng, plan);
   plan.setup.durable = plan.setup.durable || options.durable;
   random_source clock_rng(seed, clock_rng_stream);
   for (std::size_t i = 0; i < plan.setup.replicas; ++i)
@@ -226,7 +230,7 @@ schedule generate_schedule(std::uint64_t seed, const schedule_options& options) 
   if (options.fault_phase > duration(0))
     plan.fault_phase = options.fault_phase;
   plan.faults = random_faults(fault_rng, membership_rng, plan, options);
-  plan.requests = plan.target->choose_requests(request_rng, plan);
+  plan.requests = choose_requests(request_rng, plan);
   return plan;
 }
 

@@ -113,6 +113,7 @@ struct schedule_options {
   const chaos::target* target = &replica_target();
   /// For servers: the value of this setting throughout the run. Empty: it is random, and may change.
   std::string read_consistency = {};
+  std::size_t shards = 0; ///< for servers: at least 2, or 0 for a cluster without shards
 };
 
 /// Deterministic for a given seed and options.

@@ -18,6 +18,8 @@ class target {
 
   // ---- generating a schedule. The results may depend only on the arguments.
 
+  /// By default, a schedule for one cluster, from the three choices below.
+  virtual schedule generate(std::uint64_t seed, const schedule_options& options) const;
   /// Sets `setup`, `settings`, `request_timeout` and `fault_phase`. `plan.seed` is set.
   virtual void choose_setup(random_source& rng, schedule& plan) const = 0;
   /// The maximum number of faults of one kind in this run. It should vary between runs (swarm testing): a run
@@ -29,9 +31,9 @@ class target {
 
   // ---- running it
 
-  /// @param plan  must outlive the driver
-  virtual std::unique_ptr<cluster_driver> make_driver(const schedule& plan, trace::recorder* recorder,
-                                                      note_logger log) const = 0;
+  /// See `run_schedule`.
+  virtual run_result run(const schedule& plan, const event_logger& logger,
+                         trace::recorder* recorder) const = 0;
   /// The cluster and its timing in several lines, without a trailing newline.
   virtual std::string describe(const schedule& plan) const = 0;
   /// What a request does, in one line.

@@ -1,4 +1,4 @@
-#include "server/sim/member_faults.hpp"
+#include "server/sim/server_nodes.hpp"
 
 #include "server/actors/router/server_state_machine.hpp"
 
@@ -30,15 +30,30 @@ bool is_detectable(const server_cluster& cluster, replica_id leader, const direc
 
 } // namespace
 
-member_faults::member_faults(workload_context& context, random_source rng, note_logger log)
+server_nodes::server_nodes(workload_context& context, random_source rng, note_logger log)
     : context_(context), cluster_(context.cluster), rng_(std::move(rng)), log_(std::move(log)),
       quiet_since_(cluster_.now()), repair_(form_cluster()) {}
 
-bool member_faults::is_done() const {
-  return !is_repairing() && std::ranges::all_of(quiet_faults_, &task::is_done);
+std::string server_nodes::describe_message(replica_id from, replica_id to, std::string_view bytes) const {
+  constexpr std::size_t max_bytes = 1'000;
+  return is_client(from) || is_client(to) ? to_string(command{bytes.substr(0, max_bytes)})
+                                          : virtual_link::describe(bytes);
 }
 
-void member_faults::inject(const fault& spec, replica_id target) {
+bool server_nodes::is_restored() const {
+  return !is_repairing() && std::ranges::all_of(quiet_faults_, &task::is_done) &&
+         cluster_.has_full_membership();
+}
+
+void server_nodes::count_requests(run_result& result) const {
+  for (const auto& request : cluster_.history().requests())
+    ++(request.return_time == replay::observation::never_returned ? result.abandoned : result.completed);
+}
+
+void server_nodes::inject(const fault& spec, const std::vector<replica_id>& targets) {
+  const auto target = targets.front();
+  if (spec.kind == fault_kind::upgrade)
+    return upgrade_from(target);
   if (spec.kind == fault_kind::reconnect && spec.number % 2 == 1 && cluster_.leader())
     return cluster_.reset_peer_connection(*cluster_.leader(), target);
   if (spec.kind == fault_kind::reconnect)
@@ -64,12 +79,27 @@ void member_faults::inject(const fault& spec, replica_id target) {
   repair_ = await_membership();
 }
 
-/// Whether the nodes are still waiting to found their cluster, and have all their disks.
-bool member_faults::is_founding() const {
-  return !has_lost_disk_ && is_repairing() && cluster_.is_founding();
+/// Upgrades the first node from `target` on that needs it.
+void server_nodes::upgrade_from(replica_id target) {
+  if (cluster_.is_founding()) // the checkers know the first entries in advance, and those hold the versions
+    return;
+  auto nodes = cluster_.ids();
+  std::rotate(nodes.begin(), nodes.begin() + target.value, nodes.end());
+  const auto node = std::ranges::find_if(
+      nodes, [this](replica_id id) { return cluster_.version_of(id) < store::latest_command_version; });
+  if (node == nodes.end())
+    return;
+  cluster_.set_version(*node, store::latest_command_version);
+  if (!cluster_.is_alive(*node))
+    return;
+  cluster_.shut_down(*node);
+  cluster_.start(*node);
 }
 
-task member_faults::form_cluster() {
+/// Whether the nodes are still waiting to found their cluster, and have all their disks.
+bool server_nodes::is_founding() const { return !has_lost_disk_ && is_repairing() && cluster_.is_founding(); }
+
+task server_nodes::form_cluster() {
   if (cluster_.settings().origin == cluster_origin::growth && cluster_.ids().size() > 1) {
     co_await delay(cluster_, std::chrono::milliseconds(1 + rng_.below(1'500)));
     log_("the lone node restarts with --initial-cluster");
@@ -79,12 +109,12 @@ task member_faults::form_cluster() {
     co_await delay(cluster_, repair_poll_interval);
 }
 
-task member_faults::await_membership() {
+task server_nodes::await_membership() {
   while (!cluster_.has_full_membership())
     co_await delay(cluster_, repair_poll_interval);
 }
 
-void member_faults::lose_disk(replica_id node) {
+void server_nodes::lose_disk(replica_id node) {
   cluster_.crash(node);
   cluster_.wipe(node);
   if (!cluster_.is_founding())
@@ -93,7 +123,7 @@ void member_faults::lose_disk(replica_id node) {
 }
 
 /// A node without peers refuses to start, and the cluster then undoes the damage.
-void member_faults::corrupt(replica_id node, std::uint64_t selector) {
+void server_nodes::corrupt(replica_id node, std::uint64_t selector) {
   cluster_.clear_disk_faults(node);
   if (selector % 4 == 0) {
     cluster_.shut_down(node);
@@ -106,7 +136,7 @@ void member_faults::corrupt(replica_id node, std::uint64_t selector) {
 }
 
 /// Removes a node and, once it has stopped, lets its machine join under a new name.
-task member_faults::replace(replica_id node) {
+task server_nodes::replace(replica_id node) {
   for (bool is_removed = false; !is_removed;) {
     redis_client admin(cluster_, context_.pick_node(rng_));
     admin.send({"TROUPE", "REMOVE", cluster_.name_of(node)});
@@ -125,12 +155,12 @@ task member_faults::replace(replica_id node) {
 }
 
 /// Whether earlier faults can no longer depose the leader.
-bool member_faults::is_quiet() const {
+bool server_nodes::is_quiet() const {
   return quiet_since_ <= cluster_.now() - 1s && cluster_.streams().last_arrival() < cluster_.now() + 20ms &&
          !is_repairing() && !needs_quiet_ && cluster_.established_leader() && cluster_.has_converged();
 }
 
-task member_faults::roll_back(const fault& spec) {
+task server_nodes::roll_back(const fault& spec) {
   auto nodes = cluster_.ids();
   std::rotate(nodes.begin(), nodes.begin() + spec.targets.front().value, nodes.end());
   std::vector<directory_copy> copies;
@@ -162,7 +192,7 @@ task member_faults::roll_back(const fault& spec) {
 
 /// The empty nodes must not found a cluster, although they are a majority, or even all listed nodes. The
 /// leader may still log a request to join, which then takes effect after the volumes are back.
-task member_faults::unmount_majority(const fault& spec) {
+task server_nodes::unmount_majority(const fault& spec) {
   while (!is_quiet() || !cluster_.has_full_membership())
     co_await delay(cluster_, repair_poll_interval);
   auto nodes = cluster_.ids();
