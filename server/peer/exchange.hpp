@@ -2,11 +2,11 @@
 // One request to a peer port and its response, on a connection of their own.
 
 #include "server/peer/dialer.hpp"
-#include "server/peer/frame_reader.hpp"
+#include "server/peer/framed_connection.hpp"
 
 namespace troupe::network {
 
-class peer_exchange : public std::enable_shared_from_this<peer_exchange> {
+class peer_exchange : public framed_connection<peer_exchange> {
  public:
   template <class Response>
   using result = std::variant<Response, std::string>; ///< the response, or a description of the failure
@@ -36,17 +36,16 @@ class peer_exchange : public std::enable_shared_from_this<peer_exchange> {
   std::unique_ptr<stream> release_stream() { return std::move(stream_); }
 
  private:
-  void write(std::unique_ptr<stream> established);
-  void read();
+  friend framed_connection;
+
+  void on_written(boost::system::error_code error, std::size_t bytes);
+  bool on_read(boost::system::error_code error, std::size_t bytes);
   void finish(result<frame> outcome);
 
   resolver& names_;
   std::shared_ptr<dialer> dialer_;
   std::function<void(result<frame>)> on_done_; ///< null once finished
   asio::steady_timer deadline_timer_;
-  std::unique_ptr<stream> stream_;
-  std::string request_;
-  frame_reader response_;
 };
 
 } // namespace troupe::network

@@ -9,10 +9,10 @@
 
 namespace troupe::network {
 
-class tcp_transport::inbound_connection : public std::enable_shared_from_this<inbound_connection> {
+class tcp_transport::inbound_connection : public framed_connection<inbound_connection> {
  public:
   inbound_connection(tcp_transport& transport, std::unique_ptr<stream> peer)
-      : transport_(transport), stream_(std::move(peer)), deadline_timer_(transport.io_) {}
+      : framed_connection(std::move(peer)), transport_(transport), deadline_timer_(transport.io_) {}
   inbound_connection(const inbound_connection&) = delete;
   inbound_connection& operator=(const inbound_connection&) = delete;
 
@@ -26,7 +26,7 @@ class tcp_transport::inbound_connection : public std::enable_shared_from_this<in
   }
   void close() {
     is_closed_ = true;
-    if (stream_)
+    if (stream_) // the `shard_link` may have taken it
       stream_->close();
     if (probe_)
       probe_->cancel();
@@ -39,30 +39,29 @@ class tcp_transport::inbound_connection : public std::enable_shared_from_this<in
   }
 
  private:
-  void read() {
-    stream_->read_some(
-        frames_.prepare(), [self = shared_from_this()](boost::system::error_code error, std::size_t bytes) {
-          self->frames_.commit(bytes);
-          std::uint64_t messages = 0;
-          for (; !self->is_closed_; ++messages) {
-            auto message =
-                self->frames_.next(self->is_unauthenticated() ? max_handshake_frame_bytes : max_frame_bytes);
-            if (!message)
-              break;
-            std::visit([&](auto& payload) { self->on_frame(payload); }, *message);
-          }
-          if (!self->events_.empty())
-            self->transport_.callbacks_.on_events(std::exchange(self->events_, {}));
-          if (auto* const outbound = self->transport_.find_outbound(self->peer_id_))
-            outbound->record_received(messages, bytes);
-          if (!self->frames_.error().empty() && !self->is_closed_) {
-            self->log("closed", self->frames_.error());
-            self->close();
-          }
-          if (!error && !self->is_closed_)
-            return self->read();
-          self->on_closed();
-        });
+  friend framed_connection;
+
+  bool on_read(boost::system::error_code error, std::size_t bytes) {
+    std::uint64_t messages = 0;
+    for (; !is_closed_; ++messages) {
+      auto message = frames_.next(is_unauthenticated() ? max_handshake_frame_bytes : max_frame_bytes);
+      if (!message)
+        break;
+      std::visit(
+          [this](auto& payload) { is_unauthenticated() ? on_handshake(payload) : on_message(payload); },
+          *message);
+    }
+    if (!events_.empty())
+      transport_.callbacks_.on_events(std::exchange(events_, {}));
+    if (auto* const outbound = transport_.find_outbound(peer_id_))
+      outbound->record_received(messages, bytes);
+    if (!frames_.error().empty() && !is_closed_) {
+      log("closed", frames_.error());
+      close();
+    }
+    if (error || is_closed_)
+      on_closed();
+    return !is_closed_;
   }
   /// The IP address that the connection comes from; empty if it has closed.
   std::string source_host() const {
@@ -186,22 +185,29 @@ class tcp_transport::inbound_connection : public std::enable_shared_from_this<in
     reject("this node was removed from the cluster", true);
   }
 
-  void on_frame(const rejoin_request& request) {
-    const auto& sender = request.sender;
-    if (!is_unauthenticated() || !address_.empty()) // only valid as the first frame
-      return close();
+  // ---- the frames of the handshake. Any other one closes the connection.
+
+  void on_handshake(const auto&) { close(); }
+  /// Returns false if this is not the first frame, or if the connection has closed.
+  bool learn_address(const hello& sender) {
+    if (!address_.empty())
+      return false;
     address_ = peer_address(sender);
-    if (address_.empty() || !authenticate(sender))
+    return !address_.empty();
+  }
+
+  void on_handshake(const rejoin_request& request) {
+    const auto& sender = request.sender;
+    if (!learn_address(sender))
+      return close();
+    if (!authenticate(sender))
       return;
     transport_.rejoining_[sender.id] = weak_from_this();
     events_.emplace_back(cluster::rejoin_requested{{sender.id, sender.name, address_}});
   }
 
-  void on_frame(const bootstrap_hello& received) {
-    if (!is_unauthenticated() || !address_.empty()) // only valid as the first frame
-      return close();
-    address_ = peer_address(received.sender);
-    if (address_.empty() || received.request.directory == 0)
+  void on_handshake(const bootstrap_hello& received) {
+    if (!learn_address(received.sender) || received.request.directory == 0)
       return close();
     if (!verify_sender(received.sender))
       return;
@@ -220,18 +226,13 @@ class tcp_transport::inbound_connection : public std::enable_shared_from_this<in
     });
   }
 
-  void on_frame(const identify_request& request) {
-    if (!is_unauthenticated())
-      return close();
+  void on_handshake(const identify_request& request) {
     if (verify_sender(request.sender))
       reply_and_close(transport_.make_hello());
   }
 
-  void on_frame(const shard_hello& received) {
-    if (!is_unauthenticated() || !address_.empty()) // only valid as the first frame
-      return close();
-    address_ = peer_address(received.sender);
-    if (address_.empty())
+  void on_handshake(const shard_hello& received) {
+    if (!learn_address(received.sender))
       return close();
     sender_ = received.sender;
     sender_->id = no_replica; // in the log, it would look like a member of this shard
@@ -247,15 +248,8 @@ class tcp_transport::inbound_connection : public std::enable_shared_from_this<in
     transport_.shards_->accept(received, address_, std::move(stream_));
   }
 
-  void on_frame(const cluster::bootstrap_response&) { close(); }
-  void on_frame(const cluster::rejoin_response&) { close(); }
-  void on_frame(const superseded&) { close(); }
-  void on_frame(const compressed_chunk&) { close(); } // decode_frame() returns none
-  void on_frame(const hello& sender) {
-    if (!is_unauthenticated() || !address_.empty()) // only valid as the first frame
-      return close();
-    address_ = peer_address(sender);
-    if (address_.empty() || sender.id == no_replica)
+  void on_handshake(const hello& sender) {
+    if (!learn_address(sender) || sender.id == no_replica)
       return close();
     sender_ = sender;
     if (!authenticate(sender))
@@ -267,8 +261,8 @@ class tcp_transport::inbound_connection : public std::enable_shared_from_this<in
     if (verify_receiver(sender))
       send(acceptance{});
   }
-  void on_frame(const acceptance&) {
-    if (!is_unauthenticated() || !sender_ || is_former_member(sender_->id))
+  void on_handshake(const acceptance&) {
+    if (!sender_ || is_former_member(sender_->id))
       return close();
     peer_id_ = sender_->id;
     transport_.close_seed_connections();
@@ -277,40 +271,33 @@ class tcp_transport::inbound_connection : public std::enable_shared_from_this<in
       previous->close(); // any frames left on the old connection are stale
     transport_.outbound_to(peer_id_).retry_now();
   }
-  void on_frame(const peer_addresses& gossip) {
-    if (is_unauthenticated())
-      return close();
+
+  // ---- the frames after the handshake. Any other one closes the connection.
+
+  void on_message(const auto&) { close(); }
+  void on_message(const peer_addresses& gossip) {
     for (const auto& peer : gossip.peers)
       if (auto* const outbound = transport_.find_outbound(peer.id)) {
         outbound->add_address(peer.address, address_kind::advertised);
         outbound->add_address(peer.hint, address_kind::hint);
       }
   }
-  void on_frame(raft_frame& received) {
-    if (is_unauthenticated())
-      return close();
+  void on_message(raft_frame& received) {
     events_.emplace_back(raft::received{peer_id_, std::move(received.message)});
   }
-  void on_frame(router_frame& received) {
-    if (is_unauthenticated())
-      return close();
+  void on_message(router_frame& received) {
     events_.emplace_back(cluster::from_peer{peer_id_, std::move(received.message)});
   }
-  void on_frame(cluster::status_report& notice) { on_notice(std::move(notice)); }
-  void on_frame(cluster::record_request& notice) { on_notice(notice); }
-  void on_frame(cluster::record_response& notice) { on_notice(std::move(notice)); }
-  void on_frame(state_checksum& notice) { on_notice(notice); }
+  void on_message(cluster::status_report& notice) { on_notice(std::move(notice)); }
+  void on_message(cluster::record_request& notice) { on_notice(notice); }
+  void on_message(cluster::record_response& notice) { on_notice(std::move(notice)); }
+  void on_message(state_checksum& notice) { on_notice(notice); }
   void on_notice(cluster::notice notice) {
-    if (is_unauthenticated())
-      return close();
     events_.emplace_back(cluster::notice_received{peer_id_, address_, std::move(notice)});
   }
-  void on_frame(const rejection&) { close(); }
   /// The peer measures the round-trip time. Skipping the echo during a write bounds the send buffer.
-  void on_frame(const echo& probe) {
-    if (is_unauthenticated())
-      return close();
-    if (!is_writing_)
+  void on_message(const echo& probe) {
+    if (!is_writing())
       send(probe);
   }
 
@@ -320,21 +307,13 @@ class tcp_transport::inbound_connection : public std::enable_shared_from_this<in
   }
   void send(const frame& message) {
     append_frame(send_queue_, message);
-    if (!is_writing_)
-      write();
+    flush();
   }
-  void write() {
-    is_writing_ = true;
-    std::swap(write_buffer_, send_queue_);
-    send_queue_.clear();
-    stream_->write_all(asio::buffer(write_buffer_),
-                       [self = shared_from_this()](boost::system::error_code error, std::size_t) {
-                         self->is_writing_ = false;
-                         if (!error && !self->send_queue_.empty())
-                           self->write();
-                         else if (self->is_closed_)
-                           self->stream_->close();
-                       });
+  void on_written(boost::system::error_code error, std::size_t) {
+    if (!error && !send_queue_.empty())
+      flush();
+    else if (is_closed_)
+      stream_->close();
   }
   void on_closed() {
     close();
@@ -347,15 +326,11 @@ class tcp_transport::inbound_connection : public std::enable_shared_from_this<in
   }
 
   tcp_transport& transport_;
-  std::unique_ptr<stream> stream_;       ///< null once the `shard_link` has taken it
-  std::optional<hello> sender_;          ///< the hello; verified unless the connection is closed
-  replica_id peer_id_ = no_replica;      ///< set once the sender has chosen this connection
-  std::string address_;                  ///< the peer's advertised address
-  std::shared_ptr<peer_exchange> probe_; ///< null unless this node has connected back
-  frame_reader frames_;
+  std::optional<hello> sender_;             ///< the hello; verified unless the connection is closed
+  replica_id peer_id_ = no_replica;         ///< set once the sender has chosen this connection
+  std::string address_;                     ///< the peer's advertised address
+  std::shared_ptr<peer_exchange> probe_;    ///< null unless this node has connected back
   std::vector<cluster::link_event> events_; ///< from the current read
-  std::string send_queue_, write_buffer_;   ///< encoded responses
-  bool is_writing_ = false;
   bool is_closed_ = false;
   asio::steady_timer deadline_timer_;
 };

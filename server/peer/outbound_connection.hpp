@@ -3,7 +3,7 @@
 
 #include "actors/runtime/asio.hpp"
 #include "server/peer/connector.hpp"
-#include "server/peer/frame_reader.hpp"
+#include "server/peer/framed_connection.hpp"
 #include "server/peer/tcp_transport.hpp"
 
 #include <algorithm>
@@ -17,12 +17,13 @@ using namespace std::chrono_literals;
 /// The send queue limit. One frame may exceed it; further frames are dropped.
 inline constexpr std::size_t max_send_queue_bytes = 64 << 20;
 
-class tcp_transport::outbound_connection final : public std::enable_shared_from_this<outbound_connection>,
+class tcp_transport::outbound_connection final : public framed_connection<outbound_connection>,
                                                  private connector::owner {
  public:
   /// @param to  `no_replica` for a contact, where any member may answer
   outbound_connection(tcp_transport& transport, replica_id to)
-      : transport_(transport), peer_id_(to), connector_(transport.io_, *this) {}
+      : framed_connection(nullptr, {.writes_inline = true}), transport_(transport), peer_id_(to),
+        connector_(transport.io_, *this) {}
 
   /// Adds a candidate address, and connects if necessary.
   void add_address(const std::string& address, address_kind kind) { connector_.add(address, kind); }
@@ -66,6 +67,8 @@ class tcp_transport::outbound_connection final : public std::enable_shared_from_
   }
 
  private:
+  friend framed_connection;
+
   static instant now() { return {std::chrono::steady_clock::now().time_since_epoch()}; }
 
   std::shared_ptr<peer_exchange> make_exchange(const host_port& address, std::size_t attempt) override {
@@ -91,7 +94,7 @@ class tcp_transport::outbound_connection final : public std::enable_shared_from_
     });
     stream_ = std::move(established);
     enable_keepalive(stream_->socket(), transport_.peer_timeout_);
-    responses_ = {}; // not in disconnect(): a pending read still uses the buffer then
+    frames_ = {}; // not in disconnect(): a pending read still uses the buffer then
     is_open_ = true;
     logged_errors_.clear();
     send(acceptance{});
@@ -143,56 +146,38 @@ class tcp_transport::outbound_connection final : public std::enable_shared_from_
   }
 
   /// The peer sends only `echo` frames on an open connection.
-  void read() {
-    stream_->read_some(responses_.prepare(),
-                       [self = shared_from_this()](boost::system::error_code error, std::size_t bytes) {
-                         self->on_read(error.failed(), bytes);
-                       });
-  }
-  void on_read(bool has_failed, std::size_t bytes) {
+  bool on_read(boost::system::error_code error, std::size_t) {
     if (is_closed_)
-      return;
-    responses_.commit(bytes);
-    while (const auto response = responses_.next(max_handshake_frame_bytes))
+      return false;
+    while (const auto response = frames_.next(max_handshake_frame_bytes))
       if (const auto* const echoed = std::get_if<echo>(&*response))
         traffic_.round_trip = now() - echoed->sent_at;
-    if (!has_failed && responses_.error().empty())
-      return read();
+    if (!error && frames_.error().empty())
+      return true;
     disconnect();
     connector_.reconnect();
+    return false;
   }
   void write() {
-    if (is_writing_ || send_queue_.empty() || !is_open_)
+    if (is_writing())
       return;
-    std::swap(write_buffer_, send_queue_);
-    send_queue_.clear(); // the frames of a failed write must not reach the next connection
-    const auto messages = std::exchange(queued_messages_, 0);
-    const auto rest = asio::buffer(write_buffer_) + stream_->try_write(asio::buffer(write_buffer_));
-    if (rest.size() == 0)
-      return record_sent(messages);
-    is_writing_ = true;
-    stream_->write_all(rest, [=, self = shared_from_this()](boost::system::error_code error, std::size_t) {
-      self->is_writing_ = false;
-      if (!error) {
-        self->record_sent(messages);
-        return self->write();
-      }
-      self->traffic_.dropped_messages += messages;
-      self->disconnect(); // the pending read fails too, and reconnects
-    });
+    writing_messages_ = std::exchange(queued_messages_, 0);
+    flush();
   }
-  void record_sent(std::uint64_t messages) {
-    traffic_.sent_messages += messages;
-    traffic_.sent_bytes += write_buffer_.size();
-    write_buffer_.clear();
-    if (write_buffer_.capacity() > frame_buffer_bytes)
-      std::string().swap(write_buffer_);
+  void on_written(boost::system::error_code error, std::size_t bytes) {
+    if (error) {
+      traffic_.dropped_messages += writing_messages_;
+      return disconnect(); // the pending read fails too, and reconnects
+    }
+    traffic_.sent_messages += writing_messages_;
+    traffic_.sent_bytes += bytes;
+    write();
   }
   void disconnect() {
     if (std::exchange(is_open_, false))
       stream_->close();
     endpoint_.clear();
-    send_queue_.clear();
+    send_queue_.clear(); // these frames must not reach the next connection
     traffic_.dropped_messages += std::exchange(queued_messages_, 0);
   }
 
@@ -200,14 +185,10 @@ class tcp_transport::outbound_connection final : public std::enable_shared_from_
   replica_id peer_id_;
   std::string announced_name_, announced_address_;
   connector connector_;
-  std::unique_ptr<stream> stream_;
   std::string endpoint_;
-  frame_reader responses_;
-  std::string send_queue_, write_buffer_;
-  std::uint64_t queued_messages_ = 0;
+  std::uint64_t queued_messages_ = 0, writing_messages_ = 0;
   cluster::traffic_stats traffic_;
   bool is_open_ = false;
-  bool is_writing_ = false;
   bool is_closed_ = false;
   std::set<std::string> logged_errors_; ///< since the last success
 };

@@ -7,18 +7,18 @@ namespace troupe::network {
 namespace {
 
 /// A leader has connections to hundreds of nodes, and most carry only statuses.
-constexpr std::size_t shard_read_buffer_bytes = 32 << 10;
+constexpr framing_options shard_framing{.read_buffer_bytes = 32 << 10, .write_buffer_bytes = 0};
 
 } // namespace
 
 shard_connection::shard_connection(asio::io_context& io, owner& user, remote_node remote,
                                    std::unique_ptr<stream> established, std::chrono::milliseconds idle_time)
-    : owner_(user), remote_(std::move(remote)), stream_(std::move(established)),
-      frames_(shard_read_buffer_bytes), idle_time_(idle_time), idle_timer_(io) {}
+    : framed_connection(std::move(established), shard_framing), owner_(user), remote_(std::move(remote)),
+      idle_time_(idle_time), idle_timer_(io) {}
 
 void shard_connection::start(std::string first_frames) {
   send_queue_ = std::move(first_frames);
-  write();
+  flush();
   read();
   watch_for_idleness();
   if (!remote_.dialed_address.empty())
@@ -33,7 +33,7 @@ void shard_connection::open() {
 void shard_connection::send(std::string_view frames) {
   was_used_ = true;
   send_queue_ += frames;
-  write();
+  flush();
 }
 
 void shard_connection::close() {
@@ -49,18 +49,10 @@ void shard_connection::end(const std::string& violation) {
   owner_.on_closed(*this, violation);
 }
 
-void shard_connection::read() {
-  stream_->read_some(frames_.prepare(),
-                     [self = shared_from_this()](boost::system::error_code error, std::size_t bytes) {
-                       self->on_read(error.failed(), bytes);
-                     });
-}
-
-void shard_connection::on_read(bool has_failed, std::size_t bytes) {
+bool shard_connection::on_read(boost::system::error_code error, std::size_t) {
   if (phase_ == phase::closed)
-    return;
+    return false;
   was_used_ = true;
-  frames_.commit(bytes);
   std::vector<cluster::link_event> messages;
   while (auto message = frames_.next(max_frame_bytes, decode_shard_frame))
     messages.emplace_back(cluster::from_shard{remote_.contact, std::move(*message)});
@@ -69,26 +61,20 @@ void shard_connection::on_read(bool has_failed, std::size_t bytes) {
       open();
     owner_.on_received(std::move(messages));
   }
-  if (has_failed || !frames_.error().empty())
-    return end(frames_.error());
-  read();
+  if (!error && frames_.error().empty())
+    return true;
+  end(frames_.error());
+  return false;
 }
 
 /// A write that fails leaves the closing to the read, which first delivers what has arrived.
-void shard_connection::write() {
-  if (!write_buffer_.empty() || send_queue_.empty())
+void shard_connection::on_written(boost::system::error_code error, std::size_t) {
+  if (phase_ == phase::closed)
     return;
-  write_buffer_.swap(send_queue_);
-  stream_->write_all(asio::buffer(write_buffer_),
-                     [self = shared_from_this()](boost::system::error_code error, std::size_t) {
-                       std::string().swap(self->write_buffer_);
-                       if (self->phase_ == phase::closed)
-                         return;
-                       if (error)
-                         self->phase_ = phase::retiring;
-                       else
-                         self->write();
-                     });
+  if (error)
+    phase_ = phase::retiring;
+  else
+    flush();
 }
 
 void shard_connection::watch_for_idleness() {

@@ -1,14 +1,13 @@
 #pragma once
 
-#include "server/net/stream.hpp"
-#include "server/peer/frame_reader.hpp"
+#include "server/peer/framed_connection.hpp"
 
 #include <boost/asio/steady_timer.hpp>
 
 namespace troupe::network {
 
 /// A connection to a node of another shard, after the handshake. Both ends send on it.
-class shard_connection : public std::enable_shared_from_this<shard_connection> {
+class shard_connection : public framed_connection<shard_connection> {
  public:
   /// Called from the io_context, but not after `close`.
   class owner {
@@ -40,9 +39,10 @@ class shard_connection : public std::enable_shared_from_this<shard_connection> {
 
   const remote_node& remote() const { return remote_; }
   bool can_send() const { return phase_ == phase::open; }
-  std::size_t queued_bytes() const { return send_queue_.size() + write_buffer_.size(); }
 
  private:
+  friend framed_connection;
+
   enum class phase : unsigned char {
     starting, ///< the end that has dialed expects nothing after the `shard_hello` until it has sent a message
     open,
@@ -51,20 +51,15 @@ class shard_connection : public std::enable_shared_from_this<shard_connection> {
   };
 
   void open();
-  void read();
-  void on_read(bool has_failed, std::size_t bytes);
-  void write();
+  bool on_read(boost::system::error_code error, std::size_t bytes);
+  void on_written(boost::system::error_code error, std::size_t bytes);
   void watch_for_idleness();
   void on_idle();
   void end(const std::string& violation);
 
   owner& owner_;
   remote_node remote_;
-  std::unique_ptr<stream> stream_;
   phase phase_ = phase::starting;
-  frame_reader frames_;
-  std::string send_queue_;
-  std::string write_buffer_; ///< empty unless a write is in progress
   std::chrono::milliseconds idle_time_;
   asio::steady_timer idle_timer_;
   bool was_used_ = false; ///< since the idle timer was set
