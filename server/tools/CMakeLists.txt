@@ -4,10 +4,10 @@ add_compile_options($<$<CONFIG:Release>:-O1> $<$<CONFIG:RelWithDebInfo>:-O0>)
 # Checks that a live cluster preserves acknowledged writes under faults.
 troupe_library(troupe_live
   SOURCES lists.cpp
-  PUBLIC fmt::fmt)
+  PUBLIC troupe_transactions)
 
 add_executable(troupe-server-tools background_load.cpp connection.cpp live_command.cpp live_transactions.cpp main.cpp)
 target_link_libraries(troupe-server-tools
   PRIVATE troupe_check_program troupe_sim_program troupe_trace_program troupe_live troupe_resp_client troupe_server_sim
-          troupe_transactions troupe_options)
+          troupe_options)
 troupe_precompile(troupe-server-tools cli)

@@ -1,135 +1,126 @@
 #include "server/tools/lists.hpp"
 
-#include <fmt/format.h>
+#include "testkit/check/transactions/check.hpp"
+#include "testkit/check/transactions/read.hpp"
 
-#include <algorithm>
-#include <map>
-#include <optional>
-#include <unordered_map>
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <sstream>
 #include <unordered_set>
 
 namespace troupe::live {
 
 namespace {
 
-std::string format_time(timestamp time) {
-  return fmt::format("{:.3f} s", std::chrono::duration<double>(time).count());
+/// A server may return anything, and the history must stay readable.
+std::string_view number_or_garbage(std::string_view element) {
+  return !element.empty() && element.find_first_not_of("0123456789") == element.npos ? element : ":garbage";
 }
 
-std::string format_operation(const append& append_op) {
-  return fmt::format("{} to {}: {}: append {} to {}{}", format_time(append_op.call_time),
-                     format_time(append_op.return_time), append_op.server, append_op.element, append_op.list,
-                     append_op.outcome == outcome::ok ? ", acknowledged" : ", not acknowledged");
+std::string to_edn(const micro_op& op, bool has_result) {
+  if (op.is_append)
+    return fmt::format("[:append {} {}]", op.list, op.elements.front());
+  std::vector<std::string_view> elements;
+  for (const auto& element : op.elements)
+    elements.push_back(number_or_garbage(element));
+  return has_result ? fmt::format("[:r {} [{}]]", op.list, fmt::join(elements, " "))
+                    : fmt::format("[:r {} nil]", op.list);
 }
 
-std::string format_operation(const read& read_op) {
-  constexpr std::size_t max_shown = 5;
-  const auto from = read_op.elements.size() - std::min(max_shown, read_op.elements.size());
-  std::string tail;
-  for (auto n = from; n < read_op.elements.size(); ++n)
-    (tail += ' ') += read_op.elements[n];
-  return fmt::format("{} to {}: {}: read of {} returned {} elements, ending with{}",
-                     format_time(read_op.call_time), format_time(read_op.return_time), read_op.server,
-                     read_op.list, read_op.elements.size(), tail.empty() ? " none" : tail);
-}
-
-/// Counts each kind of anomaly and keeps its first example.
-class anomaly_collector {
- public:
-  template <class... Lines>
-  void report(std::string_view description, const Lines&... ops) {
-    auto& entry = anomalies_[std::string(description)];
-    if (entry.count++ == 0)
-      entry.example = {format_operation(ops)...};
-  }
-  std::vector<anomaly> take() {
-    std::vector<anomaly> all;
-    for (auto& [description, entry] : anomalies_) {
-      entry.description = description;
-      all.push_back(std::move(entry));
-    }
-    return all;
-  }
-
- private:
-  std::map<std::string, anomaly> anomalies_;
-};
-
-struct list_history {
-  std::vector<const append*> appends;
-  std::vector<const read*> reads;
-  const read* final_read = nullptr;
-};
-
-void check_final_read(const list_history& history, anomaly_collector& anomalies) {
-  std::unordered_map<std::string_view, int> occurrences;
-  for (const auto& element : history.final_read->elements)
-    ++occurrences[element];
-  for (const auto* append_op : history.appends) {
-    const auto count = occurrences[append_op->element];
-    if (count == 0 && append_op->outcome == outcome::ok)
-      anomalies.report("lost write", *append_op, *history.final_read);
-    if (count > 1)
-      anomalies.report("duplicate write", *append_op, *history.final_read);
-    if (count > 0 && append_op->outcome == outcome::failed)
-      anomalies.report("failed write took effect", *append_op, *history.final_read);
-  }
-}
-
-/// The time from which an element must be visible: its acknowledgement or its first read.
-struct visibility {
-  timestamp since;
-  std::string_view element;
-  const append* by_append = nullptr;
-  const read* by_read = nullptr;
-};
-
-void check_stale_reads(const list_history& history, anomaly_collector& anomalies) {
-  std::unordered_map<std::string_view, visibility> visible;
-  const auto add = [&](const visibility& entry) {
-    const auto [known, is_new] = visible.try_emplace(entry.element, entry);
-    if (!is_new && entry.since < known->second.since)
-      known->second = entry;
-  };
-  for (const auto* append_op : history.appends)
-    if (append_op->outcome == outcome::ok)
-      add({append_op->return_time, append_op->element, append_op, nullptr});
-  for (const auto* read_op : history.reads)
-    for (const auto& element : read_op->elements)
-      add({read_op->return_time, element, nullptr, read_op});
-  for (const auto* read_op : history.reads) {
-    const std::unordered_set<std::string_view> present(read_op->elements.begin(), read_op->elements.end());
-    const visibility* missing = nullptr;
-    for (const auto& [element, entry] : visible)
-      if (entry.since < read_op->call_time && !present.contains(element) &&
-          (missing == nullptr || entry.since < missing->since))
-        missing = &entry;
-    if (missing == nullptr)
+/// The checker proves a violation with a single cycle. This counts the operations that it has affected.
+/// @param completed  the successful operations on one string, in the order of their invocations
+void count_missing_elements(const std::vector<transactions::transaction>& all,
+                            const std::vector<std::size_t>& completed,
+                            transactions::anomaly_collector& anomalies) {
+  std::map<transactions::symbol, std::size_t> revealed_by; // the first to acknowledge or return the element
+  for (const auto txn : completed)
+    for (const auto element : all[txn].ops.front().elements)
+      if (auto& first = revealed_by.try_emplace(element, txn).first->second;
+          all[txn].completed_at < all[first].completed_at)
+        first = txn;
+  const auto no_description = [] { return std::string(); };
+  for (const auto reader : completed) {
+    const auto& op = all[reader].ops.front();
+    if (op.is_append())
       continue;
-    constexpr std::string_view stale = "stale read";
-    missing->by_append != nullptr ? anomalies.report(stale, *missing->by_append, *read_op)
-                                  : anomalies.report(stale, *missing->by_read, *read_op);
+    const std::unordered_set present(op.elements.begin(), op.elements.end());
+    if (reader == completed.back()) {
+      for (const auto txn : completed)
+        if (const auto& write = all[txn].ops.front();
+            write.is_append() && !present.contains(write.elements.front()))
+          anomalies.report("lost write", {txn, reader}, no_description);
+      return;
+    }
+    for (const auto& [element, txn] : revealed_by)
+      if (all[txn].completed_at < all[reader].invoked_at && !present.contains(element)) {
+        anomalies.report("stale read", {txn, reader}, no_description);
+        break;
+      }
   }
+}
+
+std::vector<transactions::anomaly> count_missing_elements(const transactions::list_append_history& parsed) {
+  std::map<transactions::symbol, std::vector<std::size_t>> by_string;
+  for (std::size_t n = 0; n < parsed.transactions.size(); ++n)
+    if (const auto& txn = parsed.transactions[n];
+        txn.completion == history::completion::ok && parsed.keys.text(txn.ops.front().key).starts_with('"'))
+      by_string[txn.ops.front().key].push_back(n);
+  transactions::anomaly_collector anomalies(parsed);
+  for (const auto& [key, completed] : by_string)
+    count_missing_elements(parsed.transactions, completed, anomalies);
+  return anomalies.take();
 }
 
 } // namespace
 
-std::vector<anomaly> check_appends(const std::vector<append>& appends, const std::vector<read>& reads,
-                                   const std::vector<read>& final_reads) {
-  std::map<std::string_view, list_history> lists;
-  for (const auto& append_op : appends)
-    lists[append_op.list].appends.push_back(&append_op);
-  for (const auto& read_op : reads)
-    lists[read_op.list].reads.push_back(&read_op);
-  for (const auto& read_op : final_reads)
-    lists[read_op.list].final_read = &read_op;
-  anomaly_collector anomalies;
-  for (const auto& [name, history] : lists) {
-    if (history.final_read != nullptr)
-      check_final_read(history, anomalies);
-    check_stale_reads(history, anomalies);
-  }
-  return anomalies.take();
+timestamp list_history::now() const {
+  return std::chrono::duration_cast<timestamp>(std::chrono::steady_clock::now() - start_time_);
+}
+
+std::size_t list_history::add_line(const invocation& call, std::string_view type) {
+  std::vector<std::string> ops;
+  for (const auto& op : call.ops)
+    ops.push_back(to_edn(op, type == ":ok"));
+  const std::lock_guard lock(mutex_);
+  text_ += fmt::format("{{:process {}, :type {}, :f :txn, :value [{}]}}\n", call.process, type,
+                       fmt::join(ops, " "));
+  origins_.emplace_back();
+  return origins_.size() - 1;
+}
+
+list_history::invocation list_history::invoke(int process, std::vector<micro_op> ops) {
+  invocation call{.process = process, .ops = std::move(ops), .time = now()};
+  call.line = add_line(call, ":invoke");
+  return call;
+}
+
+void list_history::complete(const invocation& call, outcome status, const std::string& server) {
+  using seconds = std::chrono::duration<double>;
+  add_line(call, status == outcome::ok ? ":ok" : status == outcome::failed ? ":fail" : ":info");
+  const std::lock_guard lock(mutex_);
+  origins_[call.line] =
+      fmt::format("{:.3f} s to {:.3f} s: {}: ", seconds(call.time).count(), seconds(now()).count(), server);
+}
+
+std::vector<anomaly> list_history::check() const {
+  const auto parsed = transactions::read(text_);
+  std::vector<anomaly> all;
+  const auto add = [&](std::string heading, transactions::anomaly found) {
+    for (auto& txn : found.transactions)
+      txn.ops.insert(0, origins_[txn.invoked_at]);
+    all.push_back({std::move(heading), found.count, {}});
+    std::istringstream lines(describe(found));
+    std::string line;
+    for (std::getline(lines, line); std::getline(lines, line);) // the first line would repeat the heading
+      all.back().example.push_back(line);
+  };
+  for (const auto& found : count_missing_elements(parsed))
+    add(found.name, found);
+  for (const auto& found : transactions::check(parsed).anomalies)
+    add(fmt::format("transactions are not strictly serializable, {}: {}", found.name, found.description),
+        found);
+  return all;
 }
 
 std::vector<anomaly> check_counter(std::size_t acknowledged, std::size_t unknown, long long final_value) {

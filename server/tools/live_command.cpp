@@ -5,8 +5,6 @@
 #include "server/tools/background_load.hpp"
 #include "server/tools/lists.hpp"
 #include "server/tools/live_transactions.hpp"
-#include "testkit/check/transactions/check.hpp"
-#include "testkit/check/transactions/read.hpp"
 
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
@@ -57,14 +55,6 @@ std::vector<std::string> split(std::string_view text) {
   return {std::istream_iterator<std::string>(in), {}};
 }
 
-std::vector<std::string> split_lines(const std::string& text) {
-  std::vector<std::string> lines;
-  std::istringstream in(text);
-  for (std::string line; std::getline(in, line);)
-    lines.push_back(line);
-  return lines;
-}
-
 /// Wraps a command whose first argument is its only key in a script.
 std::vector<std::string> as_script(std::vector<std::string> command) {
   command[0] = fmt::format("return redis.call('{}', KEYS[1], unpack(ARGV))", command[0]);
@@ -102,6 +92,17 @@ void check_load_database(const target_cluster& servers) {
   if (reply && reply->is_error() && reply->text.starts_with("ERR"))
     throw usage_error("--ballast needs database 1: " + reply->text);
 }
+
+/// Counts the outcomes of one kind of operation.
+struct tally {
+  std::atomic<std::size_t> ok{0}, unknown{0};
+
+  outcome count(outcome status) {
+    ok += status == outcome::ok ? 1 : 0;
+    unknown += status == outcome::unknown ? 1 : 0;
+    return status;
+  }
+};
 
 /// Runs the clients and the fault command, then checks the recorded history.
 class live_test {
@@ -177,48 +178,54 @@ class live_test {
     return reply;
   }
 
+  outcome append_to(connection& conn, int process, int slot, const std::string& element, std::mt19937& rng) {
+    auto generation = generations_[slot].load();
+    const auto key = list_key(slot, generation);
+    const auto call = history_.invoke(process, {{true, '"' + key + '"', {element}}});
+    const auto reply = write(conn, {"APPEND", key, element + ' '}, rng);
+    const auto status = outcome_of(reply);
+    history_.complete(call, status, conn.server());
+    if (status == outcome::ok && store::parse_integer(reply->text).value_or(0) > max_list_bytes)
+      generations_[slot].compare_exchange_strong(generation, generation + 1);
+    return status;
+  }
+
+  outcome read_list(connection& conn, int process, const std::string& key) {
+    auto call = history_.invoke(process, {{false, '"' + key + '"'}});
+    const auto reply = get(conn, key);
+    const auto status = outcome_of(reply);
+    if (status == outcome::ok)
+      call.ops.front().elements = split(reply->text);
+    history_.complete(call, status, conn.server());
+    return status;
+  }
+
+  /// @param element  unique
+  outcome run_random_operation(connection& conn, int process, const std::string& element, std::mt19937& rng) {
+    const auto slot = static_cast<int>(rng() % active_list_count);
+    switch (rng() % 4) {
+    case 0:
+      return appends_.count(append_to(conn, process, slot, element, rng));
+    case 1:
+      return reads_.count(read_list(conn, process, list_key(slot, generations_[slot])));
+    case 2:
+      return increments_.count(outcome_of(write(conn, {"INCR", counter_key()}, rng)));
+    default:
+      return transactions_.run_random_transaction(conn, process, rng);
+    }
+  }
+
   void run_client(int client_id) {
     std::mt19937 rng(static_cast<unsigned>(client_id));
     connection conn(options_.servers, static_cast<std::size_t>(client_id));
-    std::vector<live::append> appends;
-    std::vector<live::read> reads;
-    std::size_t increments_ok = 0, increments_unknown = 0;
     int process = client_id;
     timestamp max_latency{0};
-    for (int n = 0; !stopped_; ++n) {
+    for (std::int64_t element = client_id; !stopped_; element += options_.clients) {
       if (!conn.ensure_connected())
         continue;
-      const auto slot = static_cast<int>(rng() % active_list_count);
-      auto generation = generations_[slot].load();
-      const auto key = list_key(slot, generation);
       const auto call_time = now();
-      outcome status{};
-      switch (rng() % 4) {
-      case 0: {
-        const auto element = fmt::format("{}.{}", client_id, n);
-        const auto reply = write(conn, {"APPEND", key, element + ' '}, rng);
-        status = outcome_of(reply);
-        appends.push_back({key, element, conn.server(), call_time, now(), status});
-        if (status == outcome::ok && store::parse_integer(reply->text).value_or(0) > max_list_bytes)
-          generations_[slot].compare_exchange_strong(generation, generation + 1);
-        break;
-      }
-      case 1: {
-        const auto reply = get(conn, key);
-        status = outcome_of(reply);
-        if (status == outcome::ok)
-          reads.push_back({key, split(reply->text), conn.server(), call_time, now()});
-        break;
-      }
-      case 2:
-        status = outcome_of(write(conn, {"INCR", counter_key()}, rng));
-        increments_ok += status == outcome::ok ? 1 : 0;
-        increments_unknown += status == outcome::unknown ? 1 : 0;
-        break;
-      default:
-        status = transactions_.run_random_transaction(conn, process, rng);
-        process += status == outcome::unknown ? options_.clients : 0;
-      }
+      const auto status = run_random_operation(conn, process, std::to_string(element), rng);
+      process += status == outcome::unknown ? options_.clients : 0;
       if (status == outcome::ok)
         max_latency = std::max(max_latency, now() - call_time);
       else
@@ -226,76 +233,46 @@ class live_test {
       std::this_thread::sleep_for(std::chrono::milliseconds(options_.think_time_ms));
     }
     const std::lock_guard lock(mutex_);
-    appends_.insert(appends_.end(), appends.begin(), appends.end());
-    reads_.insert(reads_.end(), reads.begin(), reads.end());
     redirects_ += conn.redirects();
-    increments_ok_ += increments_ok;
-    increments_unknown_ += increments_unknown;
     max_latency_ = std::max(max_latency_, max_latency);
   }
 
   /// Retries for a minute, because nodes may still be recovering.
-  std::optional<network::resp_reply> final_read(connection& conn, const std::string& key) const {
+  /// @param attempt  receives a process number, and returns whether it has succeeded
+  void final_read(connection& conn, const std::function<bool(int)>& attempt) {
     for (const auto start_time = now(); now() < start_time + 60s; conn.disconnect())
-      if (auto reply = get(conn, key); outcome_of(reply) == outcome::ok)
-        return reply;
+      if (attempt(--final_process_))
+        return;
     throw usage_error("final read timed out after 60 s: verdict unknown");
   }
 
   exit_status check_results() {
     connection conn(options_.servers, 0);
-    std::vector<live::read> final_reads;
     for (int slot = 0; slot < active_list_count; ++slot)
-      for (int generation = 0; generation <= generations_[slot]; ++generation) {
-        const auto call_time = now();
-        const auto reply = final_read(conn, list_key(slot, generation));
-        final_reads.push_back(
-            {list_key(slot, generation), split(reply->text), conn.server(), call_time, now()});
-      }
-    const auto count = final_read(conn, counter_key());
-    auto anomalies = live::check_appends(appends_, reads_, final_reads);
+      for (int generation = 0; generation <= generations_[slot]; ++generation)
+        final_read(conn, [&](int process) {
+          return read_list(conn, process, list_key(slot, generation)) == outcome::ok;
+        });
+    std::optional<network::resp_reply> count;
+    final_read(conn, [&](int) { return outcome_of(count = get(conn, counter_key())) == outcome::ok; });
+    final_read(conn, [&](int process) { return transactions_.read_all(conn, process); });
+    if (!options_.history.empty() && !(std::ofstream(options_.history) << history_.text() << std::flush))
+      throw usage_error(fmt::format("{}: {}", options_.history, std::strerror(errno)));
+    auto anomalies = history_.check();
     const auto value = store::parse_integer(count->text).value_or(0);
-    for (auto& anomaly : live::check_counter(increments_ok_, increments_unknown_, value))
-      anomalies.push_back(std::move(anomaly));
-    for (auto& anomaly : check_transactions(conn))
+    for (auto& anomaly : live::check_counter(increments_.ok, increments_.unknown, value))
       anomalies.push_back(std::move(anomaly));
     report(anomalies);
     return anomalies.empty() ? check_passed : check_failed;
   }
 
-  std::vector<live::anomaly> check_transactions(connection& conn) {
-    const auto start_time = now();
-    for (int process = -1; !transactions_.read_all(conn, process); --process, conn.disconnect())
-      if (now() > start_time + 60s)
-        throw usage_error("final read of the lists timed out after 60 s: verdict unknown");
-    if (!options_.history.empty() &&
-        !(std::ofstream(options_.history) << transactions_.history() << std::flush))
-      throw usage_error(fmt::format("{}: {}", options_.history, std::strerror(errno)));
-    const auto history = transactions::read(transactions_.history());
-    transaction_count_ = history.transactions.size();
-    std::vector<live::anomaly> anomalies;
-    for (const auto& anomaly : transactions::check(history).anomalies) {
-      auto example = split_lines(describe(anomaly));
-      example.erase(example.begin()); // the heading would repeat the description
-      anomalies.push_back({fmt::format("transactions are not strictly serializable, {}: {}", anomaly.name,
-                                       anomaly.description),
-                           anomaly.count, std::move(example)});
-    }
-    return anomalies;
-  }
-
   void report(const std::vector<live::anomaly>& anomalies) const {
-    const auto appended = static_cast<std::size_t>(std::count_if(
-        appends_.begin(), appends_.end(), [](const auto& append) { return append.outcome == outcome::ok; }));
-    const auto unknown =
-        static_cast<std::size_t>(std::count_if(appends_.begin(), appends_.end(), [](const auto& append) {
-          return append.outcome == outcome::unknown;
-        }));
     fmt::print("{} clients in {:.0f} s, {}: {} appends and {} increments acknowledged, {} reads completed, "
                "{} transactions attempted.\n{} writes indeterminate. Maximum latency: {:.2f} s.\n",
                options_.clients, std::chrono::duration<double>(duration_).count(),
-               app::pluralize(faults_, "fault"), appended, increments_ok_, reads_.size(), transaction_count_,
-               unknown + increments_unknown_, std::chrono::duration<double>(max_latency_).count());
+               app::pluralize(faults_, "fault"), appends_.ok.load(), increments_.ok.load(), reads_.ok.load(),
+               transactions_.attempted(), appends_.unknown + increments_.unknown,
+               std::chrono::duration<double>(max_latency_).count());
     if (options_.uses_scripts)
       fmt::print("{} of the acknowledged writes were scripts.\n", scripts_ok_.load());
     if (redirects_ > 0)
@@ -319,14 +296,13 @@ class live_test {
   std::size_t faults_ = 0;
   bool has_task_failed_ = false;
   timestamp duration_{0};
+  int final_process_ = 0;
+  tally appends_, reads_, increments_;
+  live::list_history history_;
+  live_transactions transactions_{fmt::format("troupe-live:{}:list:", run_id_), history_};
 
-  std::mutex mutex_;
-  std::vector<live::append> appends_;
-  std::vector<live::read> reads_;
-  std::size_t increments_ok_ = 0, increments_unknown_ = 0;
-  live_transactions transactions_{fmt::format("troupe-live:{}:list:", run_id_)};
+  std::mutex mutex_; ///< guards the members below
   std::size_t redirects_ = 0;
-  std::size_t transaction_count_ = 0;
   timestamp max_latency_{0};
 };
 

@@ -1,10 +1,9 @@
 #pragma once
-// Elle's list-append workload over MULTI/EXEC, recorded in Jepsen's history format.
+// Elle's list-append workload over MULTI/EXEC.
 
 #include "server/tools/connection.hpp"
 
 #include <atomic>
-#include <mutex>
 #include <random>
 
 namespace troupe::check {
@@ -12,35 +11,26 @@ namespace troupe::check {
 class live_transactions {
  public:
   /// @param prefix  prepended to every key
-  explicit live_transactions(std::string prefix) : prefix_(std::move(prefix)) {}
+  live_transactions(std::string prefix, live::list_history& history)
+      : prefix_(std::move(prefix)), history_(history) {}
 
   /// Runs one transaction of random appends and reads. Thread-safe.
-  /// @param process  Jepsen process number; must not be reused after an indeterminate outcome
+  /// @param process  see `list_history::invoke`
   live::outcome run_random_transaction(connection& conn, int process, std::mt19937& rng);
   /// Reads every list. Returns false if a read fails.
   bool read_all(connection& conn, int process);
-
-  /// EDN text, as specified in docs/histories.md.
-  const std::string& history() const { return history_; }
+  std::size_t attempted() const { return attempted_; }
 
  private:
-  struct micro_op {
-    bool is_append = false;
-    int list = 0;
-    std::string element;
-    std::string read; ///< such as `[1 2]`; empty until the reply arrives
-  };
-
-  live::outcome execute_and_record(connection& conn, int process, std::vector<micro_op> ops);
+  live::outcome execute_and_record(connection& conn, int process, std::vector<live::micro_op> ops);
   /// Returns the reply to EXEC, or an error that has prevented it.
-  std::optional<network::resp_reply> send(connection& conn, const std::vector<micro_op>& ops) const;
-  live::outcome execute(connection& conn, std::vector<micro_op>& ops) const;
-  void record(int process, std::string_view type, const std::vector<micro_op>& ops);
+  std::optional<network::resp_reply> send(connection& conn, const std::vector<live::micro_op>& ops) const;
+  live::outcome execute(connection& conn, std::vector<live::micro_op>& ops) const;
 
   std::string prefix_;
+  live::list_history& history_;
   std::atomic<int> last_element_{0};
-  std::mutex mutex_;
-  std::string history_;
+  std::atomic<std::size_t> attempted_{0};
 };
 
 } // namespace troupe::check

@@ -5,50 +5,86 @@
 #include <doctest/doctest.h>
 
 using namespace troupe;
-using live::check_appends;
 using live::check_counter;
 using live::outcome;
-using live::timestamp;
-using namespace std::chrono_literals;
 
 namespace {
 
-live::append make_append(const std::string& element, timestamp call_time, timestamp return_time,
-                         outcome status = outcome::ok) {
-  return {"l", element, "a:1", call_time, return_time, status};
-}
-live::read make_read(std::vector<std::string> elements, timestamp call_time, timestamp return_time) {
-  return {"l", std::move(elements), "b:1", call_time, return_time};
-}
+/// Operations on one string. Each has a process of its own.
+struct string_history {
+  live::list_history::invocation begin_append(const std::string& element) {
+    return recorded.invoke(++process, {{true, "\"l\"", {element}}});
+  }
+  live::list_history::invocation begin_read(std::vector<std::string> result) {
+    return recorded.invoke(++process, {{false, "\"l\"", std::move(result)}});
+  }
+  void end(const live::list_history::invocation& call, outcome status = outcome::ok) {
+    recorded.complete(call, status, "a:1");
+  }
+  void append(const std::string& element, outcome status = outcome::ok) {
+    end(begin_append(element), status);
+  }
+  void read(std::vector<std::string> result) { end(begin_read(std::move(result))); }
+  /// How often the anomaly with this text in its description occurs.
+  std::size_t count(std::string_view text) const {
+    for (const auto& found : recorded.check())
+      if (found.description.find(text) != std::string::npos)
+        return found.count;
+    return 0;
+  }
+
+  live::list_history recorded;
+  int process = 0;
+};
+
 std::string first_anomaly(const std::vector<live::anomaly>& anomalies) {
   return anomalies.empty() ? "" : anomalies.front().description;
 }
 
 } // namespace
 
-TEST_CASE("live: an acknowledged append must appear exactly once in the final read") {
-  const std::vector<live::append> appends{make_append("1", 0ms, 1ms),
-                                          make_append("2", 1ms, 9ms, outcome::unknown)};
-  CHECK(check_appends(appends, {}, {make_read({"1"}, 20ms, 21ms)}).empty());
-  CHECK(check_appends(appends, {}, {make_read({"2", "1"}, 20ms, 21ms)}).empty());
-  const auto lost = check_appends(appends, {}, {make_read({"2"}, 20ms, 21ms)});
-  CHECK(first_anomaly(lost) == "lost write");
-  CHECK(lost.front().example.size() == 2);
-  CHECK(first_anomaly(check_appends(appends, {}, {make_read({"1", "2", "2"}, 20ms, 21ms)})) ==
-        "duplicate write");
-  CHECK(first_anomaly(check_appends({make_append("1", 0ms, 1ms, outcome::failed)}, {},
-                                    {make_read({"1"}, 20ms, 21ms)})) == "failed write took effect");
+TEST_CASE_FIXTURE(string_history, "live: an acknowledged append must appear exactly once in the final read") {
+  const auto first = begin_append("1");
+  append("2", outcome::unknown);
+  end(first);
+  append("3", outcome::failed);
+  const auto check_final_read = [&](std::vector<std::string> elements, std::string_view anomaly) {
+    read(std::move(elements));
+    CHECK((anomaly.empty() ? recorded.check().empty() : count(anomaly) == 1));
+  };
+  SUBCASE("without the unknown one") { check_final_read({"1"}, ""); }
+  SUBCASE("with the unknown one") { check_final_read({"2", "1"}, ""); }
+  SUBCASE("twice") { check_final_read({"1", "2", "2"}, "duplicate element"); }
+  SUBCASE("with the failed one") { check_final_read({"1", "3"}, "aborted read"); }
+  SUBCASE("with other bytes") { check_final_read({"1", "]\xff"}, "garbage read"); }
+  SUBCASE("lost") {
+    check_final_read({"2"}, "lost write");
+    const auto example = recorded.check().front().example;
+    REQUIRE(example.size() == 2);
+    CHECK(example.front().find(" s: a:1: appends 1 to") != std::string::npos);
+  }
 }
 
-TEST_CASE("live: a read must contain every element acknowledged or read before its call") {
-  const std::vector<live::append> appends{make_append("1", 0ms, 10ms), make_append("2", 0ms, 50ms)};
-  const auto final_reads = std::vector{make_read({"1", "2"}, 90ms, 91ms)};
-  CHECK(
-      check_appends(appends, {make_read({}, 9ms, 30ms), make_read({"1"}, 11ms, 60ms)}, final_reads).empty());
-  CHECK(first_anomaly(check_appends(appends, {make_read({}, 11ms, 12ms)}, final_reads)) == "stale read");
-  CHECK(
-      first_anomaly(check_appends(appends, {make_read({"1", "2"}, 11ms, 12ms), make_read({"1"}, 13ms, 14ms)},
-                                  final_reads)) == "stale read");
+TEST_CASE_FIXTURE(string_history,
+                  "live: a read must contain every element acknowledged or read before its call") {
+  const auto fast = begin_append("1"), slow = begin_append("2"), early = begin_read({});
+  end(fast);
+  end(early);
+  std::size_t stale = 0;
+  SUBCASE("neither") { read({"1"}); }
+  SUBCASE("acknowledged") {
+    for (; stale < 2; ++stale)
+      read({});
+  }
+  SUBCASE("read") {
+    read({"1", "2"});
+    read({"1"});
+    stale = 1;
+  }
+  end(slow);
+  read({"1", "2"});
+  CHECK(count("stale read") == stale);
+  CHECK(recorded.check().empty() == (stale == 0));
 }
 
 TEST_CASE("live: the counter must lie between the acknowledged and the attempted increments") {
