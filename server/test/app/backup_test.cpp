@@ -151,7 +151,7 @@ TEST_CASE("backup: an interrupted or corrupted transfer is never taken for a bac
     std::filesystem::copy(home / "backup.unfinished-copy", home / "killed");
     check_failure(run("verify", home / "killed"), 1, "incomplete backup");
     check_failure(run("backup", home / "killed", home / "other"), 2, "incomplete backup");
-    check_failure(run("--port 0 --data", home / "killed"), 2, "incomplete backup");
+    check_failure(run_server_command("--port 0 --data " + home / "killed"), 2, "incomplete backup");
     std::filesystem::remove_all(home / "killed");
   }
   ::close(connection);
