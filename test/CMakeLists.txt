@@ -2,6 +2,7 @@
 add_library(troupe_test_main OBJECT support/main.cpp)
 target_link_libraries(troupe_test_main PUBLIC doctest::doctest troupe_options)
 target_compile_options(troupe_test_main PRIVATE -O0)
+target_compile_definitions(troupe_test_main PRIVATE TROUPE_SKIP_STATUS=${troupe_skip_status})
 
 troupe_library(troupe_test_support
   SOURCES support/core_fixture.cpp support/core_cluster.cpp

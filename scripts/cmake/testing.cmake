@@ -2,6 +2,7 @@
 include(doctest)
 
 add_custom_target(units)
+set(troupe_skip_status 77) # see test/support/skip.hpp
 
 # troupe_test(<name> SOURCES <file>... [NO_UNITY <file>...] LIBRARIES <target>... [RUNS <program>...]
 #             [PRECOMPILE caf|cli] [UNIT] [OPTIMIZE] [IO_BOUND])
@@ -36,7 +37,7 @@ function(troupe_test name)
     list(APPEND properties LABELS unit)
     add_dependencies(units ${name})
   endif()
-  list(APPEND properties SKIP_REGULAR_EXPRESSION "skipped: ") # printed when a prerequisite is missing
+  list(APPEND properties SKIP_RETURN_CODE ${troupe_skip_status})
   if(TROUPE_SANITIZE MATCHES "thread")
     list(APPEND properties ENVIRONMENT "TSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/test/support/tsan.supp")
   endif()

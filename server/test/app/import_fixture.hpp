@@ -11,13 +11,6 @@
 
 namespace troupe::test::importing {
 
-inline bool has_redis() {
-  if (real_redis::is_installed())
-    return true;
-  MESSAGE("skipped: there is no Redis to import from. apt-get install redis-tools");
-  return false;
-}
-
 /// Splits at spaces.
 inline std::vector<std::string> import_args(std::string_view line) {
   std::vector<std::string> args(1);

@@ -1,6 +1,7 @@
 // Tests `import --follow` and its cut-over.
 
 #include "server/test/app/import_fixture.hpp"
+#include "test/support/skip.hpp"
 
 #include <thread>
 
@@ -78,10 +79,8 @@ TEST_CASE("import: --follow keeps the TTL of a hash whose last field the target 
     return;
   import_fixture fixture;
   auto& source = fixture.source;
-  if (source.client.execute(import_args("HSETEX replaced EX 1000 FIELDS 1 absent 1")).starts_with('-')) {
-    MESSAGE("skipped: the source has no HSETEX");
-    return;
-  }
+  if (source.client.execute(import_args("HSETEX replaced EX 1000 FIELDS 1 absent 1")).starts_with('-'))
+    return skip_test("the source has no HSETEX");
   auto running = fixture.follow();
   // The stream gives each hash a long TTL for a field that it does not have in the end.
   source.run({"SADD set m", "SUNIONSTORE replaced set", "SREM replaced m", "HSET replaced a 1",

@@ -1,5 +1,6 @@
 #include "server/net/http_server.hpp"
 #include "server/store/acl/password.hpp"
+#include "test/support/skip.hpp"
 
 #include <doctest/doctest.h>
 
@@ -130,10 +131,8 @@ TEST_CASE("http: malformed requests and DNS rebinding are rejected") {
 
 TEST_CASE("http: remote clients must authenticate") {
   const auto address = non_loopback_address();
-  if (!address) {
-    MESSAGE("skipped: this machine has no network");
-    return;
-  }
+  if (!address)
+    return test::skip_test("this machine has no network");
   const auto status_for = [&](const test_http_server& server, const std::string& bytes) {
     http_client client(server.port(), *address);
     client.send(bytes);

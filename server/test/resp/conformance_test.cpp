@@ -19,12 +19,6 @@ namespace {
 
 using arguments = std::vector<std::string>;
 
-bool has_redis() {
-  if (!test::real_redis::is_installed())
-    MESSAGE("skipped: there is no Redis to compare with. apt-get install redis-tools");
-  return test::real_redis::is_installed();
-}
-
 /// A RESP3 connection to each server.
 struct server_pair {
   server_pair() { ours({"HELLO", "3"}); }
@@ -137,7 +131,7 @@ bool has_comparable_keys(const store::command_info& command, const arguments& ar
 TEST_SUITE_BEGIN("redis: conformance");
 
 TEST_CASE("every command has the arity, flags, ACL categories and key specifications of Redis") {
-  if (!has_redis())
+  if (!test::has_redis())
     return;
   server_pair servers;
   const bool is_redis_7_0 =
@@ -156,7 +150,7 @@ TEST_CASE("every command has the arity, flags, ACL categories and key specificat
 }
 
 TEST_CASE("COMMAND GETKEYS and GETKEYSANDFLAGS find the keys that Redis finds") {
-  if (!has_redis())
+  if (!test::has_redis())
     return;
   server_pair servers;
   for (const std::string command : {"ZUNIONSTORE d 2 x y", "ZINTERSTORE d 3 x y", "ZDIFFSTORE d 0 x",
@@ -183,7 +177,7 @@ TEST_CASE("COMMAND GETKEYS and GETKEYSANDFLAGS find the keys that Redis finds") 
 }
 
 TEST_CASE("COMMAND LIST filters by ACL category as Redis does") {
-  if (!has_redis())
+  if (!test::has_redis())
     return;
   server_pair servers;
   for (const std::string category : {"list", "geo", "BITMAP", "transaction", "unknown"}) {
@@ -210,7 +204,7 @@ TEST_CASE("scripts cannot call a command with the flag noscript") {
 }
 
 TEST_CASE("scripts and functions follow Redis's rules above maxmemory") {
-  if (!has_redis())
+  if (!test::has_redis())
     return;
   server_pair servers;
   for (const std::string flag : {"no shebang", "allow-stale", "allow-oom", "no-writes"})
@@ -239,7 +233,7 @@ TEST_CASE("scripts and functions follow Redis's rules above maxmemory") {
 }
 
 TEST_CASE("every sequence of CLIENT REPLY modes suppresses the same replies as Redis") {
-  if (!has_redis())
+  if (!test::has_redis())
     return;
   server_pair servers;
   const arguments steps{

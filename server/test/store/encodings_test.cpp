@@ -120,7 +120,7 @@ void check_survives_snapshots(const collection_kind& kind, const std::vector<arg
 TEST_SUITE_BEGIN("encodings");
 
 TEST_CASE("encodings and order match Redis across every threshold") {
-  if (!real_redis::is_installed())
+  if (!has_redis())
     return;
   const real_redis server;
   for (const auto& kind : {hashes, zsets, intsets})

@@ -1,5 +1,7 @@
 #include "server/test/store/real_redis.hpp"
 
+#include "test/support/skip.hpp"
+
 #include <array>
 #include <cstdio>
 #include <filesystem>
@@ -38,7 +40,12 @@ void wait_until_ready(int output) {
 
 } // namespace
 
-bool real_redis::is_installed() { return program() != debian_program || access(debian_program, X_OK) == 0; }
+bool has_redis() {
+  const bool is_installed = program() != debian_program || access(debian_program, X_OK) == 0;
+  if (!is_installed)
+    skip_test("Redis is not installed: apt-get install redis-tools");
+  return is_installed;
+}
 
 real_redis::real_redis(std::uint16_t port, std::uint16_t bus_port) {
   std::string name = std::filesystem::temp_directory_path() / "troupe-redis-XXXXXX";

@@ -22,11 +22,12 @@ struct redis_version {
 /// The `redis_version` of Valkey 8, whose behaviour Troupe implements.
 inline constexpr redis_version reference_version{7, 2};
 
+/// Whether Redis is installed. If not, the current test case is skipped, and the caller must return.
+bool has_redis();
+
 /// A child process that listens on a Unix socket in a temporary directory. The destructor kills it.
 class real_redis {
  public:
-  static bool is_installed();
-
   /// @param port  an additional TCP port; 0 disables TCP
   /// @param bus_port  unless it is 0, the server is a node of a Redis Cluster
   explicit real_redis(std::uint16_t port = 0, std::uint16_t bus_port = 0);

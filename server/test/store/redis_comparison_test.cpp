@@ -381,10 +381,8 @@ std::string run_seed(const test::real_redis& redis, std::uint64_t seed,
 /// @param choose  selects the commands to run from all comparable ones
 template <class F>
 void run_seeds(F choose) {
-  if (!test::real_redis::is_installed()) {
-    MESSAGE("skipped: Redis is not installed (apt-get install redis-tools)");
+  if (!test::has_redis())
     return;
-  }
   const test::real_redis redis;
   const auto commands = choose(compared_commands(redis));
   const auto first = env_or("TROUPE_SEED", 1);
@@ -404,7 +402,7 @@ TEST_CASE("random commands have the same replies and effects as in Redis") {
 }
 
 TEST_CASE("HyperLogLog values are interchangeable with Redis") {
-  if (!test::real_redis::is_installed())
+  if (!test::has_redis())
     return;
   const test::real_redis redis;
   test::real_redis::client redis_client(redis);

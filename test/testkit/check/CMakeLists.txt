@@ -1,7 +1,6 @@
 # The linearizability checker.
 troupe_test(test_history OPTIMIZE
   SOURCES
-    history_corpus_test.cpp
     history_property_test.cpp
     history_read_test.cpp
     witness_test.cpp

@@ -45,13 +45,6 @@ class script_comparator {
   test::redis_dialect dialect_{redis_};
 };
 
-bool skip_without_redis_server() {
-  if (test::real_redis::is_installed())
-    return false;
-  MESSAGE("skipped: Redis is not installed. apt-get install redis-tools");
-  return true;
-}
-
 /// Generates calls to the string library with random patterns.
 class pattern_generator {
  public:
@@ -132,7 +125,7 @@ class pattern_generator {
 TEST_SUITE_BEGIN("scripting");
 
 TEST_CASE("script replies match Redis") {
-  if (skip_without_redis_server())
+  if (!test::has_redis())
     return;
   script_comparator comparator;
   comparator.compare_lines(test::compared::scripts);
@@ -141,7 +134,7 @@ TEST_CASE("script replies match Redis") {
 }
 
 TEST_CASE("patterns match as in Redis") {
-  if (skip_without_redis_server())
+  if (!test::has_redis())
     return;
   script_comparator comparator;
   pattern_generator patterns(1);
