@@ -1,65 +1,97 @@
-# One test program per component. This folder mirrors the layout of the sources.
-add_library(troupe_test_main OBJECT support/main.cpp)
-target_link_libraries(troupe_test_main PUBLIC doctest::doctest troupe_options)
-target_compile_options(troupe_test_main PRIVATE -O0)
-target_compile_definitions(troupe_test_main PRIVATE TROUPE_SKIP_STATUS=${troupe_skip_status})
+# The tests of everything but the server. This folder mirrors the layout of the sources.
 
+# What all test programs share, including main.
 troupe_library(troupe_test_support
-  SOURCES support/core_fixture.cpp support/core_cluster.cpp
-  PUBLIC troupe_json troupe_raft_invariants doctest::doctest)
+  SOURCES
+    support/main.cpp # first, because it needs doctest's implementation
+    fuzz/replay.cpp
+    support/process.cpp
+    support/temp_directory.cpp
+  PUBLIC doctest::doctest)
+target_compile_options(troupe_test_support PRIVATE $<IF:$<CONFIG:Release>,-O1,-O0>) # some tests assert millions of times
+# An assertion becomes a function call. It is shorter to compile, but an exception in it ends the test case.
+target_compile_definitions(troupe_test_support
+  PUBLIC DOCTEST_CONFIG_SUPER_FAST_ASSERTS PRIVATE TROUPE_SKIP_STATUS=${troupe_skip_status})
 
-# Property testing support. The generators are slow to compile, so they are built once.
 troupe_library(troupe_test_property
   SOURCES support/generators.cpp support/property.cpp
-  PUBLIC troupe_json rapidcheck doctest::doctest)
+  PUBLIC troupe_json troupe_test_support rapidcheck)
 target_compile_options(troupe_test_property PRIVATE -O0)
-set_target_properties(troupe_test_property PROPERTIES UNITY_BUILD OFF)
 
-troupe_test(test_protocol UNIT OPTIMIZE
+# Raft cores on a simulated network, and the simulated disk. The rest of the testkit is slow to compile with sanitizers,
+# and no unit test needs it.
+troupe_library(troupe_test_fixtures
   SOURCES
-    protocol/raft/client_test.cpp
-    protocol/raft/message_count_test.cpp
-    protocol/raft/election_test.cpp
-    protocol/raft/eviction_test.cpp
-    protocol/raft/failover_test.cpp
-    protocol/base64_test.cpp
-    protocol/encoding_test.cpp
-    protocol/raft/log_property_test.cpp
-    protocol/raft/progress_property_test.cpp
-    protocol/raft/quorum_property_test.cpp
-    protocol/raft/lease_test.cpp
-    protocol/raft/read_index_test.cpp
-    protocol/raft/replication_test.cpp
-    protocol/raft/retransmission_test.cpp
-    protocol/raft/transfer_test.cpp
-    protocol/raft/snapshot_test.cpp
-    protocol/small_state_machine_test.cpp
-    protocol/snapshot_format_test.cpp
-    protocol/types_test.cpp
-    protocol/utf8_test.cpp
-    protocol/quote_test.cpp
-    protocol/random_source_test.cpp
-    protocol/state_checksum_test.cpp
-  NO_UNITY protocol/histogram_test.cpp protocol/raft/membership_test.cpp protocol/raft/random_cluster_test.cpp
-  LIBRARIES troupe_test_support troupe_test_property)
-set_source_files_properties(protocol/raft/random_cluster_test.cpp PROPERTIES COMPILE_OPTIONS -O1) # also with sanitizers
+    support/core_cluster.cpp
+    support/core_fixture.cpp
+    ../testkit/cluster/checkers/recovery_checker.cpp
+    ../testkit/cluster/virtual_disk.cpp
+  PUBLIC troupe_json troupe_log_reader troupe_raft_invariants troupe_test_support)
+target_compile_options(troupe_test_fixtures PRIVATE $<$<CONFIG:Release>:-O1>)
 
-add_subdirectory(actors)
-add_subdirectory(actors/disk)
-add_subdirectory(actors/trace)
-add_subdirectory(app)
-add_subdirectory(app/trace)
-add_subdirectory(bench)
-add_subdirectory(fuzz)
-add_subdirectory(testkit/check)
-add_subdirectory(testkit/cluster)
-add_subdirectory(testkit/cluster/scenarios)
-add_subdirectory(testkit/course)
+# The Raft core, each actor in isolation, the disk log, and the course's protocol and simulator.
+troupe_test(test_units UNIT
+  LIBRARIES troupe_test_fixtures troupe_test_property troupe_actors troupe_course troupe_rapidjson)
+troupe_test_sources(test_units random OPTIMIZE protocol/raft/random_cluster_test.cpp)
+troupe_test_sources(test_units protocol
+  protocol/*.cpp protocol/raft/*.cpp actors/state/*.cpp actors/json/*.cpp testkit/course/*.cpp)
+troupe_test_sources(test_units actors PRECOMPILE caf actors/disk/*.cpp actors/runtime/*.cpp actors/*.cpp)
+
+# The checkers, traces, and in-process clusters on virtual time.
+troupe_test(test_testkit
+  LIBRARIES troupe_sim_program troupe_scenarios troupe_trace_check troupe_trace_export troupe_transactions troupe_web
+            troupe_test_property troupe_rapidjson ZLIB::ZLIB)
+troupe_test_sources(test_testkit checkers testkit/check/*.cpp app/trace/*_test.cpp)
+troupe_test_sources(test_testkit cluster PRECOMPILE caf
+  actors/trace/*.cpp ../app/replica/tracing.cpp app/trace/*.cpp testkit/cluster/*.cpp testkit/cluster/scenarios/*.cpp
+  fuzz/*_fuzz.cpp)
+
+# End-to-end tests of the programs.
+troupe_test(test_programs IO_BOUND
+  LIBRARIES troupe_child_process troupe_course troupe_disk troupe_rapidjson
+  RUNS troupe-check troupe-replica troupe-sim troupe-trace failing_chaos faulty_replica)
+troupe_test_sources(test_programs all app/*_test.cpp support/replica_processes.cpp)
+
+# troupe_test_helper(<name> <source> <library>...): a program that takes longer to optimize than to run.
+function(troupe_test_helper name source)
+  add_executable(${name} ${source})
+  target_link_libraries(${name} PRIVATE ${ARGN} troupe_options)
+  target_compile_options(${name} PRIVATE -O0)
+  troupe_link_libraries_first(${name})
+endfunction()
+troupe_test_helper(failing_chaos app/failing_chaos.cpp troupe_sim_program)
+troupe_test_helper(faulty_replica app/faulty_replica.cpp troupe_rapidjson)
+
+# The documentation examples. Each exits with status 1 if its checks fail.
+foreach(example bank lost_leader split)
+  troupe_test_helper(example_${example} ../docs/examples/${example}.cpp troupe_testkit)
+  add_test(NAME "example ${example}" COMMAND example_${example})
+endforeach()
+
+# One test per scenario file.
+file(GLOB scenarios CONFIGURE_DEPENDS scenario/*.txt)
+foreach(scenario ${scenarios})
+  get_filename_component(name ${scenario} NAME_WE)
+  add_test(NAME "scenario: ${name}" COMMAND troupe-sim scenario ${scenario})
+  set_tests_properties("scenario: ${name}" PROPERTIES TIMEOUT 60)
+endforeach()
+
+# The overhead of tracing; scripts/bench runs it. The server's benchmarks are in server/test/bench.
+add_executable(bench_trace bench/trace.cpp support/replica_processes.cpp)
+target_link_libraries(bench_trace PRIVATE troupe_sim_program troupe_child_process troupe_options)
+target_compile_options(bench_trace PRIVATE $<$<CONFIG:Release>:-O1>)
+add_dependencies(bench_trace troupe-replica)
+
+troupe_fuzz(codec troupe_json)
+troupe_fuzz(snapshot troupe_state)
+troupe_fuzz(snapshot_file troupe_test_fixtures)
+troupe_fuzz(replica troupe_actors)
+troupe_fuzz(history troupe_history troupe_transactions)
 
 troupe_test_layer(troupe_protocol actors/messages.hpp)
 troupe_test_layer(troupe_actors testkit/cluster/members.hpp)
 if(TROUPE_BUILD_SERVER)
-  foreach(target troupe_actors troupe_testkit troupe-sim test_actors)
+  foreach(target troupe_actors troupe_testkit troupe-sim test_units)
     troupe_test_layer(${target} server/store/ascii.hpp)
   endforeach()
 endif()

@@ -4,23 +4,43 @@ include(doctest)
 add_custom_target(units)
 set(troupe_skip_status 77) # see test/support/skip.hpp
 
-# troupe_test(<name> SOURCES <file>... [NO_UNITY <file>...] LIBRARIES <target>... [RUNS <program>...]
-#             [PRECOMPILE caf|cli] [UNIT] [OPTIMIZE] [IO_BOUND])
+# Appends to the list `result` those of Troupe's static libraries that the target links, directly or not.
+function(troupe_collect_libraries target result)
+  get_target_property(libraries ${target} LINK_LIBRARIES)
+  foreach(library IN LISTS libraries)
+    if(library MATCHES "^troupe_" AND NOT library IN_LIST ${result})
+      get_target_property(type ${library} TYPE)
+      if(type STREQUAL STATIC_LIBRARY)
+        list(APPEND ${result} ${library})
+        troupe_collect_libraries(${library} ${result})
+      endif()
+    endif()
+  endforeach()
+  set(${result} ${${result}} PARENT_SCOPE)
+endfunction()
+
+# The linker keeps the first copy of an inline function or a template. If that is the test's unoptimized copy, the
+# libraries call it too, and run half as fast. So this puts the libraries before the target's own objects.
+function(troupe_link_libraries_first target)
+  troupe_collect_libraries(${target} archives)
+  list(REMOVE_ITEM archives troupe_test_property) # not optimized either
+  list(TRANSFORM archives REPLACE ".+" "$<TARGET_FILE:\\0>")
+  target_link_options(${target} PRIVATE LINKER:--whole-archive ${archives} LINKER:--no-whole-archive)
+endfunction()
+
+# troupe_test(<name> LIBRARIES <target>... [RUNS <program>...] [UNIT] [IO_BOUND])
 #
-# Adds a test program. Each of its test cases is registered with CTest separately.
-# NO_UNITY: sources excluded from unity builds because their local names collide with those of other files.
+# Adds a test program; troupe_test_sources adds its sources. Each test case is registered with CTest separately.
 # RUNS: programs that the tests start. The path of troupe-sim is in the macro TROUPE_SIM, and so on.
 # UNIT: the tests are part of `scripts/test units`.
-# OPTIMIZE: the test code itself is CPU-heavy. Other test code takes longer to optimize than to run.
 # IO_BOUND: the tests mostly wait for child processes, so they use one CTest slot instead of two. scripts/test provides
 # two slots per core.
 function(troupe_test name)
-  cmake_parse_arguments(arg "UNIT;OPTIMIZE;IO_BOUND" "PRECOMPILE" "SOURCES;NO_UNITY;LIBRARIES;RUNS" ${ARGN})
-  add_executable(${name} ${arg_SOURCES} ${arg_NO_UNITY})
-  set_source_files_properties(${arg_NO_UNITY} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
-  target_link_libraries(${name} PRIVATE troupe_test_main ${arg_LIBRARIES} troupe_options)
-  target_compile_options(${name} PRIVATE $<IF:$<AND:$<BOOL:${arg_OPTIMIZE}>,$<CONFIG:Release>>,-O1,-O0>)
-  troupe_precompile(${name} ${arg_PRECOMPILE})
+  cmake_parse_arguments(arg "UNIT;IO_BOUND" "" "LIBRARIES;RUNS" ${ARGN})
+  add_executable(${name})
+  target_link_libraries(${name} PRIVATE ${arg_LIBRARIES} troupe_test_support troupe_options)
+  troupe_link_libraries_first(${name})
+  target_compile_definitions(${name} PRIVATE TROUPE_TEST_DIR="${CMAKE_CURRENT_SOURCE_DIR}")
   foreach(program IN LISTS arg_RUNS)
     string(MAKE_C_IDENTIFIER ${program} macro)
     string(TOUPPER ${macro} macro)
@@ -47,6 +67,40 @@ function(troupe_test name)
   doctest_discover_tests(${name} PROPERTIES ${properties})
 endfunction()
 
+# troupe_test_sources(<program> <group> <pattern>... [PRECOMPILE caf|cli] [OPTIMIZE])
+#
+# Adds the files that match the patterns to a test program. A wildcard leaves out the files of earlier groups.
+# A unity build compiles a group as one unit, because a typical test file takes less time than its headers. So group the
+# files by the heavy headers that they need (CAF, Asio, RapidCheck), and split a group that needs more than 2 GiB.
+# OPTIMIZE: the test code itself is CPU-heavy. Other test code takes longer to optimize than to run.
+function(troupe_test_sources program group)
+  cmake_parse_arguments(arg "OPTIMIZE" "PRECOMPILE" "" ${ARGN})
+  get_directory_property(taken troupe_test_files)
+  set(sources "")
+  foreach(pattern IN LISTS arg_UNPARSED_ARGUMENTS)
+    file(GLOB matches CONFIGURE_DEPENDS ${pattern})
+    if(NOT matches)
+      message(FATAL_ERROR "troupe_test_sources: no file matches ${pattern}")
+    endif()
+    if(pattern MATCHES "[*]")
+      list(REMOVE_ITEM matches ${taken} "")
+    endif()
+    list(APPEND sources ${matches})
+  endforeach()
+  set_property(DIRECTORY APPEND PROPERTY troupe_test_files ${sources})
+
+  set(objects ${program}_${group})
+  add_library(${objects} OBJECT ${sources})
+  set_target_properties(${objects} PROPERTIES UNITY_BUILD_BATCH_SIZE 0)
+  get_target_property(libraries ${program} LINK_LIBRARIES)
+  get_target_property(definitions ${program} COMPILE_DEFINITIONS)
+  target_link_libraries(${objects} PRIVATE ${libraries})
+  target_compile_definitions(${objects} PRIVATE ${definitions})
+  target_compile_options(${objects} PRIVATE $<IF:$<AND:$<BOOL:${arg_OPTIMIZE}>,$<CONFIG:Release>>,-O1,-O0>)
+  troupe_precompile(${objects} ${arg_PRECOMPILE})
+  target_sources(${program} PRIVATE $<TARGET_OBJECTS:${objects}>)
+endfunction()
+
 # troupe_test_layer(<target> <header>): tests that the target's sources cannot include the header.
 function(troupe_test_layer target header)
   if(NOT EXISTS ${PROJECT_SOURCE_DIR}/${header})
@@ -59,27 +113,16 @@ function(troupe_test_layer target header)
   set_tests_properties(${name} PROPERTIES PASS_REGULAR_EXPRESSION "${header}(: No such file|' file not found)")
 endfunction()
 
-# troupe_fuzz(<name> SOURCES <file>... LIBRARIES <target>...)
+# troupe_fuzz(<name> <library>...)
 #
-# Always adds test_fuzz_corpus_<name>, a test that replays corpus/<name> in the current directory.
-# With TROUPE_FUZZ, also adds the fuzzer fuzz_<name>. scripts/fuzz runs it, with <name>.dict if present.
+# With TROUPE_FUZZ, builds the fuzzer fuzz_<name> from fuzz/<name>_fuzz.cpp. scripts/fuzz runs it, with <name>.dict if
+# present. The same source in a test program replays the corpus: see test/fuzz/fuzz.hpp.
 function(troupe_fuzz name)
-  cmake_parse_arguments(arg "" "" "SOURCES;LIBRARIES" ${ARGN})
-  add_library(fuzz_${name}_input OBJECT ${arg_SOURCES})
-  target_link_libraries(fuzz_${name}_input PUBLIC ${arg_LIBRARIES} troupe_options)
-  target_compile_options(fuzz_${name}_input PRIVATE $<$<CONFIG:Release>:-O0>) # only replays the corpus
-
-  add_executable(test_fuzz_corpus_${name} $<TARGET_OBJECTS:troupe_fuzz_replay>)
-  target_link_libraries(test_fuzz_corpus_${name} PRIVATE fuzz_${name}_input)
-  add_test(NAME fuzz_corpus_${name}
-           COMMAND test_fuzz_corpus_${name} ${CMAKE_CURRENT_SOURCE_DIR}/corpus/${name})
-
   if(TROUPE_FUZZ)
-    # libFuzzer provides main.
-    add_executable(fuzz_${name} $<TARGET_OBJECTS:fuzz_${name}_input>)
-    set_target_properties(fuzz_${name} PROPERTIES LINKER_LANGUAGE CXX)
-    target_link_libraries(fuzz_${name} PRIVATE ${arg_LIBRARIES} troupe_options)
-    target_link_options(fuzz_${name} PRIVATE -fsanitize=fuzzer)
+    add_executable(fuzz_${name} fuzz/${name}_fuzz.cpp)
+    target_compile_definitions(fuzz_${name} PRIVATE TROUPE_LIBFUZZER)
+    target_link_libraries(fuzz_${name} PRIVATE ${ARGN} troupe_options)
+    target_link_options(fuzz_${name} PRIVATE -fsanitize=fuzzer) # provides main
     add_dependencies(fuzz_targets fuzz_${name})
   endif()
 endfunction()

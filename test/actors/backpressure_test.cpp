@@ -3,9 +3,9 @@
 #include "actors/disk/memory_storage.hpp"
 #include "actors/json/socket_reader.hpp"
 #include "actors/runtime/loop_scheduler.hpp"
-#include "test/support/replica_group.hpp"
 
 #include "test/support/json_setup.hpp"
+#include "test/support/temp_directory.hpp"
 
 #include <doctest/doctest.h>
 
@@ -19,8 +19,8 @@
 #include <latch>
 #include <thread>
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::backpressure_test {
+
 using namespace std::chrono_literals;
 
 namespace {
@@ -29,8 +29,6 @@ namespace {
 class packet_simulator {
  public:
   packet_simulator() {
-    REQUIRE(::mkdtemp(directory_.data()) != nullptr);
-    path_ = directory_ + "/0000";
     listener_ = ::socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0);
     sockaddr_un address{};
     address.sun_family = AF_UNIX;
@@ -44,7 +42,6 @@ class packet_simulator {
   ~packet_simulator() {
     ::close(socket_);
     ::close(listener_);
-    std::filesystem::remove_all(directory_);
   }
   packet_simulator(const packet_simulator&) = delete;
   packet_simulator& operator=(const packet_simulator&) = delete;
@@ -65,8 +62,8 @@ class packet_simulator {
   std::unique_ptr<network::simulator_socket> transport;
 
  private:
-  std::string directory_ = (std::filesystem::temp_directory_path() / "troupe-backpressure-XXXXXX").string();
-  std::string path_;
+  temp_directory directory_;
+  std::string path_ = directory_ / "0000";
   int listener_ = -1;
   int socket_ = -1;
 };
@@ -139,3 +136,5 @@ TEST_CASE("backpressure: mailboxes stay bounded while an actor is stalled, and n
   replica.stop();
   system.system().await_all_actors_done();
 }
+
+} // namespace troupe::test::backpressure_test

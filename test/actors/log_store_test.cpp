@@ -3,8 +3,8 @@
 #include "actors/log_store.hpp"
 #include "test/support/actor_fixture.hpp"
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::log_store_test {
+
 using namespace troupe::actors;
 
 namespace {
@@ -205,3 +205,5 @@ TEST_CASE("log store: a snapshot that does not fit gets one warning, and a respo
   CHECK(env.log_lines.size() == 1);
   CHECK(env.stop_reasons.empty());
 }
+
+} // namespace troupe::test::log_store_test

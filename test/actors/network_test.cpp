@@ -5,8 +5,8 @@
 
 #include <fmt/format.h>
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::network_test {
+
 using namespace troupe::actors;
 
 namespace {
@@ -228,3 +228,5 @@ TEST_CASE("network: an in-process transport gets unencoded messages and no hello
   CHECK(direct.sent[1].first == no_replica);
   CHECK(direct.replies == std::vector<client_reply>{ok});
 }
+
+} // namespace troupe::test::network_test

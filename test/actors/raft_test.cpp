@@ -10,8 +10,8 @@
 #include <functional>
 #include <stdexcept>
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::raft_test {
+
 using namespace troupe::actors;
 
 namespace {
@@ -569,3 +569,5 @@ TEST_CASE("raft: inconsistent stored state is rejected at startup") {
   CHECK_THROWS_AS(fixture.spawn<raft_runner>(&replica_handles::raft, std::move(setup), fixture.host()),
                   invariant_violation);
 }
+
+} // namespace troupe::test::raft_test

@@ -2,8 +2,8 @@
 
 #include "test/actors/router_fixture.hpp"
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::router_redirect_test {
+
 using namespace troupe::actors;
 
 TEST_CASE("router: waits for leader contact before redirecting") {
@@ -64,3 +64,5 @@ TEST_CASE("router: without a leader, each indirect leader contact redirects the 
   fixture.tell(fixture.handles().router, leader_contact{third, true});
   CHECK(fixture.replies() == reply_summaries{"redirect 2 to 0002"});
 }
+
+} // namespace troupe::test::router_redirect_test

@@ -2,8 +2,8 @@
 
 #include "test/actors/router_fixture.hpp"
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::router_snapshot_test {
+
 using namespace troupe::actors;
 
 namespace {
@@ -146,3 +146,5 @@ TEST_CASE("router: a threshold of 0 disables snapshots") {
     fixture.commit({request_entry(make_put(std::to_string(i)), i, 1)}, false);
   CHECK(fixture.none_sent<write_snapshot>());
 }
+
+} // namespace troupe::test::router_snapshot_test

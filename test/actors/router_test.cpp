@@ -2,8 +2,8 @@
 
 #include "test/actors/router_fixture.hpp"
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::router_test {
+
 using namespace troupe::actors;
 
 // ---- waiting for a leader
@@ -474,3 +474,5 @@ TEST_CASE("router: a batch of requests reaches Raft as a batch") {
   CHECK(proposals[1] == encode_request(make_put("3")));
   CHECK(fixture.take_one<read_requests>().ids.size() == 2);
 }
+
+} // namespace troupe::test::router_test

@@ -1,6 +1,7 @@
 // The simulator transport over real sockets. The tests wait with poll() and do not depend on timing.
 
 #include "actors/json/simulator_socket.hpp"
+#include "test/support/temp_directory.hpp"
 
 #include <doctest/doctest.h>
 
@@ -15,6 +16,8 @@
 #include <filesystem>
 #include <string>
 #include <vector>
+
+namespace troupe::test::socket_transport_test {
 
 using namespace troupe::network;
 namespace asio = boost::asio;
@@ -98,12 +101,8 @@ struct udp_peer {
 
 /// A fake simulator that listens on a Unix socket, as the older course simulators do.
 struct unix_listener {
-  std::string directory = [] {
-    std::string name = (std::filesystem::temp_directory_path() / "troupe-socket-XXXXXX").string();
-    REQUIRE(::mkdtemp(name.data()) != nullptr);
-    return name;
-  }();
-  std::string path = directory + "/0000";
+  temp_directory directory;
+  std::string path = directory / "0000";
   descriptor socket;
 
   explicit unix_listener(int type) : socket(::socket(AF_UNIX, type | SOCK_CLOEXEC, 0)) {
@@ -112,10 +111,6 @@ struct unix_listener {
     std::memcpy(address.sun_path, path.data(), path.size());
     REQUIRE(::bind(socket.get(), reinterpret_cast<sockaddr*>(&address), sizeof address) == 0);
     REQUIRE(::listen(socket.get(), 8) == 0);
-  }
-  ~unix_listener() {
-    std::error_code ignored;
-    std::filesystem::remove_all(directory, ignored);
   }
   int accept() const { return ::accept4(socket.get(), nullptr, nullptr, SOCK_CLOEXEC); }
 };
@@ -491,3 +486,5 @@ TEST_CASE("socket: no file descriptor leaks on success or failure") {
   }
   CHECK(open_descriptors() == before);
 }
+
+} // namespace troupe::test::socket_transport_test

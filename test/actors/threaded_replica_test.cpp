@@ -2,20 +2,23 @@
 //
 // All waits are event-driven. The timeout only ends a test that hangs.
 
+#include "actors/disk/memory_storage.hpp"
 #include "actors/trace/reader.hpp"
 #include "actors/trace/recorder.hpp"
-#include "test/support/replica_group.hpp"
+#include "test/support/json_setup.hpp"
 
 #include <doctest/doctest.h>
 
 #include <condition_variable>
+#include <deque>
 #include <mutex>
 #include <pthread.h>
+#include <set>
 #include <stdexcept>
 #include <thread>
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::threaded_replica_test {
+
 using namespace std::chrono_literals;
 
 namespace {
@@ -247,3 +250,5 @@ TEST_CASE("threaded replicas: failure to start a thread throws instead of hangin
                        std::runtime_error);
   REQUIRE(pthread_setattr_default_np(&defaults) == 0);
 }
+
+} // namespace troupe::test::threaded_replica_test

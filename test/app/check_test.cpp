@@ -6,15 +6,12 @@
 #include <doctest/doctest.h>
 #include <unistd.h>
 
-using troupe::test::contents;
-using troupe::test::process_result;
-using troupe::test::run_process;
-using troupe::test::scratch_dir;
+namespace troupe::test::check_test {
 
 namespace {
 
 /// Runs troupe-check in the directory, with `input` as its standard input.
-process_result check(const scratch_dir& dir, std::vector<std::string> arguments,
+process_result check(const temp_directory& dir, std::vector<std::string> arguments,
                      const std::string& input = "") {
   dir.write("in", input);
   arguments.insert(arguments.begin(), TROUPE_CHECK);
@@ -49,7 +46,7 @@ std::string hard_history() {
 TEST_SUITE_BEGIN("troupe-check history");
 
 TEST_CASE("exit status is 0 for linearizable, 1 for not linearizable and 2 for unknown") {
-  const scratch_dir dir;
+  const temp_directory dir;
   dir.write("good", good_history);
   dir.write("bad", bad_history);
   dir.write("hard", hard_history());
@@ -75,7 +72,7 @@ TEST_CASE("exit status is 0 for linearizable, 1 for not linearizable and 2 for u
 }
 
 TEST_CASE("each file gets a verdict and the highest exit status wins") {
-  const scratch_dir dir;
+  const temp_directory dir;
   dir.write("good", good_history);
   dir.write("bad", bad_history);
   dir.write("hard", hard_history());
@@ -91,7 +88,7 @@ TEST_CASE("each file gets a verdict and the highest exit status wins") {
 }
 
 TEST_CASE("unreadable input exits with 3 and reports the location and reason") {
-  const scratch_dir dir;
+  const temp_directory dir;
   const auto error_for = [&](const std::string& text) {
     dir.write("file", text);
     const auto result = check(dir, {"history", "file"});
@@ -111,7 +108,7 @@ TEST_CASE("unreadable input exits with 3 and reports the location and reason") {
 }
 
 TEST_CASE("a usage error exits with 3 and prints one line") {
-  const scratch_dir dir;
+  const temp_directory dir;
   dir.write("good", good_history);
   const auto error_for = [&](const std::vector<std::string>& arguments) {
     const auto result = check(dir, arguments);
@@ -134,7 +131,7 @@ TEST_CASE("a usage error exits with 3 and prints one line") {
 }
 
 TEST_CASE("the --format option disables format detection") {
-  const scratch_dir dir;
+  const temp_directory dir;
   dir.write("good", good_history);
   CHECK(check(dir, {"history", "--format", "troupe", "good"}).status == 0);
   CHECK(check(dir, {"history", "--format", "jepsen", "good"}).status == 3);
@@ -142,19 +139,19 @@ TEST_CASE("the --format option disables format detection") {
 }
 
 TEST_CASE("a history can be read from standard input") {
-  const scratch_dir dir;
+  const temp_directory dir;
   const auto result = check(dir, {"history", "-"}, good_history);
   CHECK(result.status == 0);
   CHECK(result.out == "-: linearizable\n");
 }
 
 TEST_CASE("the JSON report contains verdicts, counterexamples and errors") {
-  const scratch_dir dir;
+  const temp_directory dir;
   dir.write("good", good_history);
   dir.write("bad", bad_history);
   CHECK(check(dir, {"history", "--json", "report", "good", "bad", "none"}).status == 3);
   rapidjson::Document report;
-  report.Parse(contents(dir.path("report")));
+  report.Parse(file_contents(dir / "report"));
   REQUIRE(report.IsObject());
   const auto& files = report["files"];
   REQUIRE(files.Size() == 3);
@@ -178,7 +175,7 @@ TEST_CASE("the JSON report contains verdicts, counterexamples and errors") {
 }
 
 TEST_CASE("list-append histories are checked for strict serializability") {
-  const scratch_dir dir;
+  const temp_directory dir;
   dir.write("good", "{:process 0, :type :invoke, :f :txn, :value [[:append x 1] [:r x nil]]}\n"
                     "{:process 0, :type :ok, :f :txn, :value [[:append x 1] [:r x [1]]]}\n");
   dir.write("bad", "{:process 0, :type :invoke, :f :txn, :value [[:r x nil]]}\n"
@@ -191,7 +188,7 @@ TEST_CASE("list-append histories are checked for strict serializability") {
   CHECK(bad.out.find("bad: not strictly serializable\n  garbage read: ") == 0);
   CHECK(check(dir, {"history", "--format", "edn", "good"}).status == 3);
   rapidjson::Document report;
-  report.Parse(contents(dir.path("report")));
+  report.Parse(file_contents(dir / "report"));
   REQUIRE(report.IsObject());
   const auto& file = report["files"][0];
   CHECK(file["format"].GetString() == std::string("list-append"));
@@ -202,3 +199,5 @@ TEST_CASE("list-append histories are checked for strict serializability") {
 }
 
 TEST_SUITE_END();
+
+} // namespace troupe::test::check_test

@@ -8,14 +8,11 @@
 #include <set>
 #include <unistd.h>
 
-using troupe::test::contents;
-using troupe::test::process_result;
-using troupe::test::run_process;
-using troupe::test::scratch_dir;
+namespace troupe::test::export_test {
 
 namespace {
 
-process_result export_to(const scratch_dir& dir, const std::string& target,
+process_result export_to(const temp_directory& dir, const std::string& target,
                          std::vector<std::string> extra_args) {
   std::vector<std::string> args{TROUPE_TRACE, "export", "--to", target};
   args.insert(args.end(), extra_args.begin(), extra_args.end());
@@ -25,7 +22,7 @@ process_result export_to(const scratch_dir& dir, const std::string& target,
 constexpr const char* targets[] = {"perfetto", "history"};
 
 /// Runs real processes and returns the trace files of the simulator and the replicas.
-std::vector<std::string> record_real_run(const scratch_dir& dir) {
+std::vector<std::string> record_real_run(const temp_directory& dir) {
   dir.write("short.json",
             R"({"lifetime": 3, "replicas": 3, "requests": 60, "mix": 0.5, "start_wait": 1, "end_wait": 1})");
   const auto run = run_process(
@@ -56,7 +53,7 @@ std::set<std::string> reached_from_clients(const rapidjson::Document& document) 
 } // namespace
 
 TEST_CASE("export: output is identical on stdout and in a file") {
-  const scratch_dir dir;
+  const temp_directory dir;
   REQUIRE(run_process(dir, {TROUPE_SIM, "crash-4", "--seed", "7", "--trace", "a.jsonl"}).status == 0);
   for (const auto* target : targets) {
     CAPTURE(target);
@@ -67,7 +64,7 @@ TEST_CASE("export: output is identical on stdout and in a file") {
     const auto written = export_to(dir, target, {"a.jsonl", "-o", "out.file"});
     CHECK(written.status == 0);
     CHECK(written.out.empty());
-    const bool same = contents(dir.path("out.file")) == result.out;
+    const bool same = file_contents(dir / "out.file") == result.out;
     CHECK(same);
   }
   const auto checked = run_process(dir, {TROUPE_CHECK, "history", "out.file"});
@@ -76,7 +73,7 @@ TEST_CASE("export: output is identical on stdout and in a file") {
 }
 
 TEST_CASE("export: supports a time range") {
-  const scratch_dir dir;
+  const temp_directory dir;
   REQUIRE(run_process(dir, {TROUPE_SIM, "crash-4", "--seed", "7", "--trace", "a.jsonl"}).status == 0);
   const auto whole = export_to(dir, "perfetto", {"a.jsonl"}).out;
   const auto excerpt = export_to(dir, "perfetto", {"a.jsonl", "--from", "12.5", "--until", "13.2"}).out;
@@ -85,7 +82,7 @@ TEST_CASE("export: supports a time range") {
 }
 
 TEST_CASE("export: merges the traces of real replicas") {
-  const scratch_dir dir;
+  const temp_directory dir;
   const auto files = record_real_run(dir);
   for (const auto* target : targets) {
     CAPTURE(target);
@@ -96,7 +93,7 @@ TEST_CASE("export: merges the traces of real replicas") {
   }
   CHECK(run_process(dir, {TROUPE_CHECK, "history", "history"}).status == 0);
   rapidjson::Document document;
-  document.Parse(contents(dir.path("perfetto")));
+  document.Parse(file_contents(dir / "perfetto"));
   REQUIRE_FALSE(document.HasParseError());
   // Causes cross the files: arrows lead from a client through the leader to every replica.
   const auto reached = reached_from_clients(document);
@@ -105,7 +102,7 @@ TEST_CASE("export: merges the traces of real replicas") {
 }
 
 TEST_CASE("export: errors print one line and exit with status 2") {
-  const scratch_dir dir;
+  const temp_directory dir;
   REQUIRE(run_process(dir, {TROUPE_SIM, "simple-1", "--seed", "7", "--trace", "a.jsonl"}).status == 0);
   dir.write("other", "no trace\n");
   dir.write("empty", "");
@@ -137,13 +134,13 @@ TEST_CASE("export: errors print one line and exit with status 2") {
       run_process(dir, {TROUPE_TRACE, "export", "--to", "history", "a.jsonl"}, {.out = "/dev/full"});
   CHECK(full.status == 2);
   CHECK(full.err == "troupe-trace: standard output: No space left on device\n");
-  CHECK(contents(dir.path("a.jsonl")).size() > 1000);
+  CHECK(file_contents(dir / "a.jsonl").size() > 1000);
 }
 
 TEST_CASE("export: a truncated trace is exported up to the last complete line") {
-  const scratch_dir dir;
+  const temp_directory dir;
   REQUIRE(run_process(dir, {TROUPE_SIM, "simple-1", "--seed", "7", "--trace", "a.jsonl"}).status == 0);
-  const auto text = contents(dir.path("a.jsonl"));
+  const auto text = file_contents(dir / "a.jsonl");
   dir.write("truncated.jsonl", text.substr(0, text.size() / 2));
   for (const auto* target : targets) {
     CAPTURE(target);
@@ -155,9 +152,9 @@ TEST_CASE("export: a truncated trace is exported up to the last complete line") 
 }
 
 TEST_CASE("tools: write errors are reported and inputs are never overwritten") {
-  const scratch_dir dir;
+  const temp_directory dir;
   REQUIRE(run_process(dir, {TROUPE_SIM, "simple-1", "--seed", "7", "--trace", "a.jsonl"}).status == 0);
-  const auto before = contents(dir.path("a.jsonl"));
+  const auto before = file_contents(dir / "a.jsonl");
   for (const std::vector<std::string>& args : {std::vector<std::string>{TROUPE_TRACE, "stats", "a.jsonl"},
                                                {TROUPE_TRACE, "explain", "5", "a.jsonl"},
                                                {TROUPE_TRACE, "html", "a.jsonl", "-o", "-"},
@@ -191,7 +188,7 @@ TEST_CASE("tools: write errors are reported and inputs are never overwritten") {
     CHECK(rejected.status == (args[0] == TROUPE_CHECK ? 3 : 2));
     CHECK(rejected.err.find("would overwrite an input file\n") != std::string::npos);
   }
-  CHECK(contents(dir.path("a.jsonl")) == before);
+  CHECK(file_contents(dir / "a.jsonl") == before);
   const auto twice = run_process(dir, {TROUPE_CHECK, "trace", "a.jsonl", "./a.jsonl"});
   CHECK(twice.status == 3);
   CHECK(twice.err == "troupe-check: ./a.jsonl is given twice\n");
@@ -201,3 +198,5 @@ TEST_CASE("tools: write errors are reported and inputs are never overwritten") {
   CHECK(empty_trace.status == 2);
   CHECK(empty_trace.out.starts_with("unknown: "));
 }
+
+} // namespace troupe::test::export_test

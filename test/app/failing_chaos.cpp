@@ -1,4 +1,4 @@
-// A variant of `troupe-sim chaos` in which every run fails: one client keeps retrying a request that exceeds
+// A variant of `troupe-sim chaos` in which every run fails: one client waits for a request that exceeds
 // the message size limit.
 
 #include "app/command_line.hpp"
@@ -16,7 +16,10 @@ testkit::chaos::run_result run_with_oversized_request(const testkit::chaos::sche
   request.client = {0xC000};
   request.to = no_replica;
   request.command = command{"SET", "k0", std::string(100'000, 'x')};
-  request.retry.retry_after = std::chrono::seconds(10); // each retry adds 100 KB to the trace
+  // The run waits for a multiple of the longest retry interval, and longer still if a fault remains. Each
+  // attempt adds 100 KB to the trace.
+  request.retry = {.retry_after = std::chrono::milliseconds(1), .max_attempts = 1};
+  failing.faults.clear();
   failing.requests.push_back(std::move(request));
   return testkit::chaos::run_schedule(failing, logger, recorder);
 }

@@ -6,14 +6,14 @@
 
 #include <map>
 
-using namespace troupe::test;
+namespace troupe::test::replica_data_test {
 
 namespace {
 
 /// A single-replica cluster with a data directory.
 struct single_replica : udp_simulator {
-  scratch_directory home;
-  std::string data = home.path + "/data";
+  temp_directory home;
+  std::string data = home / "data";
   single_replica() {
     arguments.resize(2);
     arguments.insert(arguments.end(), {"--data", data});
@@ -31,9 +31,9 @@ struct single_replica : udp_simulator {
 };
 
 int check_log(const std::string& data, std::string& out) {
-  process checker({"log", data}, "/", -1, TROUPE_CHECK);
+  process checker({TROUPE_CHECK, "log", data});
   const auto status = checker.wait();
-  out = checker.out + checker.err;
+  out = checker.out() + checker.err();
   return status;
 }
 
@@ -50,7 +50,7 @@ void corrupt_byte(const std::string& path, std::streamoff offset) {
 TEST_CASE("troupe-replica: with --data, acknowledged writes survive repeated SIGKILL") {
   single_replica sim;
   for (int incarnation = 0; incarnation < 5; ++incarnation) {
-    process replica(sim.arguments);
+    replica_process replica(sim.arguments);
     CHECK(is_hello(sim.receive()));
     if (incarnation > 0)
       CHECK(sim.call(fmt::format("g{}", incarnation), R"("type":"get","key":"k")")
@@ -65,9 +65,9 @@ TEST_CASE("troupe-replica: with --data, acknowledged writes survive repeated SIG
   CHECK(check_log(sim.data, output) == 0);
   CHECK(output.starts_with(
       "log of replica 0000 of 0000\nterm 5, voted for 0000\nentries 1 to 10, terms 1 to 5\n"));
-  process lister({"log", "--entries", sim.data}, "/", -1, TROUPE_CHECK);
+  process lister({TROUPE_CHECK, "log", "--entries", sim.data});
   CHECK(lister.wait() == 0);
-  CHECK(lister.out.find(R"("MID":"p4"},"command":["SET","k","4"])") != std::string::npos);
+  CHECK(lister.out().find(R"("MID":"p4"},"command":["SET","k","4"])") != std::string::npos);
 }
 
 TEST_CASE("troupe-check log: a partly initialized directory counts as unused, as it does for the replica") {
@@ -82,7 +82,7 @@ TEST_CASE("troupe-check log: a partly initialized directory counts as unused, as
   std::filesystem::remove(sim.data + "/identity");
   CHECK(check_log(sim.data, output) == 3);
   CHECK(output == fmt::format("troupe-check: {}: not a data directory: missing file identity\n", sim.data));
-  process replica(sim.arguments);
+  replica_process replica(sim.arguments);
   CHECK(is_hello(sim.receive()));
   CHECK(sim.call("1", R"("type":"put","key":"k","value":"v")").find("\"ok\"") != std::string::npos);
   replica.signal(SIGKILL);
@@ -106,22 +106,22 @@ TEST_CASE("troupe-replica: refuses the log of another state machine, and leaves 
     const troupe::disk::disk_log log(files, {troupe::replica_id{0}, {troupe::replica_id{0}}});
   }
   const auto before = contents();
-  process replica(sim.arguments);
+  replica_process replica(sim.arguments);
   CHECK(replica.wait() == 2);
-  CHECK(replica.err.find("or by troupe-replica 0.2.0 or older") != std::string::npos);
+  CHECK(replica.err().find("or by troupe-replica 0.2.0 or older") != std::string::npos);
   CHECK(contents() == before);
 }
 
 TEST_CASE("troupe-replica: rejects a foreign, locked or damaged directory with a one-line error") {
   single_replica sim;
   const auto check_rejected = [&](const std::vector<std::string>& arguments, const std::string& expected) {
-    process replica(arguments);
+    replica_process replica(arguments);
     CHECK(replica.wait() == 2);
-    CHECK(std::count(replica.err.begin(), replica.err.end(), '\n') == 1);
-    CHECK_MESSAGE(replica.err.find(expected) != std::string::npos, replica.err);
+    CHECK(std::ranges::count(replica.err(), '\n') == 1);
+    CHECK_MESSAGE(replica.err().find(expected) != std::string::npos, replica.err());
   };
   {
-    process replica(sim.arguments);
+    replica_process replica(sim.arguments);
     CHECK(is_hello(sim.receive()));
     CHECK(sim.call("1", R"("type":"put","key":"k","value":"v")").find("\"ok\"") != std::string::npos);
     CHECK(sim.call("2", R"("type":"put","key":"k","value":"w")").find("\"ok\"") != std::string::npos);
@@ -144,7 +144,7 @@ TEST_CASE("troupe-replica: rejects a foreign, locked or damaged directory with a
   std::string output;
   CHECK(check_log(sim.data, output) == 1);
   CHECK(output.find("damaged record in synced data") != std::string::npos);
-  CHECK(check_log(sim.home.path, output) == 3);
+  CHECK(check_log(sim.home.path(), output) == 3);
   CHECK(output.find("not a data directory") != std::string::npos);
   // Corrupt the identity file.
   corrupt_byte(sim.data + "/identity", 21);
@@ -163,7 +163,7 @@ TEST_CASE("troupe-replica: rejects a foreign, locked or damaged directory with a
 TEST_CASE("troupe-check: does not report a running replica's log as damaged") {
   single_replica sim;
   sim.arguments.insert(sim.arguments.end(), {"--snapshot-after", "3000"});
-  process replica(sim.arguments);
+  replica_process replica(sim.arguments);
   CHECK(is_hello(sim.receive()));
   for (int i = 0; i < 200; ++i) {
     const auto put = fmt::format(R"("type":"put","key":"k{}","value":"{}")", i % 7, std::string(100, 'v'));
@@ -175,3 +175,5 @@ TEST_CASE("troupe-check: does not report a running replica's log as damaged") {
     }
   }
 }
+
+} // namespace troupe::test::replica_data_test

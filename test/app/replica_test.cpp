@@ -7,18 +7,18 @@ using namespace troupe::test;
 // ---- the command line
 
 TEST_CASE("troupe-replica: prints --help and --version to standard output") {
-  process help({"--help"});
+  replica_process help({"--help"});
   CHECK(help.wait() == 0);
-  CHECK(help.out.find("<port> <id> <peer>") != std::string::npos);
-  CHECK(help.err.empty());
-  process version({"--version"});
+  CHECK(help.out().find("<port> <id> <peer>") != std::string::npos);
+  CHECK(help.err().empty());
+  replica_process version({"--version"});
   CHECK(version.wait() == 0);
-  CHECK(version.out.starts_with("troupe-replica "));
-  CHECK(version.err.empty());
+  CHECK(version.out().starts_with("troupe-replica "));
+  CHECK(version.err().empty());
 }
 
 TEST_CASE("troupe-replica: rejects invalid arguments with a one-line error and status 2") {
-  const scratch_directory empty;
+  const temp_directory empty;
   const std::vector<std::vector<std::string>> table{
       {},
       {"0000"},                                          // no such socket
@@ -57,29 +57,29 @@ TEST_CASE("troupe-replica: rejects invalid arguments with a one-line error and s
     for (const auto& arg : arguments)
       command_line += " '" + arg + "'";
     CAPTURE(command_line);
-    process replica(arguments, empty.path);
+    replica_process replica(arguments, empty.path());
     CHECK(replica.wait() == 2);
-    CHECK(replica.out.empty());
-    CAPTURE(replica.err);
-    CHECK(replica.err.starts_with("troupe-replica: "));
-    CHECK(std::count(replica.err.begin(), replica.err.end(), '\n') == 1);
-    CHECK(replica.err.ends_with("\n"));
+    CHECK(replica.out().empty());
+    CAPTURE(replica.err());
+    CHECK(replica.err().starts_with("troupe-replica: "));
+    CHECK(std::ranges::count(replica.err(), '\n') == 1);
+    CHECK(replica.err().ends_with("\n"));
   }
 }
 
 TEST_CASE("troupe-replica: four digits are a port if an id follows and no socket has that name") {
   // No socket is named 1024, and 0000 is an id, so the replica uses UDP.
-  const scratch_directory empty;
-  process replica({"1024", "0000", "0001", "--log-level", "info"}, empty.path);
-  replica.await_output();
+  const temp_directory empty;
+  replica_process replica({"1024", "0000", "0001", "--log-level", "info"}, empty.path());
+  replica.await_output("\n"); // the signal handlers are installed by then
   replica.signal(SIGTERM);
   CHECK(replica.wait() == 0);
-  CHECK(replica.err.find("transport: datagram") != std::string::npos);
+  CHECK(replica.err().find("transport: datagram") != std::string::npos);
 }
 
 TEST_CASE("troupe-replica: four digits are an id if a socket has that name") {
   unix_simulator sim(SOCK_SEQPACKET);
-  process replica(sim.arguments, sim.working_dir);
+  replica_process replica(sim.arguments, sim.working_dir);
   sim.accept();
 }
 
@@ -92,13 +92,13 @@ TEST_CASE("troupe-replica: sends hello over UDP only, replies on every transport
         CAPTURE(transport);
         CAPTURE(signal);
         CAPTURE(threads);
-        std::unique_ptr<simulator> sim;
+        std::unique_ptr<fake_simulator> sim;
         if (transport == 0)
           sim = std::make_unique<udp_simulator>();
         else
           sim = std::make_unique<unix_simulator>(transport == 1 ? SOCK_STREAM : SOCK_SEQPACKET);
         sim->arguments.insert(sim->arguments.end(), {"--threads", threads});
-        process replica(sim->arguments, sim->working_dir);
+        replica_process replica(sim->arguments, sim->working_dir);
         if (transport == 0)
           CHECK(is_hello(sim->receive()));
         sim->accept();
@@ -112,18 +112,21 @@ TEST_CASE("troupe-replica: sends hello over UDP only, replies on every transport
 TEST_CASE("troupe-replica: exits when the simulator closes the connection") {
   for (const int type : {SOCK_STREAM, SOCK_SEQPACKET}) {
     unix_simulator sim(type);
-    process replica(sim.arguments, sim.working_dir);
+    replica_process replica(sim.arguments, sim.working_dir);
     sim.disconnect();
     CHECK(replica.wait() == 0);
-    CHECK(replica.err.find("the simulator has closed the connection") != std::string::npos);
+    CHECK(replica.err().find("the simulator has closed the connection") != std::string::npos);
   }
 }
 
 TEST_CASE("troupe-replica: keeps running when standard error is closed") {
   udp_simulator sim;
-  process replica(sim.arguments, sim.working_dir);
+  std::array<int, 2> err{};
+  REQUIRE(::pipe2(err.data(), O_CLOEXEC) == 0);
+  replica_process replica(sim.arguments, sim.working_dir, {.err = err[1]});
   sim.receive();
-  replica.close_err();
+  ::close(err[0]);
+  ::close(err[1]);
   sim.send("{");  // logs a warning
   sim.send("[]"); // logs another
   sim.send("{\"src\":\"00F1\",\"dst\":\"0000\",\"leader\":\"FFFF\",\"type\":\"put\",\"MID\":\"m\"}");
@@ -142,7 +145,7 @@ TEST_CASE("troupe-replica: does not block when standard error is full") {
   while (::write(full[1], block.data(), block.size()) > 0) {
   }
   REQUIRE(::fcntl(full[1], F_SETFL, 0) == 0); // the replica inherits a blocking descriptor
-  process replica(sim.arguments, sim.working_dir, full[1]);
+  replica_process replica(sim.arguments, sim.working_dir, {.err = full[1]});
   CHECK(is_hello(sim.receive()));
   sim.send("{");
   sim.send("{\"src\":\"00F1\",\"dst\":\"0000\",\"leader\":\"FFFF\",\"type\":\"put\",\"MID\":\"m\"}");
@@ -155,7 +158,7 @@ TEST_CASE("troupe-replica: does not block when standard error is full") {
 
 TEST_CASE("troupe-replica: resumes after SIGSTOP and SIGCONT") {
   udp_simulator sim;
-  process replica(sim.arguments, sim.working_dir);
+  replica_process replica(sim.arguments, sim.working_dir);
   CHECK(is_hello(sim.receive()));
   for (int i = 0; i < 3; ++i) {
     replica.signal(SIGSTOP);

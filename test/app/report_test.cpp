@@ -6,10 +6,7 @@
 #include <csignal>
 #include <doctest/doctest.h>
 
-using troupe::test::eventually;
-using troupe::test::run_process;
-using troupe::test::scratch_dir;
-using troupe::test::simulator;
+namespace troupe::test::report_test {
 
 namespace {
 
@@ -18,7 +15,7 @@ bool mentions(const std::string& text, const std::string& part) { return text.fi
 } // namespace
 
 TEST_CASE("a failed chaos run is reported even if its files cannot be written") {
-  const scratch_dir dir;
+  const temp_directory dir;
   const auto traced =
       run_process(dir, {FAILING_CHAOS, "--seed", "4", "--runs", "2", "--for", "1", "--trace", "t.jsonl"});
   CHECK(traced.status == 1);
@@ -26,7 +23,7 @@ TEST_CASE("a failed chaos run is reported even if its files cannot be written") 
   CHECK(mentions(traced.err, "\ntrace: t-4.jsonl\nreport: t-4.html\n"));
   // Simulate a full disk.
   for (const std::string name : {"full-4.jsonl", "full-5.jsonl", "full.jsonl"})
-    std::filesystem::create_symlink("/dev/full", dir.path(name));
+    std::filesystem::create_symlink("/dev/full", dir / name);
   const auto full =
       run_process(dir, {FAILING_CHAOS, "--seed", "4", "--runs", "2", "--for", "1", "--trace", "full.jsonl"});
   CHECK(full.status == 1);
@@ -50,7 +47,7 @@ TEST_CASE("a failed chaos run is reported even if its files cannot be written") 
 }
 
 TEST_CASE("a bad trace path fails before the first run, and a trace write error exits with 2") {
-  const scratch_dir dir;
+  const temp_directory dir;
   for (const std::string runs : {"1", "5"}) {
     CAPTURE(runs);
     const auto rejected =
@@ -67,7 +64,7 @@ TEST_CASE("a bad trace path fails before the first run, and a trace write error 
 }
 
 TEST_CASE("stopping early by signal or --max-failures is reported") {
-  const scratch_dir dir;
+  const temp_directory dir;
   simulator chaos(dir, {"chaos", "--seed", "1", "--runs", "1000000", "--verbose"});
   REQUIRE(eventually([&] { return !chaos.err().empty(); }));
   chaos.signal(SIGINT);
@@ -75,15 +72,14 @@ TEST_CASE("stopping early by signal or --max-failures is reported") {
   CHECK(mentions(chaos.out(), "\ninterrupted after "));
   CHECK(chaos.out().ends_with(" of 1000000 runs\n"));
 
-  simulator runs(dir,
-                 {"crash-4", "--seed", "1", "--runs", "100000", "--verbose", "--json", dir.path("report")});
+  simulator runs(dir, {"crash-4", "--seed", "1", "--runs", "100000", "--verbose", "--json", dir / "report"});
   REQUIRE(eventually([&] { return !runs.err().empty(); }));
   runs.signal(SIGINT);
   CHECK(runs.wait() == 130);
   CHECK(mentions(runs.out(), "\ninterrupted after "));
   CHECK(mentions(runs.out(), " of 100000 runs\nwrote "));
   rapidjson::Document report;
-  report.Parse(troupe::test::contents(dir.path("report")));
+  report.Parse(troupe::test::file_contents(dir / "report"));
   REQUIRE(report.IsObject());
   CHECK(report["interrupted"].GetBool());
   CHECK(report["planned_runs"].GetInt() == 100'000);
@@ -101,7 +97,7 @@ TEST_CASE("stopping early by signal or --max-failures is reported") {
 }
 
 TEST_CASE("a run is graded even if its trace or HTML report cannot be written") {
-  const scratch_dir dir;
+  const temp_directory dir;
   for (const std::string option : {"--trace", "--html"}) {
     CAPTURE(option);
     const auto full = run_process(dir, {TROUPE_SIM, "simple-1", "--seed", "7", option, "/dev/full"});
@@ -112,7 +108,7 @@ TEST_CASE("a run is graded even if its trace or HTML report cannot be written") 
 }
 
 TEST_CASE("the error for a missing temporary directory names TMPDIR") {
-  const scratch_dir dir;
+  const temp_directory dir;
   dir.write("failing.json",
             R"({"lifetime": 3, "replicas": 3, "requests": 60, "mix": 0.5, "start_wait": 1.5, "end_wait": 2,
               "events": [{"type": "kill_leader", "time": 1}, {"type": "kill_non_leader", "time": 1}]})");
@@ -131,7 +127,7 @@ TEST_CASE("the error for a missing temporary directory names TMPDIR") {
 }
 
 TEST_CASE("replicas do not inherit TROUPE_DATA and TROUPE_TRACE from the simulator") {
-  const scratch_dir dir;
+  const temp_directory dir;
   dir.write(
       "short.json",
       R"({"lifetime": 0.5, "replicas": 3, "requests": 10, "mix": 0.5, "start_wait": 1.5, "end_wait": 0.5})");
@@ -139,6 +135,8 @@ TEST_CASE("replicas do not inherit TROUPE_DATA and TROUPE_TRACE from the simulat
                                      "--real", "--replica", TROUPE_REPLICA, "short.json"});
   CHECK(mentions(run.err, "0002: "));
   CHECK(run.status < 2);
-  CHECK_FALSE(std::filesystem::exists(dir.path("data")));
-  CHECK_FALSE(std::filesystem::exists(dir.path("trace")));
+  CHECK_FALSE(std::filesystem::exists(dir / "data"));
+  CHECK_FALSE(std::filesystem::exists(dir / "trace"));
 }
+
+} // namespace troupe::test::report_test

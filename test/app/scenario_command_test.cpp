@@ -5,25 +5,17 @@
 #include <algorithm>
 #include <doctest/doctest.h>
 
-using namespace troupe::test;
+namespace troupe::test::scenario_command_test {
 
 namespace {
 
-struct scenario_output {
-  int status = 0;
-  std::string out;
-  std::string err;
-};
-
-scenario_output run_scenario_command(const scratch_dir& dir, std::vector<std::string> arguments) {
+process_result run_scenario_command(const temp_directory& dir, std::vector<std::string> arguments) {
   arguments.insert(arguments.begin(), "scenario");
-  simulator sim(dir, arguments);
-  const auto status = sim.wait();
-  return {status, sim.out(), sim.err()};
+  return simulator(dir, arguments).finish();
 }
 
 /// Expects exit status 2 and a one-line error.
-void expect_rejected(const scratch_dir& dir, const std::vector<std::string>& arguments,
+void expect_rejected(const temp_directory& dir, const std::vector<std::string>& arguments,
                      const std::string& expected_error) {
   CAPTURE(expected_error);
   const auto result = run_scenario_command(dir, arguments);
@@ -39,7 +31,7 @@ const std::string bad = "# All is not well\nstart 3 replicas\nelect 1\nexpect co
 } // namespace
 
 TEST_CASE("troupe-sim scenario: prints one line per passing scenario") {
-  const scratch_dir dir;
+  const temp_directory dir;
   const auto result = run_scenario_command(dir, {dir.write("good.txt", good), dir.write("too.txt", good)});
   CHECK(result.status == 0);
   CHECK(result.out == "ok      good: All is well\nok      too: All is well\n");
@@ -47,7 +39,7 @@ TEST_CASE("troupe-sim scenario: prints one line per passing scenario") {
 }
 
 TEST_CASE("troupe-sim scenario: continues after a failed scenario") {
-  const scratch_dir dir;
+  const temp_directory dir;
   const auto path = dir.write("bad.txt", bad);
   const auto result = run_scenario_command(dir, {path, dir.write("good.txt", good)});
   CHECK(result.status == 1);
@@ -58,7 +50,7 @@ TEST_CASE("troupe-sim scenario: continues after a failed scenario") {
 }
 
 TEST_CASE("troupe-sim scenario: --verbose prints statements, messages and role changes") {
-  const scratch_dir dir;
+  const temp_directory dir;
   const auto result = run_scenario_command(dir, {"--verbose", dir.write("good.txt", good)});
   CHECK(result.status == 0);
   CHECK(result.out.find("3: elect 1\n") != result.out.npos);
@@ -69,7 +61,7 @@ TEST_CASE("troupe-sim scenario: --verbose prints statements, messages and role c
 }
 
 TEST_CASE("troupe-sim scenario: labels the output of multiple files and reads standard input") {
-  const scratch_dir dir;
+  const temp_directory dir;
   const auto first = dir.write("good.txt", good);
   const auto second = dir.write("too.txt", good);
   const auto result = run_scenario_command(dir, {"--verbose", first, second});
@@ -82,7 +74,7 @@ TEST_CASE("troupe-sim scenario: labels the output of multiple files and reads st
 }
 
 TEST_CASE("troupe-sim scenario: rejects bad input before running any scenario") {
-  const scratch_dir dir;
+  const temp_directory dir;
   const auto valid = dir.write("good.txt", good);
   const auto typo = dir.write("typo.txt", "start 3 replicas\nelekt 1\n");
   expect_rejected(dir, {valid, typo}, typo + ":2: unknown statement \"elekt\"");
@@ -92,10 +84,12 @@ TEST_CASE("troupe-sim scenario: rejects bad input before running any scenario") 
                                                           "ELF\x02\0\0",
                                                           7));
   expect_rejected(dir, {binary}, binary + ":1: invalid byte 0x7f in column 1");
-  expect_rejected(dir, {dir.path("nothing.txt")}, "nothing.txt: No such file or directory");
-  expect_rejected(dir, {dir.path("")}, "is a directory");
+  expect_rejected(dir, {dir / "nothing.txt"}, "nothing.txt: No such file or directory");
+  expect_rejected(dir, {dir.path()}, "is a directory");
   expect_rejected(dir, {}, "file");
   expect_rejected(dir, {"--loud", valid}, "--loud");
   const auto large = dir.write("large.txt", std::string((1 << 20) + 1, '\n'));
   expect_rejected(dir, {large}, "file exceeds 1048576 bytes");
 }
+
+} // namespace troupe::test::scenario_command_test

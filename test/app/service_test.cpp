@@ -5,13 +5,13 @@
 
 #include <doctest/doctest.h>
 
-using namespace troupe::test;
+namespace troupe::test::service_test {
 
 namespace {
 
 /// The run fails if a get misses an acknowledged write.
 sim_result run_short_scenario(const std::string& events) {
-  const scratch_dir dir;
+  const temp_directory dir;
   const auto scenario = dir.write(
       "service.json",
       R"({"lifetime": 10, "replicas": 5, "requests": 200, "mix": 0.5, "start_wait": 3, "end_wait": 2,
@@ -34,7 +34,7 @@ TEST_CASE("a leader paused for six seconds is replaced and resumes safely") {
 }
 
 TEST_CASE("durable replicas serve requests without failures") {
-  const scratch_dir dir;
+  const temp_directory dir;
   const auto scenario = dir.write(
       "s.json",
       R"({"lifetime": 3, "replicas": 3, "requests": 120, "mix": 0.5, "start_wait": 1.5, "end_wait": 1,
@@ -56,3 +56,5 @@ TEST_CASE("the cluster stays available while a minority is paused or crashed") {
     CHECK(request["killed_after"].IsDouble());
   CHECK(result.run()["fails"].GetUint64() == 0);
 }
+
+} // namespace troupe::test::service_test

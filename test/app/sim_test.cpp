@@ -4,8 +4,10 @@
 #include <algorithm>
 #include <csignal>
 #include <doctest/doctest.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
 
-using namespace troupe::test;
+namespace troupe::test::sim_test {
 
 namespace {
 
@@ -19,9 +21,9 @@ const std::string short_run = scenario_prefix + R"("lifetime": 0.5, "requests": 
 
 /// Runs a short scenario against replicas with the given fault.
 sim_result run_short_scenario(const std::string& fault, const std::string& scenario = short_run) {
-  const scratch_dir dir;
-  return simulate(
-      dir, {"--real", "--seed", "1", "--replica", dir.replica(fault), dir.write("short.json", scenario)});
+  const temp_directory dir;
+  return simulate(dir, {"--real", "--seed", "1", "--replica", faulty_replica(dir, fault),
+                        dir.write("short.json", scenario)});
 }
 
 bool contains(const std::string& text, const std::string& part) {
@@ -29,7 +31,7 @@ bool contains(const std::string& text, const std::string& part) {
 }
 
 /// Expects exit status 2 and a one-line error.
-void expect_rejected(const scratch_dir& dir, const std::vector<std::string>& arguments,
+void expect_rejected(const temp_directory& dir, const std::vector<std::string>& arguments,
                      const std::string& expected_error) {
   CAPTURE(expected_error);
   simulator sim(dir, arguments);
@@ -38,6 +40,20 @@ void expect_rejected(const scratch_dir& dir, const std::vector<std::string>& arg
   CHECK(contains(err, expected_error));
   CHECK(std::count(err.begin(), err.end(), '\n') == 1);
   CHECK(sim.out().empty());
+}
+
+/// Lets `wait_for_groups` reap the orphans of a simulator, even in a container without an init process.
+void adopt_orphans() { ::prctl(PR_SET_CHILD_SUBREAPER, 1); }
+
+/// Waits until all processes in these groups have exited. Returns false on timeout.
+bool wait_for_groups(const std::set<pid_t>& groups) {
+  return eventually([&] {
+    return std::ranges::all_of(groups, [](pid_t group) {
+      while (::waitpid(-group, nullptr, WNOHANG) > 0) {
+      }
+      return ::kill(-group, 0) != 0 && errno == ESRCH;
+    });
+  });
 }
 
 } // namespace
@@ -191,9 +207,9 @@ TEST_CASE("excessive output blocks neither the replica nor the simulator") {
 }
 
 TEST_CASE("parallel runs use consecutive seeds") {
-  const scratch_dir dir;
-  const auto result = simulate(dir, {"--replica", dir.replica("none"), "--seed", "5", "--runs", "3", "--jobs",
-                                     "3", dir.write("short.json", short_run)});
+  const temp_directory dir;
+  const auto result = simulate(dir, {"--replica", faulty_replica(dir, "none"), "--seed", "5", "--runs", "3",
+                                     "--jobs", "3", dir.write("short.json", short_run)});
   CAPTURE(result.out);
   CHECK(result.status == 0);
   REQUIRE(result.report["runs"].Size() == 3);
@@ -205,8 +221,10 @@ TEST_CASE("parallel runs use consecutive seeds") {
 }
 
 TEST_CASE("no process outlives a run, even if it ignores SIGTERM and forks") {
-  const scratch_dir dir;
-  simulator sim(dir, {"--replica", dir.replica("ignores-sigterm"), dir.write("short.json", short_run)});
+  adopt_orphans();
+  const temp_directory dir;
+  simulator sim(dir,
+                {"--replica", faulty_replica(dir, "ignores-sigterm"), dir.write("short.json", short_run)});
   const auto groups = sim.await_replicas(5);
   CHECK(groups.size() == 5);
   CHECK(sim.wait() == 1); // the course's simulator would hang
@@ -215,11 +233,12 @@ TEST_CASE("no process outlives a run, even if it ignores SIGTERM and forks") {
 }
 
 TEST_CASE("no process outlives a killed or interrupted simulator") {
+  adopt_orphans();
   const auto long_run = scenario_prefix + R"("lifetime": 600, "requests": 600, )" + lenient_thresholds;
   for (int signal : {SIGKILL, SIGINT, SIGTERM}) {
     CAPTURE(signal);
-    const scratch_dir dir;
-    simulator sim(dir, {"--jobs", "2", "--runs", "2", "--replica", dir.replica("ignores-sigterm"),
+    const temp_directory dir;
+    simulator sim(dir, {"--jobs", "2", "--runs", "2", "--replica", faulty_replica(dir, "ignores-sigterm"),
                         dir.write("long.json", long_run)});
     const auto groups = sim.await_replicas(10);
     CHECK(groups.size() == 10);
@@ -231,8 +250,8 @@ TEST_CASE("no process outlives a killed or interrupted simulator") {
 }
 
 TEST_CASE("bad input is rejected with a one-line error") {
-  const scratch_dir dir;
-  const auto replica = dir.replica("none");
+  const temp_directory dir;
+  const auto replica = faulty_replica(dir, "none");
   const auto good = dir.write("good.json", short_run);
   expect_rejected(dir, {"--virtual", "--replica", replica, good}, "--virtual excludes --replica");
   expect_rejected(dir, {"chaos", "--faults", "flood"},
@@ -246,20 +265,19 @@ TEST_CASE("bad input is rejected with a one-line error") {
   expect_rejected(dir, {"--replica", replica, "--seed", "-1", good}, "--seed: must be a whole number");
   expect_rejected(dir, {"--replica", replica, "--runs", "0", good}, "--runs");
   expect_rejected(dir, {"--replica", replica, "--jobs", "0", good}, "--jobs");
-  expect_rejected(dir, {"--replica", dir.path("none"), good},
-                  dir.path("none") + ": no such replica executable");
+  expect_rejected(dir, {"--replica", dir / "none", good}, dir / "none" + ": no such replica executable");
   expect_rejected(dir, {"--replica", good, good}, good + ": the replica is not executable");
   expect_rejected(dir, {"--replica", "/", good}, "/: the replica is not executable");
   expect_rejected(dir, {"--replica", replica, "--json", "/no/such/folder/x", good},
                   "/no/such/folder/x: No such file");
   expect_rejected(dir, {"--replica", replica, good, "simple-9"}, "simple-9: no such file");
   expect_rejected(dir, {"--json", "", good}, "--json: is empty");
-  expect_rejected(dir, {"--json", dir.path("x"), "--html", dir.path("./x"), good}, "would be written twice");
-  expect_rejected(dir, {"chaos", "--html", dir.path("x")}, "--html requires --runs 1");
+  expect_rejected(dir, {"--json", dir / "x", "--html", dir / "./x", good}, "would be written twice");
+  expect_rejected(dir, {"chaos", "--html", dir / "x"}, "--html requires --runs 1");
   expect_rejected(dir, {"chaos", "--runs", "1", "--history", "/no/such/x"}, "/no/such/x: No such file");
   expect_rejected(dir, {"chaos", "--runs", "1", "--html", "-"}, "cannot write a report to standard output");
   expect_rejected(dir, {"chaos", "--runs", "1", "--html", "/no/such/x"}, "/no/such/x: No such file");
-  expect_rejected(dir, {"chaos", "--runs", "1", "--html", dir.path("x"), "--trace", dir.path("./x")},
+  expect_rejected(dir, {"chaos", "--runs", "1", "--html", dir / "x", "--trace", dir / "./x"},
                   "would be written twice");
   expect_rejected(dir, {"chaos", "--runs", "1", "--trace", "-"}, "cannot write a trace to standard output");
   expect_rejected(dir, {"simple-1", "--trace", "-"}, "cannot write a trace to standard output");
@@ -272,12 +290,12 @@ TEST_CASE("bad input is rejected with a one-line error") {
       dir.write("unknown.json", R"({"lifetime": 1, "replicas": 5, "requests": 1, "colour": 1})");
   expect_rejected(dir, {"--replica", replica, unknown}, unknown + ": colour is not a field of a scenario");
   const auto text = dir.write("text", "no program\n");
-  fs::permissions(text, fs::perms::owner_all);
+  std::filesystem::permissions(text, std::filesystem::perms::owner_all);
   expect_rejected(dir, {"--replica", text, good}, text + ": Exec format error");
 }
 
 TEST_CASE("runs use virtual time by default and are deterministic per seed") {
-  const scratch_dir dir;
+  const temp_directory dir;
   const auto first = simulate(dir, {"--seed", "7", "--runs", "2", "crash-4", "simple-1"});
   CHECK(first.status == 0);
   CHECK(std::string(first.run()["mode"].GetString()) == "virtual");
@@ -290,7 +308,7 @@ TEST_CASE("runs use virtual time by default and are deterministic per seed") {
 }
 
 TEST_CASE("chaos prints a summary, and every event with --verbose") {
-  const scratch_dir dir;
+  const temp_directory dir;
   simulator summary_run(dir, {"chaos", "--seed", "1", "--runs", "5", "--for", "3"});
   CHECK(summary_run.wait() == 0);
   CHECK(contains(summary_run.out(), "5 runs from seed 1: 0 failed"));
@@ -313,7 +331,7 @@ TEST_CASE("a fail fraction outside the tests object causes a warning") {
 
 TEST_CASE("out-of-memory errors on any thread and thread creation failures are reported" *
           doctest::skip(is_sanitized)) {
-  const scratch_dir dir;
+  const temp_directory dir;
   std::set<std::string> errors;
   int status = 2;
   for (int kilobytes = 11'000; status == 2; kilobytes += 1'000) {
@@ -345,7 +363,7 @@ TEST_CASE("out-of-memory errors on any thread and thread creation failures are r
 }
 
 TEST_CASE("a second signal aborts a virtual run, and ignored signals stay ignored") {
-  const scratch_dir dir;
+  const temp_directory dir;
   simulator sim(dir, {"chaos", "--runs", "1", "--seed", "1", "--for", "86400", "--verbose"});
   REQUIRE(troupe::test::eventually([&] { return !sim.err().empty(); })); // the run has begun
   sim.signal(SIGINT);
@@ -359,7 +377,7 @@ TEST_CASE("a second signal aborts a virtual run, and ignored signals stay ignore
 }
 
 TEST_CASE("file descriptor exhaustion is reported") {
-  const scratch_dir dir;
+  const temp_directory dir;
   dir.write("short.json", short_run);
   int rejected = 0;
   int status = 2;
@@ -381,11 +399,13 @@ TEST_CASE("file descriptor exhaustion is reported") {
 }
 
 TEST_CASE("a run that passed ends with its verdict and its files, and lists lost requests only on demand") {
-  const scratch_dir dir;
-  const auto brief = simulate(dir, {"crash-4", "--seed", "4268205989", "--html", dir.path("run.html")});
+  const temp_directory dir;
+  const auto brief = simulate(dir, {"crash-4", "--seed", "4268205989", "--html", dir / "run.html"});
   CHECK(contains(brief.out, "\n1 run passed\n"));
-  CHECK(contains(brief.out, "\nwrote " + dir.path("run.html") + "\n"));
+  CHECK(contains(brief.out, "\nwrote " + dir / "run.html" + "\n"));
   CHECK_FALSE(contains(brief.out, "answered"));
   const auto verbose = simulate(dir, {"crash-4", "--seed", "4268205989", "--verbose"});
   CHECK(contains(verbose.out, "was never answered"));
 }
+
+} // namespace troupe::test::sim_test

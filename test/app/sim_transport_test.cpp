@@ -6,7 +6,7 @@
 #include <doctest/doctest.h>
 #include <fmt/format.h>
 
-using namespace troupe::test;
+namespace troupe::test::sim_transport_test {
 
 namespace {
 
@@ -23,8 +23,8 @@ std::string scenario(const std::string& transport, double start, double lifetime
 /// Runs a short scenario against replicas with the given fault; see faulty_replica.cpp.
 sim_result run_short_scenario(const std::string& transport, const std::string& fault, double lifetime = 0.5,
                               int requests = 60) {
-  const scratch_dir dir;
-  return simulate(dir, {"--transport", transport, "--seed", "1", "--replica", dir.replica(fault),
+  const temp_directory dir;
+  return simulate(dir, {"--transport", transport, "--seed", "1", "--replica", faulty_replica(dir, fault),
                         dir.write("short.json", scenario(transport, 1.5, lifetime, requests))});
 }
 
@@ -45,13 +45,13 @@ TEST_CASE("correct replicas pass on every transport") {
 TEST_CASE("troupe-replica passes on every transport and leaves no socket files") {
   for (const auto& transport : transports) {
     CAPTURE(transport);
-    const scratch_dir dir;
+    const temp_directory dir;
     const auto result = simulate(
         dir, {"--real", "--transport", transport, dir.write("short.json", scenario(transport, 4, 1, 60))});
     CAPTURE(result.out);
     CHECK(result.status == 0);
     CHECK(result.run()["deaths"].Empty());
-    CHECK_FALSE(fs::exists(dir.path("0000")));
+    CHECK_FALSE(std::filesystem::exists(dir / "0000"));
   }
 }
 
@@ -114,27 +114,29 @@ TEST_CASE("an oversized message is truncated by seqpacket and reassembled by str
 }
 
 TEST_CASE("stale sockets are replaced, but sockets in use and other files are not") {
-  const scratch_dir dir;
+  const temp_directory dir;
   const auto file = dir.write("long.json", scenario("stream", 600, 1, 60));
-  const std::vector<std::string> stream_args{TROUPE_SIM,  "--transport",       "stream",
-                                             "--replica", dir.replica("none"), file};
+  const std::vector<std::string> stream_args{
+      TROUPE_SIM, "--transport", "stream", "--replica", faulty_replica(dir, "none"), file};
   simulator first(dir, {stream_args.begin() + 1, stream_args.end()});
   REQUIRE(first.await_replicas(5).size() == 5);
-  const auto second = run_process(dir, stream_args, {.out = "second"});
+  const auto second = run_process(dir, stream_args);
   CHECK(second.status == 2);
   CHECK(second.err == "troupe-sim: socket 0000 in the working directory is in use by another simulator\n");
   first.signal(SIGKILL); // leaves stale sockets
   first.wait();
-  REQUIRE(fs::exists(dir.path("0001")));
-  const auto third = simulate(dir, {"--transport", "stream", "--replica", dir.replica("none"),
+  REQUIRE(std::filesystem::exists(dir / "0001"));
+  const auto third = simulate(dir, {"--transport", "stream", "--replica", faulty_replica(dir, "none"),
                                     dir.write("short.json", scenario("stream", 1.5, 0.5, 60))});
   CHECK(third.status == 0);
   dir.write("0002", "precious");
   const auto fourth = run_process(dir, stream_args);
   CHECK(fourth.status == 2);
   CHECK(fourth.err.starts_with("troupe-sim: 0002 already exists"));
-  CHECK(contents(dir.path("0002")) == "precious");
+  CHECK(file_contents(dir / "0002") == "precious");
   auto parallel_args = stream_args;
   parallel_args.insert(parallel_args.end(), {"--jobs", "2"});
   CHECK(run_process(dir, parallel_args).err.starts_with("troupe-sim: --transport stream requires --jobs 1"));
 }
+
+} // namespace troupe::test::sim_transport_test

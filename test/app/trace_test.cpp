@@ -9,14 +9,9 @@
 #include <fcntl.h>
 #include <filesystem>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
-using troupe::test::contents;
-using troupe::test::eventually;
-using troupe::test::run_process;
-using troupe::test::scratch_dir;
-using troupe::test::start_process;
+namespace troupe::test::app_trace_test {
 
 namespace {
 
@@ -37,11 +32,11 @@ std::string member(const std::string& line, const std::string& name) {
 } // namespace
 
 TEST_CASE("trace: check, show, explain, stats and diff work on a virtual run") {
-  const scratch_dir dir;
+  const temp_directory dir;
   REQUIRE(run_process(dir, {TROUPE_SIM, "crash-4", "--seed", "7", "--trace", "a.jsonl"}).status == 0);
   REQUIRE(run_process(dir, {TROUPE_SIM, "crash-4", "--seed", "7", "--trace", "b.jsonl"}).status == 0);
-  const auto text = contents(dir.path("a.jsonl"));
-  CHECK(text == contents(dir.path("b.jsonl")));
+  const auto text = file_contents(dir / "a.jsonl");
+  CHECK(text == file_contents(dir / "b.jsonl"));
   CHECK(member(text.substr(0, text.find('\n')), "command") == "troupe-sim crash-4 --seed 7");
 
   const auto checked = run_process(dir, {TROUPE_CHECK, "trace", "a.jsonl"});
@@ -101,7 +96,7 @@ TEST_CASE("trace: check, show, explain, stats and diff work on a virtual run") {
 }
 
 TEST_CASE("trace: equal MIDs from different clients are distinct requests") {
-  const scratch_dir dir;
+  const temp_directory dir;
   std::string text = R"({"event":"header","format":4,"program":"0","mode":"real","seed":1})"
                      "\n";
   int at = 0;
@@ -127,25 +122,25 @@ TEST_CASE("trace: equal MIDs from different clients are distinct requests") {
 }
 
 TEST_CASE("trace: a failed run saves its trace automatically and prints the path") {
-  const scratch_dir dir;
+  const temp_directory dir;
   // The cluster loses its quorum, so requests go unanswered.
   dir.write("failing.json",
             R"({"lifetime": 3, "replicas": 3, "requests": 60, "mix": 0.5, "start_wait": 1.5, "end_wait": 2,
               "events": [{"type": "kill_leader", "time": 1}, {"type": "kill_non_leader", "time": 1}]})");
-  const auto failed = run_process(
-      dir, {"/usr/bin/env", "TMPDIR=" + dir.path("."), TROUPE_SIM, "failing.json", "--seed", "7"});
+  const auto failed =
+      run_process(dir, {"/usr/bin/env", "TMPDIR=" + dir / ".", TROUPE_SIM, "failing.json", "--seed", "7"});
   REQUIRE(failed.status == 1);
   const std::string prefix = "failed; trace: ";
   const auto line = line_with(failed.out + failed.err, prefix);
   const auto path = line.substr(line.find(prefix) + prefix.size());
   const auto explicit_run =
       run_process(dir, {TROUPE_SIM, "failing.json", "--seed", "7", "--trace", "wanted.jsonl"});
-  CHECK(contents(path) == contents(dir.path("wanted.jsonl")));
+  CHECK(file_contents(path) == file_contents(dir / "wanted.jsonl"));
   CHECK((explicit_run.out + explicit_run.err).find(prefix) == std::string::npos);
 }
 
 TEST_CASE("trace: recording does not change a chaos run") {
-  const scratch_dir dir;
+  const temp_directory dir;
   const auto plain = run_process(dir, {TROUPE_SIM, "chaos", "--seed", "7", "--runs", "1", "--verbose"});
   const auto traced = run_process(
       dir, {TROUPE_SIM, "chaos", "--seed", "7", "--runs", "1", "--verbose", "--trace", "t.jsonl"});
@@ -154,9 +149,9 @@ TEST_CASE("trace: recording does not change a chaos run") {
 }
 
 TEST_CASE("trace: an injected violation is detected") {
-  const scratch_dir dir;
+  const temp_directory dir;
   REQUIRE(run_process(dir, {TROUPE_SIM, "simple-1", "--seed", "7", "--trace", "a.jsonl"}).status == 0);
-  auto text = contents(dir.path("a.jsonl"));
+  auto text = file_contents(dir / "a.jsonl");
   // Another replica claims to lead the same term.
   auto line = line_with(text, "\"role\":\"leader\"");
   const auto replica = member(line, "replica");
@@ -174,9 +169,9 @@ TEST_CASE("trace: an injected violation is detected") {
 }
 
 TEST_CASE("trace: explain shows all attempts of a request, given any of its MIDs") {
-  const scratch_dir dir;
+  const temp_directory dir;
   REQUIRE(run_process(dir, {TROUPE_SIM, "simple-1", "--seed", "7", "--trace", "a.jsonl"}).status == 0);
-  const auto text = contents(dir.path("a.jsonl"));
+  const auto text = file_contents(dir / "a.jsonl");
   const auto redirect = text.find("\"type\":\"redirect\"");
   REQUIRE(redirect != text.npos);
   const auto first = member(text.substr(redirect), "MID");
@@ -198,9 +193,9 @@ TEST_CASE("trace: explain shows all attempts of a request, given any of its MIDs
 }
 
 TEST_CASE("trace: truncated files are read partially, and invalid input prints a one-line error") {
-  const scratch_dir dir;
+  const temp_directory dir;
   REQUIRE(run_process(dir, {TROUPE_SIM, "simple-1", "--seed", "7", "--trace", "a.jsonl"}).status == 0);
-  const auto text = contents(dir.path("a.jsonl"));
+  const auto text = file_contents(dir / "a.jsonl");
   dir.write("truncated.jsonl", text.substr(0, text.size() / 2));
   const auto checked = run_process(dir, {TROUPE_CHECK, "trace", "truncated.jsonl"});
   CHECK(checked.status == 2);
@@ -253,27 +248,27 @@ static std::size_t embedded_trace_size(const std::string& page) {
 }
 
 TEST_CASE("trace: the report of a real run covers all processes and leaves no temporary files") {
-  const scratch_dir dir;
+  const temp_directory dir;
   dir.write(
       "short.json",
       R"({"lifetime": 1, "replicas": 3, "requests": 20, "mix": 0.5, "start_wait": 1.5, "end_wait": 1})");
   // The grade depends on timing, so accept both pass and fail.
-  CHECK(run_process(dir, {"/usr/bin/env", "TMPDIR=" + dir.path("."), TROUPE_SIM, "--real", "short.json",
-                          "--html", "run.html"})
+  CHECK(run_process(dir, {"/usr/bin/env", "TMPDIR=" + dir / ".", TROUPE_SIM, "--real", "short.json", "--html",
+                          "run.html"})
             .status < 2);
-  CHECK(embedded_trace_size(contents(dir.path("run.html"))) > 1'000);
-  for (const auto& entry : std::filesystem::directory_iterator(dir.path(".")))
+  CHECK(embedded_trace_size(file_contents(dir / "run.html")) > 1'000);
+  for (const auto& entry : std::filesystem::directory_iterator(dir / "."))
     CHECK_MESSAGE(!entry.path().filename().string().starts_with("troupe-sim-"), entry.path());
 
   CHECK(run_process(dir, {TROUPE_SIM, "--real", "short.json", "--html", "both.html", "--trace", "t"}).status <
         2);
   REQUIRE(run_process(dir, {TROUPE_TRACE, "html", "t", "t.0000", "t.0001", "t.0002", "-o", "later.html"})
               .status == 0);
-  CHECK(contents(dir.path("both.html")) == contents(dir.path("later.html")));
+  CHECK(file_contents(dir / "both.html") == file_contents(dir / "later.html"));
 }
 
 TEST_CASE("trace: a chaos run can write an HTML report") {
-  const scratch_dir dir;
+  const temp_directory dir;
   const std::vector<std::string> chaos{TROUPE_SIM, "chaos", "--seed", "3", "--runs", "1", "--for", "3"};
   const auto run_with = [&](const std::vector<std::string>& extra_args) {
     auto args = chaos;
@@ -283,16 +278,16 @@ TEST_CASE("trace: a chaos run can write an HTML report") {
   CHECK(run_with({"--html", "both.html", "--trace", "both.jsonl"}).status == 0);
   CHECK(run_with({"--trace", "only.jsonl"}).status == 0);
   CHECK(run_with({"--html", "only.html"}).status == 0);
-  const bool same_trace = contents(dir.path("both.jsonl")) == contents(dir.path("only.jsonl"));
+  const bool same_trace = file_contents(dir / "both.jsonl") == file_contents(dir / "only.jsonl");
   CHECK(same_trace);
   REQUIRE(run_process(dir, {TROUPE_TRACE, "html", "both.jsonl", "-o", "later.html"}).status == 0);
-  const bool same_page = contents(dir.path("later.html")) == contents(dir.path("both.html"));
+  const bool same_page = file_contents(dir / "later.html") == file_contents(dir / "both.html");
   CHECK(same_page);
-  CHECK(embedded_trace_size(contents(dir.path("only.html"))) > 10'000);
+  CHECK(embedded_trace_size(file_contents(dir / "only.html")) > 10'000);
 }
 
 TEST_CASE("trace: the files of real replicas merge into one timeline") {
-  const scratch_dir dir;
+  const temp_directory dir;
   dir.write("short.json",
             R"({"lifetime": 3, "replicas": 3, "requests": 60, "mix": 0.5, "start_wait": 1.5, "end_wait": 2,
               "events": [{"type": "kill_leader", "time": 2}]})");
@@ -314,17 +309,17 @@ TEST_CASE("trace: the files of real replicas merge into one timeline") {
   const auto exported = run_process(dir, {TROUPE_TRACE, "export", "--to", "history", "t.jsonl.0001"});
   CHECK(exported.status == 0);
   CHECK(exported.err.find("troupe-trace: the traces of 0000, 0002 are not given") != exported.err.npos);
-  dir.write("again.jsonl", contents(dir.path("t.jsonl")));
+  dir.write("again.jsonl", file_contents(dir / "t.jsonl"));
   const auto mixed = run_process(dir, {TROUPE_CHECK, "trace", "t.jsonl", "t.jsonl.0000", "again.jsonl"});
   CHECK(mixed.status == 3);
   CHECK(mixed.err ==
         "troupe-check: again.jsonl: is from a different run than t.jsonl: both are simulator traces\n");
-  const auto key = member(line_with(contents(dir.path("t.jsonl")), "\"type\":\"put\""), "key");
+  const auto key = member(line_with(file_contents(dir / "t.jsonl"), "\"type\":\"put\""), "key");
   args = {TROUPE_TRACE, "show", "--key", key};
   args.insert(args.end(), files.begin(), files.end());
   const auto filtered = run_process(dir, args).out;
   CHECK(filtered.find("command=[SET, " + key) != filtered.npos);
-  const auto mid = member(line_with(contents(dir.path("t.jsonl")), "\"type\":\"ok\""), "MID");
+  const auto mid = member(line_with(file_contents(dir / "t.jsonl"), "\"type\":\"ok\""), "MID");
   args = {TROUPE_TRACE, "explain", mid};
   args.insert(args.end(), files.begin(), files.end());
   const auto explained = run_process(dir, args);
@@ -345,105 +340,94 @@ TEST_CASE("trace: the files of real replicas merge into one timeline") {
 }
 
 TEST_CASE("trace: a run removes only the stale replica traces of an earlier run") {
-  const scratch_dir dir;
+  const temp_directory dir;
   dir.write("t.jsonl.0003", "{\"event\":\"header\",\"format\":4}\n");
   dir.write("t.jsonl.0004", "");
   for (const auto* other : {"t.jsonl.0005", "t.jsonl.12", "t.jsonl.copy", "u.jsonl.0003"})
     dir.write(other, "unrelated\n");
   CHECK(run_process(dir, {TROUPE_SIM, "simple-1", "--seed", "7", "--trace", "t.jsonl"}).status == 0);
-  CHECK_FALSE(std::filesystem::exists(dir.path("t.jsonl.0003")));
-  CHECK_FALSE(std::filesystem::exists(dir.path("t.jsonl.0004")));
+  CHECK_FALSE(std::filesystem::exists(dir / "t.jsonl.0003"));
+  CHECK_FALSE(std::filesystem::exists(dir / "t.jsonl.0004"));
   for (const auto* other : {"t.jsonl.0005", "t.jsonl.12", "t.jsonl.copy", "u.jsonl.0003"})
-    CHECK(contents(dir.path(other)) == "unrelated\n");
+    CHECK(file_contents(dir / other) == "unrelated\n");
 }
 
 TEST_CASE("trace: network events are recorded for third-party replicas") {
-  const scratch_dir dir;
+  const temp_directory dir;
   dir.write("short.json",
             R"({"lifetime": 3, "replicas": 3, "requests": 60, "mix": 0.5, "start_wait": 1, "end_wait": 1,
               "tests": {"maximum_get_generation_fail_fraction": 1}})");
-  const auto run = run_process(
-      dir, {TROUPE_SIM, "--real", "--replica", dir.replica("none"), "short.json", "--trace", "t.jsonl"});
+  const auto run = run_process(dir, {TROUPE_SIM, "--real", "--replica", faulty_replica(dir, "none"),
+                                     "short.json", "--trace", "t.jsonl"});
   CAPTURE(run.out);
   CAPTURE(run.err);
   CHECK(run.status == 0); // the replica accepts only the course's arguments
-  CHECK(contents(dir.path("t.jsonl.0000")).empty());
+  CHECK(file_contents(dir / "t.jsonl.0000").empty());
   const auto stats = run_process(dir, {TROUPE_TRACE, "stats", "t.jsonl"});
   CHECK(stats.status == 0);
   CHECK(stats.out.find("C000->") != stats.out.npos);
   CHECK(stats.out.find("ok sent") != stats.out.npos);
-  const auto key = member(line_with(contents(dir.path("t.jsonl")), "\"type\":\"put\""), "key");
+  const auto key = member(line_with(file_contents(dir / "t.jsonl"), "\"type\":\"put\""), "key");
   const auto filtered = run_process(dir, {TROUPE_TRACE, "show", "--key", key, "t.jsonl"});
   CHECK(filtered.out.find(" key=" + key) != filtered.out.npos);
   CHECK(filtered.out.find("sent ok MID=") != filtered.out.npos);
-  const auto answered = member(line_with(contents(dir.path("t.jsonl")), "\"type\":\"ok\""), "MID");
+  const auto answered = member(line_with(file_contents(dir / "t.jsonl"), "\"type\":\"ok\""), "MID");
   const auto explained = run_process(dir, {TROUPE_TRACE, "explain", answered, "t.jsonl"});
   CHECK(explained.status == 0);
   CHECK(explained.out.find("never answered") == explained.out.npos);
 }
 
 TEST_CASE("trace: show --follow prints new records until the end record") {
-  const scratch_dir dir;
+  const temp_directory dir;
   REQUIRE(run_process(dir, {TROUPE_SIM, "simple-1", "--seed", "7", "--trace", "a.jsonl"}).status == 0);
-  std::istringstream whole(contents(dir.path("a.jsonl")));
+  std::istringstream whole(file_contents(dir / "a.jsonl"));
   std::vector<std::string> lines;
   for (std::string line; std::getline(whole, line);)
     lines.push_back(line + "\n");
   REQUIRE(lines.size() > 100);
   REQUIRE(lines.back().find("\"end\"") != std::string::npos);
-  const auto shown = [&] {
-    const auto text = contents(dir.path("out"));
-    return static_cast<std::size_t>(std::count(text.begin(), text.end(), '\n'));
-  };
-  std::ofstream growing(dir.path("growing.jsonl"), std::ios::binary);
+  std::ofstream growing(dir / "growing.jsonl", std::ios::binary);
   growing << lines[0] << lines[1] << std::flush;
-  const auto process = start_process(dir, {TROUPE_TRACE, "show", "--follow", "growing.jsonl"});
-  int status = 0;
-  bool exited = false;
-  const auto has_exited = [&] { return exited = exited || ::waitpid(process, &status, WNOHANG) == process; };
+  process follower({TROUPE_TRACE, "show", "--follow", "growing.jsonl"}, dir.path());
+  const auto shown = [&] { return static_cast<std::size_t>(std::ranges::count(follower.out(), '\n')); };
   CHECK(eventually([&] { return shown() == 1; })); // without the header
   // A partial line is not printed until it is complete.
   const auto half = lines[2].size() / 2;
   growing << lines[2].substr(0, half) << std::flush;
   growing << lines[2].substr(half) << lines[3] << lines[4].substr(0, half) << std::flush;
   CHECK(eventually([&] { return shown() == 3; }));
-  CHECK_FALSE(has_exited());
+  CHECK_FALSE(follower.has_exited());
   growing << lines[4].substr(half) << std::flush;
   CHECK(eventually([&] { return shown() == 4; }));
   for (std::size_t i = 5; i + 1 < lines.size(); ++i)
     growing << lines[i];
   growing << std::flush;
   CHECK(eventually([&] { return shown() == lines.size() - 2; }));
-  CHECK_FALSE(has_exited());
+  CHECK_FALSE(follower.has_exited());
   growing << lines.back() << std::flush;
-  CHECK(eventually(has_exited));
-  if (!exited)
-    ::kill(process, SIGKILL);
-  CHECK(status == 0);
-  CHECK(contents(dir.path("err")).empty());
-  const auto followed = contents(dir.path("out"));
+  REQUIRE(eventually([&] { return follower.has_exited(); }));
+  CHECK(follower.wait() == 0);
+  CHECK(follower.err().empty());
   const auto all = run_process(dir, {TROUPE_TRACE, "show", "a.jsonl"}).out;
-  const bool same = followed == all.substr(all.find('\n') + 1); // skip the file summary line
+  const bool same = follower.out() == all.substr(all.find('\n') + 1); // skip the file summary line
   CHECK(same);
 }
 
 TEST_CASE("trace: show --follow exits when its output pipe closes, even on an idle file") {
-  const scratch_dir dir;
+  const temp_directory dir;
   REQUIRE(
       run_process(dir, {"/bin/sh", "-c", TROUPE_SIM " simple-1 --seed 7 --trace a && head -n 2 a > growing"})
           .status == 0);
-  const auto process =
-      start_process(dir, {"/bin/sh", "-c", TROUPE_TRACE " show --follow growing | head -n 1"});
-  int status = 0;
-  const bool exited = eventually([&] { return ::waitpid(process, &status, WNOHANG) == process; });
+  process pipeline({"/bin/sh", "-c", TROUPE_TRACE " show --follow growing | head -n 1"}, dir.path());
+  const bool exited = eventually([&] { return pipeline.has_exited(); });
   CHECK(exited);
   if (!exited) // an invalid line makes it exit
-    std::ofstream(dir.path("growing"), std::ios::app) << "x\n";
-  CHECK(status == 0);
+    std::ofstream(dir / "growing", std::ios::app) << "x\n";
+  CHECK(pipeline.wait() == 0);
 }
 
 TEST_CASE("trace: closed standard descriptors do not corrupt the trace file") {
-  const scratch_dir dir;
+  const temp_directory dir;
   for (const std::string closed : {"0<&- 2>/dev/null", "1>&- 2>&-", "0<&- 1>&- 2>&-"}) {
     CAPTURE(closed);
     const auto result = run_process(
@@ -461,17 +445,16 @@ TEST_CASE("trace: closed standard descriptors do not corrupt the trace file") {
 }
 
 TEST_CASE("trace: a replica dumps its ring buffer on SIGUSR1") {
-  const scratch_dir dir;
-  const auto sim =
-      start_process(dir, {TROUPE_SIM, "--real", "--replica", TROUPE_REPLICA, "simple-1", "--verbose"});
-  const auto output = [&] { return contents(dir.path("out")) + contents(dir.path("err")); };
-  REQUIRE(eventually([&] { return output().find("leader is ") != std::string::npos; }));
+  const temp_directory dir;
+  simulator sim(dir, {"--real", "--replica", TROUPE_REPLICA, "simple-1", "--verbose"});
+  const auto output = [&] { return sim.out() + sim.err(); };
+  sim.await_output("leader is ");
   // The replicas are the simulator's children.
   std::istringstream children(
-      contents("/proc/" + std::to_string(sim) + "/task/" + std::to_string(sim) + "/children"));
+      file_contents("/proc/" + std::to_string(sim.id()) + "/task/" + std::to_string(sim.id()) + "/children"));
   std::vector<pid_t> replicas;
   for (pid_t child = 0; children >> child;)
-    if (contents("/proc/" + std::to_string(child) + "/comm").starts_with("troupe-replica"))
+    if (file_contents("/proc/" + std::to_string(child) + "/comm").starts_with("troupe-replica"))
       replicas.push_back(child);
   REQUIRE(!replicas.empty());
   ::kill(replicas.front(), SIGUSR1);
@@ -483,12 +466,13 @@ TEST_CASE("trace: a replica dumps its ring buffer on SIGUSR1") {
     return end == text.npos ? "" : text.substr(at + prefix.size(), end - at - prefix.size());
   };
   CHECK(eventually([&] { return !path().empty(); }));
-  ::kill(sim, SIGTERM);
-  int status = 0;
-  ::waitpid(sim, &status, 0);
+  sim.signal(SIGTERM);
+  sim.wait();
   REQUIRE(!path().empty());
   const auto shown = run_process(dir, {TROUPE_TRACE, "show", "--changes", path()});
   CHECK(shown.status == 0);
   CHECK(shown.out.find("role=") != shown.out.npos);
   ::unlink(path().c_str());
 }
+
+} // namespace troupe::test::app_trace_test

@@ -1,17 +1,11 @@
 #pragma once
-// The entry point and the CSV output that all benchmarks share.
+// The entry point of a benchmark.
 
 #include "app/command_line.hpp"
 
-#include <cerrno>
 #include <cstdio>
-#include <cstring>
-#include <fmt/format.h>
-#include <fstream>
 #include <functional>
 #include <string>
-#include <string_view>
-#include <utility>
 
 namespace troupe::bench {
 
@@ -24,25 +18,5 @@ inline int run(const std::string& name, const std::function<void()>& measure) {
     return 0;
   });
 }
-
-/// CSV output for scripts/plot. Opened before measuring, to fail early: throws usage_error if the file is not
-/// writable.
-class csv_file {
- public:
-  /// @param path  empty disables the output
-  csv_file(std::string path, std::string_view header) : path_(std::move(path)) {
-    if (!path_.empty())
-      file_.open(path_);
-    add(header);
-  }
-  void add(std::string_view row) {
-    if (!path_.empty() && !(file_ << row << '\n').flush())
-      throw app::usage_error(fmt::format("{}: {}", path_, std::strerror(errno)));
-  }
-
- private:
-  std::string path_;
-  std::ofstream file_;
-};
 
 } // namespace troupe::bench

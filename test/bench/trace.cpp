@@ -4,9 +4,9 @@
 
 #include "actors/trace/recorder.hpp"
 #include "app/sim/virtual_run.hpp"
-#include "test/bench/process_cluster.hpp"
 #include "test/bench/program.hpp"
 #include "test/bench/statistics.hpp"
+#include "test/support/replica_processes.hpp"
 #include "testkit/cluster/test_cluster.hpp"
 
 #include <chrono>
@@ -75,7 +75,7 @@ class single_replica {
  public:
   single_replica(int mode, const std::string& executable, const sim::watchdog& watchdog)
       : replicas_({.executable = executable, .replicas = 1, .options = options_of(mode)}, watchdog) {
-    while (!replicas_.all_connected())
+    while (replicas_.connected().empty())
       poll();
     put(5 * requests); // warm up: elect the leader and fill the ring buffer
     if (::clock_getcpuclockid(replicas_.process_of(replica_id{0}), &clock_) != 0)
@@ -117,7 +117,7 @@ class single_replica {
       throw bench_failed(fmt::format("timed out: {} of {} puts were acknowledged", completed_, sent_));
   }
 
-  bench::process_cluster replicas_;
+  test::replica_processes replicas_;
   clockid_t clock_{};
   std::chrono::steady_clock::time_point started_at_ = std::chrono::steady_clock::now(); ///< of this sample
   int sent_ = 0;
@@ -145,7 +145,7 @@ void measure_all(int argc, char** argv) {
   int rounds = 11;
   int real_rounds = 200;
   bool only_real = false;
-  auto executable = bench::default_replica_path();
+  std::string executable = std::filesystem::read_symlink("/proc/self/exe").parent_path() / "troupe-replica";
   CLI::App app("Measures tracing overhead.", "bench_trace");
   app.add_option("--rounds", rounds, "Repetitions on virtual time")
       ->check(CLI::Range(1, 1000))

@@ -11,9 +11,9 @@
 #include <algorithm>
 #include <map>
 
-using namespace troupe;
+namespace troupe::test::codec_fuzz {
+
 using namespace troupe::json;
-using troupe::test::require;
 
 namespace {
 
@@ -100,12 +100,15 @@ class codec_harness {
   std::string out_;
 };
 
-} // namespace
-
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+void fuzz(const std::uint8_t* data, std::size_t size) {
   static codec_harness datagrams(65'507);
   static codec_harness packets(16'384);
   datagrams.receive(test::as_text(data, size));
   packets.receive(test::as_text(data, size));
-  return 0;
 }
+
+} // namespace
+
+TROUPE_FUZZ_TARGET("codec", fuzz)
+
+} // namespace troupe::test::codec_fuzz

@@ -1,5 +1,6 @@
 #pragma once
-// The libFuzzer entry point and the helpers that all fuzz targets share.
+// What all fuzz targets share. A target ends with TROUPE_FUZZ_TARGET(name, function), which defines the entry
+// point of a fuzzer. In a test program it defines a test case instead, which replays fuzz/corpus/<name>.
 
 #include <cstddef>
 #include <cstdint>
@@ -7,9 +8,22 @@
 #include <cstdlib>
 #include <string_view>
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size);
+#ifdef TROUPE_LIBFUZZER
+#define TROUPE_FUZZ_TARGET(name, function)                                                                   \
+  extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {                        \
+    function(data, size);                                                                                    \
+    return 0;                                                                                                \
+  }
+#else
+#include <doctest/doctest.h>
+#define TROUPE_FUZZ_TARGET(name, function)                                                                   \
+  TEST_CASE("fuzz_corpus_" name) { replay_corpus(TROUPE_TEST_DIR "/fuzz/corpus/" name, function); }
+#endif
 
 namespace troupe::test {
+
+/// Passes each file of the folder to the target. Fails the test if there is none.
+void replay_corpus(const char* folder, void (*target)(const std::uint8_t* data, std::size_t size));
 
 /// Aborts on failure, so that the fuzzer saves the input.
 inline void require(bool condition, const char* description) {

@@ -11,8 +11,9 @@
 #include <algorithm>
 #include <sstream>
 
+namespace troupe::test::history_fuzz {
+
 using namespace troupe::history;
-using troupe::test::require;
 
 namespace {
 
@@ -85,14 +86,17 @@ void fuzz_format(std::string_view text, std::optional<format> input_format) {
   check_round_trip(history);
 }
 
-} // namespace
-
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+void fuzz(const std::uint8_t* data, std::size_t size) {
   const auto text = troupe::test::as_text(data, size);
   fuzz_format(text, std::nullopt);
   for (const auto input_format : {format::troupe, format::jepsen, format::edn})
     if (detect_format(text) != input_format)
       fuzz_format(text, input_format);
   fuzz_list_append(text);
-  return 0;
 }
+
+} // namespace
+
+TROUPE_FUZZ_TARGET("history", fuzz)
+
+} // namespace troupe::test::history_fuzz

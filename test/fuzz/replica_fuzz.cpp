@@ -16,8 +16,7 @@
 #include <string>
 #include <vector>
 
-using namespace troupe;
-using test::require;
+namespace troupe::test::replica_fuzz {
 
 namespace {
 
@@ -85,9 +84,7 @@ class fuzzed_replica {
   actors::replica replica_{system_.system(), setup(endpoint_, disk_)};
 };
 
-} // namespace
-
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+void fuzz(const std::uint8_t* data, std::size_t size) {
   auto rest = test::as_text(data, size);
   fuzzed_replica replica;
   for (std::size_t lines = 0; !rest.empty() && lines < max_lines; ++lines) {
@@ -96,8 +93,11 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     rest.remove_prefix(std::min(end + 1, rest.size()));
   }
   replica.feed("+5000");
-  return 0;
 }
+
+} // namespace
+
+TROUPE_FUZZ_TARGET("replica", fuzz)
 
 // ---- custom mutator
 
@@ -156,3 +156,5 @@ extern "C" std::size_t LLVMFuzzerCustomMutator(std::uint8_t* data, std::size_t s
   std::copy(text.begin(), text.end(), data);
   return text.size();
 }
+
+} // namespace troupe::test::replica_fuzz

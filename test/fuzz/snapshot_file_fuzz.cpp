@@ -7,7 +7,7 @@
 #include "test/fuzz/fuzz.hpp"
 #include "testkit/cluster/virtual_disk.hpp"
 
-using namespace troupe;
+namespace troupe::test::snapshot_file_fuzz {
 
 namespace {
 
@@ -49,11 +49,14 @@ void open_and_read(std::string_view bytes) {
   }
 }
 
-} // namespace
-
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+void fuzz(const std::uint8_t* data, std::size_t size) {
   const auto bytes = test::as_text(data, size);
   open_and_read(bytes);
   open_and_read(with_valid_checksums(std::string(bytes)));
-  return 0;
 }
+
+} // namespace
+
+TROUPE_FUZZ_TARGET("snapshot_file", fuzz)
+
+} // namespace troupe::test::snapshot_file_fuzz

@@ -4,8 +4,7 @@
 #include "test/fuzz/fuzz.hpp"
 #include "test/support/states.hpp"
 
-using namespace troupe;
-using test::require;
+namespace troupe::test::snapshot_fuzz {
 
 namespace {
 
@@ -23,21 +22,24 @@ bool loads_in_chunks(std::string_view text, std::size_t chunk_bytes) {
   return true;
 }
 
-} // namespace
-
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+void fuzz(const std::uint8_t* data, std::size_t size) {
   const auto text = test::as_text(data, size);
   const auto chunk_bytes = 1 + size % 61;
   auto state = test::empty_state();
   const auto reader = state.make_snapshot_reader();
   if (reader->read(text, true)) {
     require(!loads_in_chunks(text, chunk_bytes), "an invalid snapshot is also rejected in chunks");
-    return 0;
+    return;
   }
   state.load_snapshot(*reader);
   require(test::snapshot_data(state) == text, "a snapshot round-trips");
   require(loads_in_chunks(text, chunk_bytes), "a valid snapshot also loads in chunks");
   test::apply(state, {{"00F1", "1"}, {"APPEND", "k", "v"}});
   require(state.find_applied({"00F1", "1"}) != nullptr, "a restored state applies commands");
-  return 0;
 }
+
+} // namespace
+
+TROUPE_FUZZ_TARGET("snapshot", fuzz)
+
+} // namespace troupe::test::snapshot_fuzz

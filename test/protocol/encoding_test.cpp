@@ -12,8 +12,7 @@
 
 #include <fmt/format.h>
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::encoding_test {
 
 namespace {
 
@@ -164,7 +163,7 @@ TEST_CASE("the encoding of every peer message is stable") {
 
 TEST_CASE("every message round-trips, and truncated messages are rejected") {
   check_property("round trip", [] {
-    const auto message = *any_peer_message();
+    const auto message = *generators::any_peer_message();
     std::string bytes;
     encoding::write(bytes, message);
     const auto decoded = decode_all<peer_message>(bytes);
@@ -177,7 +176,7 @@ TEST_CASE("every message round-trips, and truncated messages are rejected") {
 
 TEST_CASE("arbitrary input causes no crash or oversized allocation") {
   check_property("bytes", [] {
-    auto input = *bytes();
+    auto input = *generators::bytes();
     (void)decode_all<peer_message>(input);
     input.insert(0, "\x05");
     (void)decode_all<peer_message>(input);
@@ -186,3 +185,5 @@ TEST_CASE("arbitrary input causes no crash or oversized allocation") {
 }
 
 TEST_SUITE_END();
+
+} // namespace troupe::test::encoding_test

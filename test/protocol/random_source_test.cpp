@@ -3,6 +3,8 @@
 #include <array>
 #include <doctest/doctest.h>
 
+namespace troupe::test::random_source_test {
+
 using troupe::random_source;
 
 TEST_CASE("random_source produces the same sequence on every platform") {
@@ -34,3 +36,5 @@ TEST_CASE("probability 0 is never true and probability 1 is always true") {
     CHECK(rng.bernoulli(1));
   }
 }
+
+} // namespace troupe::test::random_source_test

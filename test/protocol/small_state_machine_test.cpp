@@ -2,7 +2,7 @@
 
 #include <doctest/doctest.h>
 
-using namespace troupe;
+namespace troupe::test::small_state_machine_test {
 
 namespace {
 
@@ -52,3 +52,5 @@ TEST_CASE("a small state machine rejects truncated snapshots and trailing data")
   CHECK(machine.make_snapshot_reader()->read(text.substr(0, text.size() - 1), true));
   CHECK(machine.make_snapshot_reader()->read(text + "x", true));
 }
+
+} // namespace troupe::test::small_state_machine_test

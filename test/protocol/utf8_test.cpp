@@ -3,6 +3,8 @@
 #include <doctest/doctest.h>
 #include <string>
 
+namespace troupe::test::utf8_test {
+
 using troupe::is_utf8;
 
 TEST_SUITE_BEGIN("UTF-8");
@@ -39,3 +41,5 @@ TEST_CASE("a truncated sequence is rejected at any position") {
 }
 
 TEST_SUITE_END();
+
+} // namespace troupe::test::utf8_test

@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-namespace troupe::test {
+namespace troupe::test::generators {
 
 // Numbers
 
@@ -254,4 +254,4 @@ rc::Gen<client_request> request() {
   });
 }
 
-} // namespace troupe::test
+} // namespace troupe::test::generators

@@ -9,7 +9,7 @@
 #include <rapidcheck.h>
 #include <string>
 
-namespace troupe::test {
+namespace troupe::test::generators {
 
 // Numbers
 
@@ -55,4 +55,4 @@ inline constexpr std::uint64_t max_term_or_index = (std::uint64_t{1} << 62) - 1;
 rc::Gen<peer_message> message(std::size_t kind);
 rc::Gen<peer_message> any_peer_message();
 
-} // namespace troupe::test
+} // namespace troupe::test::generators

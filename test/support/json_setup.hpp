@@ -2,10 +2,36 @@
 #include "actors/json/json_transport.hpp"
 #include "actors/replica.hpp"
 
+#include <fmt/format.h>
 #include <string>
 #include <vector>
 
 namespace troupe::test {
+
+/// Extracts a field from a JSON message, without quotes. Empty if it is missing.
+inline std::string field_of(std::string_view message, std::string_view name) {
+  const auto key = fmt::format("\"{}\":", name);
+  auto start = message.find(key);
+  if (start == message.npos)
+    return "";
+  start += key.size();
+  const bool quoted = message[start] == '"';
+  if (quoted)
+    ++start;
+  return std::string(message.substr(start, message.find_first_of(quoted ? "\"" : ",}]", start) - start));
+}
+
+inline std::string get_message(std::string_view to, std::string_view mid, std::string_view key) {
+  return fmt::format(R"({{"src":"00F1","dst":"{}","leader":"FFFF","type":"get","MID":"{}","key":"{}"}})", to,
+                     mid, key);
+}
+
+inline std::string put_message(std::string_view to, std::string_view mid, std::string_view key,
+                               std::string_view value) {
+  return fmt::format(
+      R"({{"src":"00F1","dst":"{}","leader":"FFFF","type":"put","MID":"{}","key":"{}","value":"{}"}})", to,
+      mid, key, value);
+}
 
 /// Configures a replica for the course's JSON protocol, with default limits.
 struct json_setup {

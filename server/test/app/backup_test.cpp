@@ -204,8 +204,8 @@ TEST_CASE("recover: a FLUSHALL can be undone after compaction, by index and by t
 
 TEST_CASE("golden: the directory and the backup of 0.2.0 are refused untouched, and the way over is named") {
   const temp_directory home;
-  require_success(
-      run_shell_command(fmt::format("tar xzf {}/refused-0.2.0.tar.gz -C {}", TROUPE_GOLDEN, home.path())));
+  require_success(run_shell_command(
+      fmt::format("tar xzf {}/golden/refused-0.2.0.tar.gz -C {}", TROUPE_TEST_DIR, home.path())));
   const auto digest = [&] {
     return run_shell_command(fmt::format("cd {} && sha256sum alpha/* backup/*", home.path())).output;
   };
@@ -218,7 +218,7 @@ TEST_CASE("golden: the directory and the backup of 0.2.0 are refused untouched, 
 
 TEST_CASE("golden: the data directories and backups of releases since 0.3.0 are still read") {
   int releases = 0;
-  for (const auto& release : std::filesystem::directory_iterator(TROUPE_GOLDEN)) {
+  for (const auto& release : std::filesystem::directory_iterator(TROUPE_TEST_DIR "/golden")) {
     if (!release.is_directory())
       continue;
     ++releases;

@@ -14,7 +14,7 @@
 #include <list>
 #include <thread>
 
-using namespace troupe::test;
+namespace troupe::test::app_cluster_test {
 
 namespace {
 
@@ -22,22 +22,18 @@ namespace {
 class certificates {
  public:
   certificates() {
-    REQUIRE(::mkdtemp(directory_.data()) != nullptr);
     REQUIRE(
-        std::system(fmt::format("{} certificates {} alpha 127.0.0.1 > /dev/null", TROUPE_ADMIN, directory_)
+        std::system(fmt::format("{} certificates {} alpha 127.0.0.1 > /dev/null", TROUPE_ADMIN, directory())
                         .c_str()) == 0);
   }
-  ~certificates() { std::filesystem::remove_all(directory_); }
-  certificates(const certificates&) = delete;
-  certificates& operator=(const certificates&) = delete;
 
-  const std::string& directory() const { return directory_; }
+  const std::string& directory() const { return directory_.path(); }
   std::vector<std::string> client_tls_args() const {
-    return {"--tls-cert", directory_ + "/127.0.0.1.pem", "--tls-key", directory_ + "/127.0.0.1.key"};
+    return {"--tls-cert", directory_ / "127.0.0.1.pem", "--tls-key", directory_ / "127.0.0.1.key"};
   }
 
  private:
-  std::string directory_ = "/tmp/troupe-certificates-XXXXXX";
+  temp_directory directory_;
 };
 
 /// With the nodes' current addresses.
@@ -154,25 +150,21 @@ TEST_CASE("cluster: a running node's name cannot be reused, and a node with data
 }
 
 TEST_CASE("cluster: peers with a certificate from another CA are rejected") {
-  char temp_dir[] = "/tmp/troupe-certificates-XXXXXX";
-  REQUIRE(::mkdtemp(temp_dir) != nullptr);
-  const auto certificates = std::string(temp_dir) + "/ours";
+  const temp_directory home;
+  const auto certificates = home / "ours";
   for (const auto* directory : {"/ours", "/theirs"})
     REQUIRE(std::system(fmt::format("{} certificates {}{} alpha beta gamma delta > {}/log", TROUPE_ADMIN,
-                                    temp_dir, directory, temp_dir)
+                                    home.path(), directory, home.path())
                             .c_str()) == 0);
-  {
-    three_node_cluster servers({"--peer-certs", certificates});
-    CHECK(redis_client(servers.nodes[1].port()).call("SET a 1") == "+OK");
-    CHECK(redis_client(servers.nodes[2].port()).get("a") == "1");
-    server_process untrusted;
-    untrusted.initial_cluster = servers.nodes[0].initial_cluster;
-    untrusted.start({"--name", "delta", "--peer-certs", std::string(temp_dir) + "/theirs"});
-    untrusted.await_log("TLS handshake failed");
-    CHECK(members(servers.nodes[0]).size() == 3);
-    CHECK(redis_client(servers.nodes[1].port()).call("INCR a") == ":2");
-  }
-  std::filesystem::remove_all(temp_dir);
+  three_node_cluster servers({"--peer-certs", certificates});
+  CHECK(redis_client(servers.nodes[1].port()).call("SET a 1") == "+OK");
+  CHECK(redis_client(servers.nodes[2].port()).get("a") == "1");
+  server_process untrusted;
+  untrusted.initial_cluster = servers.nodes[0].initial_cluster;
+  untrusted.start({"--name", "delta", "--peer-certs", home / "theirs"});
+  untrusted.await_log("TLS handshake failed");
+  CHECK(members(servers.nodes[0]).size() == 3);
+  CHECK(redis_client(servers.nodes[1].port()).call("INCR a") == ":2");
 }
 
 TEST_CASE("cluster: a node of another cluster at a dead member's address is harmless") {
@@ -233,33 +225,29 @@ TEST_CASE("cluster: stalled TLS handshakes are evicted before file descriptors r
 }
 
 TEST_CASE("cluster: a backup of a running node starts a new cluster that others can join") {
-  char temp_dir[] = "/tmp/troupe-copy-XXXXXX";
-  REQUIRE(::mkdtemp(temp_dir) != nullptr);
+  const temp_directory home;
   const auto back_up = [&](const server_process& from, const std::string& to) {
     return std::system(
-        fmt::format("{} backup {} {} > {}/log 2>&1", TROUPE_ADMIN, from.data_dir(), to, temp_dir).c_str());
+        fmt::format("{} backup {} {} > {}/log 2>&1", TROUPE_ADMIN, from.data_dir(), to, home.path()).c_str());
   };
-  {
-    three_node_cluster servers;
-    server_process &first = servers.nodes[0], &second = servers.nodes[1], &third = servers.nodes[2];
-    for (int n = 1; n <= 100; ++n)
-      redis_client(first.port()).call(fmt::format("SET k{} {}", n, n));
-    server_process restored, joiner;
-    REQUIRE(back_up(second, restored.data_dir()) == 0);
-    CHECK(back_up(second, restored.data_dir()) != 0); // the target is not empty
-    first.kill();
-    second.kill();
-    redis_client(third.port()).call("SET k1 other"); // no quorum
-    restored.start({"--name", "beta"});
-    CHECK(redis_client(restored.port()).get("k100") == "100");
-    REQUIRE(members(restored).size() == 1);
-    CHECK(redis_client(restored.port()).call("SET k1 new") == "+OK");
-    restored.kill();
-    form_cluster({{restored, "beta"}, {joiner, "delta"}});
-    await([&] { return members(joiner).size() == 2; });
-    CHECK(redis_client(joiner.port()).get("k1") == "new");
-  }
-  std::filesystem::remove_all(temp_dir);
+  three_node_cluster servers;
+  server_process &first = servers.nodes[0], &second = servers.nodes[1], &third = servers.nodes[2];
+  for (int n = 1; n <= 100; ++n)
+    redis_client(first.port()).call(fmt::format("SET k{} {}", n, n));
+  server_process restored, joiner;
+  REQUIRE(back_up(second, restored.data_dir()) == 0);
+  CHECK(back_up(second, restored.data_dir()) != 0); // the target is not empty
+  first.kill();
+  second.kill();
+  redis_client(third.port()).call("SET k1 other"); // no quorum
+  restored.start({"--name", "beta"});
+  CHECK(redis_client(restored.port()).get("k100") == "100");
+  REQUIRE(members(restored).size() == 1);
+  CHECK(redis_client(restored.port()).call("SET k1 new") == "+OK");
+  restored.kill();
+  form_cluster({{restored, "beta"}, {joiner, "delta"}});
+  await([&] { return members(joiner).size() == 2; });
+  CHECK(redis_client(joiner.port()).get("k1") == "new");
 }
 
 TEST_CASE("cluster: a rolling restart causes no errors and no lost or duplicate writes") {
@@ -462,3 +450,5 @@ TEST_CASE("cluster: troupe-server-tools live counts only the writes that WAIT co
   CHECK(run_live(1).find(none) == std::string::npos);
   CHECK(run_live(2).find(none) != std::string::npos); // WAIT reports a majority: one replica
 }
+
+} // namespace troupe::test::app_cluster_test

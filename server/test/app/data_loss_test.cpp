@@ -7,7 +7,7 @@
 #include <array>
 #include <fstream>
 
-using namespace troupe::test;
+namespace troupe::test::app_data_loss_test {
 
 namespace {
 
@@ -175,3 +175,5 @@ TEST_CASE_FIXTURE(loss_cluster,
   CHECK(call_until_served(gamma, "LLEN list") == ":30");
   await_three_voters(gamma);
 }
+
+} // namespace troupe::test::app_data_loss_test

@@ -63,53 +63,18 @@ struct import_source {
 };
 
 /// An import that runs while the test continues.
-class background_import {
- public:
-  explicit background_import(const std::string& arguments)
-      : output_(
-            ::popen(fmt::format("echo $$; exec {} import {} 2>&1", TROUPE_ADMIN, arguments).c_str(), "r")),
-        process_(std::stoi(read_line())) {}
+struct background_import : process {
   /// Returns once the import has printed `awaited`.
-  background_import(const std::string& arguments, std::string_view awaited) : background_import(arguments) {
+  explicit background_import(const std::string& arguments, std::string_view awaited = "")
+      : process({"/bin/sh", "-c", fmt::format("exec {} import {} 2>&1", TROUPE_ADMIN, arguments)}) {
     await_output(awaited);
   }
-  ~background_import() {
-    if (output_ != nullptr) {
-      ::kill(process_, SIGKILL);
-      ::pclose(output_);
-    }
-  }
-  background_import(const background_import&) = delete;
-  background_import& operator=(const background_import&) = delete;
-
-  void await_output(std::string_view text) {
-    while (!result_.contains(text))
-      REQUIRE_MESSAGE(!read_line().empty(), result_.output);
-  }
-  command_result finish() {
-    while (!read_line().empty()) {
-    }
-    const int status = ::pclose(std::exchange(output_, nullptr));
-    result_.status = WIFEXITED(status) ? WEXITSTATUS(status) : -1;
-    return result_;
-  }
-  void signal(int number) const { ::kill(process_, number); }
+  command_result finish() { return {wait(), out()}; }
   command_result cut_over() {
-    signal(SIGTERM);
+    if (!has_exited())
+      signal(SIGTERM);
     return finish();
   }
-
- private:
-  std::string read_line() {
-    std::array<char, 4096> line{};
-    if (std::fgets(line.data(), line.size(), output_) != nullptr)
-      result_.output += line.data();
-    return line.data();
-  }
-
-  command_result result_;
-  std::FILE* output_;
-  pid_t process_;
 };
 
 struct import_fixture {
@@ -126,7 +91,7 @@ struct import_fixture {
   }
   /// Starts an import with --follow, and returns once it has copied the source's snapshot.
   background_import follow(const std::string& options = "") const {
-    return {arguments(source.address, "--follow " + options), "Following."};
+    return background_import(arguments(source.address, "--follow " + options), "Following.");
   }
   std::string call(const std::string& command) const { return redis_client(target.port()).call(command); }
   command_result compare() const {

@@ -4,7 +4,8 @@
 
 #include <doctest/doctest.h>
 
-using namespace troupe;
+namespace troupe::test::live_test {
+
 using live::check_counter;
 using live::outcome;
 
@@ -93,3 +94,5 @@ TEST_CASE("live: the counter must lie between the acknowledged and the attempted
   CHECK(first_anomaly(check_counter(10, 2, 9)) == "lost increment");
   CHECK(first_anomaly(check_counter(10, 2, 13)) == "duplicate increment");
 }
+
+} // namespace troupe::test::live_test

@@ -5,7 +5,7 @@
 
 #include <sys/wait.h>
 
-using namespace troupe::test;
+namespace troupe::test::logging_test {
 
 namespace {
 
@@ -48,3 +48,5 @@ TEST_CASE("a node whose standard error is a full pipe exits on SIGTERM") {
   CHECK(ended.si_code == CLD_EXITED);
   CHECK(ended.si_status == 0);
 }
+
+} // namespace troupe::test::logging_test

@@ -5,7 +5,7 @@
 
 #include <fstream>
 
-using namespace troupe::test;
+namespace troupe::test::platform_test {
 
 namespace {
 
@@ -131,3 +131,5 @@ TEST_CASE("platform: a CA whose key is stored elsewhere is not replaced") {
   CHECK(run_admin_command(fmt::format("certificates {} beta", home.path()))
             .contains("cannot open " + home / "ca.key"));
 }
+
+} // namespace troupe::test::platform_test

@@ -9,15 +9,6 @@
 
 namespace troupe::test {
 
-/// Polls until the condition holds.
-template <class Condition>
-void await(Condition&& condition) {
-  for (int tries = 0; !condition(); ++tries) {
-    REQUIRE(tries < server_timeout_ms / 20);
-    ::usleep(20'000);
-  }
-}
-
 inline std::string join_address(const server_process& node) {
   return fmt::format("127.0.0.1:{}", node.port());
 }

@@ -7,7 +7,7 @@
 #include <map>
 #include <sstream>
 
-using namespace troupe::test;
+namespace troupe::test::recover_test {
 
 namespace {
 
@@ -249,3 +249,5 @@ TEST_CASE("recover: only an entry after the snapshot can be left out") {
   again.start();
   CHECK(redis_client(again.port()).get("kept") == "yes");
 }
+
+} // namespace troupe::test::recover_test

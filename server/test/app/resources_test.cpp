@@ -1,10 +1,9 @@
 // What the server finds out about its memory.
 
 #include "server/app/resources.hpp"
+#include "test/support/temp_directory.hpp"
 
 #include <doctest/doctest.h>
-
-#include <unistd.h>
 
 #include <fstream>
 #include <vector>
@@ -14,15 +13,13 @@ namespace troupe::test::resources {
 namespace {
 
 struct made_up_root {
-  ~made_up_root() { std::filesystem::remove_all(path); }
-
   void write(const std::string& name, const std::string& line) const {
     std::filesystem::create_directories((path / name).parent_path());
     std::ofstream(path / name) << line << '\n';
   }
 
-  std::filesystem::path path =
-      std::filesystem::temp_directory_path() / ("troupe-cgroup-" + std::to_string(::getpid()));
+  temp_directory root;
+  std::filesystem::path path = root.path();
 };
 
 } // namespace

@@ -3,6 +3,7 @@
 
 #include "app/sim/child_process.hpp"
 #include "server/test/redis_client.hpp"
+#include "test/support/process.hpp"
 
 #include <doctest/doctest.h>
 
@@ -24,6 +25,9 @@
 #include <vector>
 
 namespace troupe::test {
+
+/// Polls until the condition holds.
+inline void await(const std::function<bool()>& condition) { REQUIRE(eventually(condition)); }
 
 /// A port that the system gives to no other program, but on which a server can listen.
 class reserved_port {
@@ -50,26 +54,18 @@ class reserved_port {
 /// A server on a free port that can be restarted on the same data directory.
 class server_process {
  public:
-  server_process() { REQUIRE(::mkdtemp(directory_.data()) != nullptr); }
-  ~server_process() {
-    child_.reset();
-    std::error_code ignored;
-    std::filesystem::remove_all(directory_, ignored);
-  }
-  server_process(const server_process&) = delete;
-  server_process& operator=(const server_process&) = delete;
-
-  std::string data_dir() const { return directory_ + "/data"; }
+  std::string data_dir() const { return directory_ / "data"; }
   /// Makes all nodes take a snapshot. Returns the path of this node's snapshot file.
   std::string take_snapshot() const {
     REQUIRE(redis_client(port_).call("TROUPE CHECKSUM") == "+OK");
-    for (int attempt = 0;; ++attempt) {
+    std::string path;
+    await([&] {
       for (const auto& file : std::filesystem::directory_iterator(data_dir()))
         if (file.path().filename().string().starts_with("snapshot-") && !file.path().has_extension())
-          return file.path();
-      REQUIRE(attempt < server_timeout_ms / 20);
-      ::usleep(20'000);
-    }
+          path = file.path();
+      return !path.empty();
+    });
+    return path;
   }
 
   /// Returns once the server accepts clients or has exited.
@@ -146,7 +142,7 @@ class server_process {
       port = static_cast<std::uint16_t>(std::stoul(line.substr(at + prefix.size())));
   }
 
-  std::string directory_ = (std::filesystem::temp_directory_path() / "troupe-server-XXXXXX").string();
+  temp_directory directory_;
   sim::watchdog watchdog_;
   std::unique_ptr<sim::child_process> child_;
   std::uint16_t port_ = 0;

@@ -39,21 +39,6 @@ inline command_result run_admin_command(const std::string& arguments, const std:
   return run_shell_command(fmt::format("{} {} {}", prefix, TROUPE_ADMIN, arguments));
 }
 
-/// Removed with its contents on destruction.
-class temp_directory {
- public:
-  temp_directory() { REQUIRE(::mkdtemp(path_.data()) != nullptr); }
-  ~temp_directory() { std::filesystem::remove_all(path_); }
-  temp_directory(const temp_directory&) = delete;
-  temp_directory& operator=(const temp_directory&) = delete;
-
-  const std::string& path() const { return path_; }
-  std::string operator/(const std::string& name) const { return path_ + '/' + name; }
-
- private:
-  std::string path_ = std::filesystem::canonical(std::filesystem::temp_directory_path()) / "troupe-XXXXXX";
-};
-
 /// Listens on a free port of 127.0.0.1.
 class tcp_listener {
  public:

@@ -13,7 +13,7 @@
 #include <fstream>
 #include <thread>
 
-using namespace troupe::test;
+namespace troupe::test::server_test {
 
 namespace {
 
@@ -264,3 +264,5 @@ TEST_CASE("server: transactions of many clients are strictly serializable") {
   CHECK(check(TROUPE_CHECK " history " + history) == 0);
   std::filesystem::remove(history);
 }
+
+} // namespace troupe::test::server_test

@@ -3,7 +3,7 @@
 #include "server/test/app/process_shards.hpp"
 #include "server/test/app/server_support.hpp"
 
-using namespace troupe::test;
+namespace troupe::test::shard_tools_test {
 
 namespace {
 
@@ -194,3 +194,5 @@ TEST_CASE("sharded tools: one node with --topology sharded does not make its emp
   await([&] { return ask_shard(second, "SET k v") == "+OK"; });
   odd.await_log("needs an empty cluster");
 }
+
+} // namespace troupe::test::shard_tools_test

@@ -10,7 +10,7 @@
 #include <fstream>
 #include <future>
 
-using namespace troupe::test;
+namespace troupe::test::tls_test {
 
 namespace {
 
@@ -171,3 +171,5 @@ TEST_CASE("tls: every listener resumes sessions, and the client certificate stil
       hello, troupe::network::hello{troupe::network::peer_protocol_version, "another", {7}, "beta", 1});
   check_resumption(files.context("beta"), server.peer_port(), hello, "got another");
 }
+
+} // namespace troupe::test::tls_test

@@ -1,15 +1,14 @@
 // troupe-server-tools, and what troupe-sim, troupe-check and troupe-trace do with input that needs it.
 
-#include "test/app/sim_support.hpp"
+#include "test/support/process.hpp"
 
 #include <algorithm>
 #include <doctest/doctest.h>
 
-using troupe::test::run_process;
-using troupe::test::scratch_dir;
+namespace troupe::test::tools_test {
 
 TEST_CASE("live stops its clients when the fault command fails") {
-  const scratch_dir dir;
+  const temp_directory dir;
   const auto result =
       run_process(dir, {TROUPE_SERVER_TOOLS, "live", "127.0.0.1:1", "--every", "0.01", "--fault", "false"});
   CHECK(result.status == 3);
@@ -18,7 +17,7 @@ TEST_CASE("live stops its clients when the fault command fails") {
 }
 
 TEST_CASE("the other tools name the command of troupe-server-tools that takes their arguments") {
-  const scratch_dir dir;
+  const temp_directory dir;
   const auto check_referral = [&dir](std::vector<std::string> command, int status) {
     CAPTURE(command[1]);
     const auto refused = run_process(dir, command);
@@ -33,9 +32,10 @@ TEST_CASE("the other tools name the command of troupe-server-tools that takes th
   const auto totals = check_referral(
       {TROUPE_SIM, "chaos", "--server", "--seed", "1", "--runs", "1", "--for", "0.5", "--trace", "t"}, 2);
   CHECK(totals.find("failed or timed out") != std::string::npos);
-  CHECK(troupe::test::contents(dir.path("t")).find("troupe-server-tools chaos --seed 1 ") !=
-        std::string::npos);
+  CHECK(file_contents(dir / "t").find("troupe-server-tools chaos --seed 1 ") != std::string::npos);
   check_referral({TROUPE_CHECK, "trace", "t"}, 3);
   check_referral({TROUPE_TRACE, "html", "t", "-o", "t.html"}, 2);
   check_referral({TROUPE_CHECK, "live", "--help"}, 3);
 }
+
+} // namespace troupe::test::tools_test

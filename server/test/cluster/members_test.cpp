@@ -8,8 +8,7 @@
 
 #include <doctest/doctest.h>
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::members_test {
 
 namespace {
 
@@ -216,3 +215,5 @@ TEST_CASE("a member is stalled only while it lags and makes no progress") {
   stuck.observe({8}, {100});
   CHECK_FALSE(stuck.is_stalled());
 }
+
+} // namespace troupe::test::members_test

@@ -4,7 +4,8 @@
 
 #include <doctest/doctest.h>
 
-using namespace troupe;
+namespace troupe::test::read_lease_test {
+
 using namespace std::chrono_literals;
 
 namespace {
@@ -71,3 +72,5 @@ TEST_CASE_FIXTURE(read_lease_fixture, "read lease: a switch to quorum ends it, d
   CHECK_FALSE(lease.confirm_read());
   CHECK_FALSE(lease.needs_renewal());
 }
+
+} // namespace troupe::test::read_lease_test

@@ -7,7 +7,8 @@
 
 #include <doctest/doctest.h>
 
-using namespace troupe;
+namespace troupe::test::sessions_test {
+
 using namespace std::chrono_literals;
 
 namespace {
@@ -178,3 +179,5 @@ TEST_CASE("reads: a client's reads can be removed from every stage of the queue"
   CHECK(reads.take_timed_out({2s}).size() == 1);
   CHECK(reads.is_empty());
 }
+
+} // namespace troupe::test::sessions_test

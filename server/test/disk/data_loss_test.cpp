@@ -4,8 +4,7 @@
 #include "server/disk/rejoin.hpp"
 #include "test/actors/disk/disk_support.hpp"
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::disk_data_loss_test {
 
 namespace {
 
@@ -118,3 +117,5 @@ TEST_CASE("data loss: salvage stops at the first missing entry") {
   files.remove(disk::segment_name(1));
   CHECK_THROWS_WITH(disk::salvage(files), doctest::Contains("nothing can be recovered"));
 }
+
+} // namespace troupe::test::disk_data_loss_test

@@ -7,7 +7,7 @@
 
 #include <cstdio>
 
-using namespace troupe;
+namespace troupe::test::heap_fuzz {
 
 namespace {
 
@@ -20,9 +20,7 @@ void require_none(const std::string& violation) {
   test::require(violation.empty(), "the heap stays within its bounds");
 }
 
-} // namespace
-
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+void fuzz(const std::uint8_t* data, std::size_t size) {
   constexpr int max_requests = 16;
   testkit::amplifying_requests generator(std::span(data, size));
   static const auto population = generator.population();
@@ -35,5 +33,10 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     reached_shares[static_cast<std::size_t>(verdict.share * share_steps)] = 1;
   }
   require_none(oracle.check_snapshot());
-  return 0;
 }
+
+} // namespace
+
+TROUPE_FUZZ_TARGET("heap", fuzz)
+
+} // namespace troupe::test::heap_fuzz

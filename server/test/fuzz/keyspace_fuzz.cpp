@@ -10,8 +10,7 @@
 #include "test/fuzz/fuzz.hpp"
 #include "test/support/snapshot_chunks.hpp"
 
-using namespace troupe;
-using test::require;
+namespace troupe::test::keyspace_fuzz {
 
 namespace {
 
@@ -42,9 +41,7 @@ void stage(std::string_view chunk, std::int64_t clock_difference_ms) {
   require(loads(bytes, bytes.size()), "a snapshot holds the staged keys");
 }
 
-} // namespace
-
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+void fuzz(const std::uint8_t* data, std::size_t size) {
   const auto text = test::as_text(data, size);
   const auto chunk_bytes = 1 + size % 61;
   const bool is_valid = loads(text, size + 1);
@@ -57,5 +54,10 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   for (const auto* const type : {"hash", "stream"})
     stage(test::snapshot_items(1, test::snapshot_items(type, "") + std::string(text)),
           size % 2 == 0 ? 500 : INT64_MIN);
-  return 0;
 }
+
+} // namespace
+
+TROUPE_FUZZ_TARGET("keyspace", fuzz)
+
+} // namespace troupe::test::keyspace_fuzz

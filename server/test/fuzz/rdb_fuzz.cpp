@@ -8,9 +8,9 @@
 #include "server/store/rdb/payload.hpp"
 #include "test/fuzz/fuzz.hpp"
 
-using namespace troupe;
+namespace troupe::test::rdb_fuzz {
+
 using namespace troupe::store;
-using test::require;
 
 namespace {
 
@@ -83,13 +83,16 @@ void read_as_payload(std::string payload, rdb::dialect origin) try {
 } catch (const command_error&) {     // NOLINT(bugprone-empty-catch): the payload exceeds a limit
 }
 
-} // namespace
-
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+void fuzz(const std::uint8_t* data, std::size_t size) {
   const auto bytes = test::as_text(data, size);
   read_as_file(bytes, 1 + size % 61);
   read_as_payload(std::string(bytes), rdb::dialect::redis);
   if (bytes.starts_with(static_cast<char>(rdb::type_code::valkey_hash_ttl)))
     read_as_payload(std::string(bytes), rdb::dialect::valkey);
-  return 0;
 }
+
+} // namespace
+
+TROUPE_FUZZ_TARGET("rdb", fuzz)
+
+} // namespace troupe::test::rdb_fuzz

@@ -10,8 +10,7 @@
 #include <algorithm>
 #include <memory>
 
-using namespace troupe;
-using test::require;
+namespace troupe::test::redis_fuzz {
 
 namespace {
 
@@ -56,11 +55,9 @@ std::string output_for(std::string_view input, std::size_t chunk_size) {
   return output;
 }
 
-} // namespace
-
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+void fuzz(const std::uint8_t* data, std::size_t size) {
   if (size == 0)
-    return 0;
+    return;
   const auto input = test::as_text(data, size).substr(1);
   const auto unchunked = output_for(input, input.size());
   const bool counts_bytes =
@@ -70,5 +67,10 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
           "the output does not depend on chunking");
   for (std::string_view rest = unchunked; !rest.empty();)
     require(!store::next_reply(rest).empty(), "the output is valid RESP");
-  return 0;
 }
+
+} // namespace
+
+TROUPE_FUZZ_TARGET("redis", fuzz)
+
+} // namespace troupe::test::redis_fuzz

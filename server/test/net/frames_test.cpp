@@ -7,7 +7,7 @@
 
 #include <set>
 
-using namespace troupe;
+namespace troupe::test::frames_test {
 
 namespace {
 
@@ -240,3 +240,5 @@ TEST_CASE("frames: a compressed chunk is validated like any other") {
   CHECK(frame_error(bytes_of(network::raft_frame{chunk})) ==
         "invalid snapshot_chunk: configuration has no voters");
 }
+
+} // namespace troupe::test::frames_test

@@ -16,7 +16,7 @@
 #include <string>
 #include <vector>
 
-using namespace troupe;
+namespace troupe::test::http_server_test {
 
 namespace {
 
@@ -170,3 +170,5 @@ TEST_CASE("http: idle connections cannot lock out new requests") {
   CHECK(client.read("of a\n").ends_with("content of a\n"));
   CHECK(idle.front()->read().empty()); // evicted
 }
+
+} // namespace troupe::test::http_server_test

@@ -8,6 +8,8 @@
 #include <future>
 #include <mutex>
 
+namespace troupe::test::loop_deputy_test {
+
 namespace {
 
 /// The std::binary_semaphore of GCC 12 can miss a wake-up.
@@ -91,3 +93,5 @@ TEST_CASE("loop deputy: a loop can be stopped during a stalled call") {
   loop.thread.stop();
   CHECK(loop.completed_calls == 1);
 }
+
+} // namespace troupe::test::loop_deputy_test

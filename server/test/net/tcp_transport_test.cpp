@@ -7,7 +7,8 @@
 #include <atomic>
 #include <future>
 
-using namespace troupe;
+namespace troupe::test::tcp_transport_test {
+
 using namespace std::chrono_literals;
 
 namespace {
@@ -175,3 +176,5 @@ TEST_CASE_FIXTURE(transport_fixture,
   run_until(accepted);
   CHECK(std::get<network::hello>(next_frame()).name == "alpha");
 }
+
+} // namespace troupe::test::tcp_transport_test

@@ -2,7 +2,8 @@
 
 #include "server/test/resp/node_fixture.hpp"
 
-using namespace troupe;
+namespace troupe::test::blocked_clients_test {
+
 using namespace std::chrono_literals;
 
 namespace {
@@ -305,3 +306,5 @@ TEST_CASE_FIXTURE(three_blocked_clients, "blocked clients do not retry while wri
 TEST_CASE_FIXTURE(test::node_fixture, "blocking commands do not block inside a transaction") {
   CHECK(send(first, "MULTI;BLPOP q 0;EXEC") == "OK; QUEUED; [nil]");
 }
+
+} // namespace troupe::test::blocked_clients_test

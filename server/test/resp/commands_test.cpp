@@ -2,8 +2,7 @@
 
 #include <doctest/doctest.h>
 
-using namespace troupe;
-using test::redis_fixture;
+namespace troupe::test::resp_commands_test {
 
 namespace {
 
@@ -318,3 +317,5 @@ TEST_CASE_FIXTURE(redis_fixture, "COMMAND INFO and DOCS accept at most 1000 name
   CHECK(send("COMMAND DOCS" + names + "\r\n").starts_with("-ERR too many command names"));
   CHECK(send("COMMAND INFO" + names + "\r\n").starts_with("-ERR too many command names"));
 }
+
+} // namespace troupe::test::resp_commands_test

@@ -11,9 +11,7 @@
 
 #include <set>
 
-using namespace troupe;
-using test::format_reply;
-using test::split_args;
+namespace troupe::test::conformance_test {
 
 namespace {
 
@@ -254,3 +252,5 @@ TEST_CASE("every sequence of CLIENT REPLY modes suppresses the same replies as R
         CHECK(ours == theirs);
       }
 }
+
+} // namespace troupe::test::conformance_test

@@ -3,8 +3,7 @@
 
 #include <doctest/doctest.h>
 
-using namespace troupe;
-using test::redis_fixture;
+namespace troupe::test::connection_test {
 
 TEST_SUITE_BEGIN("redis: connection");
 
@@ -256,3 +255,5 @@ TEST_CASE("at maxclients, a connection that never sent a command is evicted firs
   CHECK(admission_error(fixture, "127.0.0.1:8") == "ERR max number of clients reached");
   CHECK_FALSE(busy.is_finished());
 }
+
+} // namespace troupe::test::connection_test

@@ -3,8 +3,7 @@
 
 #include <algorithm>
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::fragmentation_test {
 
 namespace {
 
@@ -89,3 +88,5 @@ TEST_CASE("the output does not depend on input fragmentation or reply order") {
     RC_ASSERT(bytewise == whole);
   });
 }
+
+} // namespace troupe::test::fragmentation_test

@@ -4,8 +4,8 @@
 
 #include <doctest/doctest.h>
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::metrics_test {
+
 using namespace std::chrono_literals;
 
 namespace {
@@ -196,3 +196,5 @@ TEST_CASE("metrics: each node has its own samples, with an escaped label") {
   CHECK(value_of(text, R"(troupe_peer_round_trip_seconds{node="b\"\\"})") == "0.002");
   CHECK(value_of(text, "troupe_log_sync_duration_seconds_count") == "1");
 }
+
+} // namespace troupe::test::metrics_test

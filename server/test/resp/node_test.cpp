@@ -2,9 +2,9 @@
 
 #include "server/test/resp/node_fixture.hpp"
 
-using namespace troupe;
+namespace troupe::test::node_test {
+
 using namespace std::chrono_literals;
-using test::node_fixture;
 
 namespace {
 
@@ -298,3 +298,5 @@ TEST_CASE_FIXTURE(node_fixture, "the reports on latency and memory are text") {
   CHECK(send(first, "LATENCY DOCTOR").find("from arrival to reply: 3 samples") != std::string::npos);
   CHECK(send(first, "LATENCY GRAPH fork") == "ERR No samples available for event 'fork'");
 }
+
+} // namespace troupe::test::node_test

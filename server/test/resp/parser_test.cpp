@@ -3,7 +3,8 @@
 
 #include <doctest/doctest.h>
 
-using namespace troupe;
+namespace troupe::test::resp_parser_test {
+
 using redis::parser;
 
 namespace {
@@ -112,3 +113,5 @@ TEST_CASE("a large argument in small chunks is parsed in linear time") {
   }
   CHECK(commands == 1);
 }
+
+} // namespace troupe::test::resp_parser_test

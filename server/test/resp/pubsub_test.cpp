@@ -3,8 +3,7 @@
 
 #include <doctest/doctest.h>
 
-using namespace troupe;
-using test::redis_fixture;
+namespace troupe::test::pubsub_test {
 
 namespace {
 
@@ -150,3 +149,5 @@ TEST_CASE_FIXTURE(two_clients, "the channels of PUBSUB CHANNELS share one limit 
   CHECK(send(other, array({"PUBSUB", "CHANNELS", '*' + std::string(2'500, 'a') + 'b'})) ==
         "-ERR this pattern takes too long to match\r\n");
 }
+
+} // namespace troupe::test::pubsub_test

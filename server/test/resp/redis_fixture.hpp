@@ -3,6 +3,7 @@
 
 #include "server/resp/connection/connection.hpp"
 
+#include <deque>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -63,7 +64,7 @@ class redis_fixture {
   bool answer_settings(const cluster::store_request& request);
 
   redis::client_id last_client_ = 0;
-  std::vector<cluster::store_request> pending_;
+  std::deque<cluster::store_request> pending_;
   std::string submitted_;
   redis::backend backend_{{}};
 

@@ -4,6 +4,8 @@
 
 #include <doctest/doctest.h>
 
+namespace troupe::test::reply_encoder_test {
+
 using namespace troupe::redis;
 
 namespace {
@@ -90,3 +92,5 @@ TEST_CASE("a reply is incomplete until all that it declares has arrived, even if
   CHECK(troupe::store::next_reply(input = "*2\r\n%9223372036854775807\r\n*2\r\n").empty());
   CHECK(troupe::store::next_reply(input = "$9223372036854775807\r\nshort\r\n").empty());
 }
+
+} // namespace troupe::test::reply_encoder_test

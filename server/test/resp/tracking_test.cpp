@@ -4,7 +4,8 @@
 
 #include <fmt/format.h>
 
-using namespace troupe;
+namespace troupe::test::resp_tracking_test {
+
 using namespace std::chrono_literals;
 
 namespace {
@@ -214,3 +215,5 @@ TEST_CASE_FIXTURE(test::node_fixture, "above maxmemory, MULTI does not queue a c
         "EXECABORT Transaction discarded because of previous errors.");
   CHECK(send(first, "CONFIG SET maxmemory 0;MULTI;SET k 1;EXEC") == "OK; OK; QUEUED; [OK]");
 }
+
+} // namespace troupe::test::resp_tracking_test

@@ -3,8 +3,7 @@
 
 #include <doctest/doctest.h>
 
-using namespace troupe;
-using test::redis_fixture;
+namespace troupe::test::transaction_test {
 
 TEST_SUITE_BEGIN("redis: transactions");
 
@@ -124,3 +123,5 @@ TEST_CASE_FIXTURE(redis_fixture, "a transaction has the same size limit as a com
   CHECK(send(set).starts_with("-ERR The transaction is too long"));
   CHECK(send("EXEC\r\n").starts_with("-EXECABORT"));
 }
+
+} // namespace troupe::test::transaction_test

@@ -7,8 +7,8 @@
 
 #include <cstdlib>
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::clocks_test {
+
 using namespace std::chrono_literals;
 using std::chrono::milliseconds;
 
@@ -250,3 +250,5 @@ TEST_CASE("timers: repeatedly shortening a TTL does not accumulate timers") {
     cluster.call(node_a, fmt::format("SET k 1 EX {}", ttl));
   CHECK(cluster.count_wakeups(5s) < 100);
 }
+
+} // namespace troupe::test::clocks_test

@@ -4,8 +4,8 @@
 
 #include <doctest/doctest.h>
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::sim_failover_test {
+
 using namespace std::chrono_literals;
 
 namespace {
@@ -144,3 +144,5 @@ TEST_CASE_FIXTURE(failover_fixture, "leadership settles when all state machines 
 }
 
 TEST_SUITE_END();
+
+} // namespace troupe::test::sim_failover_test

@@ -5,8 +5,8 @@
 
 #include <doctest/doctest.h>
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::read_consistency_test {
+
 using namespace std::chrono_literals;
 
 namespace {
@@ -211,3 +211,5 @@ TEST_CASE("chaos: runs use and change both read consistencies, unless one is pin
 }
 
 TEST_SUITE_END();
+
+} // namespace troupe::test::read_consistency_test

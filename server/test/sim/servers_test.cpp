@@ -11,8 +11,8 @@
 #include <map>
 #include <set>
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::servers_test {
+
 using namespace std::chrono_literals;
 
 namespace {
@@ -438,3 +438,5 @@ TEST_CASE("INFO counts the hits, misses and expired keys of a node since CONFIG 
   CHECK(info.find("expired_keys:1\r\nkeyspace_hits:2\r\nkeyspace_misses:1\r\n") != std::string::npos);
   CHECK(info.find("db0:keys=1,expires=1,avg_ttl=99") != std::string::npos);
 }
+
+} // namespace troupe::test::servers_test

@@ -2,8 +2,8 @@
 
 #include "server/test/sim/shards_fixture.hpp"
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::shards_clients_test {
+
 using namespace std::chrono_literals;
 
 namespace {
@@ -187,3 +187,5 @@ TEST_CASE("shards: shards of one node that know no address of their own redirect
   CHECK(shards.call(2, "GET {b}k") == shards.moved_to(1));
   CHECK(shards.move(1, 2) == shards.ok);
 }
+
+} // namespace troupe::test::shards_clients_test

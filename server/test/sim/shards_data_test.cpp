@@ -2,8 +2,8 @@
 
 #include "server/test/sim/shards_fixture.hpp"
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::shards_data_test {
+
 using namespace std::chrono_literals;
 
 namespace {
@@ -124,3 +124,5 @@ TEST_CASE_FIXTURE(shards_fixture, "shards: the target shows no staged key") {
   CHECK(call(target, "DBSIZE") == ":5\r\n");
   CHECK(read(listener) == "");
 }
+
+} // namespace troupe::test::shards_data_test

@@ -3,8 +3,8 @@
 #include "server/sim/shards/sharded_chaos.hpp"
 #include "server/test/sim/shards_fixture.hpp"
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::shards_handover_test {
+
 using namespace std::chrono_literals;
 
 namespace {
@@ -317,3 +317,5 @@ TEST_CASE("chaos: invariants hold for shards, and runs are deterministic") {
   }
   CHECK(moves > 8);
 }
+
+} // namespace troupe::test::shards_handover_test

@@ -2,8 +2,8 @@
 
 #include "server/test/sim/shards_fixture.hpp"
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::shards_operations_test {
+
 using namespace std::chrono_literals;
 
 namespace {
@@ -273,3 +273,5 @@ TEST_CASE_FIXTURE(three_shards, "shards: a shard that forgets itself replies OK 
   CHECK(call(spare, command) == ok);
   CHECK((!state(source).find(name(spare)) || !state(target).find(name(spare))));
 }
+
+} // namespace troupe::test::shards_operations_test

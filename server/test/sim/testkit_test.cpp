@@ -6,7 +6,8 @@
 #include "test/support/recorded_trace.hpp"
 #include "testkit/cluster/doctest_fixture.hpp"
 
-using namespace troupe;
+namespace troupe::test::testkit_test {
+
 using namespace std::chrono_literals;
 
 using three_server_fixture = testkit::cluster_fixture<3, 1, testkit::server_cluster>;
@@ -92,3 +93,5 @@ follower router: committed
 follower network: response_batch
 )");
 }
+
+} // namespace troupe::test::testkit_test

@@ -5,8 +5,8 @@
 
 #include <doctest/doctest.h>
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::timeouts_test {
+
 using namespace std::chrono_literals;
 
 namespace {
@@ -178,3 +178,5 @@ TEST_CASE("a long heartbeat interval does not make reads wait longer for a dead 
   const auto options = actors::server_raft_options({.election = 60s, .heartbeat = 20s});
   CHECK(options.retry_min.count() == actors::server_raft_options().retry_min.count());
 }
+
+} // namespace troupe::test::timeouts_test

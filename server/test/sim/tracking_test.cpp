@@ -4,7 +4,8 @@
 
 #include <fmt/format.h>
 
-using namespace troupe;
+namespace troupe::test::sim_tracking_test {
+
 using namespace std::chrono_literals;
 
 namespace {
@@ -111,3 +112,5 @@ TEST_CASE_FIXTURE(caching_fixture,
   CHECK(run(client, "GET k") == "_\r\n");
   CHECK(await_reply(client).ends_with("expired\r\n$1\r\nk\r\n"));
 }
+
+} // namespace troupe::test::sim_tracking_test

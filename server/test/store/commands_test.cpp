@@ -10,8 +10,7 @@
 #include <map>
 #include <set>
 
-using namespace troupe;
-using test::keyspace_fixture;
+namespace troupe::test::store_commands_test {
 
 namespace {
 
@@ -387,3 +386,5 @@ TEST_CASE("oversized replies and strings are rejected") {
     EXISTS k -> 0
   )");
 }
+
+} // namespace troupe::test::store_commands_test

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-using namespace troupe;
+namespace troupe::test::item_table_test {
 
 namespace {
 
@@ -108,3 +108,5 @@ TEST_CASE("item_table is freed incrementally without affecting copies") {
   CHECK(other.free_step(count) == 5'000); // fully shared, so released in one step
   CHECK(string_value(copy.find(store::hashed_key_view("7"))->value) == "old");
 }
+
+} // namespace troupe::test::item_table_test

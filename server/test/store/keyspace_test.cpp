@@ -4,8 +4,7 @@
 #include <doctest/doctest.h>
 #include <fmt/format.h>
 
-using namespace troupe;
-using test::keyspace_fixture;
+namespace troupe::test::keyspace_test {
 
 namespace {
 
@@ -230,3 +229,5 @@ TEST_CASE("a corrupt snapshot is rejected with the reason and byte offset") {
     }
   }
 }
+
+} // namespace troupe::test::keyspace_test

@@ -2,15 +2,10 @@
 
 #include "test/support/skip.hpp"
 
-#include <array>
-#include <cstdio>
 #include <filesystem>
 #include <stdexcept>
 
-#include <csignal>
 #include <cstdlib>
-#include <sys/prctl.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 namespace troupe::test {
@@ -26,16 +21,17 @@ const char* program() {
   return chosen ? chosen : debian_program;
 }
 
-/// Reads the server's log until it reports that it is ready.
-void wait_until_ready(int output) {
-  std::string log_output;
-  std::array<char, 4096> buffer;
-  while (log_output.find("eady to accept connections") == std::string::npos) {
-    const auto size = read(output, buffer.data(), buffer.size());
-    if (size <= 0)
-      throw std::runtime_error("redis-server failed to start: " + log_output);
-    log_output.append(buffer.data(), static_cast<std::size_t>(size));
-  }
+std::vector<std::string> redis_command_line(const temp_directory& directory, std::uint16_t port,
+                                            std::uint16_t bus_port) {
+  const auto link = directory / "redis-server";
+  std::filesystem::create_symlink(std::filesystem::absolute(program()), link);
+  // SORT ALPHA depends on the locale.
+  std::vector<std::string> args{"/usr/bin/env", "LC_ALL=C", link, "--save", "", "--appendonly", "no"};
+  args.insert(args.end(), {"--port", std::to_string(port), "--unixsocket", directory / "socket"});
+  args.insert(args.end(), {"--enable-debug-command", port != 0 ? "local" : "no"});
+  if (bus_port != 0)
+    args.insert(args.end(), {"--cluster-enabled", "yes", "--cluster-port", std::to_string(bus_port)});
+  return args;
 }
 
 } // namespace
@@ -47,37 +43,9 @@ bool has_redis() {
   return is_installed;
 }
 
-real_redis::real_redis(std::uint16_t port, std::uint16_t bus_port) {
-  std::string name = std::filesystem::temp_directory_path() / "troupe-redis-XXXXXX";
-  if (!mkdtemp(name.data()))
-    throw std::runtime_error("failed to create a directory for redis-server");
-  directory_ = name;
-  std::array<int, 2> output;
-  if (pipe(output.data()) != 0)
-    throw std::runtime_error("failed to create a pipe for redis-server");
-  process_ = fork();
-  if (process_ == 0) {
-    prctl(PR_SET_PDEATHSIG, SIGKILL);
-    dup2(output[1], STDOUT_FILENO);
-    close(output[0]);
-    close(output[1]);
-    setenv("LC_ALL", "C", 1); // SORT ALPHA depends on the locale
-    const auto socket = directory_ + "/socket";
-    execl(program(), "redis-server", "--port", std::to_string(port).c_str(), "--unixsocket", socket.c_str(),
-          "--dir", directory_.c_str(), "--save", "", "--appendonly", "no", "--enable-debug-command",
-          port != 0 ? "local" : "no", bus_port != 0 ? "--cluster-enabled" : nullptr, "yes", "--cluster-port",
-          std::to_string(bus_port).c_str(), static_cast<char*>(nullptr));
-    _exit(127);
-  }
-  close(output[1]);
-  wait_until_ready(output[0]);
-  close(output[0]);
-}
-
-real_redis::~real_redis() {
-  kill(process_, SIGKILL);
-  waitpid(process_, nullptr, 0);
-  std::filesystem::remove_all(directory_);
+real_redis::real_redis(std::uint16_t port, std::uint16_t bus_port)
+    : process_(redis_command_line(directory_, port, bus_port), directory_.path()) {
+  process_.await_output("eady to accept connections");
 }
 
 redis_version real_redis::version() const {

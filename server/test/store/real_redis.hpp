@@ -3,12 +3,11 @@
 // TROUPE_REDIS_SERVER names another binary, such as valkey-server.
 
 #include "server/test/redis_client.hpp"
+#include "test/support/process.hpp"
 
 #include <compare>
 #include <cstdint>
 #include <string>
-
-#include <sys/types.h>
 
 namespace troupe::test {
 
@@ -31,9 +30,6 @@ class real_redis {
   /// @param port  an additional TCP port; 0 disables TCP
   /// @param bus_port  unless it is 0, the server is a node of a Redis Cluster
   explicit real_redis(std::uint16_t port = 0, std::uint16_t bus_port = 0);
-  ~real_redis();
-  real_redis(const real_redis&) = delete;
-  real_redis& operator=(const real_redis&) = delete;
 
   /// The `redis_version` that INFO reports.
   redis_version version() const;
@@ -41,14 +37,14 @@ class real_redis {
 
   /// A blocking RESP3 connection.
   struct client : redis_client {
-    explicit client(const real_redis& server) : redis_client(server.directory_ + "/socket") {
+    explicit client(const real_redis& server) : redis_client(server.directory_ / "socket") {
       execute({"HELLO", "3"});
     }
   };
 
  private:
-  std::string directory_;
-  pid_t process_ = 0;
+  temp_directory directory_;
+  process process_;
 };
 
 } // namespace troupe::test

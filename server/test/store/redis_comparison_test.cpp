@@ -13,10 +13,9 @@
 #include <regex>
 #include <set>
 
-using namespace troupe;
+namespace troupe::test::redis_comparison_test {
+
 using store::command_info;
-using test::format_reply;
-using test::keyspace_fixture;
 
 namespace {
 
@@ -452,3 +451,5 @@ TEST_CASE("stream-heavy workloads have the same replies and effects as in Redis"
     return chosen;
   });
 }
+
+} // namespace troupe::test::redis_comparison_test

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-using namespace troupe;
+namespace troupe::test::tree_test {
 
 namespace {
 
@@ -189,3 +189,5 @@ TEST_CASE("a violated precondition of a tree is reported with its source line") 
   CHECK_THROWS_WITH_AS(int_tree(numbers).erase_at(1), in_tree, invariant_violation);
   CHECK_THROWS_WITH_AS(numbers.at(1), in_tree, invariant_violation);
 }
+
+} // namespace troupe::test::tree_test

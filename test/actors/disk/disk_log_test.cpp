@@ -6,8 +6,8 @@
 #include <algorithm>
 #include <fmt/format.h>
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::disk_log_test {
+
 using disk::disk_log;
 
 TEST_CASE("disk log: starts empty and recovers all writes after a restart") {
@@ -393,3 +393,5 @@ TEST_CASE("pitfall 18: a conflicting snapshot discards the whole log and keeps i
   CHECK(found.snapshot->last_term == term_number{2});
   CHECK(found.entries.empty());
 }
+
+} // namespace troupe::test::disk_log_test

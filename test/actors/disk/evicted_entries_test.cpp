@@ -5,8 +5,7 @@
 
 #include <map>
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::evicted_entries_test {
 
 namespace {
 
@@ -158,3 +157,5 @@ TEST_CASE("evicted entries: one read returns a bounded part of a large segment")
     CHECK(entries.size() <= 6);
   }
 }
+
+} // namespace troupe::test::evicted_entries_test

@@ -3,6 +3,7 @@
 #include "actors/disk/log_history.hpp"
 #include "actors/disk/retention.hpp"
 #include "test/actors/disk/disk_support.hpp"
+#include "test/support/temp_directory.hpp"
 
 #include <fstream>
 
@@ -15,11 +16,9 @@ namespace {
 /// Every write gets its own segment.
 struct history_fixture {
   history_fixture() {
-    REQUIRE(::mkdtemp(directory.data()) != nullptr);
     files.emplace(directory, disk::retention_options{1h});
     log.emplace(*files, test_identity, disk::log_options{.segment_bytes = 200});
   }
-  ~history_fixture() { std::filesystem::remove_all(directory); }
 
   void append(std::uint64_t first, std::uint64_t last, std::uint64_t term, std::uint64_t commit) {
     raft::storage_write write;
@@ -54,7 +53,8 @@ struct history_fixture {
     return std::filesystem::path(directory) / disk::history_name / name;
   }
 
-  std::string directory = std::filesystem::temp_directory_path() / "troupe-history-XXXXXX";
+  temp_directory home;
+  std::string directory = home.path();
   std::optional<disk::retaining_file_system> files;
   std::optional<disk::disk_log> log;
 };

@@ -7,9 +7,9 @@
 
 #include <map>
 
-using namespace troupe;
+namespace troupe::test::memory_storage_test {
+
 using namespace troupe::actors;
-using troupe::test::no_op;
 
 namespace {
 
@@ -116,3 +116,5 @@ TEST_CASE("memory storage: matches the reference model under random writes") {
     }
   });
 }
+
+} // namespace troupe::test::memory_storage_test

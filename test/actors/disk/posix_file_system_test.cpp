@@ -3,6 +3,7 @@
 #include "actors/disk/background_storage.hpp"
 #include "actors/disk/posix_file_system.hpp"
 #include "test/actors/disk/disk_support.hpp"
+#include "test/support/temp_directory.hpp"
 
 #include <chrono>
 #include <csignal>
@@ -15,20 +16,12 @@
 #include <sys/stat.h>
 #include <thread>
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::posix_file_system_test {
+
 using disk::disk_error;
 using disk::posix_file_system;
 
 namespace {
-
-struct temp_disk_directory {
-  std::filesystem::path path =
-      std::filesystem::temp_directory_path() / ("troupe-disk-" + std::to_string(std::random_device{}()));
-  temp_disk_directory() { std::filesystem::create_directory(path); }
-  ~temp_disk_directory() { std::filesystem::remove_all(path); }
-  std::string path_of(const std::string& name) const { return (path / name).string(); }
-};
 
 std::string directory_open_error(const std::string& directory) {
   try {
@@ -42,18 +35,18 @@ std::string directory_open_error(const std::string& directory) {
 } // namespace
 
 TEST_CASE("posix files: only the owner has access, regardless of the umask") {
-  const temp_disk_directory directory;
+  const temp_directory directory;
   const auto previous = ::umask(0);
-  posix_file_system(directory.path_of("data"), posix_file_system::access::exclusive).create("a", 0);
+  posix_file_system(directory / "data", posix_file_system::access::exclusive).create("a", 0);
   ::umask(previous);
-  CHECK(std::filesystem::status(directory.path_of("data")).permissions() == std::filesystem::perms{0700});
-  CHECK(std::filesystem::status(directory.path_of("data/a")).permissions() == std::filesystem::perms{0600});
+  CHECK(std::filesystem::status(directory / "data").permissions() == std::filesystem::perms{0700});
+  CHECK(std::filesystem::status(directory / "data/a").permissions() == std::filesystem::perms{0600});
 }
 
 TEST_CASE("posix files: written data can be read back") {
-  const temp_disk_directory directory;
+  const temp_directory directory;
   {
-    posix_file_system files(directory.path_of("data"), posix_file_system::access::exclusive);
+    posix_file_system files(directory / "data", posix_file_system::access::exclusive);
     files.create("a.new", 4096);
     files.write("a.new", 3, "text");
     files.sync("a.new");
@@ -63,29 +56,29 @@ TEST_CASE("posix files: written data can be read back") {
     files.remove("b");
     files.sync_directory();
   }
-  posix_file_system files(directory.path_of("data"), posix_file_system::access::unlocked);
+  posix_file_system files(directory / "data", posix_file_system::access::unlocked);
   CHECK(files.list() == std::vector<std::string>{"a"});
   CHECK(files.read("a") == std::string("\0\0\0text", 7));
-  CHECK_THROWS_WITH_AS(files.read("b"), (directory.path_of("data") + "/b: No such file or directory").c_str(),
+  CHECK_THROWS_WITH_AS(files.read("b"), (directory / "data" + "/b: No such file or directory").c_str(),
                        disk_error);
 }
 
 TEST_CASE("posix files: rejects a locked directory and an invalid path") {
-  const temp_disk_directory directory;
+  const temp_directory directory;
   {
-    posix_file_system first(directory.path_of("data"), posix_file_system::access::exclusive);
-    CHECK(directory_open_error(directory.path_of("data")) ==
-          directory.path_of("data") + ": another process uses this directory");
-    posix_file_system observer(directory.path_of("data"), posix_file_system::access::unlocked);
+    posix_file_system first(directory / "data", posix_file_system::access::exclusive);
+    CHECK(directory_open_error(directory / "data") ==
+          directory / "data" + ": another process uses this directory");
+    posix_file_system observer(directory / "data", posix_file_system::access::unlocked);
     CHECK(observer.is_locked_by_other_process());
   }
-  CHECK_FALSE(posix_file_system(directory.path_of("data"), posix_file_system::access::unlocked)
+  CHECK_FALSE(posix_file_system(directory / "data", posix_file_system::access::unlocked)
                   .is_locked_by_other_process());
-  CHECK(directory_open_error(directory.path_of("data")).empty());
-  std::ofstream(directory.path_of("file")) << "no directory";
-  CHECK(directory_open_error(directory.path_of("file")) == directory.path_of("file") + ": Not a directory");
-  CHECK(directory_open_error(directory.path_of("none/data")) ==
-        directory.path_of("none/data") + ": No such file or directory");
+  CHECK(directory_open_error(directory / "data").empty());
+  std::ofstream(directory / "file") << "no directory";
+  CHECK(directory_open_error(directory / "file") == directory / "file" + ": Not a directory");
+  CHECK(directory_open_error(directory / "none/data") ==
+        directory / "none/data" + ": No such file or directory");
 }
 
 namespace {
@@ -105,9 +98,9 @@ class completion_signal {
 } // namespace
 
 TEST_CASE("background storage: runs callbacks on the caller's thread and batches pending writes") {
-  const temp_disk_directory directory;
+  const temp_directory directory;
   {
-    posix_file_system files(directory.path_of("data"), posix_file_system::access::exclusive);
+    posix_file_system files(directory / "data", posix_file_system::access::exclusive);
     disk::disk_log log(files, test_identity);
     completion_signal done;
     disk::background_storage storage(log, [&done] { done.notify(); });
@@ -128,15 +121,15 @@ TEST_CASE("background storage: runs callbacks on the caller's thread and batches
     CHECK(errors.size() == 2);
     CHECK(log.syncs() == before + 1);
   }
-  posix_file_system files(directory.path_of("data"), posix_file_system::access::exclusive);
+  posix_file_system files(directory / "data", posix_file_system::access::exclusive);
   disk::disk_log reopened(files, test_identity);
   CHECK(reopened.take_recovered_state().entries.size() == 3);
 }
 
 TEST_CASE("background storage: the caller writes a small batch, and the worker a large one") {
-  const temp_disk_directory directory;
+  const temp_directory directory;
   {
-    posix_file_system files(directory.path_of("data"), posix_file_system::access::exclusive);
+    posix_file_system files(directory / "data", posix_file_system::access::exclusive);
     disk::disk_log log(files, test_identity);
     completion_signal done;
     disk::background_storage storage(
@@ -169,14 +162,14 @@ TEST_CASE("background storage: the caller writes a small batch, and the worker a
     CHECK_FALSE(storage.sync(count)); // `stop` writes it
     CHECK(storage.stop().empty());
   }
-  posix_file_system files(directory.path_of("data"), posix_file_system::access::exclusive);
+  posix_file_system files(directory / "data", posix_file_system::access::exclusive);
   disk::disk_log reopened(files, test_identity);
   CHECK(reopened.take_recovered_state().entries.size() == 10'001);
 }
 
 TEST_CASE("posix files: unwritten ranges read as zeros, and zero-filling never overwrites data") {
-  const temp_disk_directory directory;
-  posix_file_system files(directory.path_of("data"), posix_file_system::access::exclusive);
+  const temp_directory directory;
+  posix_file_system files(directory / "data", posix_file_system::access::exclusive);
   std::string expected(3'000'000, '\0');
   files.create("log.new", expected.size());
   const auto write = [&](const char* name, std::size_t offset, const std::string& bytes) {
@@ -196,8 +189,8 @@ TEST_CASE("posix files: unwritten ranges read as zeros, and zero-filling never o
 }
 
 TEST_CASE("posix files: a failed write throws with the path and the cause") {
-  const temp_disk_directory directory;
-  posix_file_system files(directory.path_of("data"), posix_file_system::access::exclusive);
+  const temp_directory directory;
+  posix_file_system files(directory / "data", posix_file_system::access::exclusive);
   files.create("a", 0);
   // RLIMIT_FSIZE is a portable way to make a write fail.
   rlimit before{};
@@ -213,16 +206,16 @@ TEST_CASE("posix files: a failed write throws with the path and the cause") {
   }
   ::setrlimit(RLIMIT_FSIZE, &before);
   std::signal(SIGXFSZ, handler);
-  CHECK(message == directory.path_of("data") + "/a: File too large");
+  CHECK(message == directory / "data" + "/a: File too large");
 }
 
 TEST_CASE("posix files: syncing a deleted file fails") {
-  const temp_disk_directory directory;
-  posix_file_system files(directory.path_of("data"), posix_file_system::access::exclusive);
+  const temp_directory directory;
+  posix_file_system files(directory / "data", posix_file_system::access::exclusive);
   files.create("a", 0);
   files.write("a", 0, "text");
   files.sync("a");
-  std::filesystem::remove_all(directory.path_of("data"));
+  std::filesystem::remove_all(directory / "data");
   files.write("a", 4, "more");
   std::string message;
   try {
@@ -230,27 +223,26 @@ TEST_CASE("posix files: syncing a deleted file fails") {
   } catch (const disk_error& error) {
     message = error.what();
   }
-  CHECK(message == directory.path_of("data") + "/a: was removed while it was in use");
+  CHECK(message == directory / "data" + "/a: was removed while it was in use");
 }
 
 TEST_CASE("posix files: sync fails after the lock file is deleted") {
-  const temp_disk_directory directory;
-  posix_file_system files(directory.path_of("data"), posix_file_system::access::exclusive);
+  const temp_directory directory;
+  posix_file_system files(directory / "data", posix_file_system::access::exclusive);
   files.create("a", 0);
   files.sync("a");
-  std::filesystem::remove(directory.path_of("data/lock"));
+  std::filesystem::remove(directory / "data/lock");
   CHECK_THROWS_WITH_AS(files.sync("a"),
-                       (directory.path_of("data") + "/lock: was removed while it was in use").c_str(),
-                       disk_error);
+                       (directory / "data" + "/lock: was removed while it was in use").c_str(), disk_error);
 }
 
 TEST_CASE("posix files: the number of open descriptors is bounded") {
-  const temp_disk_directory directory;
+  const temp_directory directory;
   const auto open_descriptors = [] {
     const std::filesystem::directory_iterator descriptors("/proc/self/fd");
     return std::distance(begin(descriptors), end(descriptors));
   };
-  posix_file_system files(directory.path_of("data"), posix_file_system::access::exclusive);
+  posix_file_system files(directory / "data", posix_file_system::access::exclusive);
   const auto before = open_descriptors();
   for (int i = 0; i < 100; ++i) {
     files.create(std::to_string(i), 0);
@@ -264,21 +256,21 @@ TEST_CASE("posix files: the number of open descriptors is bounded") {
 }
 
 TEST_CASE("background storage: stop returns the error of the last batch") {
-  const temp_disk_directory directory;
-  posix_file_system files(directory.path_of("data"), posix_file_system::access::exclusive);
+  const temp_directory directory;
+  posix_file_system files(directory / "data", posix_file_system::access::exclusive);
   disk::disk_log log(files, test_identity);
   completion_signal done;
   disk::background_storage storage(log, [&done] { done.notify(); });
-  std::filesystem::remove(directory.path_of("data/lock"));
+  std::filesystem::remove(directory / "data/lock");
   storage.apply({raft::hard_state{{1}, {0}}, nullptr, std::nullopt, {make_entry(1, 1)}});
   CHECK_FALSE(storage.sync([](const actors::sync_result&) { FAIL("unexpected callback after stop()"); }));
-  CHECK(storage.stop() == directory.path_of("data") + "/lock: was removed while it was in use");
+  CHECK(storage.stop() == directory / "data" + "/lock: was removed while it was in use");
   CHECK(storage.stop().empty());
 }
 
 TEST_CASE("background storage: stages a local snapshot, and then removes the segments that it covers") {
-  const temp_disk_directory directory;
-  posix_file_system files(directory.path_of("data"), posix_file_system::access::exclusive);
+  const temp_directory directory;
+  posix_file_system files(directory / "data", posix_file_system::access::exclusive);
   disk::disk_log log(files, test_identity, small_segments);
   for (std::uint64_t index = 1; index <= 20; ++index)
     persist(log, {raft::hard_state{{1}, {0}}, nullptr, std::nullopt, {make_entry(index, 1)}});
@@ -301,7 +293,7 @@ TEST_CASE("background storage: stages a local snapshot, and then removes the seg
   CHECK_FALSE(storage.sync([](const actors::sync_result& outcome) { CHECK(outcome.error == ""); }));
   REQUIRE(done.wait());
   storage.deliver_result();
-  const auto second_segment = directory.path_of("data/") + disk::segment_name(2);
+  const auto second_segment = directory / "data/" + disk::segment_name(2);
   const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(10);
   while (std::filesystem::exists(second_segment) && std::chrono::steady_clock::now() < deadline)
     std::this_thread::yield();
@@ -312,10 +304,10 @@ TEST_CASE("background storage: stages a local snapshot, and then removes the seg
 }
 
 TEST_CASE("background storage: a failure to stage a part is reported to its callback") {
-  const temp_disk_directory directory;
-  posix_file_system files(directory.path_of("data"), posix_file_system::access::exclusive);
+  const temp_directory directory;
+  posix_file_system files(directory / "data", posix_file_system::access::exclusive);
   disk::disk_log log(files, test_identity);
-  const auto path = directory.path_of("data/snapshot-local-0000000000000000.new");
+  const auto path = directory / "data/snapshot-local-0000000000000000.new";
   std::filesystem::create_directory(path);
   completion_signal done;
   std::string error;
@@ -329,8 +321,8 @@ TEST_CASE("background storage: a failure to stage a part is reported to its call
 }
 
 TEST_CASE("posix files: an open file stays usable when it is renamed or removed") {
-  const temp_disk_directory directory;
-  posix_file_system files(directory.path_of("data"), posix_file_system::access::exclusive);
+  const temp_directory directory;
+  posix_file_system files(directory / "data", posix_file_system::access::exclusive);
   const auto written = files.open_new("a");
   written->write(0, "some");
   files.rename("a", "b");
@@ -344,14 +336,16 @@ TEST_CASE("posix files: an open file stays usable when it is renamed or removed"
 }
 
 TEST_CASE("posix files: rejects FIFOs and directories without blocking") {
-  const temp_disk_directory directory;
-  posix_file_system files(directory.path_of("data"), posix_file_system::access::exclusive);
-  REQUIRE(::mkfifo((directory.path_of("data") + "/pipe").c_str(), 0666) == 0);
-  std::filesystem::create_directory(directory.path_of("data") + "/folder");
-  CHECK_THROWS_WITH_AS(files.read("pipe"), (directory.path_of("data") + "/pipe: not a regular file").c_str(),
+  const temp_directory directory;
+  posix_file_system files(directory / "data", posix_file_system::access::exclusive);
+  REQUIRE(::mkfifo((directory / "data" + "/pipe").c_str(), 0666) == 0);
+  std::filesystem::create_directory(directory / "data" + "/folder");
+  CHECK_THROWS_WITH_AS(files.read("pipe"), (directory / "data" + "/pipe: not a regular file").c_str(),
                        disk_error);
-  CHECK_THROWS_WITH_AS(files.read("folder"),
-                       (directory.path_of("data") + "/folder: not a regular file").c_str(), disk_error);
+  CHECK_THROWS_WITH_AS(files.read("folder"), (directory / "data" + "/folder: not a regular file").c_str(),
+                       disk_error);
   CHECK_THROWS_AS(files.write("pipe", 0, "text"), disk_error);
   CHECK_THROWS_AS(files.create("pipe", 0), disk_error);
 }
+
+} // namespace troupe::test::posix_file_system_test

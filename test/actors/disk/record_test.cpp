@@ -10,8 +10,7 @@
 #include <utility>
 #include <vector>
 
-using namespace troupe;
-using test::make_entry;
+namespace troupe::test::record_test {
 
 namespace {
 
@@ -97,3 +96,5 @@ TEST_CASE("disk log: segment headers and snapshot files have a stable encoding")
                                                                "00000000"
                                                                "0700000000000000");
 }
+
+} // namespace troupe::test::record_test

@@ -2,8 +2,8 @@
 
 #include "test/actors/disk/disk_support.hpp"
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::snapshot_file_test {
+
 using disk::snapshot_file;
 
 namespace {
@@ -123,3 +123,5 @@ TEST_CASE_FIXTURE(snapshot_file_fixture, "snapshot file: abandoned staged files 
   CHECK(disk.list() == std::vector<std::string>{name, "snapshot-local-0000000000000002.new",
                                                 "snapshot-received-0000000000000000.new"});
 }
+
+} // namespace troupe::test::snapshot_file_test

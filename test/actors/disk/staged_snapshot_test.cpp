@@ -3,8 +3,7 @@
 #include "test/actors/disk/disk_support.hpp"
 #include "testkit/cluster/checkers/recovery_checker.hpp"
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::staged_snapshot_test {
 
 namespace {
 
@@ -127,3 +126,5 @@ TEST_CASE_FIXTURE(staging_fixture, "staged snapshot: a local and a received one 
   CHECK(recovered.snapshot->data->read() == state);
   CHECK(recovered.entries.empty());
 }
+
+} // namespace troupe::test::staged_snapshot_test

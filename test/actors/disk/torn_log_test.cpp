@@ -5,8 +5,7 @@
 
 #include <algorithm>
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::torn_log_test {
 
 namespace {
 
@@ -176,3 +175,5 @@ TEST_CASE("a bit flip in durable data is never returned as valid data") {
   }
   CHECK(rejected > 150);
 }
+
+} // namespace troupe::test::torn_log_test

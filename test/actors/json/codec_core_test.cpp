@@ -7,8 +7,7 @@
 
 #include <fmt/format.h>
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::codec_core_test {
 
 namespace {
 
@@ -90,3 +89,5 @@ TEST_CASE("every message from the Raft core round-trips through the JSON codec")
   }
   CHECK(checker.saw_every_kind());
 }
+
+} // namespace troupe::test::codec_core_test

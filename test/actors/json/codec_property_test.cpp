@@ -5,8 +5,7 @@
 #include "test/support/property.hpp"
 #include "test/support/same_message.hpp"
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::codec_property_test {
 
 namespace {
 
@@ -43,7 +42,7 @@ std::string_view name_of(const peer_message& msg) {
 
 void check_round_trip(std::size_t kind) {
   check_property(fmt::format("message type {} round-trips", kind), [kind] {
-    const auto msg = *message(kind);
+    const auto msg = *generators::message(kind);
     RC_ASSERT(msg.index() == kind);
     const auto leader = *rc::gen::element(no_replica, replica_id{0}, peer_id, replica_id{0xA2});
     const auto to = *rc::gen::element(no_replica, replica_id{0});
@@ -109,7 +108,7 @@ TEST_CASE("every peer message type round-trips through JSON") {
 
 TEST_CASE("every client request round-trips through JSON") {
   check_property("a client request round-trips", [] {
-    const auto original = *request();
+    const auto original = *generators::request();
     const auto json = as_json(original);
     RC_LOG() << json << '\n';
     const auto received = make_codec().decode(json);
@@ -120,7 +119,7 @@ TEST_CASE("every client request round-trips through JSON") {
 
 TEST_CASE("an encoded message is a single line of UTF-8") {
   check_property("valid UTF-8 without newline or NUL", [] {
-    const auto json = encode_from_peer(*any_peer_message(), replica_id{0}, no_replica);
+    const auto json = encode_from_peer(*generators::any_peer_message(), replica_id{0}, no_replica);
     RC_ASSERT(json.find('\n') == std::string::npos);
     RC_ASSERT(json.find('\0') == std::string::npos);
     RC_ASSERT(is_utf8(json));
@@ -128,21 +127,21 @@ TEST_CASE("an encoded message is a single line of UTF-8") {
 }
 
 TEST_CASE("decoding arbitrary bytes does not crash") {
-  check_property("bytes", [] { check_decode_result(make_codec().decode(*bytes())); });
+  check_property("bytes", [] { check_decode_result(make_codec().decode(*generators::bytes())); });
 }
 
 TEST_CASE("a corrupted message decodes to an error or a valid message") {
   check_property("corrupted peer messages", [] {
-    check_decode_result(
-        make_codec().decode(mutated(encode_from_peer(*any_peer_message(), replica_id{0}, peer_id))));
+    check_decode_result(make_codec().decode(
+        mutated(encode_from_peer(*generators::any_peer_message(), replica_id{0}, peer_id))));
   });
   check_property("corrupted requests",
-                 [] { check_decode_result(make_codec().decode(mutated(as_json(*request())))); });
+                 [] { check_decode_result(make_codec().decode(mutated(as_json(*generators::request())))); });
 }
 
 TEST_CASE("an append_request never exceeds its overhead plus wire_bytes of its entries") {
   check_property("the bound holds", [] {
-    const auto msg = std::get<append_request>(*message(peer_message(append_request{}).index()));
+    const auto msg = std::get<append_request>(*generators::message(peer_message(append_request{}).index()));
     std::size_t bound = append_overhead_bytes;
     for (const auto& entry : msg.entries) {
       bound += wire_bytes(entry->payload);
@@ -154,7 +153,7 @@ TEST_CASE("an append_request never exceeds its overhead plus wire_bytes of its e
 TEST_CASE("wire_bytes is exact for a 20-digit term") {
   check_property("an extra entry adds wire_bytes to the message", [] {
     append_request msg{{~0ULL}, {1}, {0}, {0}, {0}, {}};
-    const raft::entry entry{{~0ULL}, {1}, *payload()};
+    const raft::entry entry{{~0ULL}, {1}, *generators::payload()};
     msg.entries.push_back(std::make_shared<raft::entry>(entry));
     const auto size_before = encode_from_peer(msg, replica_id{0}, peer_id).size();
     msg.entries.push_back(std::make_shared<raft::entry>(entry));
@@ -165,7 +164,7 @@ TEST_CASE("wire_bytes is exact for a 20-digit term") {
 
 TEST_CASE("a snapshot chunk never exceeds its documented size bound") {
   check_property("the bound holds", [] {
-    const auto msg = std::get<snapshot_chunk>(*message(peer_message(snapshot_chunk{}).index()));
+    const auto msg = std::get<snapshot_chunk>(*generators::message(peer_message(snapshot_chunk{}).index()));
     RC_ASSERT(encode_from_peer(msg, replica_id{0}, peer_id).size() <=
               snapshot_overhead_bytes + base64_size(msg.data.size()) +
                   voter_bytes * (msg.voters.size() + msg.learners.size()));
@@ -177,7 +176,7 @@ TEST_CASE("a reply never exceeds the transport limit") {
     const std::size_t max_bytes = reply_overhead_bytes + max_request_id_bytes;
     const auto value_size = *rc::gen::element<std::size_t>(0, 10, 600, 5'000);
     const std::string value(value_size, '\x01');
-    const auto id = *test::request_id();
+    const auto id = *generators::request_id();
     const auto reply = *rc::gen::element<client_reply>(client_ok{id, value}, client_fail{id, value});
     std::string out;
     codec{test_directory, {max_bytes}}.encode(reply, no_replica, out);
@@ -186,3 +185,5 @@ TEST_CASE("a reply never exceeds the transport limit") {
 }
 
 TEST_SUITE_END();
+
+} // namespace troupe::test::codec_property_test

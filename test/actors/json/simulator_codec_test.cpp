@@ -2,7 +2,8 @@
 
 #include <doctest/doctest.h>
 
-using namespace troupe;
+namespace troupe::test::simulator_codec_test {
+
 using namespace troupe::json;
 
 static std::string envelope_error(std::string_view datagram) {
@@ -92,3 +93,5 @@ TEST_CASE("write_request encodes get, put and other commands") {
       write_request(header, {"APPEND", "k", "b"}) ==
       R"({"src":"C001","dst":"0002","leader":"FFFF","type":"command","MID":"mid","args":["APPEND","k","b"]})");
 }
+
+} // namespace troupe::test::simulator_codec_test

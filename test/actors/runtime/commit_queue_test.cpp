@@ -5,7 +5,7 @@
 #include <doctest/doctest.h>
 #include <fmt/format.h>
 
-using namespace troupe;
+namespace troupe::test::commit_queue_test {
 
 namespace {
 
@@ -128,3 +128,5 @@ TEST_CASE_FIXTURE(commit_queue_fixture, "commit queue: a replayed range precedes
   CHECK(after_credit() == "5-5, read, 6-6!");
   CHECK(after_credit() == "");
 }
+
+} // namespace troupe::test::commit_queue_test

@@ -6,6 +6,8 @@
 #include <thread>
 #include <vector>
 
+namespace troupe::test::loop_scheduler_test {
+
 namespace {
 
 using number_actor = troupe::actors::actor_interface<int>;
@@ -55,3 +57,5 @@ TEST_CASE("timers fire by deadline, and equal deadlines in the order in which th
   CHECK(received == std::vector{2, 1, 3});
   CHECK(runtime.scheduler().next_timer() == troupe::actors::virtual_epoch + 21ms);
 }
+
+} // namespace troupe::test::loop_scheduler_test

@@ -9,15 +9,15 @@
 
 #include <deque>
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::exactly_once_test {
+
 using actors::exactly_once;
 using actors::reply_cache;
 
 namespace {
 
 std::vector<client_request> random_requests() {
-  return *rc::gen::container<std::vector<client_request>>(write());
+  return *rc::gen::container<std::vector<client_request>>(generators::write());
 }
 
 /// Returns the parse error for a snapshot, or an empty string.
@@ -212,7 +212,9 @@ TEST_CASE("a malformed snapshot is rejected with the byte offset") {
   CHECK(snapshot_error(snapshot_with(2, "c", 1, "m", 0, "c", 1, "m", 0)).ends_with("duplicate client"));
   CHECK(
       snapshot_error(snapshot_with(1, "c", 1, "m", 1, std::string(2'000, 'r'))).ends_with("reply too long"));
-  check_property("arbitrary bytes", [] { RC_ASSERT(!snapshot_error(*bytes()).empty()); });
+  check_property("arbitrary bytes", [] { RC_ASSERT(!snapshot_error(*generators::bytes()).empty()); });
 }
 
 TEST_SUITE_END();
+
+} // namespace troupe::test::exactly_once_test

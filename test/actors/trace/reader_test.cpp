@@ -5,7 +5,7 @@
 #include <doctest/doctest.h>
 #include <fmt/format.h>
 
-using namespace troupe;
+namespace troupe::test::reader_test {
 
 namespace {
 
@@ -197,3 +197,5 @@ TEST_CASE("timeline: aligns the clocks of different machines and links peer mess
   for (const std::size_t arrival : {1U, 2U, 4U, 5U, 7U, 8U})
     CHECK(timeline.cause_of(timeline.records()[arrival]) == &timeline.records()[arrival - 1]);
 }
+
+} // namespace troupe::test::reader_test

@@ -17,7 +17,7 @@
 #include <thread>
 #include <unistd.h>
 
-using namespace troupe;
+namespace troupe::test::recorder_test {
 
 namespace {
 
@@ -374,3 +374,5 @@ TEST_CASE("memory_sink: keeps the oldest records and calls on_full once") {
   CHECK(lines.find("before") == lines.npos);
   CHECK(lines.find("after") == lines.npos);
 }
+
+} // namespace troupe::test::recorder_test

@@ -10,7 +10,7 @@
 #include <iterator>
 #include <unistd.h>
 
-using namespace troupe;
+namespace troupe::test::trace_dump_test {
 
 namespace {
 
@@ -112,3 +112,5 @@ TEST_CASE("tracing: a dump reports a disabled ring buffer or a full disk") {
   CHECK(full.dump() == "cannot write the trace: /dev/full: No space left on device");
   CHECK(full.finish() == "/dev/full: No space left on device");
 }
+
+} // namespace troupe::test::trace_dump_test

@@ -9,8 +9,7 @@
 #include <doctest/doctest.h>
 #include <fmt/format.h>
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::history_export_test {
 
 namespace {
 
@@ -94,3 +93,5 @@ TEST_CASE("export: a trace without clients has no history") {
   CHECK_THROWS_AS(export_as(target::history, empty_trace), trace::export_error);
   CHECK(parse_json(export_as(target::perfetto, empty_trace).text)["traceEvents"].IsArray());
 }
+
+} // namespace troupe::test::history_export_test

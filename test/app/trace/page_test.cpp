@@ -11,7 +11,7 @@
 #include <sstream>
 #include <zlib.h>
 
-using namespace troupe;
+namespace troupe::test::page_test {
 
 namespace {
 
@@ -265,3 +265,5 @@ TEST_CASE("report: a violation lists the rows that demonstrate it") {
   CHECK(rows[0].GetInt() == 0);
   CHECK(rows[1].GetInt() == 10);
 }
+
+} // namespace troupe::test::page_test

@@ -8,8 +8,7 @@
 #include <map>
 #include <set>
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::perfetto_test {
 
 namespace {
 
@@ -267,3 +266,5 @@ TEST_CASE("perfetto: shows crashes and roles, with processes in order") {
   CHECK(names[1] == "replica 0000");
   CHECK(names[6] == "client C000");
 }
+
+} // namespace troupe::test::perfetto_test

@@ -5,8 +5,7 @@
 #include <fmt/format.h>
 #include <set>
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::reorder_buffer_test {
 
 namespace {
 
@@ -88,3 +87,5 @@ TEST_CASE("export: extreme timestamps and special characters produce valid outpu
     if (std::string(event["ph"].GetString()) == "X")
       CHECK(event["dur"].GetDouble() > 0);
 }
+
+} // namespace troupe::test::reorder_buffer_test

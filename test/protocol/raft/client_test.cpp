@@ -5,8 +5,8 @@
 #include "protocol/request_entry.hpp"
 #include "test/support/core_fixture.hpp"
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::client_test {
+
 using raft::reject_reason;
 using raft::role_kind;
 
@@ -228,3 +228,5 @@ TEST_CASE("the crash of a briefly idle leader causes no duplicate replies") {
 }
 
 TEST_SUITE_END();
+
+} // namespace troupe::test::client_test

@@ -3,8 +3,8 @@
 
 #include "test/support/core_fixture.hpp"
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::election_test {
+
 using raft::role_kind;
 
 TEST_SUITE_BEGIN("elections");
@@ -383,3 +383,5 @@ TEST_CASE("pre-vote requests are retransmitted only during the first attempt") {
 }
 
 TEST_SUITE_END();
+
+} // namespace troupe::test::election_test

@@ -2,8 +2,7 @@
 
 #include "test/support/core_fixture.hpp"
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::eviction_test {
 
 TEST_SUITE_BEGIN("log eviction");
 
@@ -94,3 +93,5 @@ TEST_CASE("a restart restores the terms and the configuration of evicted entries
 }
 
 TEST_SUITE_END();
+
+} // namespace troupe::test::eviction_test

@@ -2,8 +2,8 @@
 
 #include "test/support/core_fixture.hpp"
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::raft_failover_test {
+
 using raft::role_kind;
 
 namespace {
@@ -193,3 +193,5 @@ TEST_CASE("a sole voter never steps down for a stall") {
 }
 
 TEST_SUITE_END();
+
+} // namespace troupe::test::raft_failover_test

@@ -2,8 +2,7 @@
 
 #include "test/support/core_fixture.hpp"
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::lease_test {
 
 namespace {
 
@@ -165,3 +164,5 @@ TEST_CASE("an on-demand lease must be shorter than the promise, and excludes a p
 }
 
 TEST_SUITE_END();
+
+} // namespace troupe::test::lease_test

@@ -10,8 +10,7 @@
 #include <memory>
 #include <numeric>
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::log_property_test {
 
 namespace {
 
@@ -237,3 +236,5 @@ TEST_CASE("operations that violate the log's invariants throw") {
 }
 
 TEST_SUITE_END();
+
+} // namespace troupe::test::log_property_test

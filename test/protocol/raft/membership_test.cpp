@@ -2,8 +2,8 @@
 
 #include "test/support/core_fixture.hpp"
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::membership_test {
+
 using raft::configuration;
 using raft::role_kind;
 
@@ -379,3 +379,5 @@ TEST_CASE("leadership can be transferred only to another voter") {
 }
 
 TEST_SUITE_END();
+
+} // namespace troupe::test::membership_test

@@ -4,8 +4,7 @@
 
 #include <fmt/format.h>
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::message_count_test {
 
 TEST_SUITE_BEGIN("message count");
 
@@ -285,3 +284,5 @@ TEST_CASE("retries to an unresponsive follower back off") {
 }
 
 TEST_SUITE_END();
+
+} // namespace troupe::test::message_count_test

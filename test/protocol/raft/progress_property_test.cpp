@@ -4,8 +4,8 @@
 #include "protocol/raft/progress.hpp"
 #include "test/support/property.hpp"
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::progress_property_test {
+
 using namespace std::chrono_literals;
 
 namespace {
@@ -177,3 +177,5 @@ TEST_CASE("a constant round-trip time never causes a timeout") {
 }
 
 TEST_SUITE_END();
+
+} // namespace troupe::test::progress_property_test

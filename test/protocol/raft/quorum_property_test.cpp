@@ -7,8 +7,7 @@
 #include <numeric>
 #include <random>
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::quorum_property_test {
 
 namespace {
 
@@ -71,3 +70,5 @@ TEST_CASE("the order of the voters does not matter") {
 }
 
 TEST_SUITE_END();
+
+} // namespace troupe::test::quorum_property_test

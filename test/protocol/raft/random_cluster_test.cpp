@@ -11,8 +11,8 @@
 
 #include <cstdlib>
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::random_cluster_test {
+
 using raft::configuration;
 
 namespace {
@@ -214,3 +214,5 @@ TEST_CASE("replicas stay consistent under random faults and recover after healin
   CHECK(stats.terms > 15 * seeds);
   CHECK(stats.changes > seeds);
 }
+
+} // namespace troupe::test::random_cluster_test

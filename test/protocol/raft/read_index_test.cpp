@@ -2,8 +2,8 @@
 
 #include "test/support/core_fixture.hpp"
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::read_index_test {
+
 using raft::role_kind;
 
 TEST_SUITE_BEGIN("reads");
@@ -289,3 +289,5 @@ TEST_CASE("pitfall 21: votes do not establish a lease") {
 }
 
 TEST_SUITE_END();
+
+} // namespace troupe::test::read_index_test

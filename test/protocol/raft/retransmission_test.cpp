@@ -2,8 +2,7 @@
 
 #include "test/support/core_fixture.hpp"
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::retransmission_test {
 
 namespace {
 
@@ -60,3 +59,5 @@ TEST_CASE("reliable transport: the match index is checked before a snapshot can 
   rolled_back.receive(1, probe);
   CHECK(leader.receive(1, rolled_back.only_sent<append_rejected>(1)).lost_entries.has_value());
 }
+
+} // namespace troupe::test::retransmission_test

@@ -2,8 +2,8 @@
 
 #include "test/support/core_fixture.hpp"
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::snapshot_test {
+
 using raft::role_kind;
 
 TEST_SUITE_BEGIN("snapshots");
@@ -477,3 +477,5 @@ TEST_CASE("a leader whose storage holds only a snapshot does not step down") {
 }
 
 TEST_SUITE_END();
+
+} // namespace troupe::test::snapshot_test

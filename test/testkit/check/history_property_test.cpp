@@ -5,8 +5,8 @@
 
 #include <rapidcheck.h>
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::history_property_test {
+
 using history::verdict;
 
 namespace {
@@ -244,3 +244,5 @@ TEST_CASE("an optional write can be skipped if a later write has the same value"
 }
 
 TEST_SUITE_END();
+
+} // namespace troupe::test::history_property_test

@@ -9,8 +9,8 @@
 #include <fmt/format.h>
 #include <sstream>
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::history_read_test {
+
 using history::format;
 using history::read;
 
@@ -74,17 +74,17 @@ TEST_CASE("histories round-trip through write and read") {
       auto op = make_operation(static_cast<operation_kind>(*rc::gen::inRange(0, 5)),
                                *rc::gen::arbitrary<std::int64_t>(), 0);
       op.return_time = std::max(op.call_time, *rc::gen::arbitrary<std::int64_t>());
-      op.client = *text();
-      op.id = *text();
-      op.key = *text();
+      op.client = *generators::text();
+      op.id = *generators::text();
+      op.key = *generators::text();
       op.line = line;
       if (op.kind != operation_kind::get && op.kind != operation_kind::erase)
-        op.value = *text();
+        op.value = *generators::text();
       if (op.kind == operation_kind::cas)
-        op.expected = *text();
+        op.expected = *generators::text();
       op.applied = op.kind == operation_kind::get || *rc::gen::arbitrary<bool>();
       if (op.kind == operation_kind::get || (!op.applied && *rc::gen::arbitrary<bool>()))
-        op.result = *text();
+        op.result = *generators::text();
       switch (*rc::gen::inRange(0, 3)) {
       case 0:
         op = indeterminate(op);
@@ -292,3 +292,5 @@ TEST_CASE("CRLF line endings are accepted") {
 }
 
 TEST_SUITE_END();
+
+} // namespace troupe::test::history_read_test

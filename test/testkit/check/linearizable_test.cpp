@@ -7,8 +7,8 @@
 #include <random>
 #include <stdexcept>
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::linearizable_test {
+
 using history::check;
 using history::verdict;
 
@@ -339,3 +339,5 @@ TEST_CASE("unprintable keys and values are escaped") {
 }
 
 TEST_SUITE_END();
+
+} // namespace troupe::test::linearizable_test

@@ -7,7 +7,8 @@
 
 #include <doctest/doctest.h>
 
-using namespace troupe;
+namespace troupe::test::replay_test {
+
 using replay::observation;
 
 namespace {
@@ -104,3 +105,5 @@ TEST_CASE("a request that is logged twice is applied once") {
 }
 
 TEST_SUITE_END();
+
+} // namespace troupe::test::replay_test

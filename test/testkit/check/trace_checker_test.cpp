@@ -6,7 +6,7 @@
 #include <doctest/doctest.h>
 #include <fmt/format.h>
 
-using namespace troupe;
+namespace troupe::test::trace_checker_test {
 
 namespace {
 
@@ -232,3 +232,5 @@ TEST_CASE("trace checker: notices snapshots with entries that are missing from t
   known.commit("1", entry(3, 1, "b"));
   CHECK_FALSE(trace::history_of(known.build()).has_log_gaps);
 }
+
+} // namespace troupe::test::trace_checker_test

@@ -6,10 +6,10 @@
 #include <algorithm>
 #include <map>
 
-using namespace troupe;
+namespace troupe::test::transactions_property_test {
+
 using namespace troupe::transactions;
 using history::completion;
-using test::check_property;
 
 namespace {
 
@@ -49,9 +49,9 @@ class history_generator {
 
   void add(std::vector<micro_op> ops, timestamp invoked_at, timestamp completed_at,
            completion completion_type = completion::ok) {
-    history_.transactions.push_back({std::to_string(history_.transactions.size()), std::move(ops), invoked_at,
-                                     completion_type == completion::unknown ? never : completed_at,
-                                     completion_type});
+    history_.transactions.push_back(
+        {std::to_string(history_.transactions.size()), std::move(ops), invoked_at,
+         completion_type == completion::unknown ? transactions::never : completed_at, completion_type});
   }
 
   /// Generates overlapping transactions, some of them aborted or indeterminate.
@@ -132,7 +132,8 @@ void mutate(list_append_history& history) {
   if (random_below(4) == 0) {
     const auto shift = static_cast<timestamp>(random_below(600));
     txn.invoked_at += shift;
-    txn.completed_at = txn.completed_at == never ? never : txn.completed_at + shift;
+    txn.completed_at =
+        txn.completed_at == transactions::never ? transactions::never : txn.completed_at + shift;
     return;
   }
   for (auto& op : txn.ops)
@@ -259,3 +260,5 @@ TEST_CASE("an anomaly injected into a valid history is detected") {
 }
 
 TEST_SUITE_END();
+
+} // namespace troupe::test::transactions_property_test

@@ -8,7 +8,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-using namespace troupe;
+namespace troupe::test::transactions_test {
 
 namespace {
 
@@ -224,3 +224,5 @@ TEST_CASE("a cycle report explains each edge") {
 }
 
 TEST_SUITE_END();
+
+} // namespace troupe::test::transactions_test

@@ -6,7 +6,8 @@
 #include <algorithm>
 #include <numeric>
 
-using troupe::test::check_property;
+namespace troupe::test::witness_test {
+
 using namespace troupe::history;
 
 namespace {
@@ -124,3 +125,5 @@ TEST_CASE("witness: the error names the offending operation") {
   CHECK(find_order_violation({put("a", 0, 1), late}, {0}) ==
         "key k: the get M7 of client C001 read \"z\", which the key never held");
 }
+
+} // namespace troupe::test::witness_test

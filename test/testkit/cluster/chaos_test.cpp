@@ -8,7 +8,8 @@
 
 #include <algorithm>
 
-using namespace troupe;
+namespace troupe::test::chaos_test {
+
 using namespace std::chrono_literals;
 
 namespace {
@@ -190,3 +191,5 @@ TEST_CASE("chaos: excessive clock drift is detected") {
   }
   CHECK(caught == 1);
 }
+
+} // namespace troupe::test::chaos_test

@@ -8,7 +8,8 @@
 
 #include <doctest/doctest.h>
 
-using namespace troupe;
+namespace troupe::test::checkers_test {
+
 using namespace std::chrono_literals;
 
 namespace {
@@ -128,3 +129,5 @@ TEST_CASE("checkers: a request may get one reply per delivery, plus one") {
   checker.on_reply(fixture.view(), client_ok{id, ""});
   CHECK(fixture.take_violations() == invariant_names{});
 }
+
+} // namespace troupe::test::checkers_test

@@ -3,7 +3,8 @@
 #include <doctest/doctest.h>
 #include <fmt/format.h>
 
-using namespace troupe;
+namespace troupe::test::cluster_cluster_test {
+
 using namespace std::chrono_literals;
 
 namespace {
@@ -168,3 +169,5 @@ TEST_CASE("cluster: runs are deterministic for a seed") {
   CHECK(run(1) == run(1));
   CHECK(run(1) != run(2));
 }
+
+} // namespace troupe::test::cluster_cluster_test

@@ -1,6 +1,7 @@
 #include "testkit/cluster/doctest_fixture.hpp"
 
-using namespace troupe;
+namespace troupe::test::fixture_test {
+
 using namespace std::chrono_literals;
 
 TEST_CASE_FIXTURE(testkit::cluster_fixture<5>, "fixture: a crashed leader is replaced") {
@@ -32,3 +33,5 @@ TEST_CASE_FIXTURE(three_replica_fixture,
   isolate({leader});
   run_for(4s);
 }
+
+} // namespace troupe::test::fixture_test

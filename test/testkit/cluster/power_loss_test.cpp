@@ -7,8 +7,7 @@
 
 #include <algorithm>
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::power_loss_test {
 
 namespace {
 
@@ -207,3 +206,5 @@ TEST_CASE("a full restart repeats only the most recent replies") {
     CHECK(fixture.cluster.violations().empty());
   }
 }
+
+} // namespace troupe::test::power_loss_test

@@ -13,10 +13,9 @@
 #include <map>
 #include <set>
 
-using namespace troupe;
+namespace troupe::test::cluster_trace_test {
+
 using namespace std::chrono_literals;
-using test::load_trace;
-using test::memory_sink;
 
 namespace {
 
@@ -225,3 +224,5 @@ TEST_CASE("trace: the report of a failed chaos run names a trace that contains t
             .ends_with("\ntrace: folder/runs-3.jsonl\nreport: folder/runs-3.html"));
   CHECK(sim::describe_failure(plan, run, {"", "", "", "", ""}).find("\ntrace: ") == std::string::npos);
 }
+
+} // namespace troupe::test::cluster_trace_test

@@ -2,8 +2,7 @@
 
 #include <doctest/doctest.h>
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::virtual_cluster_test {
 
 namespace {
 
@@ -276,3 +275,5 @@ TEST_CASE("virtual cluster: a flipped bit is either detected or harmless") {
   }
   CHECK(detected > 20);
 }
+
+} // namespace troupe::test::virtual_cluster_test

@@ -16,8 +16,9 @@ struct virtual_fixture {
   static constexpr duration delay = 50us;
   static constexpr replica_id client{0xC000};
 
-  explicit virtual_fixture(std::size_t replicas, std::uint64_t seed = 1, bool durable = false)
-      : cluster({.replicas = replicas, .seed = seed, .durable = durable}) {
+  explicit virtual_fixture(std::size_t replicas, std::uint64_t seed = 1, bool durable = false,
+                           testkit::replica_settings settings = {})
+      : cluster({.replicas = replicas, .seed = seed, .durable = durable}, std::move(settings)) {
     cluster.on_send([this](replica_id from, std::string_view bytes) { route(from, bytes); });
     cluster.start_all();
   }

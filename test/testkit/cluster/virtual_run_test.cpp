@@ -3,7 +3,8 @@
 #include <doctest/doctest.h>
 #include <fmt/format.h>
 
-using namespace troupe;
+namespace troupe::test::virtual_run_test {
+
 using namespace troupe::sim;
 using namespace std::chrono_literals;
 
@@ -87,3 +88,5 @@ TEST_CASE("virtual run: missing replies without a quorum are not a violation") {
   CHECK(run.stats.unanswered.size() > 10);
   CHECK(run.stats.violations.empty());
 }
+
+} // namespace troupe::test::virtual_run_test

@@ -6,9 +6,9 @@
 #include <map>
 #include <set>
 
-using namespace troupe;
+namespace troupe::test::clients_test {
+
 using namespace troupe::course;
-using namespace troupe::test;
 using namespace std::chrono_literals;
 
 namespace {
@@ -382,3 +382,5 @@ TEST_CASE("a redirect loop is reported") {
   }
   CHECK(fixture.log.errors().count({replica_id{0}, replica_error::redirect_loop}) == 1);
 }
+
+} // namespace troupe::test::clients_test

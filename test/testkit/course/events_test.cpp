@@ -5,7 +5,8 @@
 #include <doctest/doctest.h>
 #include <set>
 
-using namespace troupe;
+namespace troupe::test::course_events_test {
+
 using namespace troupe::course;
 
 static const std::vector<replica_id> all_replicas{{0}, {1}, {2}, {3}, {4}};
@@ -84,3 +85,5 @@ TEST_CASE("the message loss rate matches drops") {
   CHECK(lost > 2800);
   CHECK(lost < 3200);
 }
+
+} // namespace troupe::test::course_events_test

@@ -2,7 +2,8 @@
 
 #include <doctest/doctest.h>
 
-using namespace troupe;
+namespace troupe::test::grade_test {
+
 using namespace troupe::course;
 using namespace std::chrono_literals;
 
@@ -150,3 +151,5 @@ TEST_CASE("p99 uses the nearest rank") {
   CHECK(*p99_seconds({5s}) == doctest::Approx(5));
   CHECK_FALSE(p99_seconds({}));
 }
+
+} // namespace troupe::test::grade_test

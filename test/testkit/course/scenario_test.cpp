@@ -3,7 +3,8 @@
 #include <doctest/doctest.h>
 #include <fmt/format.h>
 
-using namespace troupe;
+namespace troupe::test::scenario_test {
+
 using namespace std::chrono_literals;
 
 static const std::string required_fields = R"("lifetime": 30, "replicas": 5, "requests": 100)";
@@ -184,3 +185,5 @@ TEST_CASE("the seventeen scenarios are built in and complete") {
                                                     {course::event_type::kill_leader, 16s}});
   CHECK(config.benchmarks->median_latency == course::tier_limits{0.00015, 0.005, 0.05});
 }
+
+} // namespace troupe::test::scenario_test

@@ -4,8 +4,7 @@
 #include <doctest/doctest.h>
 #include <set>
 
-using namespace troupe;
-using namespace troupe::test;
+namespace troupe::test::simulation_test {
 
 TEST_CASE("requests are spread evenly over the lifetime, which begins after the start wait") {
   auto config = example_scenario();
@@ -453,3 +452,5 @@ TEST_CASE("the seed determines the course simulation") {
   CHECK(run(1) == run(1));
   CHECK(run(1) != run(2));
 }
+
+} // namespace troupe::test::simulation_test

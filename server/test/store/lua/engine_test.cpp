@@ -7,10 +7,10 @@
 #include <string>
 #include <vector>
 
-using namespace troupe;
+namespace troupe::test::engine_test {
+
 using store::lua::log_level;
 using store::lua::run_status;
-using test::engine_fixture;
 
 namespace {
 
@@ -166,3 +166,5 @@ TEST_CASE("step counts are reproducible") {
   engine_fixture first, second;
   CHECK(step_counts(first) == step_counts(second));
 }
+
+} // namespace troupe::test::engine_test

@@ -9,7 +9,7 @@
 #include <doctest/doctest.h>
 #include <fmt/format.h>
 
-using namespace troupe;
+namespace troupe::test::redis_scripts_test {
 
 namespace {
 
@@ -141,3 +141,5 @@ TEST_CASE("patterns match as in Redis") {
   for (int n = 0; n < 2000; ++n)
     comparator.compare(patterns.call());
 }
+
+} // namespace troupe::test::redis_scripts_test

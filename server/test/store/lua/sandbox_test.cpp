@@ -8,9 +8,7 @@
 #include <new>
 #include <string>
 
-using namespace troupe;
-using test::engine_fixture;
-using test::script_failure;
+namespace troupe::test::sandbox_test {
 
 TEST_SUITE_BEGIN("script sandbox");
 
@@ -107,3 +105,5 @@ TEST_CASE_FIXTURE(engine_fixture, "a reply of exponential size ends at the reply
 TEST_CASE_FIXTURE(engine_fixture, "a cyclic reply ends with an error") {
   CHECK(eval("local t={} t[1]=t return t").ends_with("-ERR reached lua stack limit"));
 }
+
+} // namespace troupe::test::sandbox_test

@@ -6,8 +6,7 @@
 #include <doctest/doctest.h>
 #include <fmt/format.h>
 
-using namespace troupe;
-using test::keyspace_fixture;
+namespace troupe::test::scripting_test {
 
 namespace {
 
@@ -251,3 +250,5 @@ TEST_CASE("an expensive glob pattern is rejected") {
   CHECK(client.execute({"SSCAN", name, "0", "MATCH", pattern}) == expected_error);
   CHECK(client.execute({"KEYS", name + '*'}).starts_with("*1\r\n"));
 }
+
+} // namespace troupe::test::scripting_test

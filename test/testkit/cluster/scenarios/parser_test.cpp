@@ -3,8 +3,8 @@
 
 #include <algorithm>
 
-using troupe::test::check_property;
-using namespace troupe;
+namespace troupe::test::scenarios_parser_test {
+
 using namespace troupe::testkit::scenarios;
 
 namespace {
@@ -270,3 +270,5 @@ TEST_CASE("scenario: arbitrary input does not crash the parser") {
     check("start 3 replicas\n" + line);
   });
 }
+
+} // namespace troupe::test::scenarios_parser_test

@@ -3,7 +3,8 @@
 
 #include <algorithm>
 
-using troupe::test::check_property;
+namespace troupe::test::runner_test {
+
 using namespace troupe::testkit::scenarios;
 
 namespace {
@@ -236,3 +237,5 @@ TEST_CASE("scenario: random statement sequences violate no invariant") {
     RC_ASSERT(is_safe);
   });
 }
+
+} // namespace troupe::test::runner_test
