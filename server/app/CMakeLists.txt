@@ -27,9 +27,7 @@ add_executable(troupe-server
   credentials.cpp
   health_monitor.cpp
   option_hints.cpp
-  parameter_options.cpp
   process_services.cpp
-  redis_conf.cpp
   reference.cpp
   status_history.cpp
   main.cpp

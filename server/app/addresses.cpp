@@ -7,7 +7,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
 #include <sstream>
 
 namespace troupe::app {
@@ -27,15 +26,6 @@ std::string specific_host(const std::vector<std::string>& bind) {
 /// A name is checked only when it is resolved.
 bool lacks_peer_certificates(const server_arguments& args, const std::string& host) {
   return !args.peer_tls && is_ip_address(host) && !is_loopback_host(host);
-}
-
-void add_address_option(CLI::App& app, const std::string& name, const std::string& variable,
-                        host_port& address, const std::string& description) {
-  const auto parse = [name, &address](const CLI::results_t& texts) {
-    address = parse_reachable_address(fmt::format("{} {}", name, texts.front()), texts.front());
-    return true;
-  };
-  app.add_option(name, CLI::callback_t(parse), description)->type_name("HOST[:PORT]")->envname(variable);
 }
 
 cluster::listed_member parse_listed_member(std::string_view entry) {
@@ -69,10 +59,10 @@ asio::ip::address parse_bind_address(const std::string& text) {
 void reject_listed_client_port(const server_arguments& args, const host_port& listed) {
   const auto& clients = args.clients;
   if (listed.port == clients.port || listed == clients.advertised)
-    throw usage_error(fmt::format(
-        "--initial-cluster lists {} with its client port {}. List each node's peer port: its --peer-port, "
-        "which by default is its client port + 10000",
-        clients.name, listed.port));
+    throw option_error("--initial-cluster", fmt::format("--initial-cluster lists {} with its client port {}. "
+                                                        "List each node's peer port: its --peer-port, "
+                                                        "which by default is its client port + 10000",
+                                                        clients.name, listed.port));
 }
 
 } // namespace
@@ -108,16 +98,6 @@ std::vector<std::string> parse_bind_addresses(const std::vector<std::string>& va
   return addresses;
 }
 
-CLI::Validator port_validator() {
-  const auto check = [](const std::string& text) {
-    std::uint16_t port = 0;
-    const auto* const end = text.data() + text.size();
-    const auto [stop, error] = std::from_chars(text.data(), end, port);
-    return error == std::errc() && stop == end ? std::string() : text + " is not a port from 0 to 65535";
-  };
-  return {check, ""};
-}
-
 host_port parse_reachable_address(std::string_view source, std::string_view text) {
   const auto address = parse_host_port(text);
   if (!address)
@@ -150,26 +130,6 @@ std::vector<cluster::listed_member> parse_initial_cluster(const std::vector<std:
   return list;
 }
 
-void add_advertise_options(CLI::App& app, server_arguments& args) {
-  add_address_option(app, "--advertise", "TROUPE_ADVERTISE", args.clients.advertised,
-                     "the address at which clients reach this node (default: from --bind and --port)");
-  add_address_option(
-      app, "--advertise-peer", "TROUPE_ADVERTISE_PEER", args.clients.advertised_peer,
-      "the address at which peers reach this node (default: its entry in --initial-cluster, or "
-      "the host of --advertise and the peer port)");
-  const auto is_port = CLI::Range(1, 65'535).description("");
-  app.add_option("--advertise-sentinel-port", args.advertised_sentinel_port,
-                 "the port that is mapped to --sentinel-port (default: the same port)")
-      ->envname("TROUPE_ADVERTISE_SENTINEL_PORT")
-      ->type_name("PORT")
-      ->check(is_port);
-  app.add_option("--advertise-http-port", args.advertised_http_port,
-                 "the port that is mapped to --http-port (default: the same port)")
-      ->envname("TROUPE_ADVERTISE_HTTP_PORT")
-      ->type_name("PORT")
-      ->check(is_port);
-}
-
 void complete_advertised_addresses(server_arguments& args) {
   auto& client = args.clients.advertised;
   auto& peer = args.clients.advertised_peer;
@@ -190,10 +150,6 @@ void complete_advertised_addresses(server_arguments& args) {
     client.host = specific_host(args.bind);
   if (client.host.empty() && !is_loopback_host(peer.host))
     client.host = peer.host;
-  if (args.advertised_sentinel_port && !args.sentinel_port)
-    throw usage_error("--advertise-sentinel-port requires --sentinel-port");
-  if (args.advertised_http_port && !args.http_port)
-    throw usage_error("--advertise-http-port requires --http-port");
 }
 
 std::vector<std::string> peer_bind_addresses(const server_arguments& args) {

@@ -24,12 +24,6 @@ std::vector<std::string> split_bind_addresses(const std::vector<std::string>& va
 /// @throws usage_error
 std::vector<std::string> parse_bind_addresses(const std::vector<std::string>& values);
 
-/// A validator for a port to listen on.
-CLI::Validator port_validator();
-
-/// Adds --advertise and its relatives.
-void add_advertise_options(CLI::App& app, server_arguments& args);
-
 /// Derives the advertised addresses that were not given from the other options. A host stays empty if only
 /// the other end of a connection can tell it.
 /// @throws usage_error

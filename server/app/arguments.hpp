@@ -15,6 +15,12 @@
 
 namespace troupe::app {
 
+/// An error that gets the line or the variable that has set the option as a prefix.
+struct option_error : usage_error {
+  option_error(std::string name, const std::string& text) : usage_error(text), option(std::move(name)) {}
+  std::string option; ///< such as `--port`
+};
+
 struct server_arguments {
   redis::settings clients;
   actors::server_timeouts timeouts;

@@ -1,7 +1,6 @@
 #include "server/app/config_file.hpp"
 
 #include "server/app/option_hints.hpp"
-#include "server/app/redis_conf.hpp"
 #include "server/common/passwords.hpp"
 
 #include <fmt/format.h>
@@ -131,16 +130,6 @@ bool takes_one_value(const CLI::App& app, const std::string& name) {
          option->get_multi_option_policy() == CLI::MultiOptionPolicy::Throw;
 }
 
-/// The names of the options that an error mentions, in order.
-std::vector<std::string> mentioned_options(const std::string& error) {
-  std::vector<std::string> names;
-  for (auto at = error.find("--"); at != error.npos; at = error.find("--", at + 2)) {
-    const auto end = error.find_first_not_of("abcdefghijklmnopqrstuvwxyz-", at);
-    names.push_back(error.substr(at, end - at));
-  }
-  return names;
-}
-
 } // namespace
 
 class config_file::parser : public CLI::ConfigTOML {
@@ -192,7 +181,8 @@ std::vector<CLI::ConfigItem> config_file::parse(const std::string& text) {
   for (const auto& item : items)
     if (item.inputs.size() > 1 && takes_one_value(app_, item.name))
       throw usage_error(
-          fmt::format("--{} takes one value: put it in quotes if it contains a space or a comma", item.name));
+          fmt::format("{}--{} takes one value: put it in quotes if it contains a space or a comma",
+                      origin("--" + item.name), item.name));
   return items;
 }
 
@@ -205,21 +195,13 @@ void config_file::add_name(const std::string& name, std::size_t line) {
 
 std::string config_file::position(std::size_t line) const { return fmt::format("{}:{}: ", path_, line); }
 
-std::string config_file::with_origin(const std::string& error, std::span<char* const> command_line) const {
-  // The advice for an unknown name mentions options that are not at fault.
-  if (app_.remaining_size() > 0 || (!path_.empty() && error.starts_with(path_ + ':')))
-    return error;
-  for (const auto& name : mentioned_options(error)) {
-    const auto* const option = app_.get_option_no_throw(name);
-    const auto line = lines_.find(name.substr(2));
-    if (option == nullptr || (option->count() == 0 && line == lines_.end()))
-      continue;
-    const auto sets_option = [&name](std::string_view arg) { return arg.substr(0, arg.find('=')) == name; };
-    if (std::ranges::any_of(command_line, sets_option))
-      break;
-    return (line != lines_.end() ? position(line->second) : option->get_envname() + ": ") + error;
-  }
-  return error;
+std::string config_file::origin(const std::string& name) const {
+  const auto* const option = app_.get_option(name);
+  if (std::ranges::count(app_.parse_order(), option) > 0) // it is on the command line
+    return "";
+  if (const auto line = lines_.find(name.substr(2)); line != lines_.end())
+    return position(line->second);
+  return option->count() > 0 ? option->get_envname() + ": " : "";
 }
 
 } // namespace troupe::app

@@ -4,7 +4,6 @@
 #include "app/command_line.hpp"
 
 #include <map>
-#include <span>
 
 namespace troupe::app {
 
@@ -16,9 +15,9 @@ class config_file {
   config_file(const config_file&) = delete;
   config_file& operator=(const config_file&) = delete;
 
-  /// Prefixes an error with `FILE:LINE: ` or `VARIABLE: ` if an option that it names was set there.
-  /// @param command_line  the program's arguments
-  std::string with_origin(const std::string& error, std::span<char* const> command_line) const;
+  /// `FILE:LINE: ` or `VARIABLE: ` if the option has its value from there, and otherwise empty.
+  /// @param name  such as `--port`
+  std::string origin(const std::string& name) const;
 
  private:
   class parser;

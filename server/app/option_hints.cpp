@@ -1,22 +1,34 @@
 #include "server/app/option_hints.hpp"
 
+#include "server/app/addresses.hpp"
 #include "server/app/admin_commands.hpp"
-#include "server/app/redis_conf.hpp"
 #include "server/common/option_advice.hpp"
+#include "server/store/ascii.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
+#include <filesystem>
+#include <map>
+#include <sstream>
 
 namespace troupe::app {
 
 namespace {
 
+constexpr std::string_view log_advice = "Troupe logs to standard error; redirect that";
+constexpr std::string_view replica_advice =
+    "the nodes elect their leader; list them all in {0}initial-cluster. To copy from Redis, run "
+    "`troupe-admin import`";
+constexpr std::string_view ca_advice = "clients with a certificate of {0}tls-ca log in without a password";
+
 /// The directives of redis-server. The first match counts.
 constexpr redis_habit server_habits[] = {
-    {"dir", "the data directory is {0}data"},
+    {"dir", "the data directory is {0}data", "data = {0}/troupe"},
     {"dbfilename",
-     "Troupe keeps its own files in {0}data; to load an RDB file, run `troupe-admin import FILE`"},
+     "Troupe keeps its own files in {0}data; to load an RDB file, run `troupe-admin import FILE`",
+     "# dbfilename: load it with `troupe-admin import {0}`"},
     {"appendfilename appenddirname aof- rdb- rdbchecksum no-appendfsync-on-rewrite",
      "remove it: Troupe manages its own files in {0}data"},
     {"p", "the client port is {0}port"},
@@ -25,24 +37,27 @@ constexpr redis_habit server_habits[] = {
     {"host", "the addresses to listen on are {0}bind"},
     {"password pass", "set TROUPE_PASSWORD, or use {0}password-file"},
     {"protected-mode", "remote clients always have to log in: set TROUPE_PASSWORD, or use {0}password-file"},
-    {"aclfile user", "create the users once with ACL SETUSER; the cluster stores them"},
-    {"logfile syslog-", "Troupe logs to standard error; redirect that"},
+    {"aclfile user", "create the users once with ACL SETUSER; the cluster stores them",
+     "# {1}: create the users once with ACL SETUSER"},
+    {"logfile", log_advice, "# logfile: Troupe logs to standard error"},
+    {"syslog-", log_advice},
     {"daemonize pidfile supervised", "remove it: Troupe stays in the foreground, for systemd or a container"},
     {"replica-announce- slave-announce- cluster-announce-",
      "the address that clients are told is {0}advertise"},
-    {"replicaof slaveof masterauth masteruser primaryauth primaryuser",
-     "the nodes elect their leader; list them all in {0}initial-cluster. To copy from Redis, run "
-     "`troupe-admin import`"},
+    {"replicaof slaveof", replica_advice, "# {1}: see --initial-cluster"},
+    {"masterauth masteruser primaryauth primaryuser", replica_advice},
     {"min-replicas- min-slaves-", "remove it: a write always waits for a majority of the nodes"},
     {"cluster-node-timeout", "use {0}election-timeout"},
     {"cluster-",
      "list the nodes in {0}initial-cluster; for Redis Cluster clients, set {0}topology to cluster"},
     {"sentinel", "every node can answer as a Sentinel: set {0}sentinel-port"},
-    {"tls-port", "there is one client port, {0}port; it uses TLS once {0}tls-cert and {0}tls-key are set"},
-    {"tls-cert-file", "use {0}tls-cert"},
-    {"tls-key-file", "use {0}tls-key"},
-    {"tls-ca-cert-file tls-auth-clients",
-     "clients with a certificate of {0}tls-ca log in without a password"},
+    {"tls-port", "there is one client port, {0}port; it uses TLS once {0}tls-cert and {0}tls-key are set",
+     "port = {0}"},
+    {"tls-cert-file", "use {0}tls-cert", "tls-cert = {0}"},
+    {"tls-key-file", "use {0}tls-key", "tls-key = {0}"},
+    {"tls-ca-cert-file", ca_advice,
+     "# tls-ca = {0}  # clients with a certificate of this CA would need no password"},
+    {"tls-auth-clients", ca_advice},
     {"tls-replication tls-cluster", "peers use TLS once {0}peer-certs is set"},
     {"unixsocket unixsocketperm", "Troupe listens on TCP only; see {0}bind and {0}port"},
     {"databases", "remove it: there are always 16 databases"},
@@ -52,6 +67,74 @@ constexpr redis_habit server_habits[] = {
     {"io-threads io-threads-do-reads tcp-backlog repl- replica- slave- active-defrag- lfu- enable-",
      "remove it: this setting of Redis has no counterpart"},
 };
+
+/// This parameter can have a line for each class of clients.
+constexpr std::string_view repeatable_name = "client-output-buffer-limit";
+
+/// The lines of the form `name value`. As in Redis, the last one of any other name counts.
+using directive_map = std::map<std::string, std::string>;
+
+directive_map parse_directives(const std::string& text) {
+  directive_map directives;
+  std::istringstream lines(text);
+  for (std::string line; std::getline(lines, line);) {
+    std::istringstream words(line);
+    std::string name, value;
+    std::getline(words >> name >> std::ws, value);
+    value.erase(value.find_last_not_of(" \t\r") + 1);
+    const auto is_name_letter = [](unsigned char letter) {
+      return std::isalnum(letter) != 0 || letter == '-' || letter == '_';
+    };
+    if (value.empty() || value.starts_with('=') || value.starts_with('#') ||
+        !std::ranges::all_of(name, is_name_letter))
+      continue;
+    if (value.size() > 1 && (value.front() == '"' || value.front() == '\'') && value.back() == value.front())
+      value = value.substr(1, value.size() - 2);
+    std::ranges::transform(name, name.begin(),
+                           [](unsigned char letter) { return static_cast<char>(std::tolower(letter)); });
+    if (auto& known = directives[name]; name == repeatable_name && !known.empty())
+      known += ' ' + value;
+    else
+      known = value;
+  }
+  return directives;
+}
+
+/// Returns a line of Troupe's configuration file, or an empty string if the directive needs none.
+std::string translate(const CLI::App& app, const std::string& name, const std::string& value) {
+  if (const auto* const habit = find_habit(server_habits, name);
+      habit != nullptr && !habit->equivalent.empty())
+    return fmt::format(fmt::runtime(habit->equivalent), value, name);
+  if (name == "requirepass")
+    return "password-file = FILE  # put the password of requirepass in its first line";
+  if (name == "bind")
+    return fmt::format("bind = {}", fmt::join(split_bind_addresses({value}), ","));
+  if (name == "cluster-enabled")
+    return store::equals_ignore_case(value, "yes") ? "topology = cluster" : "";
+  if (app.get_option_no_throw("--" + name) == nullptr)
+    return "";
+  const auto* const parameter = redis::find_parameter(name);
+  if (parameter == nullptr || name == "port" || name == "loglevel")
+    return fmt::format("{} = {}", name, value);
+  try {
+    redis::config_changes().add({.is_durable = true}, *parameter, value);
+  } catch (const redis::invalid_value& error) {
+    return fmt::format("# {} {}: {}", name, value, error.what());
+  }
+  return parameter->is_tunable() && !value.empty() ? fmt::format("{} = {}", name, value) : "";
+}
+
+/// Throws usage_error if an unexpected argument is a file, which is how Redis takes its configuration.
+void reject_file_argument(const CLI::App& app, const std::string& argument) {
+  std::error_code error;
+  if (!std::filesystem::is_regular_file(argument, error))
+    return;
+  constexpr std::uintmax_t max_bytes = 1 << 20; // a larger file is something else, such as a dump
+  if (std::filesystem::file_size(argument, error) <= max_bytes)
+    reject_redis_conf(app, argument, read_file(argument));
+  throw usage_error(
+      fmt::format("{0} is not a subcommand; if it is a configuration file, use --config {0}", argument));
+}
 
 /// Stricter than `closest_word`, because most unknown variables are no mistake.
 bool misspells_variable(std::string_view variable, std::string_view known) {
@@ -81,6 +164,28 @@ usage_error unknown_word_error(const CLI::App& app, const std::string& word) {
 
 std::string advise_on_option(const CLI::App& app, std::string_view name, std::string_view dashes) {
   return advise_on_option(app, server_habits, name, dashes);
+}
+
+void reject_redis_conf(const CLI::App& app, const std::string& path, const std::string& text) {
+  auto directives = parse_directives(text);
+  if (directives.empty())
+    return;
+  if (const auto tls_port = directives.find("tls-port"); tls_port != directives.end())
+    directives.erase(tls_port->second == "0" ? "tls-port" : "port"); // Troupe has one client port
+  std::string equivalent;
+  std::vector<std::string> unused;
+  for (const auto& [name, value] : directives)
+    if (const auto line = translate(app, name, value); line.empty())
+      unused.push_back(name);
+    else
+      equivalent += line + '\n';
+  if (!unused.empty())
+    equivalent += fmt::format("# not needed or not supported: {}\n", fmt::join(unused, ", "));
+  fmt::print(stderr, "{}\n", equivalent);
+  throw usage_error(
+      fmt::format("{} has the format of redis.conf, but Troupe expects lines of the form `name = value`. "
+                  "Save the equivalent above to a file, and pass it with --config",
+                  path));
 }
 
 std::string intended_variable(const CLI::App& app, std::string_view variable) {

@@ -10,6 +10,10 @@ namespace troupe::app {
 /// @param dashes  what precedes the options that the advice names: `--`, or nothing in a configuration file
 std::string advise_on_option(const CLI::App& app, std::string_view name, std::string_view dashes);
 
+/// Throws usage_error if `text`, which was read from `path`, has directives of the form `name value`. Before
+/// that, prints the equivalent configuration to standard error, without passwords.
+void reject_redis_conf(const CLI::App& app, const std::string& path, const std::string& text);
+
 /// The environment variable of the server that `variable` misspells. Empty if `variable` is known, or is not
 /// close to a known one.
 std::string intended_variable(const CLI::App& app, std::string_view variable);

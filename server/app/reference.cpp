@@ -2,7 +2,7 @@
 
 #include "server/common/reference_page.hpp"
 #include "server/resp/connection/dispatch_table.hpp"
-#include "server/resp/parameter_help.hpp"
+#include "server/resp/settings.hpp"
 #include "server/store/commands.hpp"
 
 #include <fmt/format.h>
@@ -20,25 +20,12 @@ namespace {
 
 // ---- options
 
-std::vector<redis::parameter_value> find_parameters(std::string_view pattern) {
-  const std::string_view patterns[] = {pattern};
-  auto found = redis::find_parameters(redis::settings{}, patterns);
-  std::ranges::sort(found, {}, &redis::parameter_value::name);
-  return found;
-}
-
-/// Such an option is listed with the settings of CONFIG instead.
-bool is_changeable(const CLI::Option& option) {
-  const auto& name = option.get_lnames().front();
-  return !find_parameters(name).empty() &&
-         redis::describe_parameter(name).kind != redis::parameter_kind::fixed;
-}
-
 std::string server_options(const CLI::App& app) {
   std::string text, group;
   for (const auto* option : listed_options(app)) {
-    if (is_changeable(*option))
-      continue;
+    if (const auto* const parameter = redis::find_parameter(option->get_lnames().front());
+        parameter != nullptr && parameter->is_tunable())
+      continue; // it is listed with the settings of CONFIG
     if (option->get_group() != group) {
       group = option->get_group();
       text +=
@@ -53,32 +40,36 @@ std::string server_options(const CLI::App& app) {
 
 // ---- the settings of CONFIG
 
-/// Empty if no option of the same name works.
-std::string variable_of(const CLI::App& app, std::string_view name) {
-  const auto* const option = app.get_option_no_throw(fmt::format("--{}", name));
-  return option == nullptr || option->get_group().empty() ? "" : option->get_envname();
+std::vector<redis::parameter> parameters_of(std::initializer_list<redis::parameter_kind> kinds) {
+  std::vector<redis::parameter> rows;
+  for (const auto& row : redis::all_parameters())
+    if (std::ranges::count(kinds, row.kind) > 0)
+      rows.push_back(row);
+  std::ranges::sort(rows, {}, &redis::parameter::name);
+  return rows;
 }
 
-template <redis::parameter_kind kind>
+std::string default_of(const redis::parameter& row) {
+  return row.default_rule.empty() ? code(row.default_value()) : std::string(row.default_rule);
+}
+
+template <redis::parameter_kind... kinds>
 std::string changeable_settings(const CLI::App& app) {
   auto text = '\n' + table_head({"setting", "default", "variable", "description"});
-  for (const auto& parameter : find_parameters("*"))
-    if (const auto help = redis::describe_parameter(parameter.name); help.kind == kind) {
-      const auto about = split_default(help.description, help.default_value);
-      text += table_row({with_value(parameter.name, help.value_name), about.default_value,
-                         code(variable_of(app, parameter.name)), about.description});
-    }
+  for (const auto& row : parameters_of({kinds...})) {
+    const auto variable =
+        row.is_tunable() ? app.get_option(fmt::format("--{}", row.name))->get_envname() : "";
+    text += table_row(
+        {with_value(row.name, row.type.name), default_of(row), code(variable), sentence(row.help())});
+  }
   return text;
 }
 
-template <redis::parameter_kind kind>
+template <redis::parameter_kind... kinds>
 std::string compatibility_settings(const CLI::App&) {
   auto text = '\n' + table_head({"setting", "value", "notes"});
-  for (const auto& parameter : find_parameters("*"))
-    if (const auto help = redis::describe_parameter(parameter.name); help.kind == kind) {
-      const auto about = split_default(help.description, help.default_value);
-      text += table_row({code(parameter.name), about.default_value, about.description});
-    }
+  for (const auto& row : parameters_of({kinds...}))
+    text += table_row({code(row.name), default_of(row), sentence(row.help())});
   return text;
 }
 
@@ -182,9 +173,9 @@ std::string generate(const CLI::App& app, const std::string& name) {
   using redis::parameter_kind;
   const std::map<std::string, std::string (*)(const CLI::App&)> generators{
       {"server options", server_options},
-      {"cluster-wide settings", changeable_settings<parameter_kind::cluster_wide>},
+      {"cluster-wide settings", changeable_settings<parameter_kind::cluster_wide, parameter_kind::password>},
       {"per-node settings", changeable_settings<parameter_kind::per_node>},
-      {"fixed settings", compatibility_settings<parameter_kind::fixed>},
+      {"fixed settings", compatibility_settings<parameter_kind::fixed, parameter_kind::immutable>},
       {"ignored settings", compatibility_settings<parameter_kind::ignored>},
       {"Redis commands", redis_commands},
       {"Troupe commands", troupe_commands},

@@ -12,14 +12,6 @@ namespace troupe::app {
 
 namespace {
 
-bool is_habit(const redis_habit& habit, std::string_view name) {
-  for (auto names = habit.names; !names.empty();)
-    if (const auto known = store::take_until(names, ' ');
-        known.ends_with('-') ? name.starts_with(known) : name == known)
-      return true;
-  return false;
-}
-
 std::vector<std::string> option_names(const CLI::App& command, bool is_for_file) {
   std::vector<std::string> names;
   for (const auto* option : command.get_options())
@@ -68,14 +60,22 @@ std::string closest_word(std::string_view word, const std::vector<std::string>& 
   return distance(*closest) <= max_distance ? *closest : std::string();
 }
 
+const redis_habit* find_habit(std::span<const redis_habit> habits, std::string_view name) {
+  for (const auto& habit : habits)
+    for (auto names = habit.names; !names.empty();)
+      if (const auto known = store::take_until(names, ' ');
+          known.ends_with('-') ? name.starts_with(known) : name == known)
+        return &habit;
+  return nullptr;
+}
+
 std::string advise_on_option(const CLI::App& command, std::span<const redis_habit> habits,
                              std::string_view name, std::string_view dashes) {
   auto wanted = in_option_style(name);
   if (constexpr std::string_view variable_prefix = "troupe-"; wanted.starts_with(variable_prefix))
     wanted.erase(0, variable_prefix.size());
-  for (const auto& habit : habits)
-    if (is_habit(habit, wanted))
-      return fmt::format(fmt::runtime(habit.advice), dashes);
+  if (const auto* const habit = find_habit(habits, wanted))
+    return fmt::format(fmt::runtime(habit->advice), dashes);
   if (const auto known = closest_word(wanted, option_names(command, dashes.empty())); !known.empty())
     return fmt::format("did you mean {}{}?", dashes, known);
   return "see " + help_command(command);

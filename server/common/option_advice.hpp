@@ -12,7 +12,12 @@ namespace troupe::app {
 struct redis_habit {
   std::string_view names;  ///< separated by spaces; one that ends in a dash stands for all that begin with it
   std::string_view advice; ///< `{0}` stands for the dashes before an option
+  /// What a line of redis.conf becomes: `{0}` is its value, and `{1}` its name. May be empty.
+  std::string_view equivalent{};
 };
+
+/// The first of `habits` that has this name; null if there is none.
+const redis_habit* find_habit(std::span<const redis_habit> habits, std::string_view name);
 
 /// Converts `PASSWORD_FILE` to `password-file`.
 std::string in_option_style(std::string_view name);

@@ -13,6 +13,15 @@ namespace {
 
 bool is_flag(const CLI::Option& option) { return option.get_items_expected_max() == 0; }
 
+option_text split_default(const std::string& description, const std::string& actual_default) {
+  constexpr std::string_view opening = " (default: ";
+  const auto at = description.rfind(opening);
+  if (at == description.npos || !description.ends_with(')'))
+    return {code(actual_default), sentence(description)};
+  const auto begin = at + opening.size();
+  return {description.substr(begin, description.size() - begin - 1), sentence(description.substr(0, at))};
+}
+
 /// Such as ` Needs --tls-key.`. CLI11 orders these sets by address, so the names are sorted again.
 std::string relation(std::string_view verb, const std::set<CLI::Option*>& others) {
   std::set<std::string> names;
@@ -45,15 +54,6 @@ std::string sentence(std::string text) {
     return text;
   text.front() = static_cast<char>(std::toupper(static_cast<unsigned char>(text.front())));
   return text.ends_with('.') ? text : text + '.';
-}
-
-option_text split_default(const std::string& description, const std::string& actual_default) {
-  constexpr std::string_view opening = " (default: ";
-  const auto at = description.rfind(opening);
-  if (at == description.npos || !description.ends_with(')'))
-    return {code(actual_default), sentence(description)};
-  const auto begin = at + opening.size();
-  return {description.substr(begin, description.size() - begin - 1), sentence(description.substr(0, at))};
 }
 
 std::string with_value(std::string_view name, std::string_view type_name) {

@@ -19,7 +19,6 @@ struct option_text {
 };
 
 /// A description that ends in `(default: ...)` overrides the actual default, which depends on the machine.
-option_text split_default(const std::string& description, const std::string& actual_default);
 option_text describe(const CLI::Option& option);
 
 /// Appends a unit such as `SIZE` to the name. Choices, which CLI11 writes as `TEXT:{a,b}`, become `a|b`.

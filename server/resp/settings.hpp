@@ -18,6 +18,7 @@
 #include <limits>
 #include <map>
 #include <optional>
+#include <stdexcept>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -72,8 +73,9 @@ struct settings {
   bool tracks_latency = true;      ///< for INFO latencystats
   std::vector<double> latency_percentiles{50, 99, 99.9};
   store::apply_limits limits{}; ///< the store enforces them, except on the replies of local commands
-  /// The Redis tuning parameters that have been set. They have no effect, but applications read them back.
-  std::map<std::string, std::string, std::less<>> ignored{};
+  /// The parameters without a member that have been set. They have no effect, but applications read them
+  /// back.
+  std::map<std::string, std::string, std::less<>> stored{};
 
   /// `maxmemory-clients` in bytes; 0 means unlimited.
   std::uint64_t client_memory_limit() const {
@@ -88,34 +90,71 @@ struct settings {
 /// Parses a size such as `100mb`. As in Redis, `k` is 1000 and `kb` is 1024. Returns nullopt if invalid.
 std::optional<std::uint64_t> parse_memory(std::string_view value);
 
-/// Where a parameter applies.
-enum class scope : unsigned char {
-  node,   ///< it describes this process or its machine; CONFIG SET lasts until the node restarts
-  cluster ///< it is replicated
+/// What is wrong with the value of a parameter.
+struct invalid_value : std::runtime_error {
+  using std::runtime_error::runtime_error;
 };
 
-struct parameter_value {
+/// How a parameter reads and writes its member of `settings`. One without a member is in `settings::stored`.
+struct parameter_type {
+  std::string_view name; ///< a unit such as `SIZE`, or choices such as `{yes,no}`
+  std::string (*get)(const settings&) = nullptr;
+  void (*set)(settings&, std::string_view) = nullptr;   ///< throws invalid_value, and then changes nothing
+  std::string_view initial{};                           ///< the default, if there is no member
+  std::string (*normalize)(std::string_view) = nullptr; ///< the text to store; throws invalid_value
+};
+
+enum class parameter_kind : unsigned char {
+  cluster_wide, ///< it is replicated
+  password,     ///< its hash is replicated, and cannot be read back
+  per_node,     ///< it describes this process or its machine; CONFIG SET lasts until the node restarts
+  fixed,        ///< Redis can change it, so CONFIG SET accepts the current value, for setup scripts
+  immutable,
+  /// It tunes a part of Redis that Troupe does not have. It is replicated, so that a client behind a load
+  /// balancer reads back what it has set.
+  ignored
+};
+
+/// A row of the table in settings.cpp. CONFIG, the parameter's option and variable, --help and
+/// docs/reference/settings.md all follow from it.
+struct parameter {
   std::string_view name;
-  std::string value;
-  redis::scope scope;
+  parameter_kind kind;
+  parameter_type type;
+  std::string_view description{};
+  std::string_view default_rule{}; ///< the default in words, if there is none or it depends on the node
+  std::string_view remedy{};       ///< continues the error for an invalid value at startup
+  std::string_view alias_of{};     ///< empty unless `name` is an older name
+
+  std::string_view current_name() const { return alias_of.empty() ? name : alias_of; }
+  /// Whether the value that CONFIG GET returns is replicated.
+  bool is_replicated() const {
+    return kind == parameter_kind::cluster_wide || kind == parameter_kind::ignored;
+  }
+  /// Whether it has an effect and can be given at startup.
+  bool is_tunable() const { return kind == parameter_kind::cluster_wide || kind == parameter_kind::per_node; }
+  /// For CONFIG GET.
+  std::string value(const settings& config) const;
+  /// Sizes have units. Empty if there is a `default_rule`.
+  std::string default_value() const;
+  /// The description, with the range of a limit.
+  std::string help() const;
 };
 
-/// CONFIG GET: the parameters that match any of the glob patterns.
-std::vector<parameter_value> find_parameters(const settings& config, arg_span patterns);
+/// In the order of CONFIG GET, with the older names last.
+std::span<const parameter> all_parameters();
 
-struct parameter_description {
-  parameter_value initial; ///< with its default value
-  bool has_effect;         ///< false if it is only stored, or accepts only one value
-};
-
-/// The parameters that CONFIG SET accepts, with their older names, except for `requirepass`.
-std::vector<parameter_description> settable_parameters();
+/// Ignores case. Returns null if the name is unknown.
+const parameter* find_parameter(std::string_view name);
 
 /// The validated arguments of a CONFIG SET.
 struct config_changes {
   std::string error{}; ///< for the client; if it is not empty, there are no changes
   std::vector<cluster::setting> local{};
   std::vector<cluster::setting> replicated{};
+
+  /// Throws invalid_value if the parameter cannot have this value in `config`.
+  void add(settings config, const parameter& param, std::string_view value);
 };
 
 /// @param args  alternating names and values

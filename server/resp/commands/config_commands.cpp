@@ -40,22 +40,22 @@ void reply_with_current_settings(local_context& ctx,
                                });
 }
 
-void add_parameters(store::reply& reply, const std::vector<parameter_value>& values) {
-  reply.map(values.size());
-  for (const auto& param : values) {
-    reply.bulk(param.name);
-    reply.bulk(param.value);
-  }
-}
-
 void get(local_context& ctx) {
-  const auto found = find_parameters(ctx.server.settings(), ctx.args.subspan(2));
-  if (std::ranges::count(found, scope::cluster, &parameter_value::scope) == 0)
-    return add_parameters(ctx.reply, found); // needs no quorum
-  reply_with_current_settings(
-      ctx, [patterns = troupe::command(ctx.args.subspan(2))](store::reply& reply, const settings& config) {
-        add_parameters(reply, find_parameters(config, patterns.args()));
-      });
+  std::vector<const parameter*> found;
+  for (const auto& param : all_parameters())
+    if (std::ranges::any_of(ctx.args.subspan(2),
+                            [&](auto pattern) { return matches_ignore_case(pattern, param.name); }))
+      found.push_back(&param);
+  const auto write = [found](store::reply& reply, const settings& config) {
+    reply.map(found.size());
+    for (const auto* param : found) {
+      reply.bulk(param->name);
+      reply.bulk(param->value(config));
+    }
+  };
+  if (std::ranges::none_of(found, &parameter::is_replicated))
+    return write(ctx.reply, ctx.server.settings()); // needs no quorum
+  reply_with_current_settings(ctx, write);
 }
 
 config_changes parse_queued_changes(const settings& config, arg_span args) {

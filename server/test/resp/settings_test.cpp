@@ -71,9 +71,8 @@ TEST_CASE_FIXTURE(node_fixture, "each class of client-output-buffer-limit is set
   step();
   CHECK(replica.run(cluster::by_node(cluster::get_settings{})).find(R"(pubsub" "268435456 0 0")") !=
         std::string::npos);
-  CHECK(redis::find_parameters(server().settings(), std::array{std::string_view("client-output-*")})
-            .at(0)
-            .value == "normal 0 1000 5 slave 1 2 3 pubsub 268435456 0 0");
+  CHECK(redis::find_parameter("client-output-buffer-limit")->value(server().settings()) ==
+        "normal 0 1000 5 slave 1 2 3 pubsub 268435456 0 0");
 }
 
 TEST_CASE_FIXTURE(node_fixture, "a limit of clients that cannot be set is refused with the reason") {
