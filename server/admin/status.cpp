@@ -26,12 +26,17 @@ struct member_status {
   std::optional<std::int64_t> lag; ///< unknown if it is unreachable
 };
 
+struct open_move {
+  std::int64_t slot = 0;
+  std::string phase, shard;
+};
+
 /// A shard as the examined node knows it.
 struct listed_shard {
   std::string name;
   slot_list slots;
   std::int64_t keys = 0, used_memory = 0;
-  std::string move_out, move_in;      ///< `SLOT PHASE SHARD`; empty if there is none
+  std::optional<open_move> move_out, move_in;
   std::vector<std::string> addresses; ///< those of online nodes first
 };
 
@@ -55,25 +60,43 @@ struct shard_report {
   cluster_report group;
 };
 
-using field_map = std::map<std::string, std::string>;
-
-field_map parse_fields(std::string_view text, char separator, char assignment) {
-  field_map fields;
-  while (!text.empty()) {
-    auto item = store::take_until(text, separator);
-    item.remove_suffix(item.ends_with('\r') ? 1 : 0);
-    const std::string name(store::take_until(item, assignment));
-    fields[name] = item;
+/// The `name:value` lines of INFO, or the `name=value` items of one line. INFO is the only status that every
+/// release reports, and a rolling upgrade mixes releases. A missing field is empty.
+class info_fields {
+ public:
+  explicit info_fields(std::string_view text, char separator = ',', char assignment = '=') {
+    while (!text.empty()) {
+      auto item = store::take_until(text, separator);
+      item.remove_suffix(item.ends_with('\r') ? 1 : 0);
+      const std::string name(store::take_until(item, assignment));
+      values_[name] = item;
+    }
   }
-  return fields;
-}
+
+  std::string operator[](const std::string& name) const {
+    return values_.contains(name) ? values_.at(name) : "";
+  }
+  std::int64_t number(const std::string& name) const {
+    return store::parse_integer((*this)[name]).value_or(0);
+  }
+  /// The values of `prefix0`, `prefix1` and so on.
+  std::vector<std::string> list(const std::string& prefix) const {
+    std::vector<std::string> items;
+    while (values_.contains(prefix + std::to_string(items.size())))
+      items.push_back(values_.at(prefix + std::to_string(items.size())));
+    return items;
+  }
+
+ private:
+  std::map<std::string, std::string> values_;
+};
 
 /// Parses a `raft_memberN` line of INFO. A name can contain commas.
 member_status parse_member(std::string_view line) {
   store::take_until(line, '=');
-  const auto name_end = std::min(line.rfind(",address="), line.size());
-  auto fields = parse_fields(line.substr(name_end), ',', '=');
-  return {std::string(line.substr(0, name_end)),
+  const auto name = line.substr(0, line.rfind(",address="));
+  const info_fields fields(line.substr(name.size()));
+  return {std::string(name),
           fields["address"],
           fields["role"],
           fields["state"],
@@ -82,23 +105,27 @@ member_status parse_member(std::string_view line) {
           store::parse_integer(fields["lag"])};
 }
 
-listed_shard parse_shard(field_map& info, const std::string& prefix) {
-  const std::string_view line = info[prefix];
-  auto fields = parse_fields(line.substr(0, line.find(",write_refusal=")), ',', '=');
-  const auto move = [&fields](const char* name) { return fields[name] == "none" ? "" : fields[name]; };
-  listed_shard shard{fields["name"],
-                     parse_slots(fields["ranges"]),
-                     store::parse_integer(fields["keys"]).value_or(0),
-                     store::parse_integer(fields["used_memory"]).value_or(0),
-                     move("move_out"),
-                     move("move_in"),
-                     {}};
-  for (std::size_t n = 0; info.contains(fmt::format("{}_node{}", prefix, n)); ++n) {
-    auto node = parse_fields(info[fmt::format("{}_node{}", prefix, n)], ',', '=');
-    shard.addresses.insert(node["state"] == "online" ? shard.addresses.begin() : shard.addresses.end(),
-                           node["address"]);
+/// Parses `SLOT PHASE SHARD`, or `none`.
+std::optional<open_move> parse_move(std::string_view text) {
+  const auto slot = store::parse_integer(store::take_until(text, ' '));
+  const std::string phase(store::take_until(text, ' '));
+  return slot ? std::optional(open_move{*slot, phase, std::string(text)}) : std::nullopt;
+}
+
+listed_shard parse_shard(std::string_view line, const std::vector<std::string>& nodes) {
+  const info_fields fields(line.substr(0, line.find(",write_refusal=")));
+  std::vector<std::string> addresses;
+  for (const auto& text : nodes) {
+    const info_fields node(text);
+    addresses.insert(node["state"] == "online" ? addresses.begin() : addresses.end(), node["address"]);
   }
-  return shard;
+  return {fields["name"],
+          parse_slots(fields["ranges"]),
+          fields.number("keys"),
+          fields.number("used_memory"),
+          parse_move(fields["move_out"]),
+          parse_move(fields["move_in"]),
+          addresses};
 }
 
 /// Throws std::runtime_error if the node does not reply.
@@ -109,22 +136,21 @@ void examine(const migration::endpoint& node, cluster_report& report) {
   const auto info = client.call({"INFO"});
   if (info.is_error())
     client.fail(info.text);
-  auto fields = parse_fields(info.text, '\n', ':');
-  if (!fields.contains("raft_health"))
+  const info_fields fields(info.text, '\n', ':');
+  if (fields["raft_health"].empty())
     client.fail("not the client port of a Troupe node");
   report.cluster = fields["raft_cluster"];
   report.leader = fields["raft_leader"];
-  report.term = store::parse_integer(fields["raft_term"]).value_or(0);
-  report.applied_index = store::parse_integer(fields["raft_applied_index"]).value_or(0);
-  for (std::size_t n = 0; fields.contains(fmt::format("raft_member{}", n)); ++n)
-    report.members.push_back(parse_member(fields[fmt::format("raft_member{}", n)]));
-  const auto severity = fields["raft_health"] == redis::health_name(verdict::unavailable)
-                            ? verdict::unavailable
-                            : verdict::degraded;
-  for (std::size_t n = 0; fields.contains(fmt::format("raft_problem{}", n)); ++n)
-    report.add_problem(severity, fields[fmt::format("raft_problem{}", n)]);
-  for (std::size_t n = 0; fields.contains(fmt::format("shard{}", n)); ++n)
-    report.shards.push_back(parse_shard(fields, fmt::format("shard{}", n)));
+  report.term = fields.number("raft_term");
+  report.applied_index = fields.number("raft_applied_index");
+  for (const auto& line : fields.list("raft_member"))
+    report.members.push_back(parse_member(line));
+  const bool is_unavailable = fields["raft_health"] == redis::health_name(verdict::unavailable);
+  for (const auto& text : fields.list("raft_problem"))
+    report.add_problem(is_unavailable ? verdict::unavailable : verdict::degraded, text);
+  for (const auto& line : fields.list("shard"))
+    report.shards.push_back(
+        parse_shard(line, fields.list(fmt::format("shard{}_node", report.shards.size()))));
   if (report.health == verdict::unavailable)
     return;
   // Only a read proves that the leader still has a quorum. A monitoring user may not be allowed to.
@@ -228,18 +254,9 @@ void print_text(const cluster_report& report) {
                             : "");
 }
 
-struct open_move {
-  explicit open_move(std::string_view text)
-      : slot(store::parse_integer(store::take_until(text, ' ')).value_or(0)),
-        phase(store::take_until(text, ' ')), shard(text) {}
-
-  std::int64_t slot;
-  std::string phase, shard;
-};
-
-void print_move(std::string_view direction, const std::string& text) {
-  if (const open_move move(text); !text.empty())
-    fmt::print("slot {} is moving {} shard {} ({})\n", move.slot, direction, move.shard, move.phase);
+void print_move(std::string_view direction, const std::optional<open_move>& move) {
+  if (move)
+    fmt::print("slot {} is moving {} shard {} ({})\n", move->slot, direction, move->shard, move->phase);
 }
 
 void print_text(const cluster_report& total, const std::vector<shard_report>& shards) {
@@ -257,38 +274,22 @@ void print_text(const cluster_report& total, const std::vector<shard_report>& sh
                                    pluralize(static_cast<std::uint64_t>(keys), "key")));
 }
 
-void write_member(json::json_writer& out, const member_status& member) {
-  out.start_object();
-  out.member("name", member.name);
-  out.member("peer_address", member.address);
-  out.member("role", member.role);
-  out.member("state", member.state);
-  out.key("lag");
-  member.lag ? out.signed_number(*member.lag) : out.null();
-  out.member("disk", member.disk);
-  out.member("checksum", member.checksum);
-  out.end_object();
-}
-
 void write_group(json::json_writer& out, const cluster_report& report) {
   out.member("health", redis::health_name(report.health));
-  out.key("problems");
-  out.start_array();
-  for (const auto& problem : report.problems)
-    out.string(problem);
-  out.end_array();
+  out.member("problems", report.problems);
   out.member("cluster", report.cluster);
-  out.key("leader");
-  report.leader.empty() ? out.null() : out.string(report.leader);
-  out.key("term");
-  out.signed_number(report.term);
-  out.key("applied_index");
-  out.signed_number(report.applied_index);
-  out.key("members");
-  out.start_array();
-  for (const auto& member : report.members)
-    write_member(out, member);
-  out.end_array();
+  out.member("leader", report.leader.empty() ? std::nullopt : std::optional(report.leader));
+  out.member("term", report.term);
+  out.member("applied_index", report.applied_index);
+  out.member("members", report.members, [&out](const member_status& member) {
+    out.member("name", member.name);
+    out.member("peer_address", member.address);
+    out.member("role", member.role);
+    out.member("state", member.state);
+    out.member("lag", member.lag);
+    out.member("disk", member.disk);
+    out.member("checksum", member.checksum);
+  });
 }
 
 void write_slots(json::json_writer& out, std::string_view name, const slot_list& slots) {
@@ -298,15 +299,14 @@ void write_slots(json::json_writer& out, std::string_view name, const slot_list&
   });
 }
 
-void write_move(json::json_writer& out, std::string_view name, const std::string& text) {
+void write_move(json::json_writer& out, std::string_view name, const std::optional<open_move>& move) {
   out.key(name);
-  if (text.empty())
+  if (!move)
     return out.null();
-  const open_move move(text);
   out.object([&] {
-    out.member("slot", move.slot);
-    out.member("phase", move.phase);
-    out.member("shard", move.shard);
+    out.member("slot", move->slot);
+    out.member("phase", move->phase);
+    out.member("shard", move->shard);
   });
 }
 

@@ -48,9 +48,7 @@ void health_monitor::on_status(redis::server_state& clients) {
   metrics_.problems = std::move(problems);
   if (http_)
     history_.record(clients, metrics_.problems, host_.wall_clock());
-  unready_reason_ = redis::unready_reason(node.get_cluster_status(), node.loading().has_value());
-  if (clients.settings().is_draining)
-    unready_reason_ = redis::draining_reason;
+  unready_reason_ = redis::unready_reason(clients);
   status_at_ = clock::now();
   node_metrics_ = std::move(text);
   metrics_.clock_skew_seconds = std::chrono::duration<double>(skew).count();

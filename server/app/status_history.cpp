@@ -1,6 +1,8 @@
 #include "server/app/status_history.hpp"
 
 #include "protocol/host_port.hpp"
+#include "server/resp/monitoring/readiness.hpp"
+#include "server/resp/monitoring/shard_summary.hpp"
 #include "server/resp/server_state.hpp"
 
 #include <fmt/format.h>
@@ -30,19 +32,8 @@ char role_letter(const member& node) {
   return node.is_leader ? 'L' : node.role == "voter" ? 'F' : 'N';
 }
 
-std::string leader_name(const redis::cluster_status& status) {
-  const auto found = std::find_if(status.members.begin(), status.members.end(),
-                                  [](const auto& node) { return node.is_leader; });
-  return found == status.members.end() ? "" : found->name;
-}
-
 std::uint64_t to_microseconds(duration time) {
   return static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::microseconds>(time).count());
-}
-
-void add_number(json::json_writer& json, std::string_view name, std::uint64_t value) {
-  json.key(name);
-  json.number(value);
 }
 
 template <class List, class Get>
@@ -60,18 +51,17 @@ void add_member(json::json_writer& json, const member& node, const redis::cluste
   json.member("address", node.address);
   json.member("host", bracketed(node.host));
   json.member("role", node.role);
-  json.key("is_self");
-  json.boolean(node.id == status.id);
-  add_number(json, "http_port", node.last_report.http_port);
-  add_number(json, "applied", node.last_report.applied.value);
-  add_number(json, "lag", node.lag);
-  add_number(json, "clients", node.last_report.clients);
-  add_number(json, "memory", node.last_report.memory);
+  json.member("is_self", node.id == status.id);
+  json.member("http_port", node.last_report.http_port);
+  json.member("applied", node.last_report.applied.value);
+  json.member("lag", node.lag);
+  json.member("clients", node.last_report.clients);
+  json.member("memory", node.last_report.memory);
   json.member("is_stalled", node.is_stalled);
   json.member("disk", to_string(node.disk));
   if (node.last_report.disk_available != UINT64_MAX)
-    add_number(json, "disk_available", node.last_report.disk_available);
-  add_number(json, "round_trip_us", to_microseconds(node.traffic.round_trip));
+    json.member("disk_available", node.last_report.disk_available);
+  json.member("round_trip_us", to_microseconds(node.traffic.round_trip));
 }
 
 void add_moves(json::json_writer& json, const cluster::shard_state& state) {
@@ -87,7 +77,7 @@ void add_moves(json::json_writer& json, const cluster::shard_state& state) {
   if (const auto& move = state.outgoing)
     add("outgoing", move->slot, move->target, to_string(move->phase));
   if (const auto& move = state.incoming)
-    add("incoming", move->slot, move->source, move->is_complete ? "complete" : "copying");
+    add("incoming", move->slot, move->source, redis::incoming_phase_name(move->is_complete));
   json.member("completed_moves", state.completed_moves);
 }
 
@@ -121,15 +111,12 @@ void status_history::record(redis::server_state& server, std::span<const redis::
                             wall_time time) {
   const auto& current = server.node().get_cluster_status();
   time_ = time;
-  const bool is_member = std::any_of(current.members.begin(), current.members.end(),
-                                     [&](const auto& node) { return node.id == current.id; });
-  if (!is_member) // this node has not applied its own join yet
-    return;
+  if (std::ranges::count(current.members, current.id, &member::id) == 0)
+    return; // this node has not applied its own join yet
   if (!members_.empty())
     detect_events(current);
   detect_write_failure(problems);
   add_local_sample(server);
-  leader_ = leader_name(current);
   terms_.push_back(current.term);
   keep_latest(terms_, max_samples);
   std::vector<member_history> members;
@@ -184,22 +171,20 @@ void status_history::add_sample(member_history& history, const member& current) 
 }
 
 void status_history::detect_events(const redis::cluster_status& current) {
-  const auto leader = leader_name(current);
-  if (leader.empty() && !leader_.empty())
+  const auto leader = redis::leader_name(current), earlier = redis::leader_name(latest_);
+  if (leader.empty() && !earlier.empty())
     add_event("warning", "no leader");
-  else if (!leader.empty() && (leader != leader_ || current.term != latest_.term))
+  else if (!leader.empty() && (leader != earlier || current.term != latest_.term))
     add_event("leader", fmt::format("{} became leader at term {}", leader, current.term));
   for (auto& history : members_) {
-    const auto found = std::find_if(current.members.begin(), current.members.end(),
-                                    [&](const auto& node) { return node.id == history.latest.id; });
+    const auto found = std::ranges::find(current.members, history.latest.id, &member::id);
     if (found == current.members.end())
       add_event("member", fmt::format("{} was removed", history.latest.name));
     else
       detect_events(history, *found);
   }
   for (const auto& node : current.members)
-    if (std::none_of(members_.begin(), members_.end(),
-                     [&](const auto& history) { return history.latest.id == node.id; }))
+    if (std::ranges::count(latest_.members, node.id, &member::id) == 0)
       add_event("member", fmt::format("{} joined", node.name));
 }
 
@@ -221,16 +206,16 @@ void status_history::write_local(json::json_writer& json, const redis::health_me
   std::uint64_t keys = 0;
   for (const auto& database : stats_.keyspace)
     keys += database.keys;
-  add_number(json, "keys", keys);
-  add_number(json, "memory", stats_.used_memory);
-  add_number(json, "maxmemory", stats_.maxmemory);
-  add_number(json, "resident_memory", stats_.resident_memory);
+  json.member("keys", keys);
+  json.member("memory", stats_.used_memory);
+  json.member("maxmemory", stats_.maxmemory);
+  json.member("resident_memory", stats_.resident_memory);
   if (health.disk && stats_.disk_available != UINT64_MAX) {
     json.key("disk");
     json.object([&] {
-      add_number(json, "total", health.disk->total_bytes);
-      add_number(json, "available", stats_.disk_available);
-      add_number(json, "reserve", stats_.disk_reserve);
+      json.member("total", health.disk->total_bytes);
+      json.member("available", stats_.disk_available);
+      json.member("reserve", stats_.disk_reserve);
     });
   }
   json.member("errors_by_code", error_counts_);
@@ -253,13 +238,10 @@ std::string status_history::json(const redis::health_metrics& health) const {
   });
   json.key("local");
   json.object([&] { write_local(json, health); });
-  add_number(json, "time", static_cast<std::uint64_t>(time_.ms));
-  add_number(json, "span", max_samples);
-  add_numbers(json, "terms", terms_, [](std::uint64_t term) { return term; });
-  json.key("servers");
-  json.start_array();
-  for (const auto& history : members_) {
-    json.start_object();
+  json.member("time", time_.ms);
+  json.member("span", max_samples);
+  json.member("terms", terms_);
+  json.member("servers", members_, [&](const member_history& history) {
     add_member(json, history.latest, latest_);
     json.member("roles", history.roles);
     add_numbers(json, "commands", history.reports, [](const auto& report) { return report.commands; });
@@ -267,22 +249,15 @@ std::string status_history::json(const redis::health_metrics& health) const {
                 [](const auto& report) { return to_microseconds(report.latency_p50); });
     add_numbers(json, "tail_us", history.reports,
                 [](const auto& report) { return to_microseconds(report.latency_p99); });
-    json.end_object();
-  }
-  json.end_array();
+  });
   if (shards_ && shards_->state)
     json.member("shards", shards_->shards,
                 [&](const auto& shard) { add_shard_view(json, shard, shards_->state->table); });
-  json.key("events");
-  json.start_array();
-  for (const auto& item : events_) {
-    json.start_object();
-    add_number(json, "time", static_cast<std::uint64_t>(item.time.ms));
+  json.member("events", events_, [&](const event& item) {
+    json.member("time", item.time.ms);
     json.member("kind", item.kind);
     json.member("text", item.text);
-    json.end_object();
-  }
-  json.end_array();
+  });
   json.end_object();
   return text;
 }

@@ -56,7 +56,6 @@ class status_history {
   std::uint64_t errors_ = 0;                          ///< their sum
   std::optional<redis::write_failure> failure_;       ///< of the last event about writes
   std::deque<local_sample> local_samples_;
-  std::string leader_;                  ///< the leader's name; empty if there is none
   std::deque<std::uint64_t> terms_;     ///< one per sample
   std::vector<member_history> members_; ///< in member order
   std::deque<event> events_;            ///< newest first

@@ -242,20 +242,14 @@ std::string format_percentiles(const histogram& latency) {
                      latency.quantile(p99) / microseconds(1));
 }
 
+/// `troupe-admin status` reads this section and that of the shards, also from nodes of another release. So a
+/// field keeps its name, and a new one does not follow `write_refusal`, whose text may contain commas.
 void raft_section(const info_source& source, section_writer add) {
   const auto& status = source.cluster;
-  std::string leader;
-  for (const auto& member : status.members)
-    if (member.is_leader)
-      leader = member.name;
-  add("raft_cluster", status.name)("raft_node_id", status.id)("raft_term", status.term)("raft_leader",
-                                                                                        leader);
-  add("raft_applied_index", status.applied_index);
+  add("raft_cluster", status.name)("raft_node_id", status.id)("raft_term", status.term);
+  add("raft_leader", leader_name(status))("raft_applied_index", status.applied_index);
   add("raft_read_consistency", to_string(status.read_consistency))("raft_lease_reads", status.lease_reads);
-  const bool is_draining = source.server && source.server->settings().is_draining;
-  add("raft_unready_reason", is_draining
-                                 ? std::string(draining_reason)
-                                 : unready_reason(status, source.server && source.server->node().loading()));
+  add("raft_unready_reason", source.server ? unready_reason(*source.server) : unready_reason(status, false));
   add("raft_write_limit_reason", write_limit_reason(status));
   const auto problems = source.server ? find_problems(*source.server) : find_problems(status, false);
   add("raft_health", health_name(overall_health(problems)));

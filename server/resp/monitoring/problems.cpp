@@ -15,6 +15,8 @@ namespace {
 /// How long a write may wait before it counts as stalled, and how long a refusal is reported.
 constexpr std::chrono::seconds problem_window{5};
 
+constexpr std::string_view draining_reason = "the node is draining: CONFIG SET draining no ends that";
+
 /// The cases are in the order of `unready_reason`. The remaining ones do not make writes fail.
 problem unready_problem(const cluster_status& status, bool is_loading, std::string reason) {
   const auto self = std::ranges::find(status.members, status.id, &cluster_status::member::id);
@@ -130,6 +132,12 @@ std::vector<problem> find_problems(server_state& server) {
   std::stable_partition(problems.begin(), problems.end(),
                         [](const problem& found) { return found.failure.has_value(); });
   return problems;
+}
+
+std::string unready_reason(server_state& server) {
+  return server.settings().is_draining
+             ? std::string(draining_reason)
+             : unready_reason(server.node().get_cluster_status(), server.node().loading().has_value());
 }
 
 health overall_health(std::span<const problem> problems) {

@@ -42,6 +42,9 @@ std::vector<problem> find_problems(const cluster_status& status, bool is_loading
 /// Also includes what the node's clients experience.
 std::vector<problem> find_problems(server_state& server);
 
+/// The reason that /readyz and INFO give; empty if the node is ready. Also covers the parameter `draining`.
+std::string unready_reason(server_state& server);
+
 health overall_health(std::span<const problem> problems);
 
 } // namespace troupe::redis

@@ -32,6 +32,11 @@ bool is_cut_off_from_leader(const cluster_status& status, const cluster_status::
 
 } // namespace
 
+std::string leader_name(const cluster_status& status) {
+  const auto leader = std::ranges::find(status.members, true, &cluster_status::member::is_leader);
+  return leader == status.members.end() ? "" : leader->name;
+}
+
 /// A voter forgets a silent leader by itself. The reports stop also while the leader runs a script.
 bool has_leader_contact(const cluster_status& status, const cluster_status::member& self) {
   const auto leader = std::ranges::find(status.members, true, &cluster_status::member::is_leader);

@@ -8,14 +8,14 @@ namespace troupe::redis {
 /// A node that trails the most advanced one by more entries is lagging.
 inline constexpr std::uint64_t max_healthy_lag = 10'000;
 
+/// Empty if this node knows no leader.
+std::string leader_name(const cluster_status& status);
+
 bool has_leader_contact(const cluster_status& status, const cluster_status::member& self);
 
 /// Why clients should avoid this node; empty if it is ready. The text contains no name or address, because
 /// /readyz needs no authentication.
 std::string unready_reason(const cluster_status& status, bool is_loading);
-
-/// The reason of a node whose parameter `draining` is set.
-inline constexpr std::string_view draining_reason = "the node is draining: CONFIG SET draining no ends that";
 
 /// The warning for a member that is stalled or lags, with the likely cause; empty if it is current.
 std::string lag_warning(const cluster_status& status, const cluster_status::member& member);

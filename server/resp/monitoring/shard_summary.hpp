@@ -1,5 +1,5 @@
 #pragma once
-// What INFO, the metrics and the list of problems report about shards.
+// What INFO, the metrics, the dashboard and the list of problems report about shards.
 
 #include "server/resp/topology/shard_view.hpp"
 
