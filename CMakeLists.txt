@@ -30,6 +30,7 @@ include(scripts/cmake/layers.cmake)
 include(scripts/cmake/library.cmake)
 include(third_party.cmake)
 include(scripts/cmake/fast_rebuilds.cmake)
+include(scripts/cmake/precompile.cmake)
 
 # A folder can include only itself and the folders that it lists.
 troupe_add_layer(protocol)

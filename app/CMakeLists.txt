@@ -17,6 +17,7 @@ troupe_precompile(troupe-replica caf)
 function(troupe_program name)
   add_executable(troupe-${name} main.cpp)
   target_link_libraries(troupe-${name} PRIVATE troupe_${name}_program troupe_options)
+  troupe_precompile(troupe-${name})
 endfunction()
 
 add_subdirectory(web)

@@ -13,10 +13,9 @@ target_compile_options(troupe_test_support PRIVATE $<IF:$<CONFIG:Release>,-O1,-O
 target_compile_definitions(troupe_test_support
   PUBLIC DOCTEST_CONFIG_SUPER_FAST_ASSERTS PRIVATE TROUPE_SKIP_STATUS=${troupe_skip_status})
 
-troupe_library(troupe_test_property
+troupe_library(troupe_test_property UNOPTIMIZED
   SOURCES support/generators.cpp support/property.cpp
   PUBLIC troupe_json troupe_test_support rapidcheck)
-target_compile_options(troupe_test_property PRIVATE -O0)
 
 # Raft cores on a simulated network, and the simulated disk. The rest of the testkit is slow to compile with sanitizers,
 # and no unit test needs it.
@@ -56,7 +55,7 @@ troupe_test_sources(test_programs all app/*_test.cpp support/replica_processes.c
 function(troupe_test_helper name source)
   add_executable(${name} ${source})
   target_link_libraries(${name} PRIVATE ${ARGN} troupe_options)
-  target_compile_options(${name} PRIVATE -O0)
+  troupe_precompile(${name} caf UNOPTIMIZED)
   troupe_link_libraries_first(${name})
 endfunction()
 troupe_test_helper(failing_chaos app/failing_chaos.cpp troupe_sim_program)
@@ -80,6 +79,7 @@ endforeach()
 add_executable(bench_trace bench/trace.cpp support/replica_processes.cpp)
 target_link_libraries(bench_trace PRIVATE troupe_sim_program troupe_child_process troupe_options)
 target_compile_options(bench_trace PRIVATE $<$<CONFIG:Release>:-O1>)
+troupe_precompile(bench_trace caf)
 add_dependencies(bench_trace troupe-replica)
 
 troupe_fuzz(codec troupe_json)

@@ -1,12 +1,16 @@
-# troupe_library(<target> SOURCES <file>... [PUBLIC <library>...] [PRIVATE <library>...] [PRECOMPILE caf|cli] [INSTALL])
+# troupe_library(<target> SOURCES <file>... [PUBLIC <library>...] [PRIVATE <library>...] [PRECOMPILE caf|cli] [UNOPTIMIZED]
+#                [INSTALL])
 #
 # Adds a static library with Troupe's compiler options.
-# PRECOMPILE: see troupe_precompile.
+# PRECOMPILE, UNOPTIMIZED: see troupe_precompile.
 # INSTALL: other projects can link troupe_NAME as Troupe::NAME.
 function(troupe_library target)
-  cmake_parse_arguments(arg "INSTALL" "PRECOMPILE" "SOURCES;PUBLIC;PRIVATE" ${ARGN})
+  cmake_parse_arguments(arg "INSTALL;UNOPTIMIZED" "PRECOMPILE" "SOURCES;PUBLIC;PRIVATE" ${ARGN})
   add_library(${target} STATIC ${arg_SOURCES})
   target_link_libraries(${target} PUBLIC ${arg_PUBLIC} PRIVATE ${arg_PRIVATE} $<BUILD_INTERFACE:troupe_options>)
+  if(arg_UNOPTIMIZED)
+    list(APPEND arg_PRECOMPILE UNOPTIMIZED)
+  endif()
   troupe_precompile(${target} ${arg_PRECOMPILE})
   foreach(source IN LISTS TROUPE_SEPARATE_SOURCES)
     set_source_files_properties(${PROJECT_SOURCE_DIR}/${source} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

@@ -2,7 +2,13 @@
 add_library(troupe_options INTERFACE)
 target_compile_options(troupe_options INTERFACE
   -Wall -Wextra -Wpedantic -Wshadow -Wconversion $<$<BOOL:${TROUPE_WERROR}>:-Werror>)
+# Results must be identical on all nodes: disable fused multiply-add, and make char signed (it is unsigned on arm64).
+target_compile_options(troupe_options INTERFACE -ffp-contract=off -fsigned-char)
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+  if(NOT CMAKE_BUILD_TYPE STREQUAL Debug)
+    # These only save time: GCC collects no garbage below 1 GiB, and emits no functions for std::move at -O0.
+    target_compile_options(troupe_options INTERFACE --param=ggc-min-heapsize=1048576 -ffold-simple-inlines)
+  endif()
   # GCC 12 falsely reports uninitialised members wherever a std::variant of structs is moved.
   target_compile_options(troupe_options INTERFACE -Wno-maybe-uninitialized)
   if(CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 13)

@@ -1,5 +1,5 @@
 # Listeners, TLS, the sockets of Redis clients, and the HTTP server.
-troupe_library(troupe_network INSTALL
+troupe_library(troupe_network INSTALL PRECOMPILE caf
   SOURCES http_server.cpp listener.cpp loop_deputy.cpp paced_executor.cpp pending_handshakes.cpp stream.cpp
     tcp_sockets.cpp
   PUBLIC troupe_node troupe_redis OpenSSL::SSL)

@@ -117,8 +117,6 @@ troupe_library(troupe_store INSTALL
   PRIVATE $<BUILD_INTERFACE:troupe_xxhash> ${ISAL_LIBRARY} ${LZF_LIBRARY} ${LUA_LIBRARY} ${OPENSSL_CRYPTO_LIBRARY})
 target_include_directories(troupe_store SYSTEM
   PRIVATE ${ISAL_INCLUDE_DIR} ${LZF_INCLUDE_DIR} ${LUA_INCLUDE_DIR} ${OPENSSL_INCLUDE_DIR})
-# Results must be identical on all nodes: disable fused multiply-add, and make char signed (it is unsigned on arm64).
-target_compile_options(troupe_store PRIVATE -ffp-contract=off -fsigned-char)
 
 # Reads whole RDB files, for imports. A server reads only the values of RESTORE.
 troupe_library(troupe_rdb_reader INSTALL

@@ -28,7 +28,7 @@ class section_writer {
   explicit section_writer(std::string& out) : out_(out) {}
   template <class Value>
   section_writer& operator()(std::string_view name, const Value& value) {
-    fmt::format_to(std::back_inserter(out_), "{}:{}\r\n", name, value);
+    out_ += fmt::format("{}:{}\r\n", name, value);
     return *this;
   }
   section_writer& bytes(std::string_view name, std::uint64_t size) {
@@ -401,7 +401,7 @@ std::string format_sections(const info_source& source, std::span<const std::stri
       continue;
     if (!text.empty())
       text += "\r\n";
-    fmt::format_to(std::back_inserter(text), "# {}\r\n", entry.name);
+    text += fmt::format("# {}\r\n", entry.name);
     entry.write(source, section_writer(text));
   }
   return text;

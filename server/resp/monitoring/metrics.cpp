@@ -20,35 +20,32 @@ class metric {
  public:
   metric(std::string& out, std::string_view type, std::string_view name, std::string_view help)
       : out_(out), name_(name) {
-    fmt::format_to(std::back_inserter(out_), "# HELP troupe_{0} {1}\n# TYPE troupe_{0} {2}\n", name, help,
-                   type);
+    out_ += fmt::format("# HELP troupe_{0} {1}\n# TYPE troupe_{0} {2}\n", name, help, type);
   }
 
   template <class Value>
   const metric& operator()(const Value& value) const {
-    fmt::format_to(std::back_inserter(out_), "troupe_{} {}\n", name_, value);
+    out_ += fmt::format("troupe_{} {}\n", name_, value);
     return *this;
   }
   template <class Value>
   const metric& operator()(std::string_view label, std::string_view label_value, const Value& value) const {
-    fmt::format_to(std::back_inserter(out_), "troupe_{}{{{}=\"{}\"}} {}\n", name_, label,
-                   escaped(label_value), value);
+    out_ += fmt::format("troupe_{}{{{}=\"{}\"}} {}\n", name_, label, escaped(label_value), value);
     return *this;
   }
   /// A constant sample that only carries its labels.
   void info(std::string_view cluster_name, std::string_view node) const {
-    fmt::format_to(std::back_inserter(out_), "troupe_{}{{raft_cluster=\"{}\",node=\"{}\"}} 1\n", name_,
-                   escaped(cluster_name), escaped(node));
+    out_ += fmt::format("troupe_{}{{raft_cluster=\"{}\",node=\"{}\"}} 1\n", name_, escaped(cluster_name),
+                        escaped(node));
   }
   void operator()(const histogram& samples) const {
     constexpr unsigned min_exponent = 4; // 16 us
     for (auto exponent = min_exponent; exponent < histogram::max_exponent; ++exponent)
-      fmt::format_to(std::back_inserter(out_), "troupe_{}_bucket{{le=\"{}\"}} {}\n", name_,
-                     in_seconds(std::chrono::microseconds(std::int64_t{1} << exponent)),
-                     samples.count_below(exponent));
-    fmt::format_to(std::back_inserter(out_),
-                   "troupe_{0}_bucket{{le=\"+Inf\"}} {1}\ntroupe_{0}_sum {2}\ntroupe_{0}_count {1}\n", name_,
-                   samples.count(), in_seconds(samples.sum()));
+      out_ += fmt::format("troupe_{}_bucket{{le=\"{}\"}} {}\n", name_,
+                          in_seconds(std::chrono::microseconds(std::int64_t{1} << exponent)),
+                          samples.count_below(exponent));
+    out_ += fmt::format("troupe_{0}_bucket{{le=\"+Inf\"}} {1}\ntroupe_{0}_sum {2}\ntroupe_{0}_count {1}\n",
+                        name_, samples.count(), in_seconds(samples.sum()));
   }
 
  private:

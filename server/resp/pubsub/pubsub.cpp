@@ -82,7 +82,7 @@ std::string push_header(protocol version, std::size_t parts) {
 }
 
 void append_bulk(std::string& out, std::string_view text) {
-  fmt::format_to(std::back_inserter(out), "${}\r\n", text.size());
+  ((out += '$') += fmt::format_int(text.size()).c_str()) += "\r\n";
   (out += text) += "\r\n";
 }
 

@@ -1,0 +1,48 @@
+# Precompiled third-party headers, for the `release` and `dev` presets. The lint presets have none, so they notice a
+# missing include.
+#
+# A compiler accepts a precompiled header only if it was built with the same options, and if both or neither of them are
+# optimized. So each one exists twice, in targets that have only the options that all targets have.
+if(TROUPE_FAST_REBUILDS OR (CMAKE_UNITY_BUILD AND CMAKE_BUILD_TYPE STREQUAL Release))
+  set(troupe_precompiled_headers ON)
+endif()
+
+# troupe_precompile(<target> [caf|cli] [UNOPTIMIZED])
+#
+# Lets the target use a precompiled standard library and fmt, and optionally CAF or CLI11.
+# UNOPTIMIZED: compiles the target with -O0, for code that takes longer to optimize than to run.
+function(troupe_precompile target)
+  cmake_parse_arguments(arg "UNOPTIMIZED" "" "" ${ARGN})
+  string(JOIN _ headers troupe_precompiled ${arg_UNPARSED_ARGUMENTS})
+  if(arg_UNOPTIMIZED)
+    target_compile_options(${target} PRIVATE -O0)
+    if(CMAKE_BUILD_TYPE STREQUAL Release)
+      string(APPEND headers _unoptimized)
+    endif()
+  endif()
+  if(troupe_precompiled_headers)
+    target_link_libraries(${target} PRIVATE fmt::fmt)
+    target_precompile_headers(${target} REUSE_FROM ${headers})
+  endif()
+endfunction()
+
+# troupe_add_precompiled(<target> <header>...)
+function(troupe_add_precompiled name)
+  set(common <algorithm> <array> <atomic> <bitset> <charconv> <chrono> <deque> <filesystem> <functional> <list> <map>
+      <memory> <mutex> <optional> <random> <set> <span> <string> <thread> <unordered_map> <unordered_set> <variant>
+      <vector> <fmt/format.h>)
+  foreach(target ${name} ${name}_unoptimized)
+    add_library(${target} OBJECT EXCLUDE_FROM_ALL ${PROJECT_BINARY_DIR}/empty.cpp)
+    target_link_libraries(${target} PRIVATE troupe_options fmt::fmt CAF::core CLI11::CLI11)
+    target_precompile_headers(${target} PRIVATE ${common} ${ARGN})
+  endforeach()
+  target_compile_options(${name}_unoptimized PRIVATE -O0)
+endfunction()
+
+if(troupe_precompiled_headers)
+  file(CONFIGURE OUTPUT ${PROJECT_BINARY_DIR}/empty.cpp CONTENT "")
+  troupe_add_precompiled(troupe_precompiled)
+  troupe_add_precompiled(troupe_precompiled_caf <caf/actor_system.hpp> <caf/actor_system_config.hpp> <caf/send.hpp>
+                         <caf/typed_event_based_actor.hpp>)
+  troupe_add_precompiled(troupe_precompiled_cli <CLI/CLI.hpp>)
+endif()
