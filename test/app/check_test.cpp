@@ -118,9 +118,9 @@ TEST_CASE("a usage error exits with 3 and prints one line") {
     CHECK(result.err.find('\n') == result.err.size() - 1);
     return result.err;
   };
-  CHECK(error_for({}) == "troupe-check: missing subcommand, expected one of: history, trace, live, log\n");
+  CHECK(error_for({}) == "troupe-check: missing subcommand, expected one of: history, trace, log\n");
   CHECK(error_for({"historie"}) ==
-        "troupe-check: unknown subcommand \"historie\", expected one of: history, trace, live, log\n");
+        "troupe-check: unknown subcommand \"historie\", expected one of: history, trace, log\n");
   error_for({"history"});
   error_for({"history", "--format", "xml", "good"});
   error_for({"history", "--memory", "0", "good"});
