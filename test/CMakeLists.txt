@@ -17,15 +17,10 @@ troupe_library(troupe_test_property UNOPTIMIZED
   SOURCES support/generators.cpp support/property.cpp
   PUBLIC troupe_json troupe_test_support rapidcheck)
 
-# Raft cores on a simulated network, and the simulated disk. The rest of the testkit is slow to compile with sanitizers,
-# and no unit test needs it.
+# Raft cores on a simulated network.
 troupe_library(troupe_test_fixtures
-  SOURCES
-    support/core_cluster.cpp
-    support/core_fixture.cpp
-    ../testkit/cluster/checkers/recovery_checker.cpp
-    ../testkit/cluster/virtual_disk.cpp
-  PUBLIC troupe_json troupe_log_reader troupe_raft_invariants troupe_test_support)
+  SOURCES support/core_cluster.cpp support/core_fixture.cpp
+  PUBLIC troupe_testkit troupe_log_reader troupe_test_support)
 target_compile_options(troupe_test_fixtures PRIVATE $<$<CONFIG:Release>:-O1>)
 
 # The Raft core, each actor in isolation, the disk log, and the course's protocol and simulator.
@@ -34,7 +29,8 @@ troupe_test(test_units UNIT
 troupe_test_sources(test_units random OPTIMIZE protocol/raft/random_cluster_test.cpp)
 troupe_test_sources(test_units protocol
   protocol/*.cpp protocol/raft/*.cpp actors/state/*.cpp actors/json/*.cpp testkit/course/*.cpp)
-troupe_test_sources(test_units actors PRECOMPILE caf actors/disk/*.cpp actors/runtime/*.cpp actors/*.cpp)
+troupe_test_sources(test_units actors PRECOMPILE caf actors/disk/*.cpp actors/runtime/*.cpp actors/*.cpp
+  testkit/cluster/replica_test.cpp)
 
 # The checkers, traces, and in-process clusters on virtual time.
 troupe_test(test_testkit
