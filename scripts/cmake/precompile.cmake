@@ -13,6 +13,9 @@ endif()
 # UNOPTIMIZED: compiles the target with -O0, for code that takes longer to optimize than to run.
 function(troupe_precompile target)
   cmake_parse_arguments(arg "UNOPTIMIZED" "" "" ${ARGN})
+  if(CMAKE_UNITY_BUILD)
+    list(REMOVE_ITEM arg_UNPARSED_ARGUMENTS cli) # it costs 16 seconds, and too few units use it
+  endif()
   string(JOIN _ headers troupe_precompiled ${arg_UNPARSED_ARGUMENTS})
   if(arg_UNOPTIMIZED)
     target_compile_options(${target} PRIVATE -O0)

@@ -39,4 +39,4 @@ add_executable(troupe-server
 target_link_libraries(troupe-server
   PRIVATE troupe_server_common troupe_server_logging troupe_resources troupe_server_actors troupe_server_disk troupe_peer
           troupe_options)
-troupe_precompile(troupe-server cli)
+troupe_precompile(troupe-server caf)

@@ -10,4 +10,4 @@ add_executable(troupe-server-tools background_load.cpp connection.cpp live_comma
 target_link_libraries(troupe-server-tools
   PRIVATE troupe_check_program troupe_sim_program troupe_trace_program troupe_live troupe_resp_client troupe_server_sim
           troupe_options)
-troupe_precompile(troupe-server-tools cli)
+troupe_precompile(troupe-server-tools caf)
