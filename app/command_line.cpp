@@ -35,7 +35,7 @@ std::string validate_uint64(const std::string& text) {
 
 usage_error server_tools_error(std::string_view input, std::string_view subcommand) {
   return usage_error(fmt::format("{} needs the server's code: run `troupe-server-tools {}` with the same "
-                                 "arguments. In a source tree, `scripts/run chaos --server` builds it",
+                                 "arguments. In a source tree, `scripts/run chaos --server --help` builds it",
                                  input, subcommand));
 }
 

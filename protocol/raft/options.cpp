@@ -1,7 +1,6 @@
 #include "protocol/raft/options.hpp"
 
 #include <fmt/format.h>
-#include <fmt/format.h>
 
 namespace troupe::raft {
 

@@ -203,7 +203,7 @@ void replayed_state::apply_write(const raft::entry& entry, const cluster::log_pa
 
 store::backup_view replayed_state::take_backup() {
   if (store_.cluster().version() > store::latest_command_version)
-    throw usage_error("this troupe-server is older than the cluster version: upgrade it first");
+    throw usage_error("this troupe-admin is older than the cluster version: upgrade it first");
   // A snapshot covers at least one entry, even that of a node that has never run.
   return store_.take_backup(std::max(applied_.index, log_index{1}), std::max(applied_.term, term_number{1}));
 }

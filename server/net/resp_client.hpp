@@ -50,9 +50,8 @@ class resp_client {
 
   /// Connects and authenticates.
   /// @param address  `HOST:PORT`
-  /// @param shared_io  lets several clients wait together. Without it, any one thread can use this client,
-  /// and
-  ///   its failure affects no other.
+  /// @param shared_io  lets several clients wait together. Without it, any one thread can use this
+  ///   client, and its failure affects no other.
   /// @throws std::runtime_error if either fails
   resp_client(std::string address, const credentials& login, client_timeouts timeouts = {},
               asio::io_context* shared_io = nullptr);

@@ -20,7 +20,8 @@ client_history finish_history(history_collector& clients) {
     const auto other = std::find_if(observed.observations.begin(), observed.observations.end(),
                                     [](const auto& op) { return !history::from_command(op.command); });
     throw export_error(fmt::format("histories support only single-key GET, SET, APPEND and DEL, but the "
-                                   "trace contains {}; use troupe-check trace instead",
+                                   "trace contains {}; use troupe-check trace instead, or for a server "
+                                   "troupe-server-tools trace",
                                    other->command[0]));
   }
   if (observed.is_truncated)

@@ -55,7 +55,10 @@ TEST_CASE_FIXTURE(string_history, "live: an acknowledged append must appear exac
   };
   SUBCASE("without the unknown one") { check_final_read({"1"}, ""); }
   SUBCASE("with the unknown one") { check_final_read({"2", "1"}, ""); }
-  SUBCASE("twice") { check_final_read({"1", "2", "2"}, "duplicate element"); }
+  SUBCASE("twice") {
+    check_final_read({"1", "2", "2"}, "duplicate element");
+    CHECK(recorded.check().front().example.back().find(" s: a:1: appends 2 to") != std::string::npos);
+  }
   SUBCASE("with the failed one") { check_final_read({"1", "3"}, "aborted read"); }
   SUBCASE("with other bytes") { check_final_read({"1", "]\xff"}, "garbage read"); }
   SUBCASE("lost") {

@@ -82,7 +82,7 @@ TEST_CASE("export: a history with unsupported commands is rejected with the comm
                   reply_line(2, 1, "") + request_line(3, "INCR", "n", ""));
   CHECK_THROWS_WITH_AS(export_as(target::history, timeline),
                        "histories support only single-key GET, SET, APPEND and DEL, but the trace contains "
-                       "INCR; use troupe-check trace instead",
+                       "INCR; use troupe-check trace instead, or for a server troupe-server-tools trace",
                        trace::export_error);
   CHECK(parse_json(export_as(target::perfetto, timeline).text)["traceEvents"].IsArray());
 }

@@ -75,9 +75,9 @@ class version_order_builder {
     for (const auto element : list.longest_read) {
       auto* record = look_up(list.reader, key, list.longest_read, element);
       if (record != nullptr && record->is_in_order)
-        anomalies_.report("duplicate element", {list.reader}, [&] {
-          return fmt::format("T1 read {}, which has {} twice", format_list(history_, key, list.longest_read),
-                             text(element));
+        anomalies_.report("duplicate element", {list.reader, record->append.writer}, [&] {
+          return fmt::format("T1 read {}, which has {} twice, but T2 appended it once",
+                             format_list(history_, key, list.longest_read), text(element));
         });
       else if (record != nullptr) {
         check_own_order(list, key, *record);
