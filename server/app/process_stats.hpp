@@ -29,9 +29,10 @@ inline redis::node_stats::allocator_stats read_allocator_stats() {
   return {read("stats.allocated"), read("stats.active"), read("stats.resident")};
 }
 
-/// Fills in the version, the operating system, its memory figures and the CPU times.
+/// Fills in the version, the process id, the operating system, its memory figures and the CPU times.
 inline void read_process_stats(redis::node_stats& stats) {
   stats.version = version;
+  stats.process_id = ::getpid();
   stats.dropped_log_lines = dropped_log_lines();
   std::uint64_t total_pages = 0, resident_pages = 0;
   std::ifstream("/proc/self/statm") >> total_pages >> resident_pages;

@@ -28,8 +28,9 @@ struct node_stats {
     std::uint64_t avg_ttl_ms = 0;
     std::uint64_t keys_with_field_ttls = 0;
   };
-  std::string_view version{}; ///< the Troupe version
-  std::string os{};           ///< name, release and architecture
+  std::string_view version{};  ///< the Troupe version
+  std::string os{};            ///< name, release and architecture
+  std::int64_t process_id = 0; ///< 0 in the simulator, where a run must not depend on its process
   std::array<database, database_count> keyspace{};
   std::uint64_t scripts = 0; ///< the number of cached scripts
   std::uint64_t libraries = 0;

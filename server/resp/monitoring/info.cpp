@@ -10,8 +10,6 @@
 #include "server/resp/text.hpp"
 #include "server/resp/version.hpp"
 
-#include <unistd.h>
-
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -52,7 +50,7 @@ struct info_source {
 void server_section(const info_source& source, section_writer add) {
   add("redis_version", redis_version)("server_name", "troupe")("troupe_version", source.stats.version);
   add("redis_mode", server_mode(source.service, source.topology));
-  add("os", source.stats.os)("arch_bits", CHAR_BIT * sizeof(void*))("process_id", ::getpid());
+  add("os", source.stats.os)("arch_bits", CHAR_BIT * sizeof(void*))("process_id", source.stats.process_id);
   const auto& self = source.view.self();
   const bool is_sentinel = source.service == service::sentinel;
   add("run_id", is_sentinel ? source.view.node_id(self) : source.view.run_id(self));

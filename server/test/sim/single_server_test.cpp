@@ -26,6 +26,14 @@ TEST_CASE("virtual server: a key restored from a snapshot is actively expired") 
   CHECK(server.committed().size() > before);
 }
 
+TEST_CASE("virtual server: INFO does not depend on the simulator's process") {
+  server_fixture server({.replicas = 1});
+  const auto client = server.connect();
+  server.send(client, "INFO server\r\n");
+  server.run_for(2s);
+  CHECK(server.read(client).find("\r\nprocess_id:0\r\n") != std::string::npos);
+}
+
 TEST_CASE("virtual server: log time resumes from the snapshot when the wall clock is set back") {
   server_fixture server({.replicas = 1, .server = {.snapshot_after_bytes = 1}});
   server.send(server.connect(), "SET a 1 PX 500\r\n");
