@@ -73,9 +73,9 @@ struct typed_reply {
   cluster::outcome outcome{};
 
   static typed_reply ok() { return {"+OK\r\n"}; }
-  /// @param message  one line that begins with its code
-  static typed_reply error(std::string_view message) {
-    return {std::string("-").append(message).append("\r\n"), outcomes::failed(message)};
+  /// @param text  one line that begins with its code
+  static typed_reply error(std::string_view text) {
+    return {std::string("-").append(text).append("\r\n"), outcomes::failed(text)};
   }
 
   bool has_failed() const { return failure_of(outcome) != nullptr; }

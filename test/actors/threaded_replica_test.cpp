@@ -3,6 +3,7 @@
 // All waits are event-driven. The timeout only ends a test that hangs.
 
 #include "actors/disk/memory_storage.hpp"
+#include "actors/runtime/loop_scheduler.hpp"
 #include "actors/trace/reader.hpp"
 #include "actors/trace/recorder.hpp"
 #include "test/support/json_setup.hpp"

@@ -2,6 +2,8 @@
 
 #include "server/test/resp/node_fixture.hpp"
 
+#include <fmt/format.h>
+
 namespace troupe::test::node_test {
 
 using namespace std::chrono_literals;

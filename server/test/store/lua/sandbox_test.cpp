@@ -3,6 +3,8 @@
 #include "server/test/store/lua/engine_fixture.hpp"
 #include "server/test/store/lua/hostile_scripts.hpp"
 
+#include <fmt/format.h>
+
 #include <doctest/doctest.h>
 
 #include <new>
