@@ -184,7 +184,9 @@ struct network_event {
   std::string_view type;
   std::string_view mid; ///< empty if the message has no MID
   std::size_t bytes = 0;
-  std::string_view key = {}; ///< client get and put only
+  std::string_view key = {};     ///< client get and put only
+  instant arrival = never;       ///< when the receiver gets it; `never` if it is dropped, or not known
+  std::string_view content = {}; ///< a JSON object that describes the message; empty if actors record it
 };
 
 /// Finds a string member by text search, without parsing. Intended for envelope fields, which the codecs

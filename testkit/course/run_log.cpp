@@ -23,6 +23,8 @@ std::string_view to_string(replica_error kind) {
     return "does not read";
   case replica_error::not_exiting:
     return "does not exit";
+  case replica_error::not_waiting:
+    return "never waits";
   case replica_error::invalid_message:
     return "malformed message";
   case replica_error::wrong_source:

@@ -20,6 +20,7 @@ enum class replica_error {
   no_connection,         ///< had not connected when a message was due for delivery
   not_reading,           ///< stopped reading from its socket
   not_exiting,           ///< did not exit when asked to
+  not_waiting,           ///< on virtual time: computes or prints without end
   invalid_message,       ///< sent an invalid message
   wrong_source,          ///< `src` is not the sender's id
   unknown_destination,   ///< `dst` is neither a replica nor a client
