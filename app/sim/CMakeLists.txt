@@ -6,6 +6,8 @@ troupe_library(troupe_child_process
   SOURCES child_process.cpp udp_socket.cpp watchdog.cpp
   PUBLIC troupe_protocol)
 
+add_subdirectory(processes)
+
 troupe_library(troupe_sim_program PRECOMPILE caf
   SOURCES
     chaos_report.cpp
@@ -21,10 +23,9 @@ troupe_library(troupe_sim_program PRECOMPILE caf
     program.cpp
     options.cpp
     real_run.cpp
-    replica_socket.cpp
     runner.cpp
     scenario_command.cpp
     summary.cpp
   PUBLIC troupe_testkit troupe_command_line
-  PRIVATE troupe_child_process troupe_scenarios troupe_web Threads::Threads)
+  PRIVATE troupe_processes troupe_scenarios troupe_web Threads::Threads)
 troupe_program(sim)

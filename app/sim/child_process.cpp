@@ -20,7 +20,7 @@ constexpr std::size_t max_line_bytes = 2000;
 /// Runs between fork and exec. Only async-signal-safe calls are allowed, because the simulator is
 /// multithreaded. Writes errno to `error_pipe` if exec fails.
 [[noreturn]] void exec_replica(char* const* arguments, char* const* environment, const watchdog& guard,
-                               int out, int err, int error_pipe) {
+                               const child_options& options, int out, int err, int error_pipe) {
   setpgid(0, 0);
   guard.add(getpid());
   prctl(PR_SET_PDEATHSIG, SIGKILL);
@@ -29,8 +29,10 @@ constexpr std::size_t max_line_bytes = 2000;
   sigset_t none;
   sigemptyset(&none);
   sigprocmask(SIG_SETMASK, &none, nullptr);
-  const int dev_null = open("/dev/null", O_RDONLY);
-  if (dev_null >= 0 && dup2(dev_null, STDIN_FILENO) >= 0 && dup2(out, STDOUT_FILENO) >= 0 &&
+  if (options.prepare)
+    options.prepare();
+  const int in = options.input >= 0 ? options.input : open("/dev/null", O_RDONLY | O_CLOEXEC);
+  if (in >= 0 && dup2(in, STDIN_FILENO) >= 0 && dup2(out, STDOUT_FILENO) >= 0 &&
       dup2(err, STDERR_FILENO) >= 0)
     execve(arguments[0], arguments, environment);
   const int error_number = errno;
@@ -52,8 +54,6 @@ bool overrides(const std::vector<std::string>& environment, std::string_view var
                      [&](const auto& setting) { return name(setting) == name(variable); });
 }
 
-void set_nonblocking(int fd) { fcntl(fd, F_SETFL, fcntl(fd, F_GETFL) | O_NONBLOCK); }
-
 /// Blocks until the child has called exec. Returns its errno, or 0 on success.
 int wait_for_exec(int fd) {
   int error_number = 0;
@@ -67,7 +67,7 @@ int wait_for_exec(int fd) {
 } // namespace
 
 child_process::child_process(const std::vector<std::string>& arguments, const watchdog& guard,
-                             const std::vector<std::string>& environment)
+                             const std::vector<std::string>& environment, const child_options& options)
     : watchdog_(guard) {
   auto argv = pointers_to(arguments);
   argv.push_back(nullptr);
@@ -86,7 +86,8 @@ child_process::child_process(const std::vector<std::string>& arguments, const wa
   if (pid_ < 0)
     throw std::system_error(errno, std::generic_category(), "fork");
   if (pid_ == 0)
-    exec_replica(argv.data(), variables.data(), watchdog_, out.write.get(), err.write.get(),
+    exec_replica(argv.data(), variables.data(), watchdog_, options,
+                 options.output >= 0 ? options.output : out.write.get(), err.write.get(),
                  error_pipe.write.get());
   error_pipe.write.close();
   if (const int error_number = wait_for_exec(error_pipe.read.get()); error_number != 0) {
@@ -94,10 +95,12 @@ child_process::child_process(const std::vector<std::string>& arguments, const wa
     watchdog_.remove(pid_);
     throw std::system_error(error_number, std::generic_category(), arguments.front());
   }
-  output_[0].pipe = std::move(out.read);
+  if (options.output < 0)
+    output_[0].pipe = std::move(out.read);
   output_[1].pipe = std::move(err.read);
   for (const auto& stream : output_)
-    set_nonblocking(stream.pipe.get());
+    if (stream.pipe.is_open())
+      stream.pipe.set_nonblocking();
 }
 
 child_process::child_process(child_process&& other) noexcept
@@ -138,19 +141,25 @@ void child_process::read_stream(output& stream, const line_sink& sink, std::size
   if (bytes_read < 0 && (errno == EAGAIN || errno == EINTR))
     return;
   if (bytes_read <= 0) {
-    if (!stream.partial_line.empty())
-      sink(printable(std::exchange(stream.partial_line, {}), max_line_bytes));
     stream.pipe.close();
-    return;
+    return stream.lines.flush(sink);
   }
-  std::string_view text(buffer.data(), static_cast<std::size_t>(bytes_read));
+  stream.lines.append({buffer.data(), static_cast<std::size_t>(bytes_read)}, sink);
+}
+
+void output_lines::append(std::string_view text, const line_sink& sink) {
   for (auto end = text.find('\n'); end != text.npos; end = text.find('\n')) {
-    stream.partial_line.append(text.substr(0, end));
-    sink(printable(std::exchange(stream.partial_line, {}), max_line_bytes));
+    partial_line_.append(text.substr(0, end));
+    sink(printable(std::exchange(partial_line_, {}), max_line_bytes));
     text.remove_prefix(end + 1);
   }
-  if (stream.partial_line.size() < max_line_bytes)
-    stream.partial_line.append(text);
+  if (partial_line_.size() < max_line_bytes)
+    partial_line_.append(text);
+}
+
+void output_lines::flush(const line_sink& sink) {
+  if (!partial_line_.empty())
+    sink(printable(std::exchange(partial_line_, {}), max_line_bytes));
 }
 
 } // namespace troupe::sim

@@ -8,20 +8,40 @@
 #include <functional>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <sys/types.h>
 #include <vector>
 
 namespace troupe::sim {
 
-class child_process {
+/// Splits a stream of output into printable lines, truncated to 2000 bytes.
+class output_lines {
  public:
   using line_sink = std::function<void(const std::string&)>;
+  void append(std::string_view text, const line_sink& sink);
+  /// Passes on an unterminated last line.
+  void flush(const line_sink& sink);
+
+ private:
+  std::string partial_line_;
+};
+
+struct child_options {
+  int input = -1;  ///< becomes stdin, instead of /dev/null
+  int output = -1; ///< becomes stdout, which is then not captured
+  /// Runs in the child just before exec, so it may make only async-signal-safe calls.
+  void (*prepare)() = nullptr;
+};
+
+class child_process {
+ public:
+  using line_sink = output_lines::line_sink;
   static constexpr std::size_t max_read_bytes = 16'384;
 
   /// Executes `arguments[0]`. Throws std::system_error on failure. The watchdog must outlive the child.
   /// @param environment  changes to the inherited environment: `NAME=value` sets, `NAME` unsets
   child_process(const std::vector<std::string>& arguments, const watchdog& guard,
-                const std::vector<std::string>& environment = {});
+                const std::vector<std::string>& environment = {}, const child_options& options = {});
   child_process(child_process&& other) noexcept;
   child_process& operator=(child_process&&) = delete;
   /// Kills the whole group and waits for the child.
@@ -45,7 +65,7 @@ class child_process {
  private:
   struct output {
     file_descriptor pipe;
-    std::string partial_line;
+    output_lines lines;
   };
   static void read_stream(output& stream, const line_sink& sink, std::size_t max_bytes);
 

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <fcntl.h>
 #include <unistd.h>
 #include <utility>
 
@@ -19,6 +20,7 @@ class file_descriptor {
 
   int get() const { return fd_; }
   bool is_open() const { return fd_ >= 0; }
+  void set_nonblocking() const { fcntl(fd_, F_SETFL, fcntl(fd_, F_GETFL) | O_NONBLOCK); }
   void close() {
     if (is_open())
       ::close(std::exchange(fd_, -1));

@@ -3,6 +3,7 @@
 #include "app/sim/file_descriptor.hpp"
 #include "app/sim/udp_socket.hpp"
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <cstring>
@@ -18,9 +19,6 @@ namespace troupe::sim {
 
 namespace {
 
-/// Read size of the course's simulators. Longer packets are truncated; longer lines take several reads.
-constexpr std::size_t read_bytes = 16'384;
-/// An unterminated line above this size is delivered as is.
 constexpr std::size_t max_partial_line_bytes = 16 << 20;
 
 class datagram_socket : public replica_socket {
@@ -142,7 +140,7 @@ class unix_socket : public replica_socket {
   std::string name_;
   file_descriptor listener_;
   file_descriptor connection_;
-  std::array<char, read_bytes> buffer_{};
+  std::array<char, socket_read_bytes> buffer_{};
 };
 
 class seqpacket_socket : public unix_socket {
@@ -160,25 +158,73 @@ class stream_socket : public unix_socket {
   std::string frame(std::string message) const override { return std::move(message) + '\n'; }
 
  private:
-  /// Splits at every "}\n", even inside a message, like the course's simulator.
   void on_bytes(std::string_view bytes, const message_sink& on_message) override {
-    auto search_from = partial_line_.empty() ? 0 : partial_line_.size() - 1;
-    partial_line_ += bytes;
-    std::size_t begin = 0;
-    for (auto end = partial_line_.find("}\n", search_from); end != std::string::npos;
-         end = partial_line_.find("}\n", begin)) {
-      on_message(std::string_view(partial_line_).substr(begin, end + 1 - begin));
-      begin = end + 2;
-    }
-    partial_line_.erase(0, begin);
-    if (partial_line_.size() > max_partial_line_bytes)
-      on_message(std::exchange(partial_line_, {}));
+    splitter_.append(bytes, on_message);
   }
 
-  std::string partial_line_;
+  message_splitter splitter_{stream_terminator};
+};
+
+class standard_pipes : public replica_socket {
+ public:
+  standard_pipes() {
+    input_.write.set_nonblocking();
+    output_.read.set_nonblocking();
+  }
+  std::vector<std::string> arguments() const override { return {}; }
+  int child_input() const override { return input_.read.get(); }
+  file_descriptor take_child_output() override { return std::move(output_.write); }
+  int send_descriptor() const override { return input_.write.get(); }
+  int listener() const override { return -1; }
+  int connection() const override { return output_.read.get(); }
+  bool accept() override { return false; }
+  bool receive(const message_sink& on_message) override {
+    std::array<char, socket_read_bytes> buffer;
+    const auto bytes_read = ::read(connection(), buffer.data(), buffer.size());
+    if (bytes_read < 0)
+      return errno == EAGAIN || errno == EINTR;
+    splitter_.append({buffer.data(), static_cast<std::size_t>(bytes_read)}, on_message);
+    return bytes_read > 0;
+  }
+  std::string frame(std::string message) const override { return std::move(message) + '\n'; }
+  send_result send(std::string_view& rest) override {
+    const auto sent = ::write(send_descriptor(), rest.data(), rest.size());
+    if (sent < 0)
+      return errno == EAGAIN || errno == EINTR ? send_result::would_block : send_result::closed;
+    rest.remove_prefix(static_cast<std::size_t>(sent));
+    return rest.empty() ? send_result::done : send_result::would_block;
+  }
+  void learn_address() override {}
+  void close() override {
+    input_.write.close();
+    output_.read.close();
+  }
+
+ private:
+  pipe_ends input_ = make_pipe(); ///< the read end stays open here too, so that writing never raises SIGPIPE
+  pipe_ends output_ = make_pipe();
+  message_splitter splitter_{"\n"};
 };
 
 } // namespace
+
+void message_splitter::append(std::string_view bytes,
+                              const std::function<void(std::string_view)>& on_message) {
+  const auto search_from = partial_.size() - std::min(partial_.size(), terminator_.size() - 1);
+  partial_ += bytes;
+  std::size_t begin = 0;
+  for (auto end = partial_.find(terminator_, search_from); end != std::string::npos;
+       end = partial_.find(terminator_, begin)) {
+    end += terminator_.size();
+    on_message(std::string_view(partial_).substr(begin, end - 1 - begin));
+    begin = end;
+  }
+  partial_.erase(0, begin);
+  if (partial_.size() > max_partial_line_bytes)
+    on_message(std::exchange(partial_, {}));
+}
+
+std::unique_ptr<replica_socket> replica_socket::open_pipes() { return std::make_unique<standard_pipes>(); }
 
 std::unique_ptr<replica_socket> replica_socket::open(json::transport_kind kind, replica_id id) {
   switch (kind) {

@@ -3,6 +3,7 @@
 // simulator for each transport.
 
 #include "actors/json/transport.hpp"
+#include "app/sim/file_descriptor.hpp"
 #include "protocol/types.hpp"
 
 #include <functional>
@@ -13,6 +14,22 @@
 
 namespace troupe::sim {
 
+/// Splits a byte stream into messages. An unterminated message above 16 MiB is passed on as it is.
+class message_splitter {
+ public:
+  /// @param terminator  ends with the newline, which is not part of the message
+  explicit message_splitter(std::string_view terminator) : terminator_(terminator) {}
+  void append(std::string_view bytes, const std::function<void(std::string_view)>& on_message);
+
+ private:
+  std::string_view terminator_;
+  std::string partial_;
+};
+/// The course's stream simulator splits at these two bytes, even inside a message.
+inline constexpr std::string_view stream_terminator = "}\n";
+/// Read size of the course's simulators. Longer packets are truncated; longer lines take several reads.
+inline constexpr std::size_t socket_read_bytes = 16'384;
+
 /// All operations are non-blocking.
 class replica_socket {
  public:
@@ -22,10 +39,17 @@ class replica_socket {
   /// Unix sockets are created in the working directory, named after the replica ID, and removed on
   /// destruction. Throws std::runtime_error.
   static std::unique_ptr<replica_socket> open(json::transport_kind kind, replica_id id);
+  /// Maelstrom's transport: one message per line on the replica's standard input and output.
+  static std::unique_ptr<replica_socket> open_pipes();
   virtual ~replica_socket() = default;
 
   /// Command-line arguments that precede the replica's ID.
   virtual std::vector<std::string> arguments() const = 0;
+  /// The replica's standard input and output, if they are the transport. Close the output after the fork.
+  virtual int child_input() const { return -1; }
+  virtual file_descriptor take_child_output() { return {}; }
+  /// Descriptor to poll until `send` can continue.
+  virtual int send_descriptor() const { return connection(); }
   /// Descriptor to poll for new connections; -1 if not listening.
   virtual int listener() const = 0;
   /// Descriptor to poll for messages; -1 if not connected.
