@@ -78,6 +78,8 @@ std::vector<value> server_replies(const value& batch) {
 } // namespace
 
 std::vector<value> requests_in(const trace_record& record) {
+  if (record.kind != event_kind::message) // a foreign replica may give its messages any type
+    return {};
   if (record.type == "client_request")
     return {parse(record.content)};
   if (record.type == "request_batch")
@@ -92,6 +94,8 @@ std::span<const value> logged_requests(const value& payload) {
 }
 
 std::vector<value> replies_in(const trace_record& record) {
+  if (record.kind != event_kind::message)
+    return {};
   if (record.type == "send_reply")
     return {parse(record.content)["reply"]};
   return record.type == "response_batch" ? server_replies(parse(record.content)) : std::vector<value>();

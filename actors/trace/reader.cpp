@@ -127,18 +127,20 @@ trace_record to_record(const json_value& document) {
   record.key = text_of(document, "key");
   record.text = text_of(document, "text");
   record.depth = number_of(document, "depth");
+  if (const auto found = document.FindMember("content"); found != document.MemberEnd())
+    record.content = print_json(found->value);
   if (record.event == "message") {
     record.kind = event_kind::message;
     record.sent = time_of(document, "sent");
     record.begin = time_of(document, "begin");
     record.end = time_of(document, "end");
-    if (const auto found = document.FindMember("content"); found != document.MemberEnd())
-      record.content = print_json(found->value);
     if (const auto found = document.FindMember("raft"); found != document.MemberEnd())
       record.raft = print_json(found->value);
   } else {
     record.kind = record.event == "network" ? event_kind::network : event_kind::note;
     record.sent = record.begin = record.end = time_of(document, "at");
+    if (document.HasMember("arrival"))
+      record.end = std::max(record.begin, time_of(document, "arrival"));
   }
   return record;
 }

@@ -362,10 +362,15 @@ void recorder::record_event(const network_event& event, instant at) {
   writer.number(++current.lamport);
   writer.key("at");
   writer.signed_number(at.since_start.count());
+  if (event.arrival != never) {
+    writer.key("arrival");
+    writer.signed_number(event.arrival.since_start.count());
+  }
   writer.member("from", event.from);
   writer.member("to", event.to);
   writer.member("outcome", event.outcome);
-  writer.member("type", event.type);
+  writer.key("type");
+  write_text(writer, event.type);
   if (!event.mid.empty()) {
     writer.key("MID");
     write_text(writer, event.mid);
@@ -377,6 +382,8 @@ void recorder::record_event(const network_event& event, instant at) {
   writer.key("bytes");
   writer.number(event.bytes);
   writer.end_object();
+  if (!event.content.empty()) // already JSON
+    line.insert(line.size() - 1, fmt::format(R"(,"content":{})", event.content));
   write(line_record(line).bytes());
   current.cause = id;
   current.actor = "transport";

@@ -66,7 +66,9 @@ std::string missing_members(const std::vector<recording>& files) {
 timeline::timeline(std::vector<recording> files) : files_(std::move(files)) {
   align_clocks(files_);
   merge_records();
-  if (files_.size() > 1)
+  // The simulator writes violations and some output of foreign replicas later than they occur.
+  const auto is_message = [](const trace_record& record) { return record.kind == event_kind::message; };
+  if (files_.size() > 1 || std::none_of(records_.begin(), records_.end(), is_message))
     std::stable_sort(records_.begin(), records_.end(), [](const trace_record& a, const trace_record& b) {
       return a.begin < b.begin || (a.begin == b.begin && a.file == b.file && a.line < b.line);
     });

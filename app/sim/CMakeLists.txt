@@ -12,7 +12,9 @@ troupe_library(troupe_sim_program PRECOMPILE caf
   SOURCES
     chaos_report.cpp
     network_tracer.cpp
+    message_fields.cpp
     run_result.cpp
+    run_tracer.cpp
     virtual_run.cpp
     chaos.cpp
     output_files.cpp
@@ -27,5 +29,5 @@ troupe_library(troupe_sim_program PRECOMPILE caf
     scenario_command.cpp
     summary.cpp
   PUBLIC troupe_testkit troupe_command_line
-  PRIVATE troupe_processes troupe_scenarios troupe_web Threads::Threads)
+  PRIVATE troupe_processes troupe_rapidjson troupe_scenarios troupe_web Threads::Threads)
 troupe_program(sim)

@@ -37,5 +37,5 @@ troupe_library(troupe_transactions
 
 # Checks Raft invariants on a trace. No socket, thread or CAF.
 troupe_library(troupe_trace_check INSTALL
-  SOURCES trace/client_history.cpp trace/invariant_checker.cpp
+  SOURCES trace/client_history.cpp trace/explanation.cpp trace/invariant_checker.cpp
   PUBLIC troupe_trace troupe_history troupe_state)
