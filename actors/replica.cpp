@@ -16,8 +16,8 @@ raft_setup make_raft_setup(const replica_setup& setup) {
                   .after_step = setup.after_step,
                   .commit_window_bytes = setup.commit_window_bytes};
   // The router owns the live state machine, so the Raft actor gets its readers from an empty one.
-  raft.options.make_snapshot_reader = [make = setup.make_state] {
-    return exactly_once(make()).make_snapshot_reader();
+  raft.options.make_snapshot_reader = [make = setup.make_state, limit = setup.router.max_cached_reply_bytes] {
+    return exactly_once(make(), limit).make_snapshot_reader();
   };
   return raft;
 }

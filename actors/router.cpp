@@ -20,7 +20,8 @@ std::size_t request_bytes(const client_request& request) {
 router::router(caf::actor_config& config, handles_ptr<replica_handles> actors, replica_id self,
                std::unique_ptr<state_machine> state, router_options options, host node_host)
     : actor_base(config, actor_kind::router, std::move(actors), std::move(node_host)), self_(self),
-      options_(options), machine_(std::make_unique<exactly_once>(std::move(state))),
+      options_(options),
+      machine_(std::make_unique<exactly_once>(std::move(state), options.max_cached_reply_bytes)),
       state_(*machine_, {options.snapshot_after_bytes, options.snapshot_chunk_bytes}) {}
 
 router::behavior_type router::make_behavior() {

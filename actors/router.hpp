@@ -23,6 +23,8 @@ struct router_options {
   /// See `snapshot_options`.
   std::size_t snapshot_after_bytes = snapshot_options{}.snapshot_after_bytes;
   std::size_t snapshot_chunk_bytes = snapshot_options{}.snapshot_chunk_bytes;
+  /// The retry of a write with a larger reply gets `ok` without the reply. Must be equal on all replicas.
+  std::size_t max_cached_reply_bytes = exactly_once::max_cached_reply_bytes;
 };
 
 /// The router of a course replica: owns the state machine and the pending client requests.

@@ -52,15 +52,19 @@ void snapshot_parser::on_end_of_input(const char* message) {
 }
 
 void snapshot_parser::expect(std::string_view literal) {
+  if (!accept(literal))
+    fail("unexpected data");
+}
+
+bool snapshot_parser::accept(std::string_view literal) {
   if (stopped())
-    return;
+    return false;
   const auto found = std::string_view(text_).substr(offset_, literal.size());
   if (found == literal)
     offset_ += literal.size();
   else if (literal.starts_with(found))
     on_end_of_input("unexpected end of input");
-  else
-    fail("unexpected data");
+  return found == literal;
 }
 
 std::uint64_t snapshot_parser::varint() {

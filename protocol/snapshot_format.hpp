@@ -37,6 +37,8 @@ class snapshot_parser {
   // ---- primitives, which return empty values once the parser has stopped
 
   void expect(std::string_view literal);
+  /// Consumes the literal if it comes next, and returns whether it did.
+  bool accept(std::string_view literal);
   /// Fails with the given message if the number exceeds `max`.
   std::uint64_t number(std::uint64_t max = UINT64_MAX, const char* message = "number too large");
   /// Valid until the next `feed`.

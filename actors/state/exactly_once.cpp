@@ -4,6 +4,7 @@
 //   header, client count
 //   client, request count       per client, least recently used first, followed by:
 //   MID, 1, reply  or  MID, 0   per request, oldest first; 0 if the reply was too large to cache
+//   time label, log time        unless the time is 0, as it always is in the course replica
 //   footer
 
 #include "actors/state/exactly_once.hpp"
@@ -21,6 +22,7 @@ namespace troupe::actors {
 namespace {
 
 constexpr std::string_view header = "troupe-requests 2\nclients ";
+constexpr std::string_view time_label = "time ";
 constexpr std::string_view footer = "state\n";
 
 } // namespace
@@ -28,7 +30,8 @@ constexpr std::string_view footer = "state\n";
 /// Serializes the sessions as of its construction, followed by the inner state.
 class exactly_once::writer final : public snapshot_writer {
  public:
-  explicit writer(exactly_once& owner) : owner_(owner), inner_(owner.inner_->take_snapshot()) {
+  explicit writer(exactly_once& owner)
+      : owner_(owner), inner_(owner.inner_->take_snapshot()), time_(owner.time_) {
     sessions_.reserve(owner.sessions_.size());
     for (const auto& client_session : owner.sessions_)
       sessions_.push_back(&client_session);
@@ -70,6 +73,10 @@ class exactly_once::writer final : public snapshot_writer {
       write_requests(out, size_limit);
     if (next_session_ < sessions_.size())
       return;
+    if (time_ != wall_time{}) {
+      out += time_label;
+      write_number(out, static_cast<std::uint64_t>(time_.ms));
+    }
     out += footer;
     sessions_written_ = true;
     std::erase(owner_.writers_, this);
@@ -102,6 +109,7 @@ class exactly_once::writer final : public snapshot_writer {
 
   exactly_once& owner_;
   std::unique_ptr<snapshot_writer> inner_;
+  wall_time time_;
   bool header_written_ = false;
   bool sessions_written_ = false;
   std::vector<const session*> sessions_; ///< in LRU order
@@ -112,7 +120,8 @@ class exactly_once::writer final : public snapshot_writer {
 
 class exactly_once::reader : public raft::snapshot_reader {
  public:
-  explicit reader(std::unique_ptr<raft::snapshot_reader> inner_reader) : inner(std::move(inner_reader)) {}
+  reader(std::unique_ptr<raft::snapshot_reader> inner_reader, std::size_t max_reply_bytes)
+      : inner(std::move(inner_reader)), max_reply_bytes_(max_reply_bytes) {}
 
   std::optional<std::string> read(std::string_view chunk, bool is_last) override {
     if (part_ == part::state)
@@ -122,7 +131,7 @@ class exactly_once::reader : public raft::snapshot_reader {
     }
     return part_ == part::state ? inner->read(parser_.take_rest(), is_last) : parser_.error();
   }
-  wall_time time() const override { return inner->time(); }
+  wall_time time() const override { return time_; }
 
   std::unique_ptr<raft::snapshot_reader> inner;
   session_list sessions;
@@ -147,6 +156,8 @@ class exactly_once::reader : public raft::snapshot_reader {
     }
   }
   void read_footer() {
+    if (parser_.accept(time_label))
+      time_ = {static_cast<std::int64_t>(parser_.number(max_wall_time.ms))};
     parser_.expect(footer);
     advance_to(part::state);
   }
@@ -174,7 +185,7 @@ class exactly_once::reader : public raft::snapshot_reader {
     auto& replies = sessions.back().replies;
     if (replies.find(mid))
       return parser_.fail("duplicate request");
-    if (reply && reply->size() > max_cached_reply_bytes)
+    if (reply && reply->size() > max_reply_bytes_)
       return parser_.fail("reply too long");
     replies.add(mid).reply = reply;
     --requests_left_;
@@ -184,13 +195,16 @@ class exactly_once::reader : public raft::snapshot_reader {
       part_ = next;
   }
 
+  std::size_t max_reply_bytes_;
+  wall_time time_;
   snapshot_parser parser_;
   part part_ = part::head;
   std::size_t clients_left_ = 0;
   std::size_t requests_left_ = 0;
 };
 
-exactly_once::exactly_once(std::unique_ptr<state_machine> inner) : inner_(std::move(inner)) {}
+exactly_once::exactly_once(std::unique_ptr<state_machine> inner, std::size_t max_reply_bytes)
+    : inner_(std::move(inner)), max_reply_bytes_(max_reply_bytes) {}
 
 std::optional<std::string> exactly_once::apply(const command& cmd, const apply_context& ctx) {
   if (writers_.empty() && !retired_.empty())
@@ -204,8 +218,9 @@ std::optional<std::string> exactly_once::apply(const command& cmd, const apply_c
   for (auto* const snapshot : writers_)
     snapshot->before_add(*client_session);
   auto& entry = client_session->replies.add(mid);
+  time_ = ctx.time;
   auto reply = inner_->apply(cmd, ctx);
-  if (reply.size() <= max_cached_reply_bytes)
+  if (reply.size() <= max_reply_bytes_)
     entry.reply = reply;
   return reply;
 }
@@ -237,7 +252,7 @@ bool exactly_once::may_have_evicted(const request_id& id) const {
 std::unique_ptr<snapshot_writer> exactly_once::take_snapshot() { return std::make_unique<writer>(*this); }
 
 std::unique_ptr<raft::snapshot_reader> exactly_once::make_snapshot_reader() const {
-  return std::make_unique<reader>(inner_->make_snapshot_reader());
+  return std::make_unique<reader>(inner_->make_snapshot_reader(), max_reply_bytes_);
 }
 
 void exactly_once::load_snapshot(raft::snapshot_reader& source) {
@@ -245,6 +260,7 @@ void exactly_once::load_snapshot(raft::snapshot_reader& source) {
   retired_.splice(retired_.end(), sessions_);
   sessions_ = std::move(parsed.sessions);
   index_ = std::move(parsed.index);
+  time_ = parsed.time();
   inner_->load_snapshot(*parsed.inner);
 }
 

@@ -5,6 +5,7 @@
 #include "actors/state/reply_cache.hpp"
 #include "protocol/state_machine.hpp"
 
+#include <algorithm>
 #include <list>
 #include <optional>
 #include <string_view>
@@ -23,11 +24,12 @@ class exactly_once : public snapshottable {
  public:
   static constexpr std::size_t max_cached_per_client = reply_cache::capacity;
   static constexpr std::size_t max_clients = 10'000;
-  /// Larger replies are not cached. Otherwise a few clients that swap one large value would
+  /// By default, larger replies are not cached. Otherwise a few clients that swap one large value would
   /// make every replica store it thousands of times.
   static constexpr std::size_t max_cached_reply_bytes = 1'024;
 
-  explicit exactly_once(std::unique_ptr<state_machine> inner);
+  explicit exactly_once(std::unique_ptr<state_machine> inner,
+                        std::size_t max_reply_bytes = max_cached_reply_bytes);
   exactly_once(const exactly_once&) = delete; // writers refer to this object
   exactly_once& operator=(const exactly_once&) = delete;
 
@@ -41,7 +43,8 @@ class exactly_once : public snapshottable {
   bool is_read(const command& cmd) const { return inner_->is_read(cmd); }
   /// Returns nullopt for a duplicate whose reply was too large to cache.
   std::optional<std::string> apply(const command& cmd, const apply_context& ctx);
-  std::string read(const command& cmd, wall_time now) { return inner_->read(cmd, now); }
+  /// The state machine sees at least the log time of the last request that it has applied.
+  std::string read(const command& cmd, wall_time now) { return inner_->read(cmd, std::max(now, time_)); }
 
   std::unique_ptr<snapshot_writer> take_snapshot() override;
   std::unique_ptr<raft::snapshot_reader> make_snapshot_reader() const override;
@@ -64,6 +67,8 @@ class exactly_once : public snapshottable {
   session_list::iterator make_session(std::string_view client);
 
   std::unique_ptr<state_machine> inner_;
+  std::size_t max_reply_bytes_;
+  wall_time time_;        ///< of the last request that was not a duplicate
   session_list sessions_; ///< least recently used first
   session_index index_;
   std::vector<writer*> writers_; ///< those that have not serialized all sessions yet

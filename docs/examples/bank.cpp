@@ -1,7 +1,8 @@
 // Replicating a custom state machine. Five replicas hold a bank's accounts. The leader crashes while
-// transfers are in flight, and no money is lost.
+// transfers are in flight, and no money is lost. Then the bank runs under random faults.
 
 #include <protocol/small_state_machine.hpp>
+#include <testkit/cluster/machine_chaos.hpp>
 #include <testkit/cluster/test_cluster.hpp>
 
 #include <algorithm>
@@ -52,6 +53,22 @@ class bank : public troupe::small_state_machine<bank> {
   std::map<std::string, std::uint64_t, std::less<>> balances_;
 };
 
+troupe::command random_command(troupe::random_source& rng) {
+  const auto account = [&] { return rng.pick<std::string>({"ann", "bob", "cleo"}); };
+  if (rng.bernoulli(0.3))
+    return {"BALANCE", account()};
+  if (rng.bernoulli(0.2))
+    return {"DEPOSIT", account(), "100"};
+  return {"TRANSFER", account(), account(), std::to_string(rng.below(200))};
+}
+
+bool survives_chaos() {
+  const auto failure = troupe::testkit::run_chaos(
+      {.make_state = [] { return std::make_unique<bank>(); }, .make_command = random_command, .runs = 20});
+  std::puts(failure ? failure->report.c_str() : "20 runs with random faults passed");
+  return !failure;
+}
+
 int main() {
   troupe::testkit::test_cluster cluster(
       {.replicas = 5, .seed = 4, .make_state = [] { return std::make_unique<bank>(); }});
@@ -78,5 +95,5 @@ int main() {
     sum += std::strtoull(balance.c_str(), nullptr, 10);
   }
   std::printf("total balance: %llu of 300\n", sum);
-  return sum == 300 && cluster.verify().empty() ? 0 : 1;
+  return sum == 300 && cluster.verify().empty() && survives_chaos() ? 0 : 1;
 }

@@ -1,4 +1,5 @@
-// Smoke test for the installed package: a leader failover in an in-process cluster.
+// Smoke test for the installed package: a leader failover in an in-process cluster, and a chaos run.
+#include <testkit/cluster/machine_chaos.hpp>
 #include <testkit/cluster/test_cluster.hpp>
 
 #include <cstdio>
@@ -10,5 +11,11 @@ int main() {
   cluster.crash_leader();
   const auto value = cluster.get("k");
   std::printf("%s\n", value.value_or("nothing").c_str());
-  return value == "v" && cluster.verify().empty() ? 0 : 1;
+  const auto failure = troupe::testkit::run_chaos({.make_state = troupe::actors::make_key_value_store,
+                                                   .make_command =
+                                                       [](troupe::random_source&) {
+                                                         return troupe::command{"APPEND", "k", "\xff"};
+                                                       },
+                                                   .runs = 1});
+  return value == "v" && !failure && cluster.verify().empty() ? 0 : 1;
 }

@@ -19,6 +19,7 @@ troupe_library(troupe_history INSTALL
     history/value_space.cpp
     history/witness.cpp
     history/write.cpp
+    replay/machine_checker.cpp
     replay/replay.cpp
   PUBLIC troupe_protocol
   PRIVATE troupe_trace $<BUILD_INTERFACE:troupe_rapidjson>)

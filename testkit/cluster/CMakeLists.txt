@@ -4,6 +4,7 @@ add_compile_options($<$<CONFIG:Release>:-O1>)
 
 troupe_library(troupe_testkit INSTALL PRECOMPILE caf
   SOURCES
+    binary_transport.cpp
     chaos/fault_injector.cpp
     chaos/replica_driver.cpp
     chaos/schedule_text.cpp
@@ -12,6 +13,7 @@ troupe_library(troupe_testkit INSTALL PRECOMPILE caf
     chaos/run_monitor.cpp
     chaos/schedule.cpp
     chaos/shrink.cpp
+    machine_chaos.cpp
     test_cluster.cpp
     checkers/agreement_checker.cpp
     checkers/commit_checker.cpp

@@ -9,37 +9,42 @@
 
 namespace troupe::testkit {
 
-/// The course's JSON transport. Passes each message to the checkers before encoding it, and drops all output
-/// after a crash.
+/// Passes each message to the checkers before encoding it, and drops all output after a crash.
 class replica_cluster::transport : json::transport, public datagram_transport {
  public:
   transport(replica_cluster& cluster, const virtual_node& node)
-      : cluster_(cluster), node_(node),
-        json_(json::codec(cluster.directory_of(node.id), cluster.settings_.transport), *this,
-              [this](const std::string& text) {
-                cluster_.emit_log(node_.id, actors::log_level::warning, text);
-              }) {}
+      : cluster_(cluster), node_(node), encoder_(make_encoder()) {}
 
   void send(replica_id to, peer_message message) override {
     if (node_.is_alive)
       cluster_.check_message(node_, to, message);
-    json_.send(to, std::move(message));
+    encoder_->send(to, std::move(message));
   }
   void send_reply(client_reply reply) override {
     if (node_.is_alive)
       cluster_.requests_.on_reply(cluster_.view_of(node_, cluster_.core(node_.id)), reply);
-    json_.send_reply(std::move(reply));
+    encoder_->send_reply(std::move(reply));
   }
   inbound_message decode(std::string_view bytes) override {
-    auto message = json_.decode(bytes);
+    auto message = encoder_->decode(bytes);
     if (node_.is_alive)
       cluster_.requests_.on_receive(node_.id, message);
     return message;
   }
-  void send_hello() override { json_.send_hello(); }
-  void set_leader(replica_id leader) override { json_.set_leader(leader); }
+  void send_hello() override { encoder_->send_hello(); }
+  void set_leader(replica_id leader) override { encoder_->set_leader(leader); }
 
  private:
+  std::unique_ptr<datagram_transport> make_encoder() {
+    json::transport& out = *this;
+    const auto warn = [this](const std::string& text) {
+      cluster_.emit_log(node_.id, actors::log_level::warning, text);
+    };
+    if (cluster_.settings_.wire == wire_format::binary)
+      return binary::make_transport(node_.id, cluster_.ids(), out, warn);
+    return std::make_unique<json::json_transport>(
+        json::codec(cluster_.directory_of(node_.id), cluster_.settings_.transport), out, warn);
+  }
   bool needs_hello() const override { return cluster_.settings_.needs_hello; }
   void send(std::string_view message) override {
     if (node_.is_alive && cluster_.on_send_)
@@ -48,7 +53,7 @@ class replica_cluster::transport : json::transport, public datagram_transport {
 
   replica_cluster& cluster_;
   const virtual_node& node_;
-  json::json_transport json_;
+  std::unique_ptr<datagram_transport> encoder_;
 };
 
 class replica_cluster::process final : public node_process {
@@ -57,6 +62,8 @@ class replica_cluster::process final : public node_process {
       : cluster_(cluster), node_(node), transport_(cluster, node),
         replica_(cluster.actor_system(), make_setup()) {
     cluster_.requests_.on_start(cluster_.view_of(node_, replica_.core()));
+    if (cluster_.settings_.wire == wire_format::binary)
+      start_log_clock();
   }
 
   actors::node* actors() override { return &replica_; }
@@ -91,15 +98,31 @@ class replica_cluster::process final : public node_process {
 
  private:
   actors::replica_setup make_setup() {
-    return {.self = node_.id,
-            .members = cluster_.initial_members(),
-            .transports = transport_,
-            .disk = &cluster_.open_log(node_),
-            .host = cluster_.make_host(node_),
-            .raft = json::fit_to_transport(cluster_.next_raft_options(), cluster_.settings_.transport),
-            .router = cluster_.settings_.router,
-            .after_step = std::bind_front(&process::after_step, this),
-            .make_state = cluster_.settings_.make_state};
+    actors::replica_setup setup{.self = node_.id,
+                                .members = cluster_.initial_members(),
+                                .transports = transport_,
+                                .disk = &cluster_.open_log(node_),
+                                .host = cluster_.make_host(node_),
+                                .raft = cluster_.next_raft_options(),
+                                .router = cluster_.settings_.router,
+                                .after_step = std::bind_front(&process::after_step, this),
+                                .make_state = cluster_.settings_.make_state};
+    if (cluster_.settings_.wire == wire_format::course_json) {
+      setup.raft = json::fit_to_transport(setup.raft, cluster_.settings_.transport);
+    } else {
+      setup.raft.max_entry_bytes = setup.raft.max_uncommitted_bytes;
+      setup.raft.max_snapshot_bytes = SIZE_MAX;
+      setup.router.max_cached_reply_bytes = SIZE_MAX;
+    }
+    return setup;
+  }
+  /// The clock starts at the machine's wall time, and then follows its monotonic clock.
+  void start_log_clock() {
+    using std::chrono::milliseconds;
+    const auto wall_clock = milliseconds(cluster_.true_wall_time().ms) + node_.wall_clock_skew;
+    const auto uptime = std::chrono::floor<milliseconds>(node_.clock.to_local(cluster_.now()).since_start);
+    const std::chrono::microseconds origin = wall_clock - uptime;
+    caf::anon_send(replica_.consensus().raft, actors::set_log_clock{origin.count()});
   }
   void after_step(const raft::core& core, const raft::effects& effects) {
     cluster_.after_step(node_, core, effects);
@@ -142,11 +165,18 @@ void replica_cluster::deliver(replica_id to, std::string bytes, instant when) {
 
 /// Records a message that was dropped at its destination.
 void replica_cluster::trace_drop(replica_id to, std::string_view bytes, std::string_view reason) {
-  if (recorder())
-    recorder()->record_event({trace::peek_member(bytes, "src"), to_string(to), reason,
-                              trace::peek_member(bytes, "type"), trace::peek_member(bytes, "MID"),
-                              bytes.size()},
-                             now());
+  if (!recorder())
+    return;
+  const auto labels = labels_of(bytes);
+  recorder()->record_event({labels.from, to_string(to), reason, labels.type, labels.mid, bytes.size()},
+                           now());
+}
+
+message_labels replica_cluster::labels_of(std::string_view bytes) const {
+  if (settings_.wire == wire_format::binary)
+    return binary::labels_of(bytes);
+  const auto peek = [&](std::string_view member) { return std::string(trace::peek_member(bytes, member)); };
+  return {peek("src"), peek("type"), peek("MID"), peek("key")};
 }
 
 std::string replica_cluster::value(replica_id id, std::string_view key) const {

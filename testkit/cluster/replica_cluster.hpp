@@ -12,17 +12,28 @@
 
 #include "actors/json/codec.hpp"
 #include "actors/replica.hpp"
+#include "testkit/cluster/binary_transport.hpp"
 #include "testkit/cluster/checkers/request_checker.hpp"
 #include "testkit/cluster/virtual_cluster.hpp"
 
 namespace troupe::testkit {
 
+/// How replicas and clients encode their messages.
+enum class wire_format {
+  /// The protocol of troupe-replica. It carries only UTF-8, in datagrams of limited size, and no log time.
+  course_json,
+  /// Carries any bytes, and the log time. Replicas cache replies of any size, and accept entries up to
+  /// `raft::options::max_uncommitted_bytes`.
+  binary,
+};
+
 struct replica_settings {
   actors::router_options router{};
-  json::limits transport{};
+  json::limits transport{}; ///< for `course_json`
   bool needs_hello = false; ///< whether replicas send `hello` at startup
   /// Creates the replicated state machine.
   actors::state_machine_factory make_state = actors::make_key_value_store;
+  wire_format wire = wire_format::course_json;
 };
 
 class replica_cluster : public virtual_cluster {
@@ -51,6 +62,11 @@ class replica_cluster : public virtual_cluster {
 
   /// Compares the replicas' logs, and their state machines at equal applied indexes. Adds to `violations`.
   void compare_replicas();
+
+ protected:
+  const replica_settings& settings() const { return settings_; }
+  /// What a trace shows of an encoded message.
+  message_labels labels_of(std::string_view bytes) const;
 
  private:
   class transport;

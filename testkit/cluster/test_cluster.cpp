@@ -1,11 +1,15 @@
 #include "testkit/cluster/test_cluster.hpp"
 
+#include "protocol/quote.hpp"
+#include "protocol/request_entry.hpp"
 #include "testkit/check/history/from_command.hpp"
+#include "testkit/check/replay/machine_checker.hpp"
 #include "testkit/check/replay/replay.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <stdexcept>
 
 namespace troupe::testkit {
 
@@ -21,21 +25,23 @@ constexpr duration fail_backoff = std::chrono::milliseconds(100);
 } // namespace
 
 test_cluster::test_cluster(cluster_options options)
-    : replica_cluster(
-          {.replicas = options.replicas,
-           .stored = std::move(options.stored),
-           .committed = std::move(options.committed),
-           .members = std::move(options.members),
-           .seed = options.seed,
-           .raft = options.raft,
-           .clock_rates = std::move(options.clock_rates),
-           .clock_offsets = std::move(options.clock_offsets),
-           .storage_latency = options.storage_latency,
-           .durable = options.durable,
-           .recorder = options.recorder},
-          {.router = options.router, .transport = options.transport, .make_state = options.make_state}),
-      rng_(options.seed, client_rng_stream), make_state_(std::move(options.make_state)),
-      machine_(make_state_()),
+    : replica_cluster({.replicas = options.replicas,
+                       .stored = std::move(options.stored),
+                       .committed = std::move(options.committed),
+                       .members = std::move(options.members),
+                       .seed = options.seed,
+                       .raft = options.raft,
+                       .clock_rates = std::move(options.clock_rates),
+                       .clock_offsets = std::move(options.clock_offsets),
+                       .storage_latency = options.storage_latency,
+                       .durable = options.durable,
+                       .recorder = options.recorder},
+                      {.router = options.router,
+                       .transport = options.transport,
+                       .make_state = options.make_state,
+                       .wire = options.wire}),
+      rng_(options.seed, client_rng_stream), max_command_bytes_(options.raft.max_uncommitted_bytes),
+      machine_(options.make_state()),
       network_({options.seed, network_rng_stream},
                [this](replica_id from, replica_id to, std::string bytes, instant when) {
                  if (is_client(to))
@@ -52,9 +58,14 @@ test_cluster::test_cluster(cluster_options options)
   start_all();
 }
 
+std::optional<json::envelope> test_cluster::parse_envelope(std::string_view bytes, std::string& error) const {
+  return settings().wire == wire_format::binary ? binary::parse_envelope(bytes, error)
+                                                : json::parse_envelope(bytes, error);
+}
+
 void test_cluster::route(replica_id from, std::string_view bytes) {
   std::string error;
-  const auto message = json::parse_envelope(bytes, error);
+  const auto message = parse_envelope(bytes, error);
   if (!message)
     return add_violation(fmt::format("{} sent a malformed message: {}", to_string(from), error));
   if (message->kind == json::message_kind::hello)
@@ -74,14 +85,14 @@ void test_cluster::transmit(replica_id from, replica_id to, std::string_view byt
 
 void test_cluster::record_delivery_status(replica_id from, replica_id to, std::string_view bytes,
                                           delivery_status status) {
-  const auto client_field = [&](std::string_view name) {
-    return is_client(from) || is_client(to) ? trace::peek_member(bytes, name) : std::string_view();
-  };
-  if (recorder())
-    recorder()->record_event({to_string(from), to_string(to), to_string(status),
-                              trace::peek_member(bytes, "type"), client_field("MID"), bytes.size(),
-                              client_field("key")},
+  if (recorder()) {
+    auto labels = labels_of(bytes);
+    if (!is_client(from) && !is_client(to))
+      labels.mid = labels.key = "";
+    recorder()->record_event({to_string(from), to_string(to), to_string(status), labels.type, labels.mid,
+                              bytes.size(), labels.key},
                              now());
+  }
   if (on_delivery_status_)
     on_delivery_status_(from, to, bytes, status);
 }
@@ -99,8 +110,19 @@ replica_id test_cluster::random_replica() { return rng_.pick(ids()); }
 
 std::string test_cluster::mid_of(request_number request_no) { return fmt::format("M{}", request_no); }
 
+/// Replicas would drop or refuse such a request, and the client would retry it until its timeout.
+void test_cluster::validate(const client_request& request) const {
+  if (request.command.empty())
+    throw std::invalid_argument("a command must have a name");
+  if (const auto bytes = raft::encoded_bytes(encode_request(request)); bytes > max_command_bytes_)
+    throw std::invalid_argument(
+        fmt::format("the command {} takes {} bytes, but raft.max_uncommitted_bytes is {}",
+                    quote(request.command[0]), bytes, max_command_bytes_));
+}
+
 request_number test_cluster::register_request(command cmd, replica_id client, retry_policy retry) {
   const auto request_no = requests_.size();
+  validate({{to_string(client), mid_of(request_no)}, cmd});
   requests_.push_back({.client = client,
                        .mid = mid_of(request_no),
                        .command = std::move(cmd),
@@ -136,8 +158,9 @@ void test_cluster::resend(request_number request_no, replica_id to) {
   tracked.last_target = to;
   const auto hint = leader_hints_.find(tracked.client);
   const auto leader = hint == leader_hints_.end() ? no_replica : hint->second;
-  transmit(tracked.client, to,
-           json::write_request({tracked.client, to, leader, tracked.mid}, tracked.command));
+  const auto write_request =
+      settings().wire == wire_format::binary ? binary::write_request : json::write_request;
+  transmit(tracked.client, to, write_request({tracked.client, to, leader, tracked.mid}, tracked.command));
   if (tracked.retry.retry_after > duration::zero())
     schedule_retry(request_no, tracked.retry.retry_after);
 }
@@ -152,10 +175,11 @@ void test_cluster::schedule_retry(request_number request_no, duration delay) {
 
 void test_cluster::on_reply(replica_id from, const std::string& bytes) {
   std::string error;
-  const auto reply = json::parse_envelope(bytes, error);
+  const auto reply = parse_envelope(bytes, error);
   const auto found = reply->mid ? by_mid_.find(*reply->mid) : by_mid_.end();
   if (found == by_mid_.end() || requests_[found->second].client != reply->dst)
-    return add_violation(fmt::format("{} replied to an unknown request: {}", to_string(from), bytes));
+    return add_violation(fmt::format("{} replied to an unknown request: {} of {}", to_string(from),
+                                     quote(reply->mid.value_or("")), to_string(reply->dst)));
   const auto request_no = found->second;
   auto& tracked = requests_[request_no];
   if (reply->leader != no_replica)
@@ -168,8 +192,9 @@ void test_cluster::on_reply(replica_id from, const std::string& bytes) {
       tracked.reply = *reply;
     } else if (!is_read(tracked.command) && reply->value && tracked.reply->value &&
                reply->value != tracked.reply->value)
-      add_violation(fmt::format("applied exactly once: {} of {} got two different replies: {}", tracked.mid,
-                                to_string(tracked.client), bytes));
+      add_violation(fmt::format("applied exactly once: {} of {} got two different replies: {} and {}",
+                                tracked.mid, to_string(tracked.client), quote(*tracked.reply->value),
+                                quote(*reply->value)));
     return;
   case json::message_kind::redirect:
     ++tracked.redirects;
@@ -180,7 +205,7 @@ void test_cluster::on_reply(replica_id from, const std::string& bytes) {
   case json::message_kind::hello:
   case json::message_kind::other:
     return add_violation(
-        fmt::format("{} sent an unexpected message to a client: {}", to_string(from), bytes));
+        fmt::format("{} sent an unexpected message to a client: {}", to_string(from), quote(reply->type)));
   }
 }
 
@@ -188,7 +213,7 @@ std::optional<std::string> test_cluster::execute(command cmd, duration timeout) 
   const auto request_no = submit(std::move(cmd));
   if (!run_until([&] { return requests_[request_no].replied_at.has_value(); }, now() + timeout))
     return std::nullopt;
-  return requests_[request_no].reply->value.value_or("");
+  return requests_[request_no].reply->value;
 }
 
 std::optional<std::string> test_cluster::get(const std::string& key) { return execute({"GET", key}); }
@@ -236,7 +261,13 @@ std::vector<std::string> test_cluster::verify() {
       operation.reply = tracked.reply->value;
     }
   }
-  for (auto& violation : replay::check(observations, log, *make_state_()))
+  // A faulty state machine comes first, because it is the cause of the replicas' disagreements.
+  if (settings().wire == wire_format::binary)
+    if (auto violation = replay::check_machine(observations, log, settings().make_state)) {
+      result.insert(result.begin(), std::move(*violation));
+      return result;
+    }
+  for (auto& violation : replay::check(observations, log, *settings().make_state()))
     result.push_back(std::move(violation));
   return result;
 }

@@ -53,7 +53,7 @@ struct cluster_options {
   std::uint64_t seed = 1;
   raft::options raft{};
   actors::router_options router{};
-  json::limits transport{};
+  json::limits transport{};      ///< for `wire_format::course_json`
   link_quality network{};        ///< between replicas
   link_quality client_network{}; ///< between replicas and clients
   /// The remaining fields are described in virtual_cluster_options.
@@ -66,6 +66,7 @@ struct cluster_options {
   bool durable = false;
   trace::recorder* recorder = nullptr;
   actors::state_machine_factory make_state = actors::make_key_value_store;
+  wire_format wire = wire_format::binary;
 };
 
 class test_cluster : public replica_cluster {
@@ -86,6 +87,7 @@ class test_cluster : public replica_cluster {
   // ---- clients (ids start at C000)
 
   /// Sends a request without waiting. `to` defaults to the client's last known leader, else a random replica.
+  /// Throws std::invalid_argument if the command is empty, or larger than `raft.max_uncommitted_bytes`.
   request_number submit(command cmd, replica_id client = first_client, replica_id to = no_replica,
                         retry_policy retry = {});
   /// Tracks a request without sending it. For requests that are already in an initial log, with the MID given
@@ -99,7 +101,7 @@ class test_cluster : public replica_cluster {
   /// Returns nullptr for an unknown MID.
   const tracked_request* find_request(const std::string& mid) const;
 
-  /// Submits a command and runs until its reply arrives. Returns nullopt on timeout.
+  /// Submits a command and runs until its reply arrives. Returns nullopt on timeout. Throws like `submit`.
   std::optional<std::string> execute(command cmd, duration timeout = std::chrono::seconds(30));
   /// Returns the value, "" for a missing key, or nullopt on timeout.
   std::optional<std::string> get(const std::string& key);
@@ -110,11 +112,13 @@ class test_cluster : public replica_cluster {
 
   /// The history of all single-key string operations, for the linearizability checker.
   history::operations history() const;
-  /// Compares the replicas with each other and the replies with the committed log. Returns all invariant
-  /// violations since the start.
+  /// Compares the replicas with each other and the replies with the committed log, and checks that the
+  /// state machine is deterministic and its snapshots are complete. Returns all violations since the start.
   std::vector<std::string> verify();
 
  private:
+  void validate(const client_request& request) const;
+  std::optional<json::envelope> parse_envelope(std::string_view bytes, std::string& error) const;
   void route(replica_id from, std::string_view bytes);
   void transmit(replica_id from, replica_id to, std::string_view bytes);
   void record_delivery_status(replica_id from, replica_id to, std::string_view bytes, delivery_status status);
@@ -126,7 +130,7 @@ class test_cluster : public replica_cluster {
   bool is_read(const command& cmd) const;
 
   random_source rng_;
-  actors::state_machine_factory make_state_;
+  std::size_t max_command_bytes_;
   std::unique_ptr<state_machine> machine_; ///< only used to classify commands as reads or writes
   virtual_network network_;
   virtual_network::status_hook on_delivery_status_;

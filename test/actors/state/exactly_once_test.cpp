@@ -196,6 +196,21 @@ TEST_CASE("a snapshot loaded in chunks restores an equivalent state") {
   });
 }
 
+TEST_CASE("a snapshot has the log time of the last request, in chunks of any size") {
+  const wall_time time{1'700'000'000'000};
+  auto state = empty_state();
+  state.apply({"SET", "k", "v"}, {{1}, {1}, time, {"00F1", "1"}});
+  const auto snapshot = snapshot_data(state);
+  for (std::size_t chunk_bytes = 1; chunk_bytes <= snapshot.size(); ++chunk_bytes) {
+    auto copy = empty_state();
+    const auto reader = copy.make_snapshot_reader();
+    REQUIRE(!read_in_chunks(*reader, snapshot, chunk_bytes).has_value());
+    CHECK(reader->time() == time);
+    copy.load_snapshot(*reader);
+    CHECK(snapshot_data(copy) == snapshot);
+  }
+}
+
 TEST_CASE("a malformed snapshot is rejected with the byte offset") {
   const auto snapshot_with = [](const auto&... clients) {
     return "troupe-requests 2\nclients " + snapshot_items(clients...) + "state\n" +

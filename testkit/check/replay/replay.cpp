@@ -43,9 +43,10 @@ std::map<std::size_t, std::size_t> find_predecessors(const std::vector<observati
 struct replica_model final : model {
   explicit replica_model(state_machine& machine) : state(machine) {}
   state_machine& state;
+  wall_time time; ///< of the last write
 
   bool is_read(const observation& op) const override { return state.is_read(op.command); }
-  bool matches(const observation& op) override { return state.read(op.command, {}) == op.reply; }
+  bool matches(const observation& op) override { return state.read(op.command, time) == op.reply; }
   std::vector<request_id> begin_entry(const raft::entry& entry) override {
     const auto request = decode_request(entry);
     return request ? std::vector{request->id} : std::vector<request_id>();
@@ -54,6 +55,7 @@ struct replica_model final : model {
     const auto request = decode_request(entry);
     if (!request || is_retry)
       return std::nullopt;
+    time = entry.time;
     return state.apply(request->command, {entry.index, entry.term, entry.time, request->id});
   }
 };

@@ -1,4 +1,4 @@
-// Chaos runs of the course replica.
+// Chaos runs of the course replica, with its own state machine or a custom one.
 
 #include "testkit/cluster/chaos/cluster_driver.hpp"
 #include "testkit/cluster/chaos/steady_state_checker.hpp"
@@ -65,20 +65,15 @@ class replica_driver final : public cluster_driver, private node_driver {
     return false;
   }
 
-  /// A final read of each key detects lost writes.
+  /// Final reads detect lost writes.
   void submit_final_requests() override {
-    std::set<std::string> keys{"k0"};
-    for (const auto& request : schedule_.requests)
-      if (request.command.size() > 1)
-        keys.emplace(request.command[1]);
-    for (const auto& key : keys)
-      cluster_.submit({"GET", key}, {0xCFFF}, no_replica,
-                      {.retry_after = schedule_.setup.raft.election_timeout_max});
+    for (const auto& read : is_custom() ? distinct_reads() : reads_of_all_keys())
+      cluster_.submit(read, {0xCFFF}, no_replica, {.retry_after = schedule_.setup.raft.election_timeout_max});
   }
 
   std::vector<std::string> check_steady_state() override {
-    return cluster_.ids().size() >= 3 && !compacts_often() ? steady_state_.check()
-                                                           : std::vector<std::string>();
+    return !is_custom() && cluster_.ids().size() >= 3 && !compacts_often() ? steady_state_.check()
+                                                                           : std::vector<std::string>();
   }
 
   void verify(run_result& result) override {
@@ -92,6 +87,30 @@ class replica_driver final : public cluster_driver, private node_driver {
   static cluster_options with_recorder(cluster_options options, trace::recorder* recorder) {
     options.recorder = recorder;
     return options;
+  }
+
+  /// A custom state machine must get only the commands of the schedule.
+  bool is_custom() const { return schedule_.setup.wire == wire_format::binary; }
+
+  std::vector<command> reads_of_all_keys() const {
+    std::set<std::string> keys{"k0"};
+    for (const auto& request : schedule_.requests)
+      if (request.command.size() > 1)
+        keys.emplace(request.command[1]);
+    std::vector<command> reads;
+    reads.reserve(keys.size());
+    for (const auto& key : keys)
+      reads.push_back({"GET", key});
+    return reads;
+  }
+
+  std::vector<command> distinct_reads() const {
+    const auto machine = schedule_.setup.make_state();
+    std::vector<command> reads;
+    for (const auto& request : schedule_.requests)
+      if (machine->is_read(request.command) && std::ranges::find(reads, request.command) == reads.end())
+        reads.push_back(request.command);
+    return reads;
   }
 
   /// Frequent compaction forces snapshot transfers to lagging followers, so steady-state bounds do not hold.

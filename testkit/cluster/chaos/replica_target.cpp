@@ -52,6 +52,7 @@ std::vector<std::int64_t> random_clock_rates(random_source& rng, const raft::opt
 cluster_options random_cluster_options(std::uint64_t seed, random_source& rng) {
   cluster_options options;
   options.seed = seed;
+  options.wire = wire_format::course_json;
   options.replicas = rng.bernoulli(0.85) ? one_of<std::size_t>(rng, {2, 3, 3, 3, 4, 5, 5, 5, 7})
                                          : uniform(rng, std::uint64_t{1}, std::uint64_t{9});
   options.raft = random_raft_options(rng);

@@ -82,6 +82,7 @@ cluster_options make_cluster_options(const setup& config, client_names& clients)
   cluster_options options;
   options.replicas = config.replicas;
   options.seed = config.seed;
+  options.wire = wire_format::course_json;
   options.raft = config.raft;
   if (config.one_entry_per_append)
     options.raft.entry_size = max_entry_size;

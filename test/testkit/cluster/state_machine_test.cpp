@@ -1,0 +1,319 @@
+// What the library guarantees to a custom state machine, and how it finds a faulty one.
+
+#include "protocol/small_state_machine.hpp"
+#include "testkit/cluster/machine_chaos.hpp"
+#include "testkit/cluster/test_cluster.hpp"
+
+#include <doctest/doctest.h>
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstdint>
+#include <cstdlib>
+#include <map>
+#include <memory>
+#include <stdexcept>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace troupe::test::cluster_state_machine_test {
+
+using namespace std::chrono_literals;
+
+namespace {
+
+const std::vector<std::string> no_violations;
+
+template <class Machine>
+std::unique_ptr<state_machine> make() {
+  return std::make_unique<Machine>();
+}
+
+/// Has no state. A write returns its context, or the part that it names. READ returns the time.
+struct context_echo : small_state_machine<context_echo> {
+  bool is_read(const command& cmd) const override { return cmd[0] == "READ"; }
+  std::string read(const command&, wall_time now) override { return std::to_string(now.ms); }
+  std::string apply(const command& cmd, const apply_context& ctx) override {
+    if (cmd[0] == "TIME")
+      return std::to_string(ctx.time.ms);
+    return fmt::format("{} {} {} {}", ctx.index.value, ctx.term.value, ctx.request.client, ctx.request.mid);
+  }
+  void save(std::string&) const {}
+  void load(snapshot_parser&) {}
+};
+
+std::int64_t time_of(testkit::test_cluster& cluster, const char* name) {
+  return std::stoll(cluster.execute({name}).value());
+}
+
+/// SWAP stores its argument and returns the previous one. READ returns the stored one.
+struct cell : small_state_machine<cell> {
+  bool is_read(const command& cmd) const override { return cmd[0] == "READ"; }
+  std::string read(const command&, wall_time) override { return value; }
+  std::string apply(const command& cmd, const apply_context&) override {
+    return std::exchange(value, cmd[1]);
+  }
+  void save(std::string& out) const { write_text(out, value); }
+  void load(snapshot_parser& in) { value = in.text(); }
+  std::string value;
+};
+
+std::string all_bytes(std::size_t size) {
+  std::string bytes(size, '\0');
+  for (std::size_t i = 0; i < size; ++i)
+    bytes[i] = static_cast<char>(i * 7 + i / 256);
+  return bytes;
+}
+
+enum class defect { none, global_counter, unsaved_counter, unloaded_counter, mutating_read, throws };
+
+/// ACQUIRE name returns a fencing token, or "busy" for a second after that. TOKEN name reads the token.
+template <defect Defect>
+struct leases : small_state_machine<leases<Defect>> {
+  bool is_read(const command& cmd) const override { return cmd[0] == "TOKEN"; }
+  std::string read(const command& cmd, wall_time now) override {
+    if (Defect == defect::mutating_read)
+      ++last_token;
+    const auto found = held.find(std::string(cmd[1]));
+    const bool is_held = found != held.end() && std::cmp_less(now.ms, found->second.expiry_ms);
+    return is_held ? std::to_string(found->second.token) : "";
+  }
+  std::string apply(const command& cmd, const apply_context& ctx) override {
+    static std::uint64_t global_token = 0;
+    auto& current = held[std::string(cmd[1])];
+    const auto now_ms = static_cast<std::uint64_t>(ctx.time.ms);
+    if (now_ms < current.expiry_ms)
+      return Defect == defect::throws ? throw std::runtime_error("already held") : "busy";
+    current = {Defect == defect::global_counter ? ++global_token : ++last_token, now_ms + 1'000};
+    return std::to_string(current.token);
+  }
+  void save(std::string& out) const {
+    write_number(out, held.size());
+    for (const auto& [name, current] : held) {
+      write_text(out, name);
+      write_number(out, current.token);
+      write_number(out, current.expiry_ms);
+    }
+    if (Defect != defect::unsaved_counter)
+      write_number(out, last_token);
+  }
+  void load(snapshot_parser& in) {
+    for (auto remaining = in.number(); remaining > 0 && !in.stopped(); --remaining) {
+      auto& current = held[std::string(in.text())];
+      current = {in.number(), in.number()};
+    }
+    if (Defect != defect::unsaved_counter && Defect != defect::unloaded_counter)
+      last_token = in.number();
+  }
+
+  struct lease {
+    std::uint64_t token = 0;
+    std::uint64_t expiry_ms = 0;
+  };
+  std::map<std::string, lease> held;
+  std::uint64_t last_token = 0;
+};
+
+template <defect Defect>
+testkit::chaos_options lease_chaos() {
+  return {.make_state = make<leases<Defect>>, .make_command = [](random_source& rng) {
+            return command{rng.bernoulli(0.5) ? "ACQUIRE" : "TOKEN", std::to_string(rng.below(3))};
+          }};
+}
+
+template <defect Defect>
+std::string violation_of() {
+  return testkit::run_chaos(lease_chaos<Defect>()).value_or(testkit::chaos_failure{}).violation;
+}
+
+/// Its snapshots show the state when they are written, instead of when they were taken.
+struct lazy_cell : state_machine {
+  struct writer : snapshot_writer {
+    explicit writer(const cell& live) : source(live) {}
+    bool write_chunk(std::string& out, std::size_t) override {
+      source.save(out);
+      return true;
+    }
+    const cell& source;
+  };
+  bool is_read(const command& cmd) const override { return inner.is_read(cmd); }
+  std::string read(const command& cmd, wall_time now) override { return inner.read(cmd, now); }
+  std::string apply(const command& cmd, const apply_context& ctx) override { return inner.apply(cmd, ctx); }
+  std::unique_ptr<snapshot_writer> take_snapshot() override { return std::make_unique<writer>(inner); }
+  std::unique_ptr<raft::snapshot_reader> make_snapshot_reader() const override {
+    return inner.make_snapshot_reader();
+  }
+  void load_snapshot(raft::snapshot_reader& parsed) override { inner.load_snapshot(parsed); }
+  cell inner;
+};
+
+} // namespace
+
+// ---- time
+
+TEST_CASE("state machine: log time advances with virtual time, on all replicas and across restarts") {
+  for (const bool durable : {false, true})
+    for (const std::size_t snapshot_after_bytes : {0U, 1U}) {
+      testkit::test_cluster cluster({.router = {.snapshot_after_bytes = snapshot_after_bytes},
+                                     .clock_offsets = {0h, 5h, 20h},
+                                     .durable = durable,
+                                     .make_state = make<context_echo>});
+      cluster.elect();
+      const auto first = time_of(cluster, "TIME");
+      CHECK(std::abs(first - cluster.true_wall_time().ms) <= 1);
+      cluster.run_for(60s);
+      const auto second = time_of(cluster, "TIME");
+      CHECK(std::abs(second - first - 60'000) <= 1);
+      cluster.run_for(2s);
+      for (const auto id : cluster.ids()) {
+        cluster.crash(id);
+        cluster.start(id);
+      }
+      cluster.run_for(10s);
+      for (const auto id : cluster.ids())
+        CHECK(cluster.state(id).read({"READ"}, {}) == std::to_string(second));
+      CHECK(time_of(cluster, "READ") == second);
+      const auto third = time_of(cluster, "TIME");
+      CHECK(std::abs(third - cluster.true_wall_time().ms) <= 1);
+      CHECK(cluster.verify() == no_violations);
+    }
+}
+
+TEST_CASE("state machine: log time does not go back under a leader that got it from a snapshot") {
+  testkit::test_cluster cluster({.router = {.snapshot_after_bytes = 1}, .make_state = make<context_echo>});
+  const auto leader = cluster.elect();
+  const replica_id late{static_cast<std::uint16_t>((leader.value + 1) % 3)};
+  cluster.crash(late);
+  cluster.run_for(10s);
+  for (int i = 0; i < 20; ++i)
+    cluster.execute({"TIME"});
+  const auto last =
+      std::stoll(cluster.execute({"TIME", std::string(10'000, 'x')}).value()); // forces a snapshot
+  cluster.set_clock_skew(late, -1h);
+  cluster.start(late);
+  cluster.run_for(2s);
+  REQUIRE(cluster.core(late).log().base_index() == cluster.core(leader).log().last_index());
+  cluster.transfer_leadership(leader, late);
+  cluster.run_for(1s);
+  REQUIRE(cluster.leader() == late);
+  CHECK(time_of(cluster, "READ") == last);
+  CHECK(time_of(cluster, "TIME") == last);
+  CHECK(cluster.verify() == no_violations);
+}
+
+TEST_CASE("state machine: the context has the entry's index and term, and the request's id") {
+  testkit::test_cluster cluster({.make_state = make<context_echo>});
+  const auto& core = cluster.core(cluster.elect());
+  const auto reply = cluster.execute({"CONTEXT"});
+  CHECK(reply == fmt::format("{} {} C000 M0", core.log().last_index().value, core.term().value));
+}
+
+// ---- bytes
+
+TEST_CASE("state machine: arguments, replies and snapshots may be empty, large or binary") {
+  for (const bool durable : {false, true}) {
+    testkit::test_cluster cluster(
+        {.router = {.snapshot_after_bytes = 1'000}, .durable = durable, .make_state = make<cell>});
+    const auto absent = replica_id{static_cast<std::uint16_t>((cluster.elect().value + 1) % 3)};
+    cluster.crash(absent);
+    cluster.run_for(10s);
+    std::string previous;
+    for (const auto& value : {std::string("\xff\xfe"), std::string(), std::string("a\0b", 3),
+                              all_bytes(100'000), all_bytes(2'000'000)}) {
+      CHECK((cluster.execute({"SWAP", value}) == previous));
+      CHECK((cluster.execute({"READ", value}) == value));
+      previous = value;
+    }
+    cluster.run_for(1s);
+    cluster.start(absent);
+    cluster.run_for(10s);
+    CHECK(cluster.core(absent).log().base_index() > log_index{1});
+    CHECK((cluster.state(absent).read({"READ"}, {}) == previous));
+    CHECK(cluster.verify() == no_violations);
+  }
+}
+
+TEST_CASE("state machine: a retried write gets its large reply, also after a restart from a snapshot") {
+  testkit::test_cluster cluster({.router = {.snapshot_after_bytes = 1}, .make_state = make<cell>});
+  const auto leader = cluster.elect();
+  const auto large = all_bytes(100'000);
+  cluster.execute({"SWAP", large});
+  cluster.network().cut_one_way(leader, testkit::first_client);
+  const auto swap = cluster.submit({"SWAP", all_bytes(200'000)});
+  cluster.run_for(1s);
+  REQUIRE_FALSE(cluster.request(swap).replied_at);
+  for (const auto id : cluster.ids()) {
+    cluster.crash(id);
+    cluster.start(id);
+  }
+  cluster.heal();
+  cluster.run_for(10s);
+  CHECK((cluster.request(swap).reply.value().value == large));
+  CHECK(cluster.verify() == no_violations);
+}
+
+TEST_CASE("state machine: a command that cannot be replicated is rejected at once") {
+  testkit::test_cluster cluster({.raft = {.max_uncommitted_bytes = 100'000}, .make_state = make<cell>});
+  CHECK_THROWS_WITH_AS(cluster.execute({}), "a command must have a name", std::invalid_argument);
+  CHECK_THROWS_WITH_AS(cluster.execute({"SWAP", std::string(99'939, 'x')}),
+                       R"(the command "SWAP" takes 100001 bytes, but raft.max_uncommitted_bytes is 100000)",
+                       std::invalid_argument);
+  CHECK(cluster.execute({"SWAP", std::string(99'938, 'x')}) == "");
+  CHECK(cluster.verify() == no_violations);
+}
+
+// ---- chaos
+
+TEST_CASE("state machine: chaos does not accuse a correct one") {
+  auto options = lease_chaos<defect::none>();
+  options.runs = 30;
+  CHECK(testkit::run_chaos(options).value_or(testkit::chaos_failure{}).report == "");
+
+  const auto large_command = [](random_source& rng) {
+    return command{rng.bernoulli(0.5) ? "SWAP" : "READ",
+                   all_bytes(rng.bernoulli(0.1) ? 100'000 : rng.below(3))};
+  };
+  const auto failure =
+      testkit::run_chaos({.make_state = make<cell>, .make_command = large_command, .runs = 3});
+  CHECK(failure.value_or(testkit::chaos_failure{}).report == "");
+}
+
+TEST_CASE("state machine: chaos names the defect of a faulty one") {
+  CHECK(violation_of<defect::global_counter>().starts_with("deterministic state machine: ACQUIRE"));
+  CHECK(violation_of<defect::unsaved_counter>().starts_with("complete snapshots: ACQUIRE"));
+  CHECK(violation_of<defect::unloaded_counter>().ends_with("trailing data"));
+  CHECK(violation_of<defect::mutating_read>().starts_with("reads do not change the state: TOKEN"));
+  CHECK(violation_of<defect::throws>().starts_with("state machine does not throw: ACQUIRE"));
+}
+
+TEST_CASE("state machine: a failure is shrunk, and its seed replays it") {
+  auto options = lease_chaos<defect::unsaved_counter>();
+  options.seed = 5;
+  const auto failure = testkit::run_chaos(options).value();
+  CHECK(std::ranges::count(failure.report, '\n') == 3); // the violation and two requests
+  CHECK(failure.report.ends_with(fmt::format(R"(.seed = 5, .keep = "{}")", failure.keep)));
+  CHECK(testkit::run_chaos(options).value().report == failure.report);
+  options.keep = failure.keep;
+  CHECK(testkit::run_chaos(options).value().report == failure.report);
+  options.keep = "none";
+  CHECK_FALSE(testkit::run_chaos(options));
+}
+
+TEST_CASE("state machine: chaos rejects incomplete options and empty commands") {
+  CHECK_THROWS_AS(testkit::run_chaos({.make_state = make<cell>, .make_command = {}}), std::invalid_argument);
+  CHECK_THROWS_AS(testkit::run_chaos(
+                      {.make_state = make<cell>, .make_command = [](random_source&) { return command(); }}),
+                  std::invalid_argument);
+}
+
+TEST_CASE("state machine: verify finds a snapshot that includes later writes") {
+  testkit::test_cluster cluster({.make_state = make<lazy_cell>});
+  cluster.execute({"SWAP", "a"});
+  cluster.execute({"SWAP", "b"});
+  CHECK(cluster.verify() ==
+        std::vector<std::string>{
+            "point-in-time snapshots: after SWAP b, a snapshot that was taken earlier has changed"});
+}
+
+} // namespace troupe::test::cluster_state_machine_test

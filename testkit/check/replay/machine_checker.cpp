@@ -1,0 +1,142 @@
+#include "testkit/check/replay/machine_checker.hpp"
+
+#include "protocol/quote.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <exception>
+#include <stdexcept>
+#include <string_view>
+
+namespace troupe::replay {
+
+namespace {
+
+/// Snapshots get this many bytes for each write, plus the size of the write. A small state is therefore
+/// restored after every write, and a large one rarely enough that the check stays linear.
+constexpr std::size_t snapshot_budget_bytes = 16 << 10;
+/// A snapshot is loaded in this many chunks, because a reader must accept chunks that end anywhere.
+constexpr std::size_t snapshot_chunks = 7;
+
+/// Ends the replay at the first violation.
+struct contract_violation : std::runtime_error {
+  using std::runtime_error::runtime_error;
+};
+
+/// Behaves like the original instance, and compares the two others with it.
+class compared_machines final : public state_machine {
+ public:
+  explicit compared_machines(const std::function<std::unique_ptr<state_machine>()>& make_state)
+      : make_state_(make_state), original_(make_state()), twin_(make_state()), restored_(make_state()),
+        snapshot_(serialize(*original_)) {}
+
+  bool is_read(const command& cmd) const override { return original_->is_read(cmd); }
+  std::string read(const command& cmd, wall_time now) override {
+    auto reply = run_on_all(cmd, [&](state_machine& machine) { return machine.read(cmd, now); });
+    if (is_snapshot_current_ && snapshot_.size() <= snapshot_budget_bytes &&
+        serialize(*original_) != snapshot_)
+      throw contract_violation(
+          fmt::format("reads do not change the state: {} changes the snapshot", last_command()));
+    return reply;
+  }
+  std::string apply(const command& cmd, const apply_context& ctx) override {
+    auto reply = run_on_all(cmd, [&](state_machine& machine) { return machine.apply(cmd, ctx); });
+    budget_ += snapshot_budget_bytes + cmd.total_bytes();
+    is_snapshot_current_ = budget_ >= snapshot_.size();
+    if (is_snapshot_current_)
+      check_snapshots();
+    return reply;
+  }
+  std::unique_ptr<snapshot_writer> take_snapshot() override { return original_->take_snapshot(); }
+  std::unique_ptr<raft::snapshot_reader> make_snapshot_reader() const override {
+    return original_->make_snapshot_reader();
+  }
+  void load_snapshot(raft::snapshot_reader& parsed) override { original_->load_snapshot(parsed); }
+
+  std::string last_command() const { return printable(to_string(last_command_)); }
+
+ private:
+  template <class Run>
+  std::string run_on_all(const command& cmd, Run run) {
+    last_command_ = cmd;
+    auto reply = run(*original_);
+    if (const auto other = run(*twin_); other != reply)
+      throw contract_violation(
+          fmt::format("deterministic state machine: {} returns {}, but {} on a second instance",
+                      last_command(), quote(reply), quote(other)));
+    if (const auto other = run(*restored_); other != reply)
+      throw contract_violation(
+          fmt::format("complete snapshots: {} returns {}, but {} on an instance that has loaded a snapshot",
+                      last_command(), quote(reply), quote(other)));
+    return reply;
+  }
+
+  void check_snapshots() {
+    finish_open_snapshot();
+    budget_ = 0;
+    snapshot_ = serialize(*original_);
+    if (serialize(*twin_) != snapshot_)
+      fail("deterministic state machine", "a second instance saves a different snapshot");
+    restore(serialize(*restored_));
+    if (serialize(*restored_) != snapshot_)
+      fail("complete snapshots", "an instance that has loaded a snapshot saves a different one");
+    open_snapshot_ = original_->take_snapshot();
+  }
+
+  /// A replica goes on applying entries while it writes a snapshot.
+  void finish_open_snapshot() {
+    if (!open_snapshot_ || open_snapshot_->is_abandoned())
+      return;
+    std::string data;
+    while (!open_snapshot_->write_chunk(data, snapshot_budget_bytes)) {
+    }
+    if (data != snapshot_)
+      fail("point-in-time snapshots", "a snapshot that was taken earlier has changed");
+  }
+
+  void restore(std::string_view data) {
+    restored_ = make_state_();
+    const auto reader = restored_->make_snapshot_reader();
+    const auto chunk_bytes = data.size() / snapshot_chunks + 1;
+    do {
+      const auto chunk = data.substr(0, chunk_bytes);
+      data.remove_prefix(chunk.size());
+      if (const auto error = reader->read(chunk, data.empty()))
+        fail("complete snapshots", "the snapshot cannot be loaded: " + *error);
+    } while (!data.empty());
+    restored_->load_snapshot(*reader);
+  }
+
+  [[noreturn]] void fail(std::string_view invariant, std::string_view details) const {
+    throw contract_violation(fmt::format("{}: after {}, {}", invariant, last_command(), details));
+  }
+
+  const std::function<std::unique_ptr<state_machine>()>& make_state_;
+  std::unique_ptr<state_machine> original_;
+  std::unique_ptr<state_machine> twin_;
+  std::unique_ptr<state_machine> restored_;
+  command last_command_;
+  std::size_t budget_ = 0;
+  bool is_snapshot_current_ = true;
+  std::string snapshot_;                           ///< the latest of `original_`
+  std::unique_ptr<snapshot_writer> open_snapshot_; ///< of the same state, but not serialized yet
+};
+
+} // namespace
+
+std::optional<std::string> check_machine(const std::vector<observation>& observations,
+                                         std::span<const raft::entry_ptr> log,
+                                         const std::function<std::unique_ptr<state_machine>()>& make_state) {
+  compared_machines machines(make_state);
+  try {
+    check(observations, log, machines); // wrong replies are the business of the caller's own replay
+  } catch (const contract_violation& violation) {
+    return violation.what();
+  } catch (const std::exception& error) {
+    return fmt::format("state machine does not throw: {}: {}", machines.last_command(), error.what());
+  }
+  return std::nullopt;
+}
+
+} // namespace troupe::replay

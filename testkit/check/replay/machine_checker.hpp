@@ -1,0 +1,23 @@
+#pragma once
+// Checks that a state machine keeps the contract of protocol/state_machine.hpp. It needs no faults, because
+// it compares instances directly, and does not wait for two replicas to diverge.
+
+#include "testkit/check/replay/replay.hpp"
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+namespace troupe::replay {
+
+/// Replays the log and the reads, as `check` does, on three instances. The second must behave like the first,
+/// and so must the third, which is repeatedly restored from its own snapshot. Returns the first violation,
+/// starting with the name of the invariant.
+std::optional<std::string> check_machine(const std::vector<observation>& observations,
+                                         std::span<const raft::entry_ptr> log,
+                                         const std::function<std::unique_ptr<state_machine>()>& make_state);
+
+} // namespace troupe::replay

@@ -1,0 +1,78 @@
+#include "testkit/cluster/machine_chaos.hpp"
+
+#include "protocol/quote.hpp"
+#include "testkit/cluster/chaos/shrink.hpp"
+
+#include <fmt/format.h>
+
+#include <stdexcept>
+#include <utility>
+
+namespace troupe::testkit {
+
+namespace {
+
+/// Distinct from the streams in chaos/schedule.cpp.
+constexpr std::uint64_t command_rng_stream = 208;
+constexpr std::size_t max_shrink_trials = 500;
+constexpr std::size_t max_report_line_bytes = 200;
+
+/// The course replica's schedule for this seed, with another state machine and other commands.
+chaos::schedule make_schedule(const chaos_options& options, std::uint64_t seed) {
+  auto plan = chaos::generate_schedule(seed);
+  plan.setup.make_state = options.make_state;
+  plan.setup.wire = wire_format::binary;
+  // The state may have any size. In the schedule's tiny chunks, a large one would look like a stall.
+  plan.setup.router.snapshot_chunk_bytes = actors::router_options{}.snapshot_chunk_bytes;
+  plan.setup.raft.max_append_bytes = plan.setup.raft.max_inflight_bytes;
+  random_source rng(seed, command_rng_stream);
+  auto make_command = options.make_command; // NOLINT(performance-unnecessary-copy-initialization): has state
+  for (auto& request : plan.requests)
+    request.command = make_command(rng);
+  if (!options.keep.empty())
+    chaos::apply_selection(plan, options.keep);
+  return plan;
+}
+
+chaos_failure make_failure(const chaos::schedule& plan, const chaos::run_result& result) {
+  const auto& violation = result.violations.front();
+  const auto keep = chaos::selection_of(plan);
+  auto report = fmt::format("{}\n", violation);
+  for (const auto& fault : plan.faults)
+    report += fmt::format("  {}\n", chaos::describe(fault));
+  for (const auto& request : plan.requests)
+    report += fmt::format("  {}\n", printable(chaos::describe(plan, request), max_report_line_bytes));
+  report += fmt::format(R"(replay with .seed = {}, .keep = "{}")", plan.seed, keep);
+  return {plan.seed, keep, violation, std::move(report)};
+}
+
+/// Keeps the result of the last trial that failed, because a state machine that is not deterministic might
+/// pass if it ran once more.
+chaos_failure shrink_failure(const chaos::schedule& plan, chaos::run_result failed) {
+  const auto invariant = failed.violated_invariant();
+  const auto trial = [&](const chaos::schedule& smaller) {
+    auto result = chaos::run_schedule(smaller);
+    auto violated = result.violated_invariant();
+    if (violated == invariant)
+      failed = std::move(result);
+    return violated;
+  };
+  const auto shrunk = chaos::shrink(plan, invariant, trial, max_shrink_trials);
+  return make_failure(shrunk.schedule, failed);
+}
+
+} // namespace
+
+std::optional<chaos_failure> run_chaos(const chaos_options& options) {
+  if (!options.make_state || !options.make_command)
+    throw std::invalid_argument("run_chaos needs make_state and make_command");
+  const bool is_replay = !options.keep.empty();
+  for (std::size_t run = 0; run < (is_replay ? 1 : options.runs); ++run) {
+    const auto plan = make_schedule(options, options.seed + run);
+    if (auto result = chaos::run_schedule(plan); !result.passed())
+      return is_replay ? make_failure(plan, result) : shrink_failure(plan, std::move(result));
+  }
+  return std::nullopt;
+}
+
+} // namespace troupe::testkit

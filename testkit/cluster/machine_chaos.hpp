@@ -1,0 +1,47 @@
+#pragma once
+// Tests a custom state machine with random commands, clusters and faults; see docs/library.md.
+//
+//   const auto failure = troupe::testkit::run_chaos({
+//       .make_state = [] { return std::make_unique<counter>(); },
+//       .make_command = [](troupe::random_source& rng) { return troupe::command{rng.below(2) ? "ADD" :
+//       "GET"}; }});
+//   if (failure)
+//     std::puts(failure->report.c_str());
+
+#include "actors/replica.hpp"
+#include "protocol/command.hpp"
+#include "protocol/random_source.hpp"
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+
+namespace troupe::testkit {
+
+struct chaos_options {
+  actors::state_machine_factory make_state;
+  /// Returns a read or a write. For a seed to replay, it must use no other source of randomness. Each run
+  /// calls a copy of it, so it may keep state in variables that it has captured by value.
+  std::function<command(random_source&)> make_command;
+  std::uint64_t seed = 1; ///< of the first run; incremented for each further run
+  std::size_t runs = 100;
+  /// Runs only these faults and requests of `seed`, once and without shrinking; see `chaos_failure::keep`.
+  std::string keep{};
+};
+
+struct chaos_failure {
+  std::uint64_t seed = 0;
+  std::string keep;      ///< the faults and requests that remain after shrinking, such as "f3,r7-8"
+  std::string violation; ///< the first one of the shrunk run, as "invariant: details"
+  /// The violation, the remaining faults and requests, and the options that replay them, in several lines.
+  std::string report;
+};
+
+/// Stops at the first run that fails, and shrinks it. Returns nullopt if all runs pass.
+/// @throws std::invalid_argument if a function is missing, `keep` is malformed, or `test_cluster::submit`
+///         rejects a command
+std::optional<chaos_failure> run_chaos(const chaos_options& options);
+
+} // namespace troupe::testkit
