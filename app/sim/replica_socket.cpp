@@ -220,8 +220,10 @@ void message_splitter::append(std::string_view bytes,
     begin = end;
   }
   partial_.erase(0, begin);
-  if (partial_.size() > max_partial_line_bytes)
-    on_message(std::exchange(partial_, {}));
+  if (partial_.size() > max_partial_line_bytes) {
+    on_message(partial_);
+    partial_.clear();
+  }
 }
 
 std::unique_ptr<replica_socket> replica_socket::open_pipes() { return std::make_unique<standard_pipes>(); }
