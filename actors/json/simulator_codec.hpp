@@ -5,6 +5,7 @@
 #include "protocol/command.hpp"
 #include "protocol/types.hpp"
 
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -26,9 +27,10 @@ struct envelope {
   replica_id dst; ///< a replica, a client, or `no_replica` for a broadcast
   replica_id leader;
   message_kind kind = message_kind::other;
-  std::string type;                 ///< "(not a string)" if the field has another JSON type
-  std::optional<std::string> mid;   ///< absent if the field is missing or not a string
-  std::optional<std::string> value; ///< absent if the field is missing or not a string
+  std::string type;                         ///< "(not a string)" if the field has another JSON type
+  std::optional<std::string> mid;           ///< absent if the field is missing or not a string
+  std::optional<std::string> value;         ///< absent if the field is missing or not a string
+  std::optional<std::int64_t> error_code{}; ///< only Maelstrom's errors have one
 };
 
 /// Parses the envelope of a datagram, skipping unknown fields at any depth. On invalid input, returns nullopt

@@ -5,18 +5,18 @@
 #include "app/sim/options.hpp"
 #include "app/sim/output_files.hpp"
 #include "app/sim/parallel.hpp"
+#include "app/sim/runner.hpp"
 #include "app/sim/stop_signal.hpp"
 #include "app/sim/terminal.hpp"
 #include "app/version.hpp"
-#include "testkit/check/history/write.hpp"
+#include "protocol/quote.hpp"
 #include "testkit/cluster/chaos/shrink.hpp"
 
-#include <cerrno>
-#include <cstring>
+#include <algorithm>
+#include <atomic>
 #include <deque>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
-#include <fstream>
 #include <map>
 #include <random>
 
@@ -45,6 +45,7 @@ struct chaos_options {
   std::size_t shards = 0; ///< 0: a cluster without shards
   std::size_t shrink_trials = 2'000;
   bool verbose = false;
+  sim::options processes; ///< what `add_replica_options` fills in
 };
 
 /// Statistics summed over all runs.
@@ -95,20 +96,24 @@ void add_chaos_options(CLI::App& app, chaos_options& options) {
   app.add_option("--runs", options.runs, "Number of runs")
       ->check(CLI::Range(std::size_t{1}, std::size_t{10'000'000}))
       ->capture_default_str();
-  app.add_option("--jobs", options.jobs, "Number of parallel runs")
-      ->check(CLI::Range(std::size_t{1}, std::size_t{256}))
-      ->capture_default_str();
+  app.add_option("--jobs", options.jobs,
+                 "Number of parallel runs (default: 1, or one per core with --replica)")
+      ->check(CLI::Range(std::size_t{1}, std::size_t{256}));
   app.add_option("--for", options.fault_phase_s,
                  "Length of the fault phase in seconds of virtual time (default: random, 2 to 20, or 2 to 12 "
-                 "for servers, or 2 to 7 with --shards)")
+                 "for servers, 2 to 7 with --shards, or 8 to 16 with --replica)")
       ->check(app::seconds_validator(0.001, 86'400.0));
   app.add_option(
          "--faults", options.faults,
          "Inject only these faults: crash, pause, partition, one-way, loss, duplicate, delay, "
          "throttle, transfer, slow-disk, "
          "membership, with --durable disk-error and small-disk, and for servers also stall, reconnect, "
-         "clock-jump, startup-clock, slow-fsync, corruption, rollback, upgrade, unmount")
+         "clock-jump, startup-clock, slow-fsync, corruption, rollback, upgrade, unmount. With "
+         "--replica: loss, delay, reorder, partition, pause and kill, which are the default, and restart and "
+         "duplicate")
       ->delimiter(',');
+  if (!options.server)
+    add_replica_options(app, options.processes);
   app.add_flag("--server")->group(""); // `scripts/run chaos --server` passes it on
   app.add_option("--shards", options.shards, "Run this many shards, and move slots between them")
       ->check(CLI::Range(std::size_t{2}, std::size_t{8}))
@@ -235,7 +240,7 @@ class chaos_session {
         failed_.emplace(seed, outcome.violated_invariant());
     }
     if (!options_.history.empty())
-      try_write(write_errors_, [&] { write_history(outcome.history); });
+      try_write(write_errors_, [&] { write_history(outcome.history, options_.history); });
     if (options_.verbose)
       console_.line(fmt::format("seed {}: hash {:016x}, {} Raft steps", seed, outcome.hash, outcome.steps));
     if (!outcome.passed())
@@ -313,13 +318,6 @@ class chaos_session {
     return outcome;
   }
 
-  void write_history(const history::operations& ops) {
-    std::ofstream file(options_.history);
-    history::write(ops, file);
-    if (!file.flush())
-      throw usage_error(fmt::format("{}: {}", options_.history, std::strerror(errno)));
-  }
-
   /// Replays the failed run with event logging, which is too costly to enable for every run.
   void report(const testkit::chaos::schedule& schedule, const testkit::chaos::run_result& outcome,
               const std::string& selection) {
@@ -332,7 +330,7 @@ class chaos_session {
     const bool trace_requested = !options_.trace.empty();
     failure_artifacts artifacts;
     std::vector<std::string> write_errors;
-    if (options_.shards > 0) {
+    if (options_.shards > 0 || (selection.empty() && ++reports_ > max_failure_reports)) {
       runner_(schedule, keep_last, nullptr);
     } else if (trace_requested && options_.runs == 1 && selection.empty()) {
       artifacts.trace = trace_failed_ ? "" : options_.trace;
@@ -351,7 +349,7 @@ class chaos_session {
     }
     if (!write_errors.empty())
       artifacts.trace.clear();
-    else if (trace_requested && !artifacts.trace.empty())
+    else if (!artifacts.trace.empty())
       try_write(write_errors, [&] { artifacts.report = write_html_report_for(artifacts.trace); });
     artifacts.replay = replay_command(schedule.seed, selection);
     artifacts.recent_events = fmt::format("{}", fmt::join(lines, "\n"));
@@ -421,10 +419,62 @@ class chaos_session {
   std::uint64_t first_seed_ = 0;
   std::vector<std::string> write_errors_; ///< single run only
   bool trace_failed_ = false;             ///< single run only
-  std::mutex mutex_;                      ///< guards the members below
+  std::atomic<std::size_t> reports_ = 0;
+  std::mutex mutex_; ///< guards the members below
   totals totals_;
   std::map<std::uint64_t, std::string> failed_; ///< seed -> violated invariant
 };
+
+course::chaos_settings settings_for_processes(const chaos_options& options) {
+  course::chaos_settings settings;
+  settings.lifetime =
+      std::chrono::duration_cast<duration>(std::chrono::duration<double>(options.fault_phase_s));
+  if (!options.faults.empty())
+    settings.faults.clear();
+  const auto& names = course::chaos_fault_names;
+  for (const auto& name : options.faults) {
+    const auto found = std::ranges::find(names, name);
+    if (found == names.end())
+      throw usage_error(fmt::format("unknown fault kind {}; with --replica, expected one of: {}", quote(name),
+                                    fmt::join(names, ", ")));
+    settings.faults.insert(static_cast<course::chaos_fault>(found - names.begin()));
+  }
+  return settings;
+}
+
+/// `chaos --replica` has the options of this command, but its runs and reports are those of scenarios.
+int run_with_processes(const CLI::App& command, const chaos_options& given) {
+  constexpr std::size_t max_runs = 100'000;
+  constexpr double max_seconds = 600;
+  for (const auto* name : {"--keep", "--shrink-trials"})
+    if (command.count(name) > 0)
+      throw usage_error(fmt::format("{} cannot be combined with --replica", name));
+  if (!given.trace.empty() && given.runs != 1)
+    throw usage_error("--trace requires --runs 1 with --replica; failed runs leave a trace by themselves");
+  if (given.runs > max_runs || given.fault_phase_s > max_seconds)
+    throw usage_error(
+        fmt::format("with --replica, the limits are --runs {} and --for {}", max_runs, max_seconds));
+  auto opts = given.processes;
+  opts.scenarios = {"chaos"};
+  opts.mode = run_mode::virtual_processes;
+  opts.seed = given.seed;
+  opts.runs = given.runs;
+  opts.jobs = given.jobs;
+  opts.durable = given.durable;
+  opts.verbose = given.verbose;
+  opts.trace = given.trace;
+  opts.html = given.html;
+  opts.history = given.history;
+  opts.shrink = given.shrink;
+  opts.max_failures = given.max_failures;
+  opts.chaos = std::make_shared<const course::chaos_settings>(settings_for_processes(given));
+  if (given.fault_phase_s > 0)
+    opts.chaos_arguments += fmt::format(" --for {}", given.fault_phase_s);
+  if (!given.faults.empty())
+    opts.chaos_arguments += fmt::format(" --faults {}", fmt::join(given.faults, ","));
+  complete_replica_options(command, opts);
+  return simulate(opts);
+}
 
 } // namespace
 
@@ -441,6 +491,13 @@ void add_chaos_command(CLI::App& app, int& status, const testkit::chaos::target*
         throw app::server_tools_error(name, "chaos");
     const auto& target = server ? *server : testkit::chaos::replica_target();
     validate_chaos_options(*arguments);
+    if (!arguments->processes.replica_argument.empty()) {
+      status = run_with_processes(*command, *arguments);
+      return;
+    }
+    for (const auto* name : {"--transport", "--shrink-time"})
+      if (!server && command->count(name) > 0)
+        throw usage_error(fmt::format("{} requires --replica", name));
     try {
       status = chaos_session(*arguments, target, runner).run();
     } catch (const std::invalid_argument& error) {

@@ -1,6 +1,7 @@
 #include "app/sim/json_report.hpp"
 
 #include "actors/json/writer.hpp"
+#include "app/sim/options.hpp"
 #include "app/sim/summary.hpp"
 
 #include <array>
@@ -80,12 +81,13 @@ void write_replica_errors(json_writer& out, const course::error_map& errors) {
 void write_run(json_writer& out, const run_result& run) {
   out.member("scenario", run.plan.scenario->name);
   out.member("mode", to_string(run.plan.mode));
-  out.member("transport", to_string(run.plan.scenario->transport));
+  out.member("transport", transport_name(*run.plan.scenario));
   out.member("seed", run.plan.seed);
   if (run.hash)
     out.member("hash", fmt::format("{:016x}", *run.hash));
   out.member("passed", run.verdict.passed());
   out.member("failed_checks", run.verdict.failed_checks);
+  out.member("warnings", run.verdict.warnings);
   out.member("tiers", run.verdict.tiers);
   write_messages(out, run.stats);
   write_requests(out, run.stats);

@@ -1,7 +1,7 @@
 #pragma once
 // The --json report, specified in docs/reference/simulator.md.
 
-#include "app/sim/runner.hpp"
+#include "app/sim/run_result.hpp"
 
 #include <string>
 

@@ -6,6 +6,7 @@
 #include <cstdlib>
 #include <filesystem>
 #include <fmt/format.h>
+#include <sched.h>
 #include <unistd.h>
 
 namespace troupe::sim {
@@ -32,6 +33,14 @@ std::string check_executable(const fs::path& path) {
   return fs::absolute(path).string();
 }
 
+/// Each job has five processes and a recording, so a large machine does not get one per core.
+std::size_t usable_cores() {
+  constexpr int max_default_jobs = 8;
+  cpu_set_t cores;
+  const int count = sched_getaffinity(0, sizeof cores, &cores) == 0 ? CPU_COUNT(&cores) : 1;
+  return static_cast<std::size_t>(std::clamp(count, 1, max_default_jobs));
+}
+
 std::vector<std::string> expand(const std::vector<std::string>& names) {
   std::vector<std::string> result;
   for (const auto& name : names) {
@@ -43,38 +52,88 @@ std::vector<std::string> expand(const std::vector<std::string>& names) {
 
 } // namespace
 
+void set_transport(course::scenario& config, std::string_view name) {
+  config.transport = json::parse_transport(name).value_or(json::transport_kind::datagram);
+  config.format = name == "maelstrom" ? course::message_format::maelstrom : course::message_format::course;
+}
+
+std::string_view transport_name(const course::scenario& config) {
+  return config.format == course::message_format::maelstrom ? "maelstrom" : to_string(config.transport);
+}
+
+course::scenario load_scenario(const std::string& name_or_path, std::string_view transport) {
+  auto config = course::load_scenario(
+      name_or_path, json::parse_transport(transport).value_or(json::transport_kind::datagram));
+  set_transport(config, transport);
+  const auto is_cas = [](const auto& request) { return request.kind == history::operation_kind::cas; };
+  if (config.format == course::message_format::course && config.workload &&
+      std::ranges::any_of(*config.workload, is_cas))
+    throw usage_error(fmt::format("{}: a cas requires --transport maelstrom", name_or_path));
+  return config;
+}
+
+void add_replica_options(CLI::App& app, options& opts) {
+  app.add_option("--replica", opts.replica_argument,
+                 "Run processes of this executable, such as your own replica");
+  app.add_option("--transport", opts.transport,
+                 "datagram (4730kvstore), stream (Unix sockets, as used by 3700kvstore), seqpacket (its "
+                 "predecessor), or maelstrom (a lin-kv node, on standard input and output)")
+      ->capture_default_str()
+      ->check(CLI::IsMember(std::vector<std::string>(transport_names.begin(), transport_names.end())));
+  app.add_option_function<double>(
+         "--shrink-time",
+         [&opts](double seconds) {
+           opts.shrink_time = std::chrono::duration_cast<duration>(std::chrono::duration<double>(seconds));
+         },
+         "Seconds after which --shrink stops with its best result, with --replica (default: 120)")
+      ->check(app::seconds_validator(0.001, app::max_run_seconds));
+}
+
+void complete_replica_options(const CLI::App& app, options& opts) {
+  const bool is_default = opts.replica_argument.empty();
+  if (is_default && opts.transport == "maelstrom")
+    throw usage_error("--transport maelstrom requires --replica");
+  if (opts.shrink && opts.mode != run_mode::virtual_processes)
+    throw usage_error("--shrink requires --replica, and cannot be combined with --real");
+  if (!opts.shrink && app.count("--shrink-time") > 0)
+    throw usage_error("--shrink-time requires --shrink");
+  const fs::path replica = is_default ? default_replica() : fs::path(opts.replica_argument);
+  opts.replica = opts.mode == run_mode::virtual_time ? replica.string() : check_executable(replica);
+  if (opts.mode == run_mode::virtual_processes && app.count("--jobs") == 0)
+    opts.jobs = usable_cores();
+  const bool has_unix_sockets = opts.transport == "stream" || opts.transport == "seqpacket";
+  if (opts.mode == run_mode::real && has_unix_sockets && opts.jobs > 1)
+    throw usage_error(fmt::format("--transport {} requires --jobs 1 with --real: parallel runs would share "
+                                  "the sockets in the working directory",
+                                  opts.transport));
+}
+
 std::optional<options> parse_options(CLI::App& app, int argc, char** argv) {
   options result;
   bool real = false;
   bool on_virtual_time = false;
-  auto replica = default_replica().string();
-  std::string transport = json::transport_names[0];
   app.footer("Built-in scenarios: " + CLI::detail::join(course::builtin_scenario_names(), ", ") +
              "\nFor chaos runs of servers, see troupe-server-tools."
              "\nExit status: 0 if all runs passed, 1 if one did not, 2 for bad input, 130 if interrupted.");
   app.add_option("scenario", result.scenarios, "Scenario file, built-in name or `all` (the default)");
-  auto* virtual_flag =
-      app.add_flag("--virtual", on_virtual_time,
-                   "Run in-process replicas on virtual time: fast and deterministic (the default)");
-  app.add_flag("--real", real, "Run real replica processes")->excludes(virtual_flag);
-  app.add_option("--replica", replica, "The replica's executable, with --real")
-      ->capture_default_str()
+  auto* virtual_flag = app.add_flag("--virtual", on_virtual_time,
+                                    "Run on virtual time: fast, and a seed replays a run (the default)");
+  app.add_flag("--real", real, "Run replica processes on real time, as the course does")
       ->excludes(virtual_flag);
-  app.add_option("--transport", transport,
-                 "Course simulator variant to emulate: datagram, stream (Unix sockets in the working "
-                 "directory, as used by 3700kvstore) or seqpacket (its predecessor)")
-      ->capture_default_str()
-      ->check(CLI::IsMember(json::transport_names));
+  add_replica_options(app, result);
+  app.add_flag("--shrink", result.shrink,
+               "Reduce the first failed run of --replica to a few requests and faults");
   app.add_option("--seed", result.seed, "Seed of the first run; incremented for each further run")
       ->check(app::uint64_validator());
   app.add_option("--runs", result.runs, "Number of runs per scenario")
       ->check(CLI::Range(std::size_t{1}, max_runs));
   app.add_option("--jobs", result.jobs,
-                 "Number of parallel runs; with --real, more than one increases latency")
+                 "Number of parallel runs (default: 1, or one per core for --replica on virtual time). With "
+                 "--real, more than one increases latency")
       ->check(CLI::Range(std::size_t{1}, max_jobs));
   app.add_flag("--durable", result.durable, "Store logs on disk; with --real, in temporary directories");
   app.add_flag("--verbose", result.verbose,
-               "Print events even without a terminal, and list every lost request and duplicate reply");
+               "Print events and the replicas' output, and list every lost request and duplicate reply");
   app.add_option("--trace", result.trace,
                  "Write a message trace of a single run, for troupe-trace. With --real, the file contains "
                  "the network traffic, and each troupe-replica writes FILE.ID");
@@ -87,17 +146,9 @@ std::optional<options> parse_options(CLI::App& app, int argc, char** argv) {
     throw usage_error("--trace requires one scenario and one run");
   if (!result.html.empty() && result.scenarios.size() * result.runs != 1)
     throw usage_error("--html requires one scenario and one run");
-  result.transport = *json::parse_transport(transport);
-  // --replica implies --real.
-  if (real || app.count("--replica") > 0) {
-    result.mode = run_mode::real;
-    result.replica = check_executable(replica);
-    result.is_default_replica = app.count("--replica") == 0;
-    if (result.transport != json::transport_kind::datagram && result.jobs > 1)
-      throw usage_error(fmt::format(
-          "--transport {} requires --jobs 1: parallel runs would share the sockets in the working directory",
-          transport));
-  }
+  if (real || !result.replica_argument.empty())
+    result.mode = real ? run_mode::real : run_mode::virtual_processes;
+  complete_replica_options(app, result);
   return result;
 }
 

@@ -1,7 +1,9 @@
 #include "app/sim/output_files.hpp"
 
+#include "actors/json/directory.hpp"
 #include "app/command_line.hpp"
 #include "app/web/report/page.hpp"
+#include "testkit/check/history/write.hpp"
 
 #include <cerrno>
 #include <cstring>
@@ -15,15 +17,44 @@ namespace troupe::sim {
 
 namespace {
 
-void render_recordings(std::vector<trace::recording> files, const std::string& report_path) {
-  try {
-    web::write(trace::timeline(std::move(files)), report_path);
-  } catch (const std::runtime_error& error) {
-    throw app::usage_error(error.what());
-  }
+/// Also true for an empty file, which a full disk can leave behind.
+bool looks_like_trace(const std::filesystem::path& path) {
+  constexpr std::string_view magic = R"({"event":"header")";
+  std::string text(magic.size(), '\0');
+  std::ifstream file(path, std::ios::binary);
+  file.read(text.data(), static_cast<std::streamsize>(text.size()));
+  text.resize(static_cast<std::size_t>(file.gcount()));
+  return text.empty() || text == magic;
 }
 
 } // namespace
+
+void remove_replica_traces(const std::string& trace) {
+  namespace fs = std::filesystem;
+  const fs::path path(trace);
+  const auto prefix = path.filename().string() + ".";
+  const auto directory = path.parent_path().empty() ? fs::path(".") : path.parent_path();
+  std::error_code error;
+  std::vector<fs::path> stale_traces;
+  for (const auto& entry : fs::directory_iterator(directory, error)) {
+    const auto name = entry.path().filename().string();
+    if (name.starts_with(prefix) && parse_replica_id(name.substr(prefix.size())) &&
+        entry.symlink_status(error).type() == fs::file_type::regular && looks_like_trace(entry.path()))
+      stale_traces.push_back(entry.path());
+  }
+  for (const auto& file : stale_traces)
+    if (!fs::remove(file, error) && error)
+      throw app::usage_error(
+          fmt::format("{}: cannot remove the trace of an earlier run: {}", file.string(), error.message()));
+}
+
+/// Includes a trailing space. Empty for the default transport.
+void write_history(const history::operations& operations, const std::string& path) {
+  std::ofstream file(path);
+  history::write(operations, file);
+  if (!file.flush())
+    throw app::usage_error(fmt::format("{}: {}", path, std::strerror(errno)));
+}
 
 std::string write_failure_trace(const trace::ring_sink& buffer, const trace::header& header,
                                 const std::string& suffix) {
@@ -60,22 +91,23 @@ void require_writable(const std::string& file) {
     throw app::usage_error(fmt::format("{}: {}", file, std::strerror(errno)));
 }
 
+void write_html_report(std::vector<trace::recording> files, const std::string& report_path) {
+  try {
+    web::write(trace::timeline(std::move(files)), report_path);
+  } catch (const std::runtime_error& error) {
+    throw app::usage_error(error.what());
+  }
+}
+
 void write_html_report(const std::string& text, const std::string& name, const std::string& report_path) {
   std::vector<trace::recording> files;
   files.push_back(trace::read(text, name));
-  render_recordings(std::move(files), report_path);
-}
-
-void write_html_report(const std::vector<std::string>& traces, const std::string& report_path) {
-  std::vector<trace::recording> files;
-  for (const auto& path : traces)
-    files.push_back(trace::read(app::read_file(path), path));
-  render_recordings(std::move(files), report_path);
+  write_html_report(std::move(files), report_path);
 }
 
 std::string write_html_report_for(const std::string& trace) {
   auto report_path = std::filesystem::path(trace).replace_extension(".html").string();
-  write_html_report(std::vector{trace}, report_path);
+  write_html_report(app::read_file(trace), trace, report_path);
   return report_path;
 }
 

@@ -1,7 +1,9 @@
 #pragma once
 // Writes the simulator's traces and HTML reports.
 
+#include "actors/trace/reader.hpp"
 #include "actors/trace/recorder.hpp"
+#include "testkit/check/history/history.hpp"
 
 #include <cstdint>
 #include <string>
@@ -21,6 +23,15 @@ class memory_sink : public trace::sink {
 
 /// Size of the ring buffer that traces a failed run when --trace is not given. Nearly every run fits.
 inline constexpr std::size_t failure_trace_bytes = std::size_t{16} << 20U;
+
+/// The number of failed runs of one command that leave files. Further ones usually have the same cause.
+inline constexpr std::size_t max_failure_reports = 10;
+
+/// Removes the per-replica traces of an earlier run, so that `run.jsonl*` matches only this run.
+void remove_replica_traces(const std::string& trace);
+
+/// Throws usage_error on a write error.
+void write_history(const history::operations& operations, const std::string& path);
 
 /// Writes the buffer to the temporary directory and returns the path, which contains the seed and the process
 /// ID. Throws std::runtime_error on failure.
@@ -46,7 +57,7 @@ void reject_stdout(const std::string& file, std::string_view kind);
 void write_html_report(const std::string& text, const std::string& name, const std::string& report_path);
 
 /// Renders the trace files of one run as one HTML report. Throws usage_error on a write error.
-void write_html_report(const std::vector<std::string>& traces, const std::string& report_path);
+void write_html_report(std::vector<trace::recording> files, const std::string& report_path);
 
 /// Renders `run.jsonl` as `run.html` and returns the new path.
 std::string write_html_report_for(const std::string& trace);

@@ -1,273 +1,228 @@
 #include "app/sim/runner.hpp"
 
-#include "actors/json/directory.hpp"
 #include "actors/runtime/loop_scheduler.hpp"
+#include "app/sim/failure_report.hpp"
+#include "app/sim/json_report.hpp"
 #include "app/sim/output_files.hpp"
 #include "app/sim/parallel.hpp"
-#include "app/sim/real_run.hpp"
-#include "app/sim/scratch_directory.hpp"
-#include "app/sim/terminal.hpp"
+#include "app/sim/process_session.hpp"
+#include "app/sim/run_printers.hpp"
+#include "app/sim/stop_signal.hpp"
+#include "app/sim/summary.hpp"
 #include "app/sim/virtual_run.hpp"
-#include "app/version.hpp"
 
+#include <algorithm>
 #include <atomic>
-#include <filesystem>
+#include <cerrno>
+#include <cstring>
 #include <fmt/format.h>
 #include <fstream>
-#include <memory>
-#include <optional>
+#include <random>
+#include <unistd.h>
 
 namespace troupe::sim {
 
 namespace {
 
-/// Observer for virtual runs. Prints only with --verbose.
-class virtual_run_observer : public run_observer {
- public:
-  virtual_run_observer(terminal& terminal, const options& options, const run_plan& plan)
-      : terminal_(terminal), verbose_(options.verbose),
-        prefix_(fmt::format("{} (seed {}) ", plan.scenario->name, plan.seed)) {}
-
-  void on_replica_output(replica_id replica, duration since_start, const std::string& line) override {
-    if (verbose_)
-      terminal_.line(
-          fmt::format("{}{:.6f} s: {}: {}", prefix_, in_seconds(since_start), to_string(replica), line),
-          true);
-  }
-  void on_event(duration since_start, const std::string& text) override {
-    if (verbose_)
-      terminal_.line(fmt::format("{}{:.6f} s: {}", prefix_, in_seconds(since_start), text));
-  }
-
- private:
-  terminal& terminal_;
-  bool verbose_;
-  std::string prefix_;
-};
-
-/// Observer for real runs. Shows replica output and a progress bar.
-class real_run_observer : public run_observer {
- public:
-  real_run_observer(terminal& terminal, const options& options, const run_plan& plan, std::size_t run_index)
-      : terminal_(terminal), run_index_(run_index), verbose_(options.verbose || terminal.is_interactive()),
-        prefix_(options.jobs > 1 ? plan.scenario->name + " " : ""), state_{plan.scenario->name,
-                                                                           {},
-                                                                           plan.scenario->start_wait +
-                                                                               plan.scenario->lifetime +
-                                                                               plan.scenario->end_wait,
-                                                                           no_replica} {
-    terminal_.progress(run_index_, state_);
-  }
-  ~real_run_observer() override { terminal_.finished(run_index_); }
-
-  /// troupe-replica prefixes its lines with its ID; other replicas may not.
-  void on_replica_output(replica_id replica, duration since_start, const std::string& line) override {
-    const auto id = fmt::format("{}: ", to_string(replica));
-    terminal_.line(fmt::format("{}{}{}{}", prefix_,
-                               verbose_ ? fmt::format("{:.3f} s: ", in_seconds(since_start)) : "",
-                               line.starts_with(id) ? "" : id, line),
-                   true);
-  }
-  void on_event(duration since_start, const std::string& text) override {
-    if (verbose_)
-      terminal_.line(fmt::format("{}{:.3f} s: {}", prefix_, in_seconds(since_start), text));
-  }
-  void on_progress(duration since_start, replica_id leader) override {
-    state_.elapsed = since_start;
-    state_.leader = leader;
-    terminal_.progress(run_index_, state_);
-  }
-
- private:
-  terminal& terminal_;
-  std::size_t run_index_;
-  bool verbose_;
-  std::string prefix_;
-  run_progress state_;
-};
-
-/// Also true for an empty file, which a full disk can leave behind.
-bool looks_like_trace(const std::filesystem::path& path) {
-  constexpr std::string_view magic = R"({"event":"header")";
-  std::string text(magic.size(), '\0');
-  std::ifstream file(path, std::ios::binary);
-  file.read(text.data(), static_cast<std::streamsize>(text.size()));
-  text.resize(static_cast<std::size_t>(file.gcount()));
-  return text.empty() || text == magic;
+/// A chaos run gets its workload and faults from its seed; this only names it and shows its usual length.
+course::scenario chaos_template(const options& opts) {
+  course::scenario config;
+  set_transport(config, opts.transport);
+  config.name = "chaos";
+  config.replicas = 5;
+  config.lifetime = std::max<duration>(opts.chaos->lifetime, std::chrono::seconds(16));
+  return config;
 }
 
-/// Removes the per-replica traces of an earlier run, so that `run.jsonl*` matches only this run.
-void remove_replica_traces(const std::string& trace) {
-  namespace fs = std::filesystem;
-  const fs::path path(trace);
-  const auto prefix = path.filename().string() + ".";
-  const auto directory = path.parent_path().empty() ? fs::path(".") : path.parent_path();
-  std::error_code error;
-  std::vector<fs::path> stale_traces;
-  for (const auto& entry : fs::directory_iterator(directory, error)) {
-    const auto name = entry.path().filename().string();
-    if (name.starts_with(prefix) && parse_replica_id(name.substr(prefix.size())) &&
-        entry.symlink_status(error).type() == fs::file_type::regular && looks_like_trace(entry.path()))
-      stale_traces.push_back(entry.path());
+/// The actors of an in-process cluster know only the course's clients.
+run_mode mode_for(const course::scenario& config, const options& opts) {
+  const bool needs_processes = config.workload || config.checks != course::check_set::course;
+  return opts.mode == run_mode::virtual_time && needs_processes ? run_mode::virtual_processes : opts.mode;
+}
+
+std::vector<run_plan> make_plans(const options& opts) {
+  const std::uint64_t random_seed = std::random_device()();
+  const auto builtin = course::builtin_scenario_names();
+  std::vector<run_plan> plans;
+  for (const auto& name : opts.scenarios) {
+    const auto scenario = std::make_shared<const course::scenario>(
+        opts.chaos ? chaos_template(opts) : load_scenario(name, opts.transport));
+    if (std::ranges::count(builtin, name) == 0)
+      for (const auto& warning : scenario->warnings)
+        fmt::print(stderr, "note: {}: {}\n", scenario->name, warning);
+    const auto first_seed = opts.seed.value_or(scenario->seed.value_or(random_seed));
+    for (std::size_t run = 0; run < opts.runs; ++run)
+      plans.push_back({scenario, mode_for(*scenario, opts), first_seed + run, opts.durable, opts.chaos});
   }
-  for (const auto& file : stale_traces)
-    if (!fs::remove(file, error) && error)
-      throw usage_error(
-          fmt::format("{}: cannot remove the trace of an earlier run: {}", file.string(), error.message()));
+  return plans;
 }
 
-/// Includes a trailing space. Empty for the default transport.
-std::string transport_option(const run_plan& plan) {
-  const auto transport = plan.scenario->transport;
-  return transport == json::transport_kind::datagram ? ""
-                                                     : fmt::format("--transport {} ", to_string(transport));
+/// Fails before the first run if a file cannot be written.
+void check_outputs(const options& opts) {
+  const std::vector outputs{opts.json, opts.trace, opts.html, opts.history};
+  for (const auto& path : outputs)
+    app::reject_overwriting_input(path, opts.scenarios);
+  app::reject_duplicate_outputs(outputs);
+  reject_stdout(opts.html, "report");
+  reject_stdout(opts.trace, "trace");
+  for (const auto& path : outputs)
+    if (path != "-")
+      require_writable(path);
+  if (!opts.trace.empty())
+    remove_replica_traces(opts.trace);
 }
 
-/// The trace and HTML report of a run. In real mode, the trace covers only the simulator process.
-class run_trace {
+/// Runs troupe-replica's actors in this process.
+class actor_session {
  public:
-  run_trace(const options& opts, const run_plan& plan)
-      : header_(make_header(opts, plan, opts.scenarios.front())), report_path_(opts.html), path_(opts.trace) {
-    require_writable(report_path_);
-    if (path_.empty() && plan.mode == run_mode::real) // the HTML report needs trace files
-      path_ = (scratch_.emplace().path() / "trace").string();
-    if (path_.empty())
-      return;
-    file_.emplace(path_, header_);
-    remove_replica_traces(path_);
+  actor_session(const options& opts, terminal& console) : options_(opts), console_(console) {}
+
+  /// Thread-safe.
+  run_result run(const run_plan& plan, std::size_t index) {
+    const auto header = header_for(
+        plan, actors::virtual_epoch,
+        fmt::format("{} --seed {}",
+                    command_for(options_, plan.mode, options_.scenarios[index / options_.runs]), plan.seed));
+    const bool is_traced = !options_.trace.empty() || !options_.html.empty(); // both imply a single run
+    if (is_traced)
+      start_trace(header);
+    virtual_run_printer printer(console_, options_.verbose, plan);
+    auto result = run_virtual(plan, printer, is_traced ? &*recorder_ : nullptr);
+    if (!is_traced && !result.verdict.passed() && ++failures_ <= max_failure_reports)
+      console_.line(
+          fmt::format("{} (seed {}) failed; {}", plan.scenario->name, plan.seed, replay(plan, header)));
+    console_.count(result.verdict.passed());
+    return result;
   }
 
-  /// Empty if no trace file is written. Replicas append `.ID` to this path.
-  const std::string& path() const { return path_; }
-
-  instant start_time() const { return header_.start_time; }
-
-  /// @param scenario  name or path as given on the command line
-  static trace::header make_header(const options& opts, const run_plan& plan, const std::string& scenario) {
-    const bool is_real = plan.mode == run_mode::real;
-    return {.program = std::string(app::version),
-            .mode = std::string(to_string(plan.mode)),
-            .scenario = plan.scenario->name,
-            .seed = plan.seed,
-            .command = fmt::format(
-                "troupe-sim {}{}{}{} --seed {}{}", plan.durable ? "--durable " : "", is_real ? "--real " : "",
-                transport_option(plan), scenario, plan.seed,
-                opts.replica.empty() || opts.is_default_replica ? "" : " --replica " + opts.replica),
-            .replica = "",
-            .replicas = plan.scenario->replicas,
-            .start_time = is_real ? instant{std::chrono::steady_clock::now().time_since_epoch()}
-                                  : actors::virtual_epoch};
-  }
-
-  trace::recorder& recorder() { return recorder_; }
-
-  void finish() {
+  /// Throws usage_error.
+  void write_requested_files() {
     if (file_)
-      sim::flush_or_throw(*file_);
-    if (report_path_.empty())
+      flush_or_throw(*file_);
+    if (!recorder_ || options_.html.empty())
       return;
-    if (header_.mode == to_string(run_mode::real))
-      write_html_report(files(), report_path_);
-    else
-      write_html_report(format(header_) + trace::print(buffer_.records()),
-                        path_.empty() ? header_.scenario : path_, report_path_);
+    if (!options_.trace.empty() && !file_) {
+      file_.emplace(options_.trace, header_);
+      file_->write(buffer_.records());
+      flush_or_throw(*file_);
+    }
+    write_html_report(format(header_) + trace::print(buffer_.records()),
+                      options_.trace.empty() ? header_.scenario : options_.trace, options_.html);
   }
 
  private:
-  /// Copies records to the trace file and to the buffer for the HTML report.
-  struct tee_sink : trace::sink {
-    explicit tee_sink(run_trace& parent) : owner(parent) {}
-    void write(std::string_view records) override {
-      if (owner.file_)
-        owner.file_->write(records);
-      if (!owner.report_path_.empty() && owner.header_.mode != to_string(run_mode::real))
-        owner.buffer_.write(records);
-    }
-    void flush() override {
-      if (owner.file_)
-        owner.file_->flush();
-    }
-    run_trace& owner;
-  };
-
-  /// The trace files that exist. Third-party replicas write none.
-  std::vector<std::string> files() const {
-    std::vector<std::string> paths{path_};
-    for (std::size_t i = 0; i < header_.replicas; ++i)
-      if (const auto replica_path =
-              fmt::format("{}.{}", path_, to_string(replica_id{static_cast<std::uint16_t>(i)}));
-          std::filesystem::exists(replica_path))
-        paths.push_back(replica_path);
-    return paths;
+  /// A page needs the whole trace in memory. Without one, the trace goes straight to its file.
+  void start_trace(const trace::header& header) {
+    header_ = header;
+    if (options_.html.empty())
+      recorder_.emplace(file_.emplace(options_.trace, header));
+    else
+      recorder_.emplace(buffer_);
   }
 
+  /// Replays a failed run with tracing. Returns a message with the files or the write error.
+  static std::string replay(const run_plan& plan, const trace::header& header) {
+    run_observer silent;
+    trace::ring_sink buffer(failure_trace_bytes);
+    trace::recorder recorder(buffer);
+    run_virtual(plan, silent, &recorder);
+    try {
+      const auto path = write_failure_trace(buffer, header);
+      return fmt::format("trace: {}\n  page: {}\n  replay: {}", path, write_html_report_for(path),
+                         header.command);
+    } catch (const std::runtime_error& error) {
+      return fmt::format("cannot write trace: {}", error.what());
+    }
+  }
+
+  const options& options_;
+  terminal& console_;
+  std::atomic<std::size_t> failures_ = 0;
   trace::header header_;
-  std::string report_path_;
-  std::string path_;
-  std::optional<scratch_directory> scratch_;
   std::optional<trace::file_sink> file_;
   memory_sink buffer_;
-  tee_sink tee_{*this};
-  trace::recorder recorder_{tee_};
+  std::optional<trace::recorder> recorder_;
 };
 
-/// Further failures usually have the same cause.
-constexpr std::size_t max_failure_traces = 10;
-
-/// Replays a failed virtual run with tracing. Returns a message with the trace path or the write error.
-std::string replay_with_trace(const options& opts, const run_plan& plan, const std::string& scenario) {
-  run_observer null_observer;
-  trace::ring_sink buffer(failure_trace_bytes);
-  trace::recorder recorder(buffer);
-  run_virtual(plan, null_observer, &recorder);
-  try {
-    return fmt::format("trace: {}",
-                       write_failure_trace(buffer, run_trace::make_header(opts, plan, scenario)));
-  } catch (const std::runtime_error& error) {
-    return fmt::format("cannot write trace: {}", error.what());
+void print_summary(const run_results& outcome, const options& opts) {
+  const auto& results = outcome.results;
+  const bool colour = use_colour(STDOUT_FILENO);
+  if (opts.chaos) {
+    fmt::print("{}", format_chaos_summary(results));
+  } else {
+    const auto rows = summarize(results);
+    // A search through a foreign replica's runs is about its failures.
+    const bool is_search = opts.mode == run_mode::virtual_processes && !opts.verbose;
+    fmt::print("{}{}{}", format_table(rows, colour), is_search ? "" : format_distributions(rows),
+               format_problems(results, colour, opts.verbose));
+    if (std::ranges::any_of(results, [](const run_result& run) { return run.hash.has_value(); }))
+      fmt::print("{}(latencies, and so their tiers, are modelled{})\n", format_hash(results),
+                 opts.mode == run_mode::virtual_processes
+                     ? ": virtual time hides slow code, so use --real for those"
+                     : "");
   }
+  if (results.size() < outcome.planned)
+    fmt::print("{} after {} of {}\n", outcome.stopped ? "interrupted" : "stopped", results.size(),
+               app::pluralize(outcome.planned, "run"));
+}
+
+void write_json(const run_results& outcome, const std::string& path) {
+  if (path == "-")
+    fmt::print("{}", format_json(outcome));
+  else if (!path.empty() && !(std::ofstream(path) << format_json(outcome) << std::flush))
+    throw usage_error(fmt::format("{}: {}", path, std::strerror(errno)));
+}
+
+/// With `--json -`, standard output is taken.
+void print_text(const std::string& text, const options& opts) {
+  auto* const out = opts.json == "-" ? stderr : stdout;
+  fmt::print(out, "{}", text);
+  std::fflush(out);
 }
 
 } // namespace
 
-run_results run_all(const std::vector<run_plan>& plans, const options& options, const watchdog& guard,
-                    int stop_fd) {
-  real_run_config config{options.replica, guard, {}, nullptr, {}, stop_fd};
-  std::shared_ptr<run_trace> recording;
-  if (!options.trace.empty() || !options.html.empty()) { // both imply a single run
-    recording = std::make_shared<run_trace>(options, plans.front());
-    config.recorder = &recording->recorder();
-    config.start_time = recording->start_time();
-    config.trace = recording->path();
-  }
+exit_status simulate(const options& opts) {
+  const auto plans = make_plans(opts);
+  check_outputs(opts);
+  const bool has_processes =
+      std::ranges::any_of(plans, [](const run_plan& plan) { return plan.mode != run_mode::virtual_time; });
+  const watchdog guard;
+  const stop_signal stop(has_processes ? stop_signal::on_second_signal::ignore
+                                       : stop_signal::on_second_signal::exit_immediately);
   terminal console(plans.size());
-  std::atomic<std::size_t> failure_count = 0;
-  std::vector<std::optional<run_result>> outcomes(plans.size());
-  const bool completed = parallel_for(plans.size(), options.jobs, [&](std::size_t run_index) {
-    auto& outcome = outcomes[run_index];
-    if (plans[run_index].mode == run_mode::real) {
-      real_run_observer observer(console, options, plans[run_index], run_index);
-      outcome = run_real(plans[run_index], config, observer);
-      return outcome.has_value();
-    }
-    virtual_run_observer observer(console, options, plans[run_index]);
-    outcome = run_virtual(plans[run_index], observer, config.recorder);
-    if (!recording && !outcome->verdict.passed() && ++failure_count <= max_failure_traces)
-      console.line(fmt::format(
-          "{} (seed {}) failed; {}", plans[run_index].scenario->name, plans[run_index].seed,
-          replay_with_trace(options, plans[run_index], options.scenarios[run_index / options.runs])));
-    console.count(outcome->verdict.passed());
-    return !stop_requested(stop_fd);
+  actor_session actors(opts, console);
+  process_session processes(opts, guard, stop.descriptor(), console);
+  std::vector<std::optional<run_result>> results(plans.size());
+  parallel_for(plans.size(), opts.jobs, [&](std::size_t index) {
+    const auto& plan = plans[index];
+    results[index] =
+        plan.mode == run_mode::virtual_time ? actors.run(plan, index) : processes.run(plan, index);
+    return !stop_requested(stop.descriptor()) && !processes.has_seen_enough();
   });
-  run_results results;
-  if (recording)
-    results.write_recording = [recording] { recording->finish(); };
-  results.planned = plans.size();
-  results.stopped = !completed;
-  for (auto& outcome : outcomes)
-    if (outcome)
-      results.results.push_back(std::move(*outcome));
-  return results;
+  console.end_progress();
+
+  run_results outcome{{}, plans.size(), stop_requested(stop.descriptor())};
+  for (auto& result : results)
+    if (result)
+      outcome.results.push_back(std::move(*result));
+  if (opts.json != "-")
+    print_summary(outcome, opts);
+  print_text(processes.reports(), opts);
+  write_json(outcome, opts.json);
+  // These come after the grades, because they can be slow or fail.
+  actors.write_requested_files();
+  processes.write_requested_files();
+  for (const auto& path : {opts.json, opts.trace, opts.html, opts.history})
+    if (!path.empty() && opts.json != "-" && !outcome.results.empty())
+      print_text(fmt::format("wrote {}\n", path), opts);
+  if (opts.shrink && !outcome.stopped)
+    print_text(processes.shrink_first_failure(), opts);
+  if (stop_requested(stop.descriptor()))
+    return interrupted;
+  return std::ranges::all_of(outcome.results, [](const run_result& run) { return run.verdict.passed(); })
+             ? all_passed
+             : some_failed;
 }
 
 } // namespace troupe::sim

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <fmt/format.h>
+#include <map>
 #include <numeric>
 
 namespace troupe::sim {
@@ -165,6 +166,36 @@ std::string format_hash(const std::vector<run_result>& results) {
   return fmt::format("history {:016x}\n", results.size() == 1 ? *results.front().hash : combined.value());
 }
 
+std::string format_chaos_summary(const std::vector<run_result>& results) {
+  if (results.empty())
+    return {};
+  std::string warnings;
+  std::size_t failed = 0;
+  std::uint64_t requests = 0;
+  std::uint64_t answered = 0;
+  std::uint64_t messages = 0;
+  duration elapsed{0};
+  std::map<std::string_view, std::size_t> events;
+  for (const auto& run : results) {
+    failed += run.verdict.passed() ? 0 : 1;
+    requests += run.stats.gets + run.stats.puts;
+    answered += run.stats.gets_ok + run.stats.puts_ok;
+    messages += run.stats.total_msgs;
+    elapsed += run.stats.elapsed;
+    for (const auto& event : run.stats.events)
+      ++events[to_string(event.type)];
+    for (const auto& warning : run.verdict.warnings)
+      warnings += fmt::format("chaos (seed {}) warning: {}\n", run.plan.seed, warning);
+  }
+  std::string counts;
+  for (const auto& [name, count] : events)
+    counts += fmt::format("{}{} {}", counts.empty() ? "" : ", ", count, name);
+  return fmt::format(
+      "{}{} from seed {}: {} failed\n{} of {} requests answered; {} messages in {:.0f} s\nevents: {}\n{}",
+      warnings, app::pluralize(results.size(), "run"), results.front().plan.seed, failed, answered, requests,
+      messages, in_seconds(elapsed), counts.empty() ? "none" : counts, format_hash(results));
+}
+
 std::string format_problems(const std::vector<run_result>& results, bool colour, bool is_verbose) {
   std::string text;
   std::size_t lost_with_replica = 0;
@@ -174,6 +205,11 @@ std::string format_problems(const std::vector<run_result>& results, bool colour,
     const auto run = fmt::format("{} (seed {})", result.plan.scenario->name, result.plan.seed);
     for (const auto& check : result.verdict.failed_checks)
       text += fmt::format("{} {}: {}\n", run, colourize("failed", red, colour), check);
+    for (const auto& warning : result.verdict.warnings)
+      text += fmt::format("{} warning: {}\n", run, warning);
+    // Most foreign replicas lose some requests in every run, which would bury the failures of a search.
+    if (result.plan.mode == run_mode::virtual_processes && results.size() > 1 && !is_verbose)
+      continue;
     std::size_t listed = 0;
     for (const auto& request : result.stats.unanswered) {
       if (brief && request.killed_after && *request.killed_after < kill_race_window)

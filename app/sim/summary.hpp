@@ -38,6 +38,9 @@ std::string format_distributions(const std::vector<scenario_summary>& rows);
 /// a scenario make unavoidable is only counted for a run that passed, unless `is_verbose`.
 std::string format_problems(const std::vector<run_result>& results, bool colour, bool is_verbose);
 
+/// The totals of chaos runs with processes, their warnings, and the verdict.
+std::string format_chaos_summary(const std::vector<run_result>& results);
+
 /// A line with the combined event hash of all virtual runs; empty if there are none.
 std::string format_hash(const std::vector<run_result>& results);
 

@@ -78,17 +78,25 @@ void terminal::count(bool passed) {
   draw();
 }
 
+void terminal::show(std::string text) {
+  const std::lock_guard lock(mutex_);
+  text_ = std::move(text);
+  clear_progress();
+  draw();
+}
+
 void terminal::end_progress() {
   const std::lock_guard lock(mutex_);
   counting_ = false;
   active_.clear();
+  text_.clear();
   clear_progress();
 }
 
 std::string terminal::counts() const {
   const auto filled = done_ * bar_width / std::max<std::size_t>(runs_, 1);
   const auto seconds = in_seconds(std::chrono::steady_clock::now() - start_time_);
-  return fmt::format("[{}{}] {}/{} runs, {:.0f} runs/s, {} failed", std::string(filled, '#'),
+  return fmt::format("[{}{}] {}/{} runs, {:.1f} runs/s, {} failed", std::string(filled, '#'),
                      std::string(bar_width - filled, '-'), done_, runs_,
                      static_cast<double>(done_) / std::max(seconds, 1e-3), failed_);
 }
@@ -103,6 +111,8 @@ std::string terminal::bar(const run_progress& state) const {
 }
 
 std::string terminal::status() const {
+  if (!text_.empty())
+    return text_;
   if (counting_)
     return counts();
   std::string text = fmt::format("{}/{} ", done_, runs_);
@@ -116,7 +126,7 @@ std::string terminal::status() const {
 }
 
 void terminal::draw() {
-  if (!interactive_ || (active_.empty() && !counting_))
+  if (!interactive_ || (active_.empty() && !counting_ && text_.empty()))
     return;
   // Truncate, because a wrapped line cannot be cleared.
   print(status().substr(0, columns() - 1));

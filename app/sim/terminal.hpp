@@ -39,6 +39,8 @@ class terminal {
   void finished(std::size_t run);
   /// Counts a finished virtual run. These are too short for their own progress bar.
   void count(bool passed);
+  /// Replaces the progress line with this text.
+  void show(std::string text);
   /// Removes the progress line for good, so that the caller can print to standard output.
   void end_progress();
 
@@ -58,6 +60,7 @@ class terminal {
   std::map<std::size_t, run_progress> active_;
   std::size_t failed_ = 0;
   bool counting_ = false;
+  std::string text_; ///< set by `show`
   std::chrono::steady_clock::time_point start_time_ = std::chrono::steady_clock::now();
   std::chrono::steady_clock::time_point last_redraw_;
 };

@@ -1,6 +1,6 @@
 #include "app/sim/virtual_run.hpp"
 
-#include "app/sim/network_tracer.hpp"
+#include "app/sim/run_tracer.hpp"
 
 #include "testkit/check/history/linearizable.hpp"
 #include "testkit/cluster/replica_cluster.hpp"
@@ -44,8 +44,14 @@ class virtual_run {
                   .recorder = recorder},
                  {.transport = {max_message_bytes(plan.scenario->transport)},
                   .needs_hello = plan.scenario->transport == json::transport_kind::datagram}),
-        start_(cluster_.now()), simulation_(*plan.scenario, plan.seed, start_),
-        tracer_(recorder, simulation_),
+        start_(cluster_.now()), tracer_(recorder, false),
+        simulation_(*plan.scenario, plan.seed, start_,
+                    {.on_consumed =
+                         [this](const course::deliver& message, std::string_view outcome) {
+                           const trace::context_scope scope(trace::current);
+                           tracer_.record_message(
+                               {message.from, message.to, message.bytes, outcome, simulator_time_});
+                         }}),
         latency_model_({}, plan.scenario->replicas, {plan.seed, latency_stream}), simulator_time_(start_) {
     cluster_.on_send([this](replica_id from, std::string_view bytes) { send(from, bytes); });
     cluster_.on_log([this](replica_id replica, actors::log_level level, const std::string& text) {
@@ -58,7 +64,7 @@ class virtual_run {
           start_ + std::chrono::microseconds(rng.below(max_startup_delay / std::chrono::microseconds(1))),
           [this, id] {
             cluster_.start(id);
-            if (!simulation_.consumes(json::message_kind::hello)) // Unix sockets connect instead
+            if (!simulation_.expects_hello()) // Unix sockets connect instead
               simulation_.on_connected(id);
           });
   }
@@ -77,7 +83,7 @@ class virtual_run {
     auto stats = simulation_.stats();
     stats.violations = cluster_.violations();
     check_history(stats);
-    auto result = make_result(plan_, std::move(stats), simulation_.errors());
+    auto result = make_result(plan_, *plan_.scenario, std::move(stats), simulation_.errors());
     result.hash = hash_.value();
     result.steps = cluster_.steps();
     if (recorder_) {
@@ -113,7 +119,6 @@ class virtual_run {
       const auto message = std::move(in_flight_.extract(in_flight_.begin()).mapped());
       const trace::context_scope scope(message.cause);
       simulation_.receive(message.from, message.bytes, simulator_time_, actions_);
-      tracer_.record_drops_and_replies(message.bytes, actions_, simulator_time_);
       execute();
     }
     while (simulation_.advance(simulator_time_, actions_))
@@ -124,7 +129,7 @@ class virtual_run {
   void publish_events() {
     for (const auto& event : simulation_.take_log_messages()) {
       observer_.on_event(event.at - start_, event.text);
-      tracer_.record_event(event);
+      tracer_.record_note("fault", no_replica, event.text, event.at);
     }
   }
 
@@ -139,10 +144,11 @@ class virtual_run {
     const auto arrival = latency_model_.to_replica(message.to, simulator_time_);
     hash_.add('d', arrival, message.to, message.bytes);
     const trace::context_scope scope(trace::current);
-    tracer_.record_delivery(message, simulator_time_);
+    tracer_.record_message({message.from, message.to, message.bytes, "sent", simulator_time_, arrival});
     cluster_.deliver(message.to, std::move(message.bytes), arrival);
   }
   void execute(const course::update_address&) {} // virtual replicas have no addresses
+  void execute(const course::restart&) {}        // needs the checks that only processes get
   /// Signals are instantaneous. The simulator would ignore messages sent after SIGTERM anyway.
   void execute(const course::kill& action) {
     schedule_signal('k', action.victim, [this, id = action.victim] { cluster_.crash(id); });
@@ -204,8 +210,8 @@ class virtual_run {
   trace::recorder* recorder_;
   testkit::replica_cluster cluster_;
   instant start_;
+  run_tracer tracer_;
   course::simulation simulation_;
-  network_tracer tracer_;
   course::delay_model latency_model_;
   course::history_hash hash_;
   course::action_list actions_;

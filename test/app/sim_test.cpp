@@ -203,12 +203,12 @@ TEST_CASE("excessive output blocks neither the replica nor the simulator") {
   const auto result = run_short_scenario("floods-stdout");
   CAPTURE(result.out);
   CHECK(result.status == 0);
-  CHECK(contains(result.err, "(further output suppressed)"));
+  CHECK(contains(result.err, "(further output suppressed"));
 }
 
 TEST_CASE("parallel runs use consecutive seeds") {
   const temp_directory dir;
-  const auto result = simulate(dir, {"--replica", faulty_replica(dir, "none"), "--seed", "5", "--runs", "3",
+  const auto result = simulate(dir, {"--real", "--replica", faulty_replica(dir, "none"), "--seed", "5", "--runs", "3",
                                      "--jobs", "3", dir.write("short.json", short_run)});
   CAPTURE(result.out);
   CHECK(result.status == 0);
@@ -224,7 +224,7 @@ TEST_CASE("no process outlives a run, even if it ignores SIGTERM and forks") {
   adopt_orphans();
   const temp_directory dir;
   simulator sim(dir,
-                {"--replica", faulty_replica(dir, "ignores-sigterm"), dir.write("short.json", short_run)});
+                {"--real", "--replica", faulty_replica(dir, "ignores-sigterm"), dir.write("short.json", short_run)});
   const auto groups = sim.await_replicas(5);
   CHECK(groups.size() == 5);
   CHECK(sim.wait() == 1); // the course's simulator would hang
@@ -238,7 +238,7 @@ TEST_CASE("no process outlives a killed or interrupted simulator") {
   for (int signal : {SIGKILL, SIGINT, SIGTERM}) {
     CAPTURE(signal);
     const temp_directory dir;
-    simulator sim(dir, {"--jobs", "2", "--runs", "2", "--replica", faulty_replica(dir, "ignores-sigterm"),
+    simulator sim(dir, {"--real", "--jobs", "2", "--runs", "2", "--replica", faulty_replica(dir, "ignores-sigterm"),
                         dir.write("long.json", long_run)});
     const auto groups = sim.await_replicas(10);
     CHECK(groups.size() == 10);
@@ -253,7 +253,13 @@ TEST_CASE("bad input is rejected with a one-line error") {
   const temp_directory dir;
   const auto replica = faulty_replica(dir, "none");
   const auto good = dir.write("good.json", short_run);
-  expect_rejected(dir, {"--virtual", "--replica", replica, good}, "--virtual excludes --replica");
+  expect_rejected(dir, {"--virtual", "--real", good}, "--virtual excludes --real");
+  expect_rejected(dir, {"--shrink", good}, "--shrink requires --replica");
+  expect_rejected(dir, {"--real", "--replica", replica, "--shrink", good}, "cannot be combined with --real");
+  expect_rejected(dir, {"--transport", "maelstrom", good}, "--transport maelstrom requires --replica");
+  expect_rejected(dir, {"chaos", "--transport", "stream"}, "--transport requires --replica");
+  expect_rejected(dir, {"chaos", "--replica", replica, "--faults", "throttle"}, "expected one of: loss, delay");
+  expect_rejected(dir, {"chaos", "--replica", replica, "--keep", "f0"}, "cannot be combined with --replica");
   expect_rejected(dir, {"chaos", "--faults", "flood"},
                   "unknown fault kind \"flood\"; expected one of: crash, pause, partition");
   expect_rejected(dir, {"chaos", "--seed", "1", "--keep", "f0,x"}, "\"x\" is not a valid schedule item");

@@ -24,7 +24,7 @@ std::string scenario(const std::string& transport, double start, double lifetime
 sim_result run_short_scenario(const std::string& transport, const std::string& fault, double lifetime = 0.5,
                               int requests = 60) {
   const temp_directory dir;
-  return simulate(dir, {"--transport", transport, "--seed", "1", "--replica", faulty_replica(dir, fault),
+  return simulate(dir, {"--real", "--transport", transport, "--seed", "1", "--replica", faulty_replica(dir, fault),
                         dir.write("short.json", scenario(transport, 1.5, lifetime, requests))});
 }
 
@@ -117,7 +117,7 @@ TEST_CASE("stale sockets are replaced, but sockets in use and other files are no
   const temp_directory dir;
   const auto file = dir.write("long.json", scenario("stream", 600, 1, 60));
   const std::vector<std::string> stream_args{
-      TROUPE_SIM, "--transport", "stream", "--replica", faulty_replica(dir, "none"), file};
+      TROUPE_SIM, "--real", "--transport", "stream", "--replica", faulty_replica(dir, "none"), file};
   simulator first(dir, {stream_args.begin() + 1, stream_args.end()});
   REQUIRE(first.await_replicas(5).size() == 5);
   const auto second = run_process(dir, stream_args);
@@ -126,7 +126,7 @@ TEST_CASE("stale sockets are replaced, but sockets in use and other files are no
   first.signal(SIGKILL); // leaves stale sockets
   first.wait();
   REQUIRE(std::filesystem::exists(dir / "0001"));
-  const auto third = simulate(dir, {"--transport", "stream", "--replica", faulty_replica(dir, "none"),
+  const auto third = simulate(dir, {"--real", "--transport", "stream", "--replica", faulty_replica(dir, "none"),
                                     dir.write("short.json", scenario("stream", 1.5, 0.5, 60))});
   CHECK(third.status == 0);
   dir.write("0002", "precious");

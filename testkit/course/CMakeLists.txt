@@ -16,16 +16,22 @@ add_custom_command(
 # Scenarios, clients, network, events, grades. No socket, clock or thread.
 troupe_library(troupe_course INSTALL
   SOURCES
+    chaos_clients.cpp
+    chaos_scenario.cpp
     clients.cpp
     cost_model.cpp
     events.cpp
     grade.cpp
     history_hash.cpp
     lossy_network.cpp
+    maelstrom.cpp
     run_log.cpp
     scenario.cpp
     scenario_fields.cpp
+    scenario_writer.cpp
+    shrink.cpp
     simulation.cpp
+    simulation_events.cpp
     ${CMAKE_CURRENT_BINARY_DIR}/builtin_scenarios.cpp
   PUBLIC troupe_json troupe_history
   PRIVATE $<BUILD_INTERFACE:troupe_rapidjson> $<BUILD_INTERFACE:troupe_xxhash>)

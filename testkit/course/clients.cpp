@@ -8,7 +8,6 @@ namespace troupe::course {
 
 namespace {
 
-constexpr std::uint16_t first_client = 0xC000;
 constexpr std::size_t mid_digits = 16;
 constexpr std::size_t key_digits = 32;
 constexpr std::size_t value_digits = 32;
@@ -21,33 +20,42 @@ std::string quote_value(const std::optional<std::string>& text) {
 
 } // namespace
 
-clients::clients(double mix, random_source rng, run_log& log) : mix_(mix), rng_(std::move(rng)), log_(log) {
-  for (std::size_t i = 0; i < count; ++i)
-    clients_[i].id = {static_cast<std::uint16_t>(first_client + i)};
+clients::clients(double mix, random_source rng, run_log& log, std::optional<std::uint64_t> attempt_seed)
+    : mix_(mix), rng_(std::move(rng)), log_(log), attempt_seed_(attempt_seed) {
+  for (std::size_t i = 0; i < client_count; ++i)
+    clients_[i].id = client_id(i);
 }
 
-bool clients::is_client(replica_id id) { return id.value >= first_client && id.value < first_client + count; }
-
-std::optional<outgoing_request> clients::generate(const std::vector<replica_id>& alive, instant now) {
-  const auto index = rng_.below(count);
+std::optional<outgoing_request> clients::generate(const std::vector<replica_id>& alive, instant now,
+                                                  duration planned) {
+  const auto index = rng_.below(client_count);
   const auto& keys = clients_[index].keys;
-  request_state next{.client = index,
-                     .is_put = !rng_.bernoulli(mix_),
-                     .key = {},
-                     .value = {},
-                     .mid = {},
-                     .call_time = now,
-                     .reply_time = {}};
-  if (!next.is_put && keys.empty()) {
+  bool is_put = !rng_.bernoulli(mix_);
+  if (!is_put && keys.empty()) {
     ++log_.stats.gets_not_generated;
-    next.is_put = true;
+    is_put = true;
   }
-  const bool new_key = next.is_put && (keys.empty() || rng_.bernoulli(new_key_probability));
-  next.key = new_key ? rng_.hex_string(key_digits) : rng_.pick(keys);
-  if (next.is_put)
-    next.value = rng_.hex_string(value_digits);
-  ++(next.is_put ? log_.stats.puts : log_.stats.gets);
-  requests_.push_back(std::move(next));
+  const bool new_key = is_put && (keys.empty() || rng_.bernoulli(new_key_probability));
+  auto key = new_key ? rng_.hex_string(key_digits) : rng_.pick(keys);
+  return issue({planned, index, is_put ? history::operation_kind::put : history::operation_kind::get,
+                std::move(key), is_put ? rng_.hex_string(value_digits) : ""},
+               alive, now);
+}
+
+std::optional<outgoing_request> clients::issue(const planned_request& request,
+                                               const std::vector<replica_id>& alive, instant now) {
+  const bool is_put = request.kind == history::operation_kind::put;
+  if (!is_put && !clients_[request.client].expected_values.contains(request.key))
+    return std::nullopt;
+  ++(is_put ? log_.stats.puts : log_.stats.gets);
+  requests_.push_back({.client = request.client,
+                       .is_put = is_put,
+                       .key = request.key,
+                       .value = request.value,
+                       .planned = request.time,
+                       .mid = {},
+                       .call_time = now,
+                       .reply_time = {}});
   return send(requests_.size() - 1, alive, now);
 }
 
@@ -58,21 +66,26 @@ std::optional<outgoing_request> clients::send(std::size_t request, const std::ve
   auto& state = requests_[request];
   const auto& client = clients_[state.client];
   const bool leader_alive = std::find(alive.begin(), alive.end(), client.leader) != alive.end();
-  const json::request_header header{client.id, leader_alive ? client.leader : rng_.pick(alive), client.leader,
-                                    new_mid()};
+  auto own_choices = attempt_seed_
+                         ? std::optional(attempt_choices(*attempt_seed_, state.planned, state.retries))
+                         : std::nullopt;
+  auto& rng = own_choices ? *own_choices : rng_;
+  const json::request_header header{client.id, leader_alive ? client.leader : rng.pick(alive), client.leader,
+                                    new_mid(rng)};
   attempts_.emplace(header.mid, request_attempt{request, now, header.replica});
   state.mid = header.mid;
   if (!last_ok_)
     last_ok_ = now;
   return outgoing_request{header.replica,
                           json::write_request(header, state.is_put ? command{"SET", state.key, state.value}
-                                                                   : command{"GET", state.key})};
+                                                                   : command{"GET", state.key}),
+                          client.id, state.retries};
 }
 
-std::string clients::new_mid() {
-  auto mid = rng_.hex_string(mid_digits);
+std::string clients::new_mid(random_source& rng) const {
+  auto mid = rng.hex_string(mid_digits);
   while (attempts_.count(mid) > 0)
-    mid = rng_.hex_string(mid_digits);
+    mid = rng.hex_string(mid_digits);
   return mid;
 }
 
@@ -147,13 +160,14 @@ void clients::check_value(const request_state& request, const json::envelope& me
                                   to_string(client.id), quote_value(message.value), quote_value(expected));
   log_.report_error(from, replica_error::wrong_value, detail, now);
   log_.count_incorrect(fmt::format("{}: {}", to_string(from), detail));
+  log_.note_failure({failure_kind::wrong_value, from, detail, now, request.mid, request.key});
 }
 
 void clients::reject(replica_error kind, const json::envelope& message, replica_id from, instant now) {
-  const auto detail =
-      fmt::format("{} to {} with MID {}", message.type, to_string(message.dst), quote_value(message.mid));
-  log_.report_error(from, kind, detail, now);
-  log_.count_incorrect(fmt::format("{}: {}: {}", to_string(from), to_string(kind), detail));
+  log_.reject(
+      from, kind,
+      fmt::format("{} to {} with MID {}", message.type, to_string(message.dst), quote_value(message.mid)),
+      now);
 }
 
 void clients::forget_leader() {
@@ -176,6 +190,16 @@ void clients::finish(instant start, std::size_t unsent) {
     log_.stats.unanswered.push_back({clients_[request.client].id, request.mid, request.is_put, request.key,
                                      last.replica, last.sent - start, std::nullopt});
   }
+}
+
+std::vector<planned_request> clients::workload() const {
+  std::vector<planned_request> result;
+  result.reserve(requests_.size());
+  for (const auto& request : requests_)
+    result.push_back({request.planned, request.client,
+                      request.is_put ? history::operation_kind::put : history::operation_kind::get,
+                      request.key, request.value});
+  return result;
 }
 
 history::operations clients::history() const {

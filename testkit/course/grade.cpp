@@ -7,11 +7,23 @@ namespace troupe::course {
 
 namespace {
 
-/// Adds a failed check if `part` is more than this fraction of `whole`.
+/// Adds a failed check if `part` of `total` requests exceeds this fraction of the `planned` ones. The two
+/// differ, because a get becomes a put while its client has no key, and because a run can end early.
 void check_fraction(std::vector<std::string>& failed, std::string_view label, std::uint64_t part,
-                    double fraction, std::uint64_t whole) {
-  if (static_cast<double>(part) > fraction * static_cast<double>(whole))
-    failed.push_back(fmt::format("{} of {} {}: more than the fraction {}", part, whole, label, fraction));
+                    std::uint64_t total, double fraction, std::uint64_t planned) {
+  const auto limit = fraction * static_cast<double>(planned);
+  if (static_cast<double>(part) > limit)
+    failed.push_back(fmt::format("{} of {} {}: the scenario allows {}", part, total, label,
+                                 static_cast<std::uint64_t>(limit)));
+}
+
+/// The course grades a run that has reached max_packets by what has happened until then.
+std::string early_stop_warning(const scenario& scenario, const run_stats& stats) {
+  return fmt::format("stopped at max_packets after {:.1f} s, {} of {} requests and {} of {} events{}",
+                     in_seconds(stats.elapsed), stats.gets + stats.puts, scenario.requests,
+                     stats.events.size(), scenario.events.size(),
+                     stats.events.empty() && !scenario.events.empty() ? ", so no fault was tested"
+                                                                      : ", so the rest was not tested");
 }
 
 /// The minimum number of messages needed to replicate the scenario's puts.
@@ -29,14 +41,17 @@ std::vector<std::string> failed_checks(const scenario& scenario, const run_stats
   for (const auto& death : stats.deaths)
     failed.push_back("died: " + death);
   for (const auto& hang : stats.hangs)
-    failed.push_back("the course simulator would hang: " + hang);
+    failed.push_back((scenario.checks == check_set::course ? "the course simulator would hang: " : "hang: ") +
+                     hang);
+  if (scenario.workload) // the remaining checks assume the course's steady workload
+    return failed;
   if (stats.puts_ok == 0)
     failed.emplace_back("nothing was stored");
-  check_fraction(failed, "gets unanswered", stats.gets_unanswered, scenario.maximum_get_fail_fraction,
-                 stats.planned_gets());
-  check_fraction(failed, "puts unanswered", stats.puts_unanswered, scenario.maximum_put_fail_fraction,
-                 stats.planned_puts());
-  check_fraction(failed, "gets not generated", stats.gets_not_generated,
+  check_fraction(failed, "gets unanswered", stats.gets_unanswered, stats.gets,
+                 scenario.maximum_get_fail_fraction, stats.planned_gets());
+  check_fraction(failed, "puts unanswered", stats.puts_unanswered, stats.puts,
+                 scenario.maximum_put_fail_fraction, stats.planned_puts());
+  check_fraction(failed, "gets not generated", stats.gets_not_generated, stats.planned_gets(),
                  scenario.maximum_get_generation_fail_fraction, stats.planned_gets());
   if (static_cast<double>(stats.total_msgs) < min_messages(scenario))
     failed.push_back(
@@ -55,7 +70,9 @@ int tier_of(double value, const tier_limits& limits) {
 }
 
 verdict grade(const scenario& scenario, const run_stats& stats) {
-  verdict result{failed_checks(scenario, stats), std::nullopt};
+  verdict result{failed_checks(scenario, stats), std::nullopt, stats.warnings};
+  if (stats.stopped_at_max_packets)
+    result.warnings.push_back(early_stop_warning(scenario, stats));
   if (!scenario.benchmarks)
     return result;
   const auto& limits = *scenario.benchmarks;

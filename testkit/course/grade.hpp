@@ -21,6 +21,8 @@ struct verdict {
   std::vector<std::string> failed_checks; ///< one line each; empty if the run was correct
   std::optional<course::tiers> tiers;     ///< nullopt if the scenario has no benchmarks
 
+  std::vector<std::string> warnings{}; ///< reasons to distrust a pass
+
   bool passed() const { return failed_checks.empty(); }
 };
 

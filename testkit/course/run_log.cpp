@@ -1,6 +1,7 @@
 #include "testkit/course/run_log.hpp"
 
 #include <algorithm>
+#include <array>
 #include <fmt/format.h>
 
 namespace troupe::course {
@@ -51,6 +52,17 @@ std::string_view to_string(replica_error kind) {
   return "?";
 }
 
+std::string_view to_string(failure_kind kind) {
+  constexpr std::array<std::string_view, 7> names{"wrong value", "not linearizable", "no progress", "died",
+                                                  "hang",        "protocol error",   "failed check"};
+  return names.at(static_cast<std::size_t>(kind));
+}
+
+std::string to_string(const failure& what) {
+  return fmt::format("{}: {}{}", to_string(what.kind),
+                     what.replica == no_replica ? "" : troupe::to_string(what.replica) + ": ", what.detail);
+}
+
 std::vector<duration> latencies::all() const {
   auto both = gets;
   both.insert(both.end(), puts.begin(), puts.end());
@@ -88,6 +100,23 @@ void run_log::count_incorrect(const std::string& reason) {
   ++stats.incorrect;
   if (stats.incorrect_reasons.size() < max_reasons)
     stats.incorrect_reasons.push_back(reason);
+}
+
+void run_log::reject(replica_id replica, replica_error kind, const std::string& detail, instant now) {
+  report_error(replica, kind, detail, now);
+  const auto reason = fmt::format("{}: {}", to_string(kind), detail);
+  count_incorrect(replica == no_replica ? reason : fmt::format("{}: {}", troupe::to_string(replica), reason));
+  note_failure({failure_kind::protocol_error, replica, reason, now});
+}
+
+void run_log::report_violation(const failure& what) {
+  stats.violations.push_back(to_string(what));
+  note_failure(what);
+}
+
+void run_log::note_failure(const failure& what) {
+  if (!stats.first_failure || what.at < stats.first_failure->at)
+    stats.first_failure = what;
 }
 
 } // namespace troupe::course

@@ -37,6 +37,32 @@ enum class replica_error {
 /// The name used in reports, such as "wrong value".
 std::string_view to_string(replica_error kind);
 
+enum class failure_kind {
+  wrong_value,
+  not_linearizable,
+  no_progress,
+  died,
+  hang,
+  protocol_error,
+  failed_check
+};
+
+/// The name used in reports and traces, such as "no progress".
+std::string_view to_string(failure_kind kind);
+
+/// What has made a run fail, in a form that explanations and shrinking can start from.
+struct failure {
+  failure_kind kind = failure_kind::failed_check;
+  replica_id replica = no_replica; ///< if it concerns one
+  std::string detail;
+  instant at;
+  std::string mid{}; ///< of the request with the wrong reply, if there is one
+  std::string key{};
+};
+
+/// The kind, the replica and the detail in one line.
+std::string to_string(const failure& what);
+
 /// The number of occurrences of an error, and the details of the first.
 struct error_summary {
   std::uint64_t count = 0;
@@ -49,6 +75,7 @@ struct event_outcome {
   event_type type = event_type::kill_leader;
   duration time{0};                ///< since the start of the run
   std::vector<replica_id> targets; ///< the victim or the partition's majority; empty if skipped
+  replica_id leader = no_replica;  ///< the last known leader at that time
 };
 
 /// A request without an ok reply at the end of the run.
@@ -121,8 +148,12 @@ struct run_stats {
   std::vector<event_outcome> events;
   bool stopped_at_max_packets = false;
   duration elapsed{0};
-  /// Raft invariant violations. Available only when the replicas' state can be inspected.
+  /// Violations of linearizability, of progress and, if the replicas' state can be inspected, of Raft's
+  /// invariants.
   std::vector<std::string> violations;
+  std::optional<failure> first_failure; ///< the earliest one; not set by the checks in `grade`
+  std::vector<std::string> warnings;    ///< reasons to distrust a pass
+  std::uint64_t valid_messages = 0;     ///< of any kind; none at all hints at a wrong transport
 
   /// Request counts as originally drawn, before gets without a key were turned into puts.
   std::uint64_t planned_gets() const { return gets + gets_not_generated + gets_unsent; }
@@ -140,7 +171,13 @@ class run_log {
 
   void report_error(replica_id replica, replica_error kind, const std::string& detail, instant now);
   void add_message(instant at, std::string text) { messages_.push_back({at, std::move(text)}); }
+  /// Counts an incorrect message, which fails the run.
   void count_incorrect(const std::string& reason);
+  /// Reports a message that breaks the protocol, and counts it as incorrect.
+  void reject(replica_id replica, replica_error kind, const std::string& detail, instant now);
+  void report_violation(const failure& what);
+  /// Keeps the failure unless there is an earlier one.
+  void note_failure(const failure& what);
 
   const course::error_map& errors() const { return errors_; }
   /// Returns and clears the pending log messages.

@@ -4,6 +4,7 @@
 #include "testkit/course/scenario_fields.hpp"
 
 #include <algorithm>
+#include <cctype>
 #include <cerrno>
 #include <cmath>
 #include <cstring>
@@ -13,16 +14,22 @@
 #include <fstream>
 #include <limits>
 #include <rapidjson/error/en.h>
+#include <span>
 
 namespace troupe::course {
 
 namespace {
 
 constexpr double max_scenario_seconds = 86400;
+constexpr double max_delay_seconds = 10;
+constexpr std::size_t max_word_bytes = 1000;
+constexpr std::array<std::string_view, 2> check_names{"course", "linearizability"};
 constexpr std::size_t max_file_bytes = 1 << 20;
-constexpr std::array<std::string_view, 10> event_names{
+constexpr std::array<std::string_view, 16> event_names{
     "kill_leader",  "kill_non_leader",  "part_easy",    "part_hard",        "part_end",
-    "crash_leader", "crash_non_leader", "pause_leader", "pause_non_leader", "resume"};
+    "crash_leader", "crash_non_leader", "pause_leader", "pause_non_leader", "resume",
+    "part_leader",  "restart",          "loss",         "duplicate",        "delay",
+    "reorder"};
 constexpr std::string_view generation_fraction = "maximum_get_generation_fail_fraction";
 
 duration seconds(double value) { return duration(std::llround(value * 1e9)); }
@@ -35,20 +42,92 @@ std::string line_and_column(std::string_view text, std::size_t offset) {
   return fmt::format("{}:{}", line, newline == before.npos ? before.size() + 1 : before.size() - newline);
 }
 
-event read_event(const scenario_fields& fields) {
-  fields.allow_only({"type", "time"});
-  const auto& type = fields.at("type");
-  const auto found =
-      std::find(event_names.begin(), event_names.end(), type.IsString() ? type.GetString() : "");
-  if (found == event_names.end())
-    fields.reject("type", fmt::format("must be one of {}", fmt::join(event_names, ", ")));
-  return {static_cast<event_type>(found - event_names.begin()),
-          seconds(fields.number("time", 0, max_scenario_seconds))};
+/// Returns the position of the field's value among `names`.
+std::size_t read_choice(const scenario_fields& fields, std::string_view name,
+                        std::span<const std::string_view> names) {
+  const auto& value = fields.at(name);
+  const auto found = std::find(names.begin(), names.end(), value.IsString() ? value.GetString() : "");
+  if (found == names.end())
+    fields.reject(name, fmt::format("must be one of {}", fmt::join(names, ", ")));
+  return static_cast<std::size_t>(found - names.begin());
 }
 
-/// The older seqpacket simulator has a shorter default start_wait, and its lifetime includes both waits.
+event read_event(const scenario_fields& fields, const scenario& config) {
+  fields.allow_only({"type", "time", "amount"});
+  event result{static_cast<event_type>(read_choice(fields, "type", event_names)),
+               seconds(fields.number("time", 0, max_scenario_seconds))};
+  const bool is_course = config.checks == check_set::course;
+  if (result.time > config.lifetime + (is_course ? config.end_wait : duration::zero()))
+    fields.reject("time", is_course ? "is after the end of the run" : "is after the lifetime");
+  if (result.type == event_type::restart && is_course)
+    fields.reject("type", R"(restart requires "checks": "linearizability")");
+  const bool is_probability = result.type == event_type::loss || result.type == event_type::duplicate;
+  if (is_network_fault(result.type))
+    result.amount = fields.number("amount", 0, is_probability ? 1 : max_delay_seconds);
+  else if (fields.has("amount"))
+    fields.reject("amount", "does not apply to this type");
+  return result;
+}
+
+std::string read_word(const scenario_fields& fields, std::string_view name) {
+  const auto& value = fields.at(name);
+  std::string word = value.IsString() ? std::string(value.GetString(), value.GetStringLength()) : "";
+  if (word.empty() || word.size() > max_word_bytes ||
+      !std::ranges::all_of(word, [](unsigned char letter) { return std::isalnum(letter) != 0; }))
+    fields.reject(name, fmt::format("must be a string of 1 to {} letters and digits", max_word_bytes));
+  return word;
+}
+
+planned_request read_request(const scenario_fields& fields, const scenario& config) {
+  using history::operation_kind;
+  constexpr std::array<std::string_view, 3> names{"get", "put", "cas"};
+  constexpr std::array kinds{operation_kind::get, operation_kind::put, operation_kind::cas};
+  fields.allow_only({"time", "client", "type", "key", "value"});
+  planned_request result{seconds(fields.number("time", 0, max_scenario_seconds)),
+                         fields.count("client", 0, client_count - 1),
+                         kinds.at(read_choice(fields, "type", names)),
+                         read_word(fields, "key"),
+                         {}};
+  if (result.time > config.lifetime)
+    fields.reject("time", "is after the lifetime");
+  if (result.kind == operation_kind::put && config.checks == check_set::course)
+    result.value = read_word(fields, "value");
+  else if (fields.has("value"))
+    fields.reject("value", "applies only to a put under the course's checks");
+  return result;
+}
+
+/// Reads a list of events or requests, and sorts it by time.
+template <class Item>
+std::vector<Item> read_list(const scenario_fields& root, std::string_view name, const std::string& origin,
+                            const scenario& config,
+                            Item (*read_item)(const scenario_fields&, const scenario&)) {
+  const auto& list = root.at(name);
+  if (!list.IsArray())
+    root.reject(name, "must be an array of objects");
+  std::vector<Item> items;
+  for (rapidjson::SizeType i = 0; i < list.Size(); ++i)
+    items.push_back(read_item({list[i], origin, fmt::format("{}[{}]", name, i)}, config));
+  std::ranges::stable_sort(items, {}, &Item::time);
+  return items;
+}
+
+void read_workload(const scenario_fields& root, const std::string& origin, scenario& result) {
+  if (!root.has("workload")) {
+    result.requests = root.count("requests", 1, 1'000'000);
+    return;
+  }
+  for (const auto* name : {"requests", "mix", "tests"})
+    if (root.has(name))
+      root.reject(name, "cannot be combined with workload");
+  result.workload = read_list(root, "workload", origin, result, read_request);
+  result.requests = result.workload->size();
+}
+
+/// The older seqpacket simulator has a shorter default start_wait, and its lifetime includes both waits. A
+/// file with a workload is ours, and means the same with every transport.
 void read_times(const scenario_fields& root, scenario& result) {
-  const bool is_seqpacket = result.transport == json::transport_kind::seqpacket;
+  const bool is_seqpacket = result.transport == json::transport_kind::seqpacket && !root.has("workload");
   result.lifetime = seconds(root.number("lifetime", 0.001, max_scenario_seconds));
   result.start_wait = seconds(root.number("start_wait", 0, max_scenario_seconds, is_seqpacket ? 2 : 5));
   result.end_wait = seconds(root.number("end_wait", 0, max_scenario_seconds, 2));
@@ -57,20 +136,6 @@ void read_times(const scenario_fields& root, scenario& result) {
   result.lifetime -= result.start_wait + result.end_wait;
   if (result.lifetime <= duration::zero())
     root.reject("lifetime", "must exceed start_wait plus end_wait with the seqpacket transport");
-}
-
-void read_events(const scenario_fields& root, const std::string& origin, scenario& result) {
-  const auto& list = root.at("events");
-  if (!list.IsArray())
-    root.reject("events", "must be an array of objects");
-  for (rapidjson::SizeType i = 0; i < list.Size(); ++i) {
-    const scenario_fields fields(list[i], origin, fmt::format("events[{}]", i));
-    result.events.push_back(read_event(fields));
-    if (result.events.back().time > result.lifetime + result.end_wait)
-      fields.reject("time", "is after the end of the run");
-  }
-  std::stable_sort(result.events.begin(), result.events.end(),
-                   [](const event& a, const event& b) { return a.time < b.time; });
 }
 
 tier_limits read_limits(const scenario_fields& fields, std::string_view name) {
@@ -151,18 +216,28 @@ std::string read_file(const std::string& path) {
 
 std::string_view to_string(event_type type) { return event_names[static_cast<std::size_t>(type)]; }
 
+duration request_time(const scenario& config, std::size_t number) {
+  if (config.workload)
+    return (*config.workload)[number].time;
+  // Use floating point, because nanoseconds times requests can overflow 64 bits.
+  const auto share = static_cast<long double>(number) / static_cast<long double>(config.requests);
+  return duration(std::llround(static_cast<long double>(config.lifetime.count()) * share));
+}
+
 scenario parse_scenario(std::string_view text, const std::string& name, const std::string& origin,
                         json::transport_kind transport) {
   const auto document = parse_json(text, origin);
   const scenario_fields root(document, origin, "");
   root.allow_only({"lifetime", "replicas", "requests", "seed", "mix", "start_wait", "end_wait", "drops",
-                   "max_packets", "events", "tests", generation_fraction});
+                   "max_packets", "events", "tests", "checks", "workload", generation_fraction});
   scenario result;
   result.name = name;
   result.transport = transport;
+  if (root.has("checks"))
+    result.checks = static_cast<check_set>(read_choice(root, "checks", check_names));
   read_times(root, result);
   result.replicas = root.count("replicas", 3, 21);
-  result.requests = root.count("requests", 1, 1'000'000);
+  read_workload(root, origin, result);
   if (root.has("seed"))
     result.seed = root.count("seed", 0, std::numeric_limits<std::uint64_t>::max());
   result.mix = root.number("mix", 0, 1, result.mix);
@@ -170,7 +245,7 @@ scenario parse_scenario(std::string_view text, const std::string& name, const st
   if (root.has("max_packets"))
     result.max_packets = root.count("max_packets", 1, 1'000'000'000);
   if (root.has("events"))
-    read_events(root, origin, result);
+    result.events = read_list(root, "events", origin, result, read_event);
   if (root.has("tests"))
     read_tests(root.child("tests"), result);
   read_misplaced_fraction(root, result);

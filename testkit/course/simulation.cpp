@@ -1,9 +1,9 @@
 #include "testkit/course/simulation.hpp"
 
+#include "protocol/quote.hpp"
+
 #include <algorithm>
-#include <cmath>
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 #include <utility>
 
 namespace troupe::course {
@@ -15,20 +15,29 @@ constexpr std::uint64_t client_stream = 1;
 constexpr std::uint64_t network_stream = 2;
 constexpr std::uint64_t event_stream = 3;
 
-std::string join_ids(const std::vector<replica_id>& ids) {
-  std::vector<std::string> texts;
-  for (auto id : ids)
-    texts.push_back(to_string(id));
-  return fmt::format("{}", fmt::join(texts, " "));
-}
+/// The delay that each further attempt adds to a redirect loop, and its limit.
+constexpr duration redirect_loop_step = std::chrono::microseconds(100);
+constexpr duration max_redirect_loop_delay = std::chrono::milliseconds(20);
+/// The messages that wait for a paused replica, about as many as a socket buffer holds.
+constexpr std::size_t max_held_messages = 100;
 
 } // namespace
 
-simulation::simulation(const course::scenario& scenario, std::uint64_t seed, instant start)
-    : scenario_(scenario), start_(start), clients_(scenario.mix, {seed, client_stream}, log_),
-      network_(scenario.drops, {seed, network_stream}), event_rng_(seed, event_stream), last_wakeup_(start) {
+simulation::simulation(const course::scenario& scenario, std::uint64_t seed, instant start,
+                       simulation_options options)
+    : scenario_(scenario), seed_(seed), start_(start), options_(std::move(options)), clients_(make_clients()),
+      network_(scenario.drops, {seed, network_stream}), event_rng_(seed, event_stream),
+      leader_guess_(scenario.replicas), last_wakeup_(start) {
   for (std::size_t i = 0; i < scenario.replicas; ++i)
     peers_.push_back({.id = {static_cast<std::uint16_t>(i)}});
+}
+
+client_pool& simulation::make_clients() {
+  options_.is_replayable = options_.is_replayable || scenario_.workload;
+  if (!is_course())
+    return chaos_clients_.emplace(scenario_, seed_, log_);
+  return course_clients_.emplace(scenario_.mix, random_source(seed_, client_stream), log_,
+                                 options_.is_replayable ? std::optional(seed_) : std::nullopt);
 }
 
 std::vector<replica_id> simulation::replicas() const {
@@ -42,34 +51,72 @@ bool simulation::advance(instant now, action_list& actions) {
   last_wakeup_ = now;
   if (!finished_ && now >= end_time())
     finished_ = true;
-  if (finished_)
-    return false;
-  const auto request = requests_sent_ < scenario_.requests ? request_time(requests_sent_) : never;
-  const auto* event = events_done_ < scenario_.events.size() ? &scenario_.events[events_done_] : nullptr;
-  const auto event_time = event ? start_ + scenario_.start_wait + event->time : never;
-  if (std::min(request, event_time) > now)
+  if (finished())
     return false;
   // On a tie, the request goes before the event.
-  if (request <= event_time) {
-    ++requests_sent_;
-    send_request(now, actions);
-  } else {
-    ++events_done_;
-    fire_event(*event, now, actions);
-  }
+  const auto planned = std::min(next_request_time(), next_event_time());
+  if (!delayed_.empty() && delayed_.begin()->first <= now)
+    deliver_now(std::move(delayed_.extract(delayed_.begin()).mapped()), now, actions);
+  else if (chaos_clients_ && chaos_clients_->next_due() <= now)
+    send(chaos_clients_->send_due(live_replicas(), now), now, actions);
+  else if (planned <= now && planned == next_request_time())
+    send_next_request(now, actions);
+  else if (planned <= now)
+    fire_event(scenario_.events[events_done_++], now, actions);
+  else if (healing_time() <= now)
+    heal(now, actions);
+  else
+    return false;
   return true;
 }
 
-instant simulation::request_time(std::size_t number) const {
-  // Use floating point, because nanoseconds times requests can overflow 64 bits.
-  const auto share = static_cast<long double>(number) / static_cast<long double>(scenario_.requests);
-  const auto offset = static_cast<long double>(scenario_.lifetime.count()) * share;
-  return start_ + scenario_.start_wait + duration(std::llround(offset));
+/// The course's simulator does not wake up for its requests and events, so they can be late.
+instant simulation::next_due() const {
+  const auto due = std::min(last_wakeup_ + max_sleep, delayed_.empty() ? never : delayed_.begin()->first);
+  if (is_course())
+    return due;
+  return std::min({due, next_request_time(), next_event_time(), healing_time(), chaos_clients_->next_due()});
 }
 
-void simulation::send_request(instant now, action_list& actions) {
-  if (auto request = clients_.generate(live_replicas(), now))
-    deliver_to(*find(request->to), std::move(request->bytes), now, actions);
+bool simulation::finished() const {
+  return finished_ || (chaos_clients_ && (chaos_clients_->is_done() || log_.stats.first_failure));
+}
+
+instant simulation::next_request_time() const {
+  return requests_sent_ < scenario_.requests
+             ? start_ + scenario_.start_wait + request_time(scenario_, requests_sent_)
+             : never;
+}
+
+instant simulation::next_event_time() const {
+  return events_done_ < scenario_.events.size()
+             ? start_ + scenario_.start_wait + scenario_.events[events_done_].time
+             : never;
+}
+
+instant simulation::healing_time() const {
+  return is_course() || is_healed_ ? never : start_ + scenario_.start_wait + scenario_.lifetime;
+}
+
+void simulation::send_next_request(instant now, action_list& actions) {
+  const auto number = requests_sent_++;
+  send(scenario_.workload ? clients_.issue((*scenario_.workload)[number], live_replicas(), now)
+                          : course_clients_->generate(live_replicas(), now, request_time(scenario_, number)),
+       now, actions);
+}
+
+void simulation::send(std::optional<outgoing_request> request, instant now, action_list& actions) {
+  if (!request)
+    return;
+  if (!is_course())
+    for (auto& peer : peers_)
+      if (!peer.is_started && is_alive(peer.id))
+        report_absent(peer, now);
+  deliver message{request->to, std::move(request->bytes), request->from, now};
+  if (!options_.slows_redirect_loops || request->retries <= clients::redirect_loop_retries)
+    return deliver_now(std::move(message), now, actions);
+  const auto excess = static_cast<duration::rep>(request->retries - clients::redirect_loop_retries);
+  delayed_.emplace(now + std::min(redirect_loop_step * excess, max_redirect_loop_delay), std::move(message));
 }
 
 instant simulation::end_time() const {
@@ -77,30 +124,31 @@ instant simulation::end_time() const {
 }
 
 void simulation::on_connected(replica_id id) {
-  if (auto& peer = *find(id); peer.state == peer_state::not_connected)
-    peer.state = peer_state::alive;
+  auto& peer = *find(id);
+  if (peer.state != peer_state::not_connected)
+    return;
+  peer.state = peer_state::alive;
+  if (scenario_.format == message_format::course)
+    peer.is_started = true;
+  else
+    delayed_.emplace(last_wakeup_,
+                     deliver{id, maelstrom::write_init(id, peers_.size()), client_id(0), last_wakeup_});
 }
 
-bool simulation::consumes(json::message_kind kind) const {
-  return kind == json::message_kind::hello && scenario_.transport == json::transport_kind::datagram;
+bool simulation::expects_hello() const {
+  return scenario_.format == message_format::course && scenario_.transport == json::transport_kind::datagram;
 }
 
 void simulation::receive(replica_id from, std::string_view bytes, instant now, action_list& actions) {
-  if (finished_)
+  if (finished())
     return;
   last_wakeup_ = now;
   auto& sender = *find(from);
   if (!is_alive(from))
     return; // ignore late messages from a killed replica
-  std::string error;
-  const auto message = json::parse_envelope(bytes, error);
-  if (!message)
-    return reject(sender, replica_error::invalid_message, error, now);
-  if (consumes(message->kind)) {
-    on_connected(from);
-    actions.emplace_back(update_address{from});
+  const auto message = parse(sender, bytes, now);
+  if (!message || is_greeting(sender, *message, now, actions))
     return;
-  }
   sender.has_sent = true;
   check_ids(sender, *message, now);
   update_leader(*message, now);
@@ -109,9 +157,36 @@ void simulation::receive(replica_id from, std::string_view bytes, instant now, a
 }
 
 /// As in the course simulator, a single invalid message fails the run.
-void simulation::reject(const peer_info& sender, replica_error kind, const std::string& detail, instant now) {
-  log_.report_error(sender.id, kind, detail, now);
-  log_.count_incorrect(fmt::format("{}: {}: {}", troupe::to_string(sender.id), to_string(kind), detail));
+std::optional<json::envelope> simulation::parse(peer_info& sender, std::string_view bytes, instant now) {
+  const bool is_maelstrom = scenario_.format == message_format::maelstrom;
+  std::string error;
+  auto message = is_maelstrom ? maelstrom::parse(bytes, error) : json::parse_envelope(bytes, error);
+  if (!message) {
+    log_.reject(sender.id, replica_error::invalid_message,
+                fmt::format("{}: {}", error, printable(bytes, 120)), now);
+    return std::nullopt;
+  }
+  ++log_.stats.valid_messages;
+  if (is_maelstrom) // a node may forward a request with the client's `src`
+    message->src = sender.id;
+  return message;
+}
+
+/// Handles a hello, or the reply to `init`. Neither is forwarded.
+bool simulation::is_greeting(peer_info& sender, const json::envelope& message, instant now,
+                             action_list& actions) {
+  if (expects_hello() && message.kind == json::message_kind::hello) {
+    on_connected(sender.id);
+    actions.emplace_back(update_address{sender.id});
+    return true;
+  }
+  if (scenario_.format != message_format::maelstrom || message.mid != std::to_string(maelstrom::init_id))
+    return false;
+  if (message.kind == json::message_kind::ok)
+    sender.is_started = true;
+  else
+    log_.reject(sender.id, replica_error::no_hello, "init was answered with an error", now);
+  return true;
 }
 
 /// The course simulator does not validate these ids, so errors are reported without failing the run.
@@ -126,6 +201,13 @@ void simulation::check_ids(const peer_info& sender, const json::envelope& messag
 void simulation::update_leader(const json::envelope& message, instant now) {
   // During a partition, only leader hints from the majority count.
   if (!network_.inside(message.src))
+    return;
+  if (scenario_.format == message_format::maelstrom) {
+    if (!is_client(message.dst))
+      last_known_leader_ = leader_ = leader_guess_.on_message(message.src);
+    return;
+  }
+  if (!is_course() && !find(message.leader))
     return;
   leader_ = message.leader;
   if (!find(leader_) || leader_ == last_known_leader_)
@@ -145,14 +227,14 @@ void simulation::dispatch(peer_info& sender, const json::envelope& message, std:
         forward(sender, receiver, message, bytes, now, actions);
   } else if (auto* receiver = find(message.dst)) {
     forward(sender, *receiver, message, bytes, now, actions);
-  } else if (!clients::is_client(message.dst)) {
-    reject(sender, replica_error::unknown_destination,
-           fmt::format("{} to {}", message.type, to_string(message.dst)), now);
+  } else if (!is_client(message.dst)) {
+    log_.reject(sender.id, replica_error::unknown_destination,
+                fmt::format("{} to {}", message.type, to_string(message.dst)), now);
   } else if (message.kind == json::message_kind::hello || message.kind == json::message_kind::other) {
-    reject(sender, replica_error::invalid_message,
-           fmt::format("invalid message type {} for a client", message.type), now);
+    log_.reject(sender.id, replica_error::invalid_message,
+                fmt::format("invalid message type {} for a client", message.type), now);
   } else {
-    on_client_reply(sender, message, now, actions);
+    on_client_reply(sender, message, bytes, now, actions);
   }
 }
 
@@ -162,144 +244,68 @@ void simulation::forward(peer_info& sender, peer_info& receiver, const json::env
   ++sender.messages;
   ++stats.total_msgs;
   ++stats.msgs_by_type[message.type];
-  switch (network_.decide(message.src, receiver.id)) {
+  deliver copy{receiver.id, std::string(bytes), sender.id, now};
+  const bool is_loopback = !is_course() && receiver.id == sender.id;
+  switch (is_loopback ? lossy_network::outcome::delivered : network_.decide(message.src, receiver.id)) {
   case lossy_network::outcome::dropped:
     ++stats.lost_by_drops;
-    return;
+    return consume(copy, is_alive(receiver.id) ? "lost" : "dead");
   case lossy_network::outcome::partitioned:
     ++stats.lost_by_partition;
-    return;
+    return consume(copy, "partitioned");
+  case lossy_network::outcome::duplicated:
+    deliver_at(network_.arrival(sender.id, receiver.id, now), copy, now, actions);
+    [[fallthrough]];
   case lossy_network::outcome::delivered:
-    deliver_to(receiver, std::string(bytes), now, actions);
-    return;
+    return deliver_at(network_.arrival(sender.id, receiver.id, now), std::move(copy), now, actions);
   }
 }
 
-void simulation::on_client_reply(peer_info& sender, json::envelope message, instant now,
-                                 action_list& actions) {
+void simulation::on_client_reply(peer_info& sender, json::envelope message, std::string_view bytes,
+                                 instant now, action_list& actions) {
+  consume({message.dst, std::string(bytes), sender.id, now}, "sent");
   if (!find(message.leader))
     message.leader = no_replica;
-  if (auto retry = clients_.receive(message, sender.id, live_replicas(), now))
-    deliver_to(*find(retry->to), std::move(retry->bytes), now, actions);
+  send(clients_.receive(message, sender.id, live_replicas(), now), now, actions);
 }
 
-void simulation::deliver_to(peer_info& receiver, std::string bytes, instant now, action_list& actions) {
-  const bool uses_hello = consumes(json::message_kind::hello);
-  switch (receiver.state) {
-  case peer_state::not_connected:
+void simulation::consume(const deliver& message, std::string_view outcome) const {
+  if (options_.on_consumed)
+    options_.on_consumed(message, outcome);
+}
+
+void simulation::deliver_at(instant arrival, deliver message, instant now, action_list& actions) {
+  // A message that is due must not overtake a delayed one that is due too.
+  if (arrival > now || (!delayed_.empty() && delayed_.begin()->first <= now))
+    delayed_.emplace(arrival, std::move(message));
+  else
+    deliver_now(std::move(message), now, actions);
+}
+
+void simulation::deliver_now(deliver message, instant now, action_list& actions) {
+  auto& receiver = *find(message.to);
+  if (receiver.state != peer_state::alive) {
     ++log_.stats.undeliverable;
-    mark_dead(
-        receiver, uses_hello ? replica_error::no_hello : replica_error::no_connection,
-        fmt::format("a message was due before the replica had {}", uses_hello ? "sent hello" : "connected"),
-        now);
-    return;
-  case peer_state::alive:
-    actions.emplace_back(deliver{receiver.id, std::move(bytes)});
-    return;
-  case peer_state::killed:
-  case peer_state::dead:
-    ++log_.stats.undeliverable;
-    return;
+    consume(message, "dead");
+    if (receiver.state == peer_state::not_connected && is_course())
+      report_absent(receiver, now);
+  } else if (!receiver.paused || is_course()) {
+    actions.emplace_back(std::move(message));
+  } else if (receiver.held.size() < max_held_messages) {
+    // Left in the socket, these would block some transports, and the replica would be blamed for it.
+    receiver.held.push_back(std::move(message));
+  } else {
+    consume(message, "full");
   }
 }
 
-void simulation::fire_event(const event& event, instant now, action_list& actions) {
-  auto targets = apply_event(event.type, now, actions);
-  const bool skipped = targets.empty() && event.type != event_type::part_end;
-  const auto target_names = skipped ? std::string("(no target, skipped)") : join_ids(targets);
-  log_.add_message(now, fmt::format("{}{}{}", course::to_string(event.type), target_names.empty() ? "" : " ",
-                                    target_names));
-  log_.stats.events.push_back({event.type, now - start_, std::move(targets)});
-}
-
-std::vector<replica_id> simulation::apply_event(event_type type, instant now, action_list& actions) {
-  if (fail_on_invalid_leader(type, now))
-    return {};
-  switch (type) {
-  case event_type::kill_leader:
-  case event_type::crash_leader:
-    return kill_leader(type == event_type::crash_leader, now, actions);
-  case event_type::kill_non_leader:
-  case event_type::crash_non_leader:
-    return kill_replica(non_leader_to_kill(view(), event_rng_), type == event_type::crash_non_leader, now,
-                        actions);
-  case event_type::pause_leader:
-    return pause_replica(leader_to_kill(view()), actions);
-  case event_type::pause_non_leader:
-    return pause_replica(non_leader_to_kill(view(), event_rng_), actions);
-  case event_type::resume:
-    return resume_all(actions);
-  case event_type::part_easy:
-  case event_type::part_hard:
-    return start_partition(type);
-  case event_type::part_end:
-    network_.heal();
-    return {};
-  }
-  return {};
-}
-
-/// The course simulator aborts if an event needs the leader and its id is not a replica.
-bool simulation::fail_on_invalid_leader(event_type type, instant now) {
-  const bool needs_leader = type == event_type::kill_leader || type == event_type::part_easy;
-  if (!needs_leader || leader_ == no_replica || find(leader_))
-    return false;
-  const auto detail = fmt::format("{} would target {}", course::to_string(type), troupe::to_string(leader_));
-  log_.report_error(no_replica, replica_error::unknown_leader, detail, now);
-  log_.count_incorrect(fmt::format("{}: {}", to_string(replica_error::unknown_leader), detail));
-  return true;
-}
-
-/// Clears all leader hints, even if the presumed leader was already dead.
-std::vector<replica_id> simulation::kill_leader(bool force, instant now, action_list& actions) {
-  if (leader_ == no_replica)
-    return {};
-  auto targets = kill_replica(leader_to_kill(view()), force, now, actions);
-  forget_leader();
-  return targets;
-}
-
-void simulation::forget_leader() {
-  leader_ = no_replica;
-  clients_.forget_leader();
-}
-
-std::vector<replica_id> simulation::kill_replica(std::optional<replica_id> victim, bool force, instant now,
-                                                 action_list& actions) {
-  if (!victim)
-    return {};
-  auto& peer = *find(*victim);
-  peer.state = peer_state::killed;
-  peer.killed_at = now;
-  actions.emplace_back(kill{*victim, force});
-  finished_ = live_replicas().empty();
-  return {*victim};
-}
-
-std::vector<replica_id> simulation::pause_replica(std::optional<replica_id> victim, action_list& actions) {
-  if (!victim || std::exchange(find(*victim)->paused, true))
-    return {};
-  actions.emplace_back(freeze{*victim});
-  return {*victim};
-}
-
-std::vector<replica_id> simulation::resume_all(action_list& actions) {
-  std::vector<replica_id> targets;
-  for (auto& peer : peers_)
-    if (std::exchange(peer.paused, false) && is_alive(peer.id)) {
-      actions.emplace_back(thaw{peer.id});
-      targets.push_back(peer.id);
-    }
-  return targets;
-}
-
-std::vector<replica_id> simulation::start_partition(event_type type) {
-  const bool with_leader = type == event_type::part_easy && find(leader_) != nullptr;
-  auto inside = with_leader ? majority_with_leader(view(), event_rng_) : random_majority(view(), event_rng_);
-  if (!with_leader)
-    forget_leader();
-  network_.partition(inside);
-  return inside;
+void simulation::report_absent(peer_info& peer, instant now) {
+  const bool is_maelstrom = scenario_.format == message_format::maelstrom;
+  mark_dead(peer, expects_hello() || is_maelstrom ? replica_error::no_hello : replica_error::no_connection,
+            fmt::format("a message was due before the replica had {}", is_maelstrom      ? "answered init"
+                                                                       : expects_hello() ? "sent hello"
+                                                                                         : "connected"),
+            now);
 }
 
 void simulation::on_exit(replica_id id, const std::string& reason, instant now) {
@@ -314,6 +320,7 @@ void simulation::on_send_blocked(replica_id id, instant now) {
 void simulation::on_hang(replica_id id, replica_error kind, const std::string& reason, instant now) {
   log_.report_error(id, kind, reason, now);
   log_.stats.hangs.push_back(fmt::format("{} {}: {}", to_string(id), to_string(kind), reason));
+  log_.note_failure({failure_kind::hang, id, fmt::format("{}: {}", to_string(kind), reason), now});
   finished_ = true;
 }
 
@@ -321,6 +328,7 @@ void simulation::mark_dead(peer_info& peer, replica_error kind, const std::strin
   peer.state = peer_state::dead;
   log_.report_error(peer.id, kind, detail, now);
   log_.stats.deaths.push_back(fmt::format("{} {}: {}", troupe::to_string(peer.id), to_string(kind), detail));
+  log_.note_failure({failure_kind::died, peer.id, detail, now});
   finished_ = finished_ || live_replicas().empty();
 }
 
@@ -335,16 +343,36 @@ void simulation::check_max_packets(instant now) {
   const auto detail = fmt::format("{} of {} messages between replicas, stopped at max_packets",
                                   top_sender->messages, log_.stats.total_msgs);
   log_.report_error(top_sender->id, replica_error::message_storm, detail, now);
+  if (!is_course()) // the course passes such a run, but here it would pass untested
+    log_.report_violation({failure_kind::failed_check, top_sender->id, "message storm: " + detail, now});
 }
 
 void simulation::finish(instant now) {
   finished_ = true;
   log_.stats.elapsed = now - start_;
+  for (const auto& [arrival, message] : delayed_)
+    consume(message, "held");
   clients_.finish(start_, scenario_.requests - requests_sent_);
   annotate_unanswered();
   for (const auto& peer : peers_)
     if (peer.state == peer_state::alive && !peer.has_sent)
       log_.report_error(peer.id, replica_error::silent, "sent no messages after hello", now);
+}
+
+course::scenario simulation::as_replayed() const {
+  auto replayed = scenario_;
+  replayed.seed = seed_;
+  replayed.benchmarks.reset();
+  if (!replayed.workload)
+    replayed.workload = course_clients_->workload();
+  replayed.requests = replayed.workload->size();
+  // `part_leader` makes the same choice here, and keeps its meaning when another replica leads.
+  for (std::size_t i = 0; i < log_.stats.events.size(); ++i) {
+    const auto& [type, time, majority, leader] = log_.stats.events[i];
+    if (type == event_type::part_hard && leader != no_replica && std::ranges::count(majority, leader) == 0)
+      replayed.events[i].type = event_type::part_leader;
+  }
+  return replayed;
 }
 
 /// Annotates the unanswered requests whose replica was killed.

@@ -1,7 +1,8 @@
 #pragma once
 // The course simulator as a pure state machine: eight clients, a lossy network, faults and statistics.
 // It has no clock, socket or thread: the caller supplies the time and the messages, and executes
-// the resulting actions.
+// the resulting actions. A scenario that checks linearizability gets other clients, and is spared the
+// course simulator's quirks.
 //
 //   while (!simulation.finished()) {
 //     wait for a message, at most until simulation.next_due();
@@ -11,13 +12,18 @@
 //   simulation.finish(now);
 
 #include "protocol/random_source.hpp"
+#include "testkit/course/chaos_clients.hpp"
 #include "testkit/course/clients.hpp"
 #include "testkit/course/events.hpp"
 #include "testkit/course/lossy_network.hpp"
+#include "testkit/course/maelstrom.hpp"
 #include "testkit/course/run_log.hpp"
 #include "testkit/course/scenario.hpp"
 
 #include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <variant>
@@ -28,6 +34,8 @@ namespace troupe::course {
 struct deliver {
   replica_id to;
   std::string bytes;
+  replica_id from = no_replica; ///< a replica or a client
+  instant sent = {};            ///< earlier than now if the message was delayed
 };
 /// Sets the replica's address to the source of its latest datagram.
 struct update_address {
@@ -45,9 +53,25 @@ struct freeze {
 struct thaw {
   replica_id victim;
 };
-using action = std::variant<deliver, update_address, kill, freeze, thaw>;
+/// Starts a killed replica again.
+struct restart {
+  replica_id replica;
+};
+using action = std::variant<deliver, update_address, kill, freeze, thaw, restart>;
 /// The caller must execute the actions immediately and in order.
 using action_list = std::vector<action>;
+
+struct simulation_options {
+  /// Gives each request and event its own random choices, so that `as_replayed` can repeat the run. A
+  /// scenario with a workload always has them.
+  bool is_replayable = false;
+  /// Delays the attempts of a request that is caught in a redirect loop. On virtual time, the loop would
+  /// otherwise take far longer to simulate than to run.
+  bool slows_redirect_loops = false;
+  /// Is called for each message that needs no delivery: a reply to a client, with the outcome "sent", or a
+  /// dropped message. See trace::network_event::outcome.
+  std::function<void(const deliver& message, std::string_view outcome)> on_consumed = {};
+};
 
 class simulation {
  public:
@@ -55,7 +79,9 @@ class simulation {
   static constexpr duration max_sleep = std::chrono::milliseconds(100);
 
   /// `start` is when the replicas were started. All random choices derive from `seed`.
-  simulation(const course::scenario& scenario, std::uint64_t seed, instant start);
+  /// Precondition: a scenario that checks linearizability has a workload, and one for Maelstrom checks it.
+  simulation(const course::scenario& scenario, std::uint64_t seed, instant start,
+             simulation_options options = {});
   simulation(const simulation&) = delete;
   simulation& operator=(const simulation&) = delete;
 
@@ -65,7 +91,7 @@ class simulation {
   /// Sends one due request or fires one due event at `now`, appending to `actions`. Returns false if nothing
   /// was due; until then, call again with the current time.
   bool advance(instant now, action_list& actions);
-  /// A replica connected. Datagram replicas send a hello instead.
+  /// A replica connected. Datagram replicas send a hello instead. For a Maelstrom node, `init` becomes due.
   void on_connected(replica_id id);
   /// Handles a message from this replica's socket.
   void receive(replica_id from, std::string_view message, instant now, action_list& actions);
@@ -74,13 +100,14 @@ class simulation {
   /// A message was dropped because the replica's socket buffer is full.
   void on_send_blocked(replica_id id, instant now);
   /// Fails and ends the run, because the course simulator would hang at this point.
-  /// @param kind  not_reading or not_exiting
+  /// @param kind  not_reading, not_exiting or not_waiting
   void on_hang(replica_id id, replica_error kind, const std::string& reason, instant now);
 
   /// The deadline for calling advance() if no message arrives.
-  instant next_due() const { return last_wakeup_ + max_sleep; }
-  /// True when the time is up, max_packets is reached, or all replicas are dead.
-  bool finished() const { return finished_; }
+  instant next_due() const;
+  /// True when the time is up, max_packets is reached, or all replicas are dead. A run that checks
+  /// linearizability also ends with its first failure, or when its final requests are answered.
+  bool finished() const;
   /// The scheduled end of the run.
   instant end_time() const;
   /// Finalizes the statistics. Call once, at the end of the run.
@@ -89,16 +116,19 @@ class simulation {
   const course::run_stats& stats() const { return log_.stats; }
   /// The operations of all clients, for the linearizability checker.
   history::operations history() const { return clients_.history(); }
+  /// The scenario with this run's seed and requests, which repeats a replayable run.
+  course::scenario as_replayed() const;
   const course::error_map& errors() const { return log_.errors(); }
   std::vector<log_message> take_log_messages() { return log_.take_log_messages(); }
   /// The presumed leader. May be `no_replica`, a dead replica or an invalid id.
   replica_id leader() const { return leader_; }
   /// Also true for a replica that has not connected yet.
   bool is_alive(replica_id id) const;
+  bool is_connected(replica_id id) const { return find(id)->state == peer_state::alive; }
   /// Whether a partition currently separates the two replicas.
   bool separated(replica_id a, replica_id b) const { return network_.inside(a) != network_.inside(b); }
-  /// Whether the simulator consumes the message instead of forwarding it: true for a datagram hello.
-  bool consumes(json::message_kind kind) const;
+  /// Whether replicas announce themselves with a hello instead of connecting.
+  bool expects_hello() const;
 
  private:
   enum class peer_state { not_connected, alive, killed, dead };
@@ -108,54 +138,77 @@ class simulation {
     std::uint64_t messages = 0;                   ///< peer messages sent
     bool has_sent = false;                        ///< sent a message other than hello
     bool paused = false;
+    bool is_started = false; ///< has said hello, connected or answered `init` at least once
     instant killed_at = never;
+    std::vector<deliver> held = {}; ///< while it is paused
   };
+  bool is_course() const { return scenario_.checks == check_set::course; }
 
   // Inbound messages.
-  void reject(const peer_info& sender, replica_error kind, const std::string& detail, instant now);
+  std::optional<json::envelope> parse(peer_info& sender, std::string_view bytes, instant now);
+  bool is_greeting(peer_info& sender, const json::envelope& message, instant now, action_list& actions);
   void check_ids(const peer_info& sender, const json::envelope& message, instant now);
   void update_leader(const json::envelope& message, instant now);
   void dispatch(peer_info& sender, const json::envelope& message, std::string_view bytes, instant now,
                 action_list& actions);
   void forward(peer_info& sender, peer_info& receiver, const json::envelope& message, std::string_view bytes,
                instant now, action_list& actions);
-  void on_client_reply(peer_info& sender, json::envelope message, instant now, action_list& actions);
+  void on_client_reply(peer_info& sender, json::envelope message, std::string_view bytes, instant now,
+                       action_list& actions);
+  void consume(const deliver& message, std::string_view outcome) const;
 
-  // Deliveries, requests and fault events.
-  void deliver_to(peer_info& receiver, std::string bytes, instant now, action_list& actions);
-  void send_request(instant now, action_list& actions);
+  // Deliveries and requests.
+  void deliver_at(instant arrival, deliver message, instant now, action_list& actions);
+  void deliver_now(deliver message, instant now, action_list& actions);
+  void send_next_request(instant now, action_list& actions);
+  void send(std::optional<outgoing_request> request, instant now, action_list& actions);
+  void report_absent(peer_info& peer, instant now);
+  instant next_request_time() const;
+  instant next_event_time() const;
+  instant healing_time() const;
+
+  // Fault events, in simulation_events.cpp.
+  void heal(instant now, action_list& actions);
+  std::vector<replica_id> restart_all(action_list& actions);
   void fire_event(const event& event, instant now, action_list& actions);
-  std::vector<replica_id> apply_event(event_type type, instant now, action_list& actions);
+  std::vector<replica_id> apply_event(const event& event, instant now, action_list& actions);
   std::vector<replica_id> kill_leader(bool force, instant now, action_list& actions);
   bool fail_on_invalid_leader(event_type type, instant now);
   std::vector<replica_id> kill_replica(std::optional<replica_id> victim, bool force, instant now,
                                        action_list& actions);
   std::vector<replica_id> pause_replica(std::optional<replica_id> victim, action_list& actions);
-  std::vector<replica_id> resume_all(action_list& actions);
-  void annotate_unanswered();
+  std::vector<replica_id> resume_all(instant now, action_list& actions);
   std::vector<replica_id> start_partition(event_type type);
   void forget_leader();
 
   void mark_dead(peer_info& peer, replica_error kind, const std::string& detail, instant now);
   void check_max_packets(instant now);
-  instant request_time(std::size_t number) const;
+  void annotate_unanswered();
+  client_pool& make_clients();
   cluster_view view() const;
   std::vector<replica_id> live_replicas() const;
   peer_info* find(replica_id id);
   const peer_info* find(replica_id id) const;
 
   course::scenario scenario_;
+  std::uint64_t seed_;
   instant start_;
+  simulation_options options_;
   run_log log_;
-  course::clients clients_;
+  std::optional<course::clients> course_clients_;
+  std::optional<course::chaos_clients> chaos_clients_;
+  client_pool& clients_; ///< whichever of the two exists
   course::lossy_network network_;
   random_source event_rng_;
   std::vector<peer_info> peers_;
+  std::multimap<instant, deliver> delayed_; ///< by arrival
+  maelstrom::leader_guess leader_guess_;
   replica_id leader_ = no_replica;
   replica_id last_known_leader_ = no_replica;
   std::size_t requests_sent_ = 0;
   std::size_t events_done_ = 0;
   instant last_wakeup_;
+  bool is_healed_ = false;
   bool finished_ = false;
 };
 

@@ -204,7 +204,7 @@ TEST_CASE("a redirect causes an immediate retry at the leader with a new MID") {
   CHECK(retry->value == request->value);
   CHECK(retry->mid != request->mid);
   fixture.reply(*retry, "ok", {3});
-  fixture.pool.finish({});
+  fixture.pool.finish({}, 0);
   CHECK(fixture.log.stats.redirects == 1);
   CHECK(fixture.log.stats.fails == 0);
   CHECK(fixture.log.stats.puts == 1);
@@ -221,7 +221,7 @@ TEST_CASE("a fail is counted and retried immediately") {
   CHECK(retry->mid != request->mid);
   CHECK(fixture.log.stats.fails == 1);
   fixture.reply(*retry, "ok", {0});
-  fixture.pool.finish({});
+  fixture.pool.finish({}, 0);
   CHECK(fixture.log.stats.failures() == 1);
 }
 
@@ -230,7 +230,7 @@ TEST_CASE("requests without an ok count as unanswered at the end") {
   const auto put = fixture.next_request();
   fixture.reply(*put, "redirect", {3});
   fixture.next_request();
-  fixture.pool.finish({});
+  fixture.pool.finish({}, 0);
   CHECK(fixture.log.stats.puts_unanswered == 2);
   CHECK(fixture.log.stats.gets_unanswered == 0);
   // The first request was retried at the hinted leader with a new MID.
@@ -245,11 +245,11 @@ TEST_CASE("the longest outage can extend to the last request") {
   const auto at = [](duration elapsed) { return instant{elapsed}; };
   fixture.reply(*fixture.next_request(at(1s)), "ok", {0}, {}, at(2s));
   fixture.reply(*fixture.next_request(at(4s)), "ok", {0}, {}, at(5s));
-  fixture.pool.finish({});
+  fixture.pool.finish({}, 0);
   CHECK(fixture.log.stats.longest_outage == 3s);
   fixture.next_request(at(6s));
   fixture.next_request(at(9s));
-  fixture.pool.finish({});
+  fixture.pool.finish({}, 0);
   CHECK(fixture.log.stats.longest_outage == 4s);
 }
 

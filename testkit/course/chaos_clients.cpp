@@ -1,0 +1,249 @@
+#include "testkit/course/chaos_clients.hpp"
+
+#include "protocol/quote.hpp"
+#include "testkit/check/history/linearizable.hpp"
+#include "testkit/course/maelstrom.hpp"
+
+#include <algorithm>
+#include <fmt/format.h>
+
+namespace troupe::course {
+
+namespace {
+
+using history::operation_kind;
+
+constexpr duration reply_timeout = std::chrono::seconds(1);
+/// The pause after a `fail`, or a `redirect` without a leader. It grows with each attempt.
+constexpr duration retry_pause = std::chrono::milliseconds(50);
+constexpr duration redirect_pause = std::chrono::milliseconds(1);
+constexpr duration final_get_spacing = std::chrono::milliseconds(5);
+constexpr std::uint64_t max_attempts = 6;
+/// The probability that a request for a shared key ignores its client's hint, and so may ask a follower.
+constexpr double stray_probability = 0.2;
+/// Values have the same length, so that none occurs inside another.
+constexpr std::size_t first_value = 1'000'001;
+
+} // namespace
+
+chaos_clients::chaos_clients(const scenario& config, std::uint64_t seed, run_log& log)
+    : config_(config), seed_(seed), log_(log) {
+  hints_.fill(no_replica);
+  for (const auto& request : *config.workload) {
+    auto& key = keys_.try_emplace(request.key, key_state{request.client, false, std::nullopt}).first->second;
+    key.is_shared = key.is_shared || key.first_client != request.client;
+  }
+}
+
+std::optional<outgoing_request> chaos_clients::issue(const planned_request& request,
+                                                     const std::vector<replica_id>& alive, instant now) {
+  if (request.kind != operation_kind::put && !keys_[request.key].last_seen) {
+    ++log_.stats.gets_not_generated;
+    return std::nullopt;
+  }
+  add({.plan = request}, now);
+  return send_due(alive, now);
+}
+
+void chaos_clients::add(request_state request, instant due) {
+  ++(request.plan.kind == operation_kind::get ? log_.stats.gets : log_.stats.puts);
+  requests_.push_back(std::move(request));
+  schedule(requests_.size() - 1, due);
+}
+
+void chaos_clients::schedule(std::size_t request, instant due) {
+  timers_.erase({std::exchange(requests_[request].due, due), request});
+  if (due != never)
+    timers_.emplace(due, request);
+}
+
+std::optional<outgoing_request> chaos_clients::send_due(const std::vector<replica_id>& alive, instant now) {
+  const auto index = timers_.begin()->second;
+  auto& request = requests_[index];
+  const auto& plan = request.plan;
+  if (request.awaits_reply)
+    hints_[plan.client] = no_replica; // the last attempt has timed out
+  if (alive.empty() || (!request.is_final && request.attempts == max_attempts)) {
+    schedule(index, never);
+    return std::nullopt;
+  }
+  auto rng = attempt_choices(seed_, plan.time, request.attempts);
+  const auto to = choose_replica(request, alive, rng);
+  const bool is_maelstrom = config_.format == message_format::maelstrom;
+  auto& operation = history_.emplace_back();
+  operation.client = to_string(client_id(plan.client));
+  operation.id = std::to_string(maelstrom::init_id + history_.size());
+  if (!is_maelstrom)
+    operation.id = fmt::format("M{:0>7}", operation.id);
+  operation.kind = plan.kind;
+  operation.key = plan.key;
+  if (plan.kind != operation_kind::get)
+    operation.value = fmt::format("{}{}", is_maelstrom ? "" : "v", first_value + history_.size());
+  if (plan.kind == operation_kind::cas)
+    operation.expected = *keys_[plan.key].last_seen;
+  operation.call_time = now.since_start.count();
+  log_.stats.retries += request.attempts > 0 ? 1 : 0;
+  attempts_[operation.id] = {index, ++request.attempts, history_.size() - 1};
+  request.awaits_reply = true;
+  schedule(index, now + reply_timeout);
+  return outgoing_request{to, encode(operation, client_id(plan.client), to), client_id(plan.client)};
+}
+
+replica_id chaos_clients::choose_replica(const request_state& request, const std::vector<replica_id>& alive,
+                                         random_source& rng) const {
+  const auto hint = hints_[request.plan.client];
+  const bool strays =
+      request.attempts == 0 && keys_.at(request.plan.key).is_shared && rng.bernoulli(stray_probability);
+  return strays || std::ranges::find(alive, hint) == alive.end() ? rng.pick(alive) : hint;
+}
+
+std::string chaos_clients::encode(const history::operation& operation, replica_id client,
+                                  replica_id to) const {
+  if (config_.format == message_format::maelstrom)
+    return maelstrom::write_request(client, to, std::stoull(operation.id), operation);
+  return json::write_request({client, to, hints_[client.value - first_client], operation.id},
+                             operation.kind == operation_kind::put
+                                 ? command{"SET", operation.key, operation.value}
+                                 : command{"GET", operation.key});
+}
+
+std::optional<outgoing_request> chaos_clients::receive(const json::envelope& message, replica_id from,
+                                                       const std::vector<replica_id>&, instant now) {
+  const auto found = message.mid ? attempts_.find(*message.mid) : attempts_.end();
+  if (found == attempts_.end() || client_id(requests_[found->second.request].plan.client) != message.dst) {
+    log_.reject(from, replica_error::unknown_mid,
+                fmt::format("{} to {} for the request {}, which that client has not sent", message.type,
+                            to_string(message.dst), quote(message.mid.value_or(""))),
+                now);
+    return std::nullopt;
+  }
+  auto& attempt = found->second;
+  auto& operation = history_[attempt.operation];
+  if (operation.completion == history::completion::ok) {
+    ++log_.stats.duplicates;
+    return std::nullopt;
+  }
+  auto& latencies = log_.stats.latencies;
+  (operation.kind == operation_kind::get ? latencies.gets : latencies.puts)
+      .push_back(now.since_start - duration(operation.call_time));
+  const bool is_answered = complete(operation, message, now);
+  // Maelstrom's nodes forward requests, so a client stays with a node for as long as it is served.
+  const bool is_maelstrom = config_.format == message_format::maelstrom;
+  hints_[message.dst.value - first_client] = is_maelstrom && is_answered ? from : message.leader;
+  attempt.answered_by = from;
+  if (is_answered)
+    on_answered(attempt.request, operation, now);
+  else
+    on_rejected(attempt, message, from, now);
+  return std::nullopt;
+}
+
+/// Records the reply in the operation. Returns false if the request should be repeated.
+bool chaos_clients::complete(history::operation& operation, const json::envelope& reply, instant now) const {
+  const auto code = reply.error_code.value_or(0);
+  const bool is_ok = reply.kind == json::message_kind::ok;
+  const bool is_missing = code == maelstrom::key_does_not_exist && operation.kind != operation_kind::put;
+  const bool differs = code == maelstrom::precondition_failed && operation.kind == operation_kind::cas;
+  operation.return_time = now.since_start.count();
+  if (!is_ok && !is_missing && !differs) {
+    if (maelstrom::is_definite(code))
+      operation.completion = history::completion::refused;
+    return false;
+  }
+  operation.completion = history::completion::ok;
+  operation.applied = is_ok || operation.kind == operation_kind::get;
+  if (!is_ok && is_missing)
+    operation.result = "";
+  else if (operation.kind == operation_kind::get)
+    operation.result = reply.value.value_or("");
+  return true;
+}
+
+void chaos_clients::on_answered(std::size_t index, const history::operation& operation, instant now) {
+  const bool is_get = operation.kind == operation_kind::get;
+  if (operation.applied && (!is_get || !operation.result->empty()))
+    keys_[operation.key].last_seen = is_get ? *operation.result : operation.value;
+  if (std::exchange(requests_[index].is_answered, true))
+    return;
+  ++(is_get ? log_.stats.gets_ok : log_.stats.puts_ok);
+  schedule(index, never);
+  if (!requests_[index].is_final || is_get)
+    return;
+  auto offset = duration::zero();
+  for (const auto& [name, key] : keys_)
+    if (key.last_seen) {
+      offset += final_get_spacing;
+      add({.plan = {config_.lifetime + offset, key.first_client, operation_kind::get, name, {}},
+           .is_final = true},
+          now + offset);
+    }
+}
+
+void chaos_clients::on_rejected(const attempt_state& attempt, const json::envelope& reply, replica_id from,
+                                instant now) {
+  ++(reply.kind == json::message_kind::redirect ? log_.stats.redirects : log_.stats.fails);
+  auto& request = requests_[attempt.request];
+  if (attempt.number != request.attempts || request.due == never)
+    return;
+  request.awaits_reply = false;
+  const bool has_new_hint = reply.leader != no_replica && reply.leader != from;
+  const auto pause = has_new_hint && request.attempts < max_attempts
+                         ? redirect_pause
+                         : std::min(reply_timeout, retry_pause * static_cast<int>(request.attempts));
+  schedule(attempt.request, now + pause);
+}
+
+void chaos_clients::begin_final_requests(instant now) {
+  healed_at_ = now;
+  while (!timers_.empty())
+    schedule(timers_.begin()->second, never);
+  // A key of its own, so that this put does not hide a lost one.
+  const std::string key = config_.format == message_format::maelstrom ? "0" : "final";
+  keys_.try_emplace(key);
+  add({.plan = {config_.lifetime, 0, operation_kind::put, key, {}}, .is_final = true}, now);
+}
+
+void chaos_clients::finish(instant start, std::size_t) {
+  for (const auto& request : requests_)
+    if (!request.is_answered)
+      ++(request.plan.kind == operation_kind::get ? log_.stats.gets_unanswered : log_.stats.puts_unanswered);
+  check_linearizability();
+  if (!log_.stats.first_failure) // the run has ended early otherwise
+    check_progress(start + log_.stats.elapsed);
+}
+
+void chaos_clients::check_linearizability() {
+  const auto checked = history::check(history_);
+  if (checked.verdict == history::verdict::unknown)
+    log_.stats.warnings.push_back("linearizability is unknown: " + checked.unknown_reason);
+  if (!checked.counterexample)
+    return;
+  const auto& operation = checked.counterexample->conflict[checked.counterexample->offending_index];
+  const auto outcome = operation.kind == operation_kind::get ? "returned " + quote(*operation.result)
+                       : operation.applied                   ? std::string("succeeded")
+                                                             : std::string("did not find its value");
+  log_.report_violation({.kind = failure_kind::not_linearizable,
+                         .replica = attempts_.at(operation.id).answered_by,
+                         .detail = fmt::format("{} of key {} by {} {}", to_string(operation.kind),
+                                               operation.key, operation.client, outcome),
+                         .at = {duration(operation.return_time)},
+                         .mid = operation.id,
+                         .key = operation.key});
+}
+
+void chaos_clients::check_progress(instant now) {
+  if (is_done())
+    return;
+  const auto open = std::ranges::find_if(
+      requests_, [](const request_state& request) { return request.is_final && !request.is_answered; });
+  log_.report_violation(
+      {.kind = failure_kind::no_progress,
+       .detail =
+           open == requests_.end()
+               ? "the run ended before its faults did"
+               : fmt::format("a {} was not served in {} attempts, up to {:.0f} s after the faults ended",
+                             to_string(open->plan.kind), open->attempts, in_seconds(now - healed_at_)),
+       .at = now});
+}
+
+} // namespace troupe::course
