@@ -6,6 +6,7 @@
 #include "server/resp/requests.hpp"
 
 #include <functional>
+#include <map>
 
 namespace troupe::redis {
 class server_state;
@@ -53,7 +54,8 @@ struct server_hooks {
   std::function<void(redis::node_stats&)> read_process_stats = nullptr;
   /// Traces this node's actors for `length`, and then calls `on_done` once, on any thread.
   using recording_callback = std::function<void(std::string path, std::string error)>;
-  std::function<void(duration length, std::vector<replica_id> members, recording_callback on_done)>
+  std::function<void(duration length, std::map<replica_id, std::string> member_names,
+                     recording_callback on_done)>
       record_trace = nullptr;
 };
 

@@ -53,8 +53,8 @@ std::string recording::check_preconditions() const {
   return error || space.available < min_free_bytes ? "less than 256 MB of free disk space" : "";
 }
 
-void recording::start(duration length, trace::header header, const std::string& file_name,
-                      done_callback on_done) {
+void recording::start(duration length, trace::header header, const member_names& names,
+                      const std::string& file_name, done_callback on_done) {
   if (auto error = check_preconditions(); !error.empty())
     return on_done("", std::move(error));
   on_done_ = std::move(on_done);
@@ -64,6 +64,11 @@ void recording::start(duration length, trace::header header, const std::string& 
   header_.clock = boot_id();
   buffer_ = std::make_unique<trace::memory_sink>(max_trace_bytes, [this] { recorder_.pause(); });
   recorder_.begin(*buffer_, header_.replica, header_.start_time);
+  header_.replicas = names.size();
+  for (const auto& [id, name] : names) {
+    header_.members.push_back(id);
+    recorder_.record_event("name", to_string(id), name, now());
+  }
   schedule(std::min(length, max_trace_duration), &recording::pause);
 }
 

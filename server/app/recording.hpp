@@ -7,6 +7,7 @@
 
 #include <atomic>
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <thread>
@@ -20,6 +21,7 @@ class recording {
   /// @param path   empty if no file was written
   /// @param error  why the file is missing or incomplete; empty on success
   using done_callback = std::function<void(std::string path, std::string error)>;
+  using member_names = std::map<replica_id, std::string>;
 
   /// @param recorder   used exclusively; must outlive this object and the actors
   /// @param directory  where to write the file; if empty, every recording fails
@@ -29,8 +31,9 @@ class recording {
   recording& operator=(const recording&) = delete;
 
   /// Starts recording. If a recording is already in progress, calls `on_done` immediately with an error.
-  /// @param header  the start time and clock id are filled in here
-  void start(duration length, trace::header header, const std::string& file_name, done_callback on_done);
+  /// @param header  the members, the start time and the clock id are filled in here
+  void start(duration length, trace::header header, const member_names& names, const std::string& file_name,
+             done_callback on_done);
 
  private:
   std::string check_preconditions() const;

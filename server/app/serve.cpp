@@ -164,7 +164,7 @@ class running_server {
   actors::server_hooks hooks();
   void on_peer_events(std::vector<cluster::link_event> events);
   bool refuse_new_member(const cluster::link_event& event);
-  void record_trace(duration length, std::vector<replica_id> members,
+  void record_trace(duration length, const recording::member_names& names,
                     const recording::done_callback& on_done);
   void on_status(redis::server_state& clients);
   void on_members_changed(const std::vector<cluster::peer_info>& members);
@@ -353,7 +353,7 @@ void running_server::on_script_stall() {
                   script_stall_guard::max_stall_seconds));
 }
 
-void running_server::record_trace(duration length, std::vector<replica_id> members,
+void running_server::record_trace(duration length, const recording::member_names& names,
                                   const recording::done_callback& on_done) {
   trace::header header{.program = std::string(version),
                        .mode = "real",
@@ -365,9 +365,7 @@ void running_server::record_trace(duration length, std::vector<replica_id> membe
   const auto shard = arguments_.clients.topology == redis::topology::sharded ? identity_.cluster_name : "";
   header.command += shard.empty() ? "" : " at shard " + shard;
   const auto file_name = fmt::format("trace-{}{}.jsonl", shard.empty() ? "" : shard + '-', header.replica);
-  header.replicas = members.size();
-  header.members = std::move(members);
-  asio::post(loop_.io(), [=, this] { recording_.start(length, header, file_name, on_done); });
+  asio::post(loop_.io(), [=, this] { recording_.start(length, header, names, file_name, on_done); });
 }
 
 void running_server::listen_for_clients() {

@@ -20,6 +20,7 @@ struct operation {
   std::string kind;
   std::string key;
   std::string value;
+  std::string expected; ///< of a compare-and-set
   std::string result;
   std::int64_t call_time = 0;
   std::int64_t return_time = 0;
@@ -35,6 +36,15 @@ std::string arg_at(const trace::value& command, std::size_t index) {
   return index < command.items.size() ? command.items[index].text : "";
 }
 
+bool is_delivered(const trace_record& record) {
+  return record.outcome == "sent" || record.outcome == "duplicated";
+}
+
+/// The meaning of Maelstrom's error codes that answer a request, as opposed to refusing it. Empty for others.
+std::string_view answer_of(const trace::value& error) {
+  return error.text == "20" ? "no such key" : error.text == "22" ? "not the expected value" : "";
+}
+
 class collector {
  public:
   collector(const trace::timeline& timeline, const tables& data) : timeline_(timeline), tables_(data) {
@@ -48,6 +58,8 @@ class collector {
     for (const auto& record : timeline_.records()) {
       if (record.kind == event_kind::network && !record.mid.empty())
         on_network_event(record);
+      if (record.kind != event_kind::message)
+        continue;
       for (const auto& request : trace::requests_in(record))
         on_request(record, request);
       for (const auto& reply : trace::replies_in(record))
@@ -55,6 +67,8 @@ class collector {
       if (record.type == "committed" && record.to == "router")
         on_commit(record);
     }
+    if (tables_.is_foreign) // it is not known whether an attempt took effect, so each stands alone
+      return std::move(operations_);
     return has_client_events_ ? merge_retries_by_mid() : merge_retries_by_content();
   }
 
@@ -135,19 +149,48 @@ class collector {
 
   /// Network records show an operation as the client observed it.
   void on_network_event(const trace_record& record) {
-    const auto& client = is_reply(record) ? record.to : record.from;
-    if (tables_.replica(client) >= 0)
+    const bool is_reply = is_client(record.to);
+    if (!is_reply && !is_client(record.from))
       return; // replicas may use MIDs among themselves
-    auto& op = find_or_add(client, record.mid, record.begin);
-    if (op.kind.empty() && !is_reply(record)) { // a replica's record may add details later
+    auto& op = find_or_add(is_reply ? record.to : record.from, record.mid, record.begin);
+    if (tables_.is_foreign)
+      return is_reply ? on_foreign_reply(op, record) : on_foreign_request(op, record);
+    if (op.kind.empty() && !is_reply) { // a replica's record may add details later
       op.kind = record.type == "get" ? "GET" : record.type == "put" ? "SET" : record.type;
       op.key = record.key;
     }
-    if (record.type != "ok" || op.is_done || (record.outcome != "sent" && record.outcome != "duplicated"))
+    if (record.type != "ok" || op.is_done || !is_delivered(record))
       return;
     op.is_done = true;
     op.return_time = record.begin;
     op.outcome = outcome::ok;
+  }
+
+  void on_foreign_request(operation& op, const trace_record& request) {
+    const auto content = trace::parse(request.content);
+    op.kind = request.type;
+    op.key = request.key;
+    op.value = content["value"].text;
+    op.expected = content["expected"].text;
+    op.attempts.emplace_back(row_of(timeline_, request), step::requested);
+  }
+
+  void on_foreign_reply(operation& op, const trace_record& reply) {
+    const auto content = trace::parse(reply.content);
+    const auto answer = answer_of(content["error"]);
+    const bool is_ok = reply.type == "ok" || reply.type.ends_with("_ok") || !answer.empty();
+    const auto refusal = reply.type == "redirect" ? step::redirected : step::failed;
+    op.attempts.emplace_back(row_of(timeline_, reply), is_ok ? step::ok : refusal);
+    if (op.outcome == outcome::ok || !is_delivered(reply))
+      return;
+    op.outcome = is_ok ? outcome::ok : outcome::failed;
+    op.return_time = reply.end;
+    if (content.has("error"))
+      op.result = answer.empty() ? "error " + content["error"].text : std::string(answer);
+    else if (is_ok)
+      op.result = op.value.empty() ? content["value"].text : ""; // a write's reply may repeat its value
+    else
+      op.result = refusal == step::redirected ? "redirect to " + content["leader"].text : reply.type;
   }
 
   void on_request(const trace_record& record, const trace::value& request) {
@@ -230,11 +273,12 @@ int highlight_level(const operation& op, const operation_ids& culprits, const op
 
 void add_operations(tables& out, const trace::timeline& timeline, const operation_ids& culprits,
                     const operation_ids& counterexample) {
-  column client{"op_client"}, kind{"op_kind"}, key{"op_key"}, written{"op_value"}, result{"op_result"},
-      call{"op_call", true}, done{"op_done", true}, linearization_time{"op_linearization_time", true},
-      linearization_row{"op_linearization_row"}, index{"op_index"}, outcome_column{"op_outcome"},
-      highlight{"op_highlight"}, attempt_operation{"attempt_operation"}, attempt_row{"attempt_row"},
-      attempt_step{"attempt_step"}, mid_operation{"mid_operation"}, mid_text{"mid_text"};
+  column client{"op_client"}, kind{"op_kind"}, key{"op_key"}, written{"op_value"}, expected{"op_expected"},
+      result{"op_result"}, call{"op_call", true}, done{"op_done", true},
+      linearization_time{"op_linearization_time", true}, linearization_row{"op_linearization_row"},
+      index{"op_index"}, outcome_column{"op_outcome"}, highlight{"op_highlight"},
+      attempt_operation{"attempt_operation"}, attempt_row{"attempt_row"}, attempt_step{"attempt_step"},
+      mid_operation{"mid_operation"}, mid_text{"mid_text"};
   const auto operations = collector(timeline, out).collect();
   for (std::size_t i = 0; i < operations.size(); ++i) {
     const auto& op = operations[i];
@@ -242,6 +286,7 @@ void add_operations(tables& out, const trace::timeline& timeline, const operatio
     kind.add(out.strings.intern(op.kind));
     key.add(out.strings.intern(op.key));
     written.add(out.strings.intern(op.value));
+    expected.add(out.strings.intern(op.expected));
     result.add(out.strings.intern(op.result));
     call.add(op.call_time - out.zero_ns);
     done.add(op.outcome == outcome::unanswered ? 0 : op.return_time - out.zero_ns);
@@ -260,7 +305,7 @@ void add_operations(tables& out, const trace::timeline& timeline, const operatio
       attempt_step.add(static_cast<std::int64_t>(attempt));
     }
   }
-  for (auto* col : {&client, &kind, &key, &written, &result, &call, &done, &linearization_time,
+  for (auto* col : {&client, &kind, &key, &written, &expected, &result, &call, &done, &linearization_time,
                     &linearization_row, &index, &outcome_column, &highlight, &attempt_operation, &attempt_row,
                     &attempt_step, &mid_operation, &mid_text})
     out.columns.push_back(std::move(*col));

@@ -7,6 +7,7 @@
 #include "testkit/check/history/linearizable.hpp"
 #include "testkit/check/history/witness.hpp"
 #include "testkit/check/trace/client_history.hpp"
+#include "testkit/check/trace/explanation.hpp"
 #include "testkit/check/trace/invariant_checker.hpp"
 
 #include <algorithm>
@@ -80,18 +81,34 @@ void check_history(const trace::timeline& timeline, std::chrono::nanoseconds lim
   }
 }
 
-verdict check_run(const trace::timeline& timeline, std::chrono::nanoseconds limit) {
+/// The verdict of a simulator that saw the replicas from outside. Its cause is the wrong reply, if there is
+/// one.
+verdict recorded_verdict(const trace::timeline& timeline, const trace::trace_record& violation) {
   verdict outcome;
-  outcome.summary = "no Raft invariant violated";
+  outcome.state = "violation";
+  outcome.summary = violation.text;
+  const auto* reply = timeline.cause_of(violation);
+  const bool has_reply = reply && reply->kind == trace::event_kind::network && is_client(reply->to);
+  outcome.rows.push_back(row_of(timeline, has_reply ? *reply : violation));
+  if (has_reply)
+    outcome.culprits.emplace(reply->to, reply->mid);
+  return outcome;
+}
+
+verdict check_run(const trace::timeline& timeline, bool is_foreign, std::chrono::nanoseconds limit) {
   const auto violation = trace::find_violation(timeline);
-  const bool any_message =
-      std::any_of(timeline.records().begin(), timeline.records().end(),
-                  [](const auto& record) { return record.kind == trace::event_kind::message; });
-  if (!violation && !any_message) {
+  const bool has_bodies = std::ranges::any_of(timeline.records(), [](const auto& record) {
+    return record.kind == trace::event_kind::network && !record.content.empty();
+  });
+  if (violation && violation->events.back()->event == "violation" && (is_foreign || has_bodies))
+    return recorded_verdict(timeline, *violation->events.back());
+  verdict outcome;
+  if (is_foreign && !has_bodies) {
     outcome.state = "unknown";
-    outcome.summary = "Raft invariants not checked: the replicas recorded nothing";
+    outcome.summary = "not checked: the replicas recorded nothing";
     return outcome;
   }
+  outcome.summary = is_foreign ? "no check failed" : "no Raft invariant violated";
   if (violation) {
     outcome.state = "violation";
     outcome.summary = violation->description;
@@ -126,6 +143,12 @@ std::string format_header(const tables& data, const trace::timeline& timeline, c
     out.member("format", 1);
     out.member("files", timeline.files(), [&](const auto& file) { write_file(out, file); });
     out.member("replicas", data.replicas);
+    out.key("names");
+    out.object([&] {
+      for (const auto& [id, name] : data.names)
+        out.member(id, name);
+    });
+    out.member("is_foreign", data.is_foreign);
     out.member("strings", data.strings.all());
     out.member("zero_ns", data.zero_ns);
     out.member("columns", data.columns, [&](const auto& col) {
@@ -140,6 +163,12 @@ std::string format_header(const tables& data, const trace::timeline& timeline, c
       out.member("state", outcome.state);
       out.member("summary", outcome.summary);
       out.member("rows", outcome.rows);
+    });
+    out.member("findings", trace::explain_failure(timeline), [&](const auto& finding) {
+      const auto* record = timeline.find(finding.event);
+      out.member("text", finding.text);
+      out.member("row", record ? row_of(timeline, *record) : -1);
+      out.member("is_guess", finding.is_guess);
     });
   });
   return text;
@@ -185,10 +214,11 @@ void write(const trace::timeline& timeline, std::ostream& out, std::chrono::nano
   const auto page = viewer();
   const auto placeholder = page.find(trace_placeholder);
   require(placeholder != page.npos, "the HTML template has no trace placeholder");
-  const auto outcome = check_run(timeline, limit);
   auto data = make_tables(timeline);
+  const auto outcome = check_run(timeline, data.is_foreign, limit);
   add_rows(data, timeline);
   add_states(data, timeline);
+  add_carried_values(data, timeline);
   add_operations(data, timeline, outcome.culprits, outcome.counterexample);
   out << page.substr(0, placeholder);
   const auto chunks = (timeline.records().size() + records_per_chunk - 1) / records_per_chunk;

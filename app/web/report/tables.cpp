@@ -41,6 +41,8 @@ struct raft_state {
   std::uint64_t commit = 0;
   std::uint64_t lease_until = 0;
 
+  bool operator==(const raft_state&) const = default;
+
   void apply(const trace::value& delta) {
     const auto update = [&delta](std::string_view name, auto& member) {
       if (!delta.has(name))
@@ -68,8 +70,37 @@ class state_table {
   void add(std::int64_t row, const trace_record& record) {
     auto& state = states_[record.replica];
     state.apply(trace::parse(record.raft));
+    put(row, record.replica, state);
+  }
+
+  /// Takes the leader and the term from a message that a foreign replica sent.
+  void add_claim(std::int64_t row, const trace_record& message) {
+    const auto [position, is_new] = states_.try_emplace(message.from);
+    auto& state = position->second;
+    const auto before = state;
+    state.apply(trace::parse(message.content));
+    if (state.leader.empty()) // Maelstrom's messages have no `leader`
+      state.role = "running";
+    else
+      state.role = state.leader == message.from ? "leader"
+                   : state.leader == "FFFF"     ? "leaderless"
+                                                : "follower";
+    if (is_new || state != before)
+      put(row, message.from, state);
+  }
+
+  void on_start(const std::string& replica) { states_.erase(replica); }
+
+  void finish() {
+    for (auto* col :
+         {&row_, &replica_, &role_, &vote_, &leader_, &term_, &last_index_, &last_term_, &commit_, &lease_})
+      tables_.columns.push_back(std::move(*col));
+  }
+
+ private:
+  void put(std::int64_t row, const std::string& replica, const raft_state& state) {
     row_.add(row);
-    replica_.add(tables_.replica(record.replica));
+    replica_.add(tables_.replica(replica));
     role_.add(tables_.strings.intern(state.role));
     vote_.add(tables_.strings.intern(state.voted_for));
     leader_.add(tables_.strings.intern(state.leader));
@@ -80,13 +111,6 @@ class state_table {
     lease_.add(state.lease_until == 0 ? 0 : static_cast<std::int64_t>(state.lease_until) - tables_.zero_ns);
   }
 
-  void finish() {
-    for (auto* col :
-         {&row_, &replica_, &role_, &vote_, &leader_, &term_, &last_index_, &last_term_, &commit_, &lease_})
-      tables_.columns.push_back(std::move(*col));
-  }
-
- private:
   tables& tables_;
   std::map<std::string, raft_state> states_;
   column row_{"state_row"};
@@ -175,13 +199,18 @@ std::int64_t tables::replica(const std::string& name) const {
 
 tables make_tables(const trace::timeline& timeline) {
   tables out;
-  std::set<std::string> names;
-  for (const auto& record : timeline.records())
-    if (record.kind != event_kind::network && !record.replica.empty())
-      names.insert(record.replica);
-    else if (record.kind == event_kind::network && !is_reply(record))
-      names.insert(record.to); // the replica may have no trace of its own
-  out.replicas.assign(names.begin(), names.end());
+  std::set<std::string> ids;
+  for (const auto& record : timeline.records()) {
+    if (record.event == "name")
+      out.names[record.replica] = record.text;
+    else if (record.kind == event_kind::network) // its replicas may have no records of their own
+      ids.insert({record.from, record.to});
+    else
+      ids.insert(record.replica);
+  }
+  std::erase_if(ids, [](const auto& id) { return id.empty() || id == "FFFF" || is_client(id); });
+  out.replicas.assign(ids.begin(), ids.end());
+  out.is_foreign = std::ranges::count(timeline.records(), event_kind::message, &trace_record::kind) == 0;
   out.zero_ns = timeline.start_time();
   return out;
 }
@@ -196,7 +225,7 @@ void add_rows(tables& out, const trace::timeline& timeline) {
     id.add(static_cast<std::int64_t>(record.id));
     begin.add(record.begin - out.zero_ns);
     queued.add(is_message ? record.begin - record.sent : 0);
-    elapsed.add(is_message ? record.end - record.begin : 0);
+    elapsed.add(record.end - record.begin);
     const auto* cause_record = timeline.cause_of(record);
     cause.add(cause_record ? row - row_of(timeline, *cause_record) : 0);
     kind.add(static_cast<std::int64_t>(record.kind));
@@ -223,9 +252,13 @@ void add_states(tables& out, const trace::timeline& timeline) {
   log_table logs(out);
   column applied_row{"applied_row"}, applied_replica{"applied_replica"}, applied_index{"applied_index"};
   for (const auto& record : timeline.records()) {
+    const auto row = row_of(timeline, record);
+    if (out.is_foreign && record.event == "start")
+      states.on_start(record.replica);
+    if (out.is_foreign && !record.content.empty() && out.replica(record.from) >= 0)
+      states.add_claim(row, record);
     if (record.kind != event_kind::message)
       continue;
-    const auto row = row_of(timeline, record);
     if (!record.raft.empty())
       states.add(row, record);
     if (record.type == "write" && record.to == "log_store")
@@ -239,6 +272,21 @@ void add_states(tables& out, const trace::timeline& timeline) {
   states.finish();
   logs.finish();
   for (auto* col : {&applied_row, &applied_replica, &applied_index})
+    out.columns.push_back(std::move(*col));
+}
+
+void add_carried_values(tables& out, const trace::timeline& timeline) {
+  column row{"carried_row"}, carried{"carried_value"};
+  for (const auto& record : timeline.records()) {
+    if (record.kind != event_kind::network)
+      continue;
+    const auto content = trace::parse(record.content);
+    for (const auto& value : content["carries"].items) {
+      row.add(row_of(timeline, record));
+      carried.add(out.strings.intern(value.text));
+    }
+  }
+  for (auto* col : {&row, &carried})
     out.columns.push_back(std::move(*col));
 }
 

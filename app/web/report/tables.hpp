@@ -15,7 +15,10 @@ namespace troupe::web {
 /// The columns of all tables and the data that they share.
 struct tables {
   string_table strings;
-  std::vector<std::string> replicas;
+  std::vector<std::string> replicas;        ///< ids, sorted
+  std::map<std::string, std::string> names; ///< of servers, by id
+  /// The replicas recorded nothing themselves, so only their messages and their output are known.
+  bool is_foreign = false;
   std::int64_t zero_ns = 0; ///< all times are relative to this
   std::vector<column> columns;
 
@@ -28,8 +31,12 @@ tables make_tables(const trace::timeline& timeline);
 
 /// Adds one row per record.
 void add_rows(tables& out, const trace::timeline& timeline);
-/// Adds the full Raft state after each change, all log writes, and the applied indexes.
+/// Adds the full Raft state after each change, all log writes, and the applied indexes. The state of a
+/// foreign replica is what its messages claim.
 void add_states(tables& out, const trace::timeline& timeline);
+
+/// Adds the values of clients that each message carries.
+void add_carried_values(tables& out, const trace::timeline& timeline);
 
 /// A set of (client, MID) pairs.
 using operation_ids = std::set<std::pair<std::string, std::string>>;
@@ -38,10 +45,8 @@ using operation_ids = std::set<std::pair<std::string, std::string>>;
 void add_operations(tables& out, const trace::timeline& timeline, const operation_ids& culprits,
                     const operation_ids& counterexample);
 
-/// Whether a network record is a reply to a client.
-inline bool is_reply(const trace::trace_record& record) {
-  return record.type == "ok" || record.type == "fail" || record.type == "redirect";
-}
+/// Whether the sender or receiver in a network record is a client.
+inline bool is_client(const std::string& id) { return id.starts_with('C'); }
 
 /// The record's index in the timeline.
 inline std::int64_t row_of(const trace::timeline& timeline, const trace::trace_record& record) {

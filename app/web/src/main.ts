@@ -1,12 +1,15 @@
 // The trace viewer's entry point. Loads the embedded trace and connects the components.
 
-import { causalCone, type CausalCone } from "./model/causal_cone";
-import { elections, failures, electionSpan, type Bookmark } from "./model/bookmarks";
+import { elections, faults, unanswered, withNeighbours, type Bookmark } from "./model/bookmarks";
+import type { AxisKind } from "./model/axis";
+import { firstViolation } from "./model/failure";
+import { focusOn, type Focus } from "./model/focus";
 import { Trace } from "./model/trace";
-import { bestViews, readableSpan } from "./model/views";
-import { formatTime, formatRoughDuration } from "./format";
+import { bestViews, readableRange, type NamedView } from "./model/views";
+import { abbreviate, formatTime, formatRoughDuration } from "./format";
 import { Details, titleOf } from "./ui/details";
 import { find } from "./ui/dom";
+import { renderFindings } from "./ui/findings";
 import { SearchBox } from "./ui/search_box";
 import { Gutter } from "./ui/gutter";
 import { copy, renderHeader } from "./ui/header";
@@ -19,8 +22,8 @@ import { Player } from "./ui/player";
 import { Plots } from "./ui/plots";
 import { Timeline } from "./ui/timeline";
 import { StatePanel } from "./ui/states";
-import { operationAt } from "./ui/operations";
-import { onThemeChange } from "./ui/theme";
+import { operationAt, summaryOf } from "./ui/operations";
+import { onThemeChange, readTheme } from "./ui/theme";
 import { ViewButtons } from "./ui/views";
 import { fromFragment, toFragment, ViewStore } from "./view";
 
@@ -30,10 +33,13 @@ async function main(): Promise<void> {
   const trace = await Trace.read((name) => document.getElementById(name)!.textContent!);
   const violation = firstViolation(trace);
   const views = bestViews(trace, violation);
+  // On virtual time, handling a message takes no time. Between foreign replicas, it is mostly the order that matters.
+  const bestAxis: AxisKind = trace.isForeign || trace.header.files[0]?.mode === "virtual" ? "events" : "time";
   const store = new ViewStore({
-    from: trace.first, to: trace.last, cursor: violation?.time ?? trace.last, selected: -1, expanded: new Set(), query: "",
+    axis: "time", from: trace.first, to: trace.last, cursor: violation?.time ?? trace.last, selected: -1, expanded: new Set(), query: "",
   });
-  renderLegend(find("#legend")); // must come first: the lanes take the remaining height
+  document.body.classList.toggle("foreign", trace.isForeign);
+  renderLegend(find("#legend"), trace, readTheme()); // must come first: the lanes take the remaining height
   const timeline = new Timeline(trace, store, find<HTMLCanvasElement>("#lanes"));
   const idOf = (row: number) => trace.row(row).id;
   const rowOf = (id: number) => trace.rowOfId(id);
@@ -43,12 +49,20 @@ async function main(): Promise<void> {
     store.set({ selected: row, cursor: trace.begin[row] });
     timeline.reveal(trace.begin[row]);
   };
-  const jumpTo = (bookmark: Bookmark) => {
+  const jumpTo = (bookmark: Bookmark, axis = store.current.axis) => {
     store.set({ cursor: bookmark.time, selected: bookmark.row });
-    timeline.show(bookmark.time - bookmark.span / 2, bookmark.time + bookmark.span / 2);
+    timeline.show(...timeline.frame(bookmark.range, axis), axis);
   };
-  const jumpToViolation = () => violation && jumpTo(views[0]);
+  const showView = (view: NamedView) => {
+    store.set({ expanded: view.expanded });
+    jumpTo(view, bestAxis);
+  };
+  const jumpToViolation = () => violation && showView(views[0]);
   renderHeader(trace, jumpToViolation);
+  renderFindings(trace.header.findings, (row) => {
+    const time = trace.begin[row];
+    jumpTo({ time, row, label: "", range: withNeighbours(trace, [time, time], 10, 16) }, bestAxis);
+  });
 
   const details = new Details(trace, select, violation);
   const searchBox = new SearchBox(trace, store, select);
@@ -57,32 +71,39 @@ async function main(): Promise<void> {
   const plots = new Plots(trace, gutterWidth);
   const panel = new StatePanel(trace);
   const player = new Player(store, timeline);
-  const viewButtons = new ViewButtons(views, timeline, jumpTo);
+  const viewButtons = new ViewButtons(views, bestAxis, timeline, showView);
   const bookmarks = new BookmarkControls(find("#bookmarks"), () => store.current.cursor, jumpTo);
   const toElection = bookmarks.add("Elections", "e", elections(trace));
-  const toFailure = bookmarks.add("Failures", "f", failures(trace));
+  const toFault = bookmarks.add("Faults", "f", faults(trace));
+  const toUnanswered = bookmarks.add("No reply", "u", unanswered(trace));
+  const axisChoice = find<HTMLSelectElement>("#axis-kind");
+  const showAxis = (axis: AxisKind) => timeline.show(store.current.from, store.current.to, axis);
+  axisChoice.addEventListener("change", () => showAxis(axisChoice.value as AxisKind));
 
-  let cone: CausalCone | undefined;
+  let focus = focusOn(trace, -1);
   let theme = timeline.theme;
   store.subscribe((view, changed) => {
     timeline.prepare(view, changed);
     if (changed.has("selected")) {
-      cone = view.selected >= 0 ? causalCone(trace, view.selected) : undefined;
-      void details.draw(view.selected, cone);
+      focus = focusOn(trace, view.selected);
+      void details.draw(view.selected, focus);
       find("#announcement").textContent = view.selected >= 0 ? `${titleOf(trace.row(view.selected))} at ${formatTime(trace.begin[view.selected])}` : "";
     }
-    if (changed.has("expanded")) gutter.draw(timeline.layout);
-    const arrowsOmitted = drawLanes(timeline.scene(view), cone, searchBox.matches);
-    find("#too-many").hidden = !arrowsOmitted;
+    if (changed.has("expanded") || changed.has("axis")) gutter.draw(timeline.layout);
+    const scene = timeline.scene(view, focus);
+    find("#too-many").hidden = !drawLanes(scene, searchBox.matches);
+    timeline.element.textContent = scene.labels.texts.join("\n");
+    axisChoice.value = view.axis;
+    find("#plots").hidden = view.axis !== "time";
     overview.draw(view, changed);
-    if (changed.has("from") || changed.has("to")) {
+    if (changed.has("from") || changed.has("to") || changed.has("axis")) {
       plots.draw(view, timeline.width, timeline.theme, theme !== timeline.theme);
       theme = timeline.theme;
       viewButtons.draw(view);
       find("#span").textContent = formatRoughDuration(view.to - view.from);
     }
     plots.drawCursor(view, timeline.width);
-    panel.draw(view, timeline.theme);
+    panel.draw(view, timeline.theme, focus.value);
     saveFragment(view);
   });
 
@@ -112,10 +133,7 @@ async function main(): Promise<void> {
     timeline.show(store.current.from, store.current.to);
   };
   if (location.hash.length > 1) loadFragment();
-  else {
-    if (trace.replicas.length === 1) store.set({ expanded: new Set([0]) }); // its messages are between its actors
-    jumpTo(views[0]);
-  }
+  else showView(views[0]);
   addEventListener("hashchange", loadFragment);
 
   find("#zoom-in").addEventListener("click", () => timeline.zoomBy(2));
@@ -123,11 +141,10 @@ async function main(): Promise<void> {
   find("#too-many button").addEventListener("click", () => {
     const { from, to, cursor } = store.current;
     const centre = cursor >= from && cursor <= to ? cursor : (from + to) / 2;
-    const span = readableSpan(trace, centre, to - from);
-    timeline.show(centre - span / 2, centre + span / 2);
+    timeline.show(...readableRange(trace, centre, [from, to]));
   });
 
-  listenToPointer(trace, store, timeline, select);
+  listenToPointer(trace, store, timeline, select, () => focus);
   const stepBy = (by: 1 | -1) => {
     const { selected, cursor } = store.current;
     const row = selected >= 0 ? selected + by : by > 0 ? trace.rowAt(cursor) + 1 : trace.rowAt(cursor);
@@ -141,16 +158,18 @@ async function main(): Promise<void> {
     { keys: ["ArrowUp", "ArrowDown"], label: "go to cause, go to first effect", action: (e) => void (e.key === "ArrowUp" ? toCause() : toEffect()) },
     { keys: ["Shift+ArrowLeft", "Shift+ArrowRight"], label: "pan left, pan right", action: (e) => timeline.panBy(e.key === "ArrowRight" ? 0.25 : -0.25) },
     { keys: ["+", "-"], label: "zoom in, zoom out", action: (e) => timeline.zoomBy(e.key === "+" ? 2 : 0.5) },
-    { keys: ["0"], label: "show the whole run", action: () => timeline.show(...timeline.fullRange()) },
+    { keys: ["0"], label: "show the whole run", action: () => timeline.show(...timeline.fullRange(), "time") },
+    { keys: ["o"], label: "axis by time, or by the order of events", action: () => showAxis(store.current.axis === "time" ? "events" : "time") },
     { keys: [" "], label: "play, pause", action: () => player.toggle() },
     { keys: ["<", ">"], label: "slower, faster", action: (e) => player.changeSpeed(e.key === ">" ? 1 : -1) },
     { keys: ["e", "E"], label: "next and previous election", action: (e) => toElection(e.key === "e" ? 1 : -1) },
-    { keys: ["f", "F"], label: "next and previous failure", action: (e) => toFailure(e.key === "f" ? 1 : -1) },
-    { keys: ["v"], label: "go to the first violation", action: () => void jumpToViolation() },
+    { keys: ["f", "F"], label: "next and previous fault", action: (e) => toFault(e.key === "f" ? 1 : -1) },
+    { keys: ["u", "U"], label: "next and previous request without a reply", action: (e) => toUnanswered(e.key === "u" ? 1 : -1) },
+    { keys: ["v"], label: "go to the failure", action: () => void jumpToViolation() },
     { keys: ["/"], label: "search", action: () => searchBox.focus() },
     { keys: ["n", "N"], label: "next and previous match", action: (e) => searchBox.step(e.key === "n" ? 1 : -1) },
     { keys: ["1", "2", "3", "4", "5", "6", "7", "8", "9"], label: "expand or collapse a replica", action: (e) => Number(e.key) <= trace.replicas.length && gutter.toggle(Number(e.key) - 1) },
-    { keys: ["a"], label: "expand or collapse all", action: () => store.set({ expanded: store.current.expanded.size > 0 ? new Set() : new Set(trace.replicas.keys()) }) },
+    { keys: ["a"], label: "expand or collapse all", action: () => store.set({ expanded: store.current.expanded.size > 0 || trace.isForeign ? new Set() : new Set(trace.replicas.keys()) }) },
     { keys: ["[", "]"], label: "scroll to older and newer log entries", action: (e) => { panel.shift(e.key === "[" ? 10 : -10); store.refresh(); } },
     { keys: ["l"], label: "copy a link to this view", action: () => void copy(location.href, find("#link")) },
     { keys: ["t"], label: "toggle the theme", action: () => find("#theme").click() },
@@ -160,32 +179,23 @@ async function main(): Promise<void> {
   bindShortcuts(keys);
   renderHelp(help.querySelector("table")!, keys);
   find("#show-help").addEventListener("click", () => help.showModal());
-  onThemeChange(() => timeline.repaint());
+  onThemeChange(() => {
+    timeline.repaint();
+    renderLegend(find("#legend"), trace, timeline.theme);
+  });
   document.body.dataset.ready = "true";
 }
 
-/** Returns undefined if no violation was found. */
-function firstViolation(trace: Trace): Bookmark | undefined {
-  const { state, summary, rows } = trace.header.verdict;
-  if (state !== "violation") return undefined;
-  const row = rows.at(-1) ?? -1;
-  const offending = trace.operations.all.find((o) => o.highlight === 2);
-  const time = row >= 0 ? trace.begin[row] : offending ? Math.min(offending.done, trace.last) : trace.last;
-  const minSpan = electionSpan(trace);
-  const span = offending && offending.done !== Infinity ? Math.max(minSpan, 4 * (offending.done - offending.call)) : minSpan;
-  return { time, row: row >= 0 ? row : (offending?.attempts.at(-1)?.row ?? -1), label: summary, span };
-}
-
-function listenToPointer(trace: Trace, store: ViewStore, timeline: Timeline, select: (row: number) => void): void {
+function listenToPointer(trace: Trace, store: ViewStore, timeline: Timeline, select: (row: number) => void, focus: () => Focus): void {
   const canvas = timeline.element;
   const tip = find("#tooltip");
   const hitTest = (event: MouseEvent) => {
     const { x, y } = timeline.timeAt(event);
-    const scene = timeline.scene(store.current);
+    const scene = timeline.scene(store.current, focus());
     const operation = operationAt(scene, x, y);
-    if (operation) return { row: operation.attempts[0]?.row ?? operation.linearizationRow, label: `${operation.kind} ${operation.key.slice(0, 12)} from ${operation.client}` };
+    if (operation) return { row: operation.attempts[0]?.row ?? operation.linearizationRow, label: `${summaryOf(operation, 12)} from ${operation.client}` };
     const row = rowAt(scene, x, y);
-    return { row, label: row >= 0 ? titleOf(trace.row(row)) : "" };
+    return { row, label: row < 0 ? "" : abbreviate(trace.noteOf(row), 100) || titleOf(trace.row(row)) };
   };
   canvas.addEventListener("click", (event) => {
     const { row } = hitTest(event);

@@ -1,6 +1,9 @@
 // The view state. It is mirrored in the URL fragment, so that a view can be shared as a link.
 
+import type { AxisKind } from "./model/axis";
+
 export interface View {
+  axis: AxisKind;
   from: number;
   to: number;
   cursor: number;
@@ -35,7 +38,7 @@ export class ViewStore {
 
   /** Schedules a full redraw. */
   refresh(): void {
-    for (const key of ["from", "to", "cursor", "selected", "expanded", "query"] as const) this.pending.add(key);
+    for (const key of ["axis", "from", "to", "cursor", "selected", "expanded", "query"] as const) this.pending.add(key);
     this.scheduleFrame();
   }
 
@@ -60,9 +63,12 @@ const ns = 1e9;
 /** Stores the event ID instead of the row, because the other trace tools use the same IDs. */
 export function toFragment(view: View, idOfRow: (row: number) => number): string {
   const params = new URLSearchParams();
-  params.set("from", (view.from / ns).toFixed(9));
-  params.set("to", (view.to / ns).toFixed(9));
-  params.set("at", (view.cursor / ns).toFixed(9));
+  // The events of one instant differ by fractions of a nanosecond.
+  const seconds = (time: number) => String(Number((time / ns).toFixed(13)));
+  params.set("from", seconds(view.from));
+  params.set("to", seconds(view.to));
+  params.set("at", seconds(view.cursor));
+  if (view.axis !== "time") params.set("axis", view.axis);
   if (view.selected >= 0) params.set("event", String(idOfRow(view.selected)));
   if (view.expanded.size > 0) params.set("expanded", [...view.expanded].sort((a, b) => a - b).join("."));
   if (view.query) params.set("find", view.query);
@@ -78,7 +84,7 @@ export function fromFragment(fragment: string, rowOfId: (id: number) => number):
     return value !== null && value !== "" && Number.isFinite(Number(value)) ? Number(value) * ns : undefined;
   };
   const [from, to, at] = [time("from"), time("to"), time("at")];
-  if (from !== undefined && to !== undefined && to > from) Object.assign(patch, { from, to });
+  if (from !== undefined && to !== undefined && to > from) Object.assign(patch, { from, to, axis: params.get("axis") === "events" ? "events" : "time" });
   if (at !== undefined) patch.cursor = at;
   if (params.has("event")) patch.selected = rowOfId(Number(params.get("event")));
   if (params.has("expanded")) patch.expanded = new Set(params.get("expanded")!.split(".").filter(Boolean).map(Number));

@@ -56,6 +56,19 @@ export async function text(page: Page, selector: string): Promise<string> {
   return ((await page.locator(selector).first().textContent()) ?? "").trim();
 }
 
+/** The size of a browser's page on a small laptop. */
+export const laptop = { width: 1366, height: 650 };
+
+/** The labels of the arrows and operations that are drawn. */
+export async function labelsOf(page: Page): Promise<string[]> {
+  return (await text(page, "#lanes")).split("\n");
+}
+
+/** Whether an element can be seen in full without scrolling. */
+export function isInSight(page: Page, selector: string): Promise<boolean> {
+  return page.locator(selector).last().evaluate((e) => new Promise((done) => new IntersectionObserver(([entry]) => done(entry.intersectionRatio > 0.98)).observe(e)));
+}
+
 /** A row of the state table: role, term, vote, commit, applied, lease. */
 export async function stateOf(page: Page, replica: string): Promise<string[]> {
   return page.locator(`#states tr[data-replica="${replica}"] td`).allTextContents();

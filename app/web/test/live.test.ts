@@ -103,7 +103,7 @@ test("the dashboard reports a leader crash, and links to peers when its own node
   await waitForText(page, "#verdict", "alpha is leader");
   cluster.kill("alpha");
   await waitForText(page, "#problems", "alpha is unreachable");
-  await waitForText(page, "#verdict", "! degraded");
+  await waitForText(page, "#verdict", "! degraded: alpha is unreachable");
   await waitForText(page, "#events", "alpha is unreachable");
   await waitForText(page, "#events", "became leader at term");
   assert.equal(await cell(page, "alpha", "role"), "unreachable");

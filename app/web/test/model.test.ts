@@ -3,6 +3,8 @@ import { test } from "node:test";
 import { DeliveryOutcome } from "../src/model/arrows";
 import { clientRows, maxRows } from "../src/model/client_rows";
 import { causalCone } from "../src/model/causal_cone";
+import { eventAxis } from "../src/model/axis";
+import { indentJson } from "../src/format";
 import { Log } from "../src/model/logs";
 import { elections } from "../src/model/bookmarks";
 import type { Operation } from "../src/model/operations";
@@ -160,6 +162,12 @@ test("partitions, crashes, pauses and chaos faults become intervals", async () =
   ]);
 });
 
+test("faults of the links last until they end, or until all faults end", async () => {
+  const texts = ["loss 0.1", "delay 0.3", "loss ends", "part_leader 0000 0001", "all faults end; killed replicas stay down", "leader is 0000"];
+  const trace = await buildTrace(texts.map((note, at) => ({ at, kind: Kind.note, type: "fault", note })));
+  assert.deepEqual(trace.faults.map((s) => [s.kind, s.from, s.to]), [["other", 0, 2], ["other", 1, 4], ["partition", 3, 4]]);
+});
+
 test("crashes of real processes are derived from the simulator's notes", async () => {
   const trace = await buildTrace([
     { at: 1, replica: "0001", to: "raft", type: "start", state: { role: "leader", term: 1 } },
@@ -195,8 +203,22 @@ test("a query combines words and fields, and rejects unknown fields", async () =
   assert.deepEqual(await rowsFor("raft_tick replica:0000"), []);
 });
 
+test("the axis by order gives each event one step, also within an instant", async () => {
+  const trace = await buildTrace([5, 5, 5, 6, 900 * ms].map((at) => ({ at, replica: "0000", to: "raft", type: "x" })));
+  const axis = eventAxis(trace, [-1000, 1000 * ms]);
+  const positions = [...trace.begin].map(axis.position);
+  assert.deepEqual(positions.map((p) => p - positions[0]), [0, 1, 2, 3, 4]);
+  assert.deepEqual(positions.map((p) => trace.rowAt(axis.time(p))), [0, 1, 2, 3, 4]);
+  assert.equal(trace.rowAt(5), 2, "a whole time follows all events of its instant");
+});
+
+test("JSON is indented even if it is truncated, and its strings and numbers are kept", () => {
+  assert.equal(indentJson('{"a": 12345678901234567890, "b":{},"c":["x,\\"{", "cut, o'), '{\n  "a": 12345678901234567890,\n  "b": {},\n  "c": [\n    "x,\\"{",\n    "cut, o');
+  assert.ok(indentJson("[".repeat(2000)).length < 60_000);
+});
+
 test("a view round-trips through the URL fragment", () => {
-  const view = { from: 1.5e9, to: 2.25e9, cursor: 2e9 + 123, selected: 4, expanded: new Set([2, 0]), query: "term:3 a&b" };
+  const view = { axis: "events" as const, from: 1.5e9, to: 2.25e9, cursor: 2e9 + 123, selected: 4, expanded: new Set([2, 0]), query: "term:3 a&b" };
   const restored = fromFragment(toFragment(view, (row) => row + 100), (id) => id - 100);
   assert.deepEqual(restored, { ...view, expanded: new Set([0, 2]) });
   assert.deepEqual(fromFragment("#from=x&to=3", () => -1), {}, "invalid parameters are ignored");

@@ -33,11 +33,20 @@ function makeReport(trace: string): Report {
   return { url: `file://${page}`, trace, records: lines.map((line) => JSON.parse(line)) };
 }
 
-export function runScenario(scenario: string, seed: number): Report {
+export function runScenario(scenario: string, seed: number, ...options: string[]): Report {
   mkdirSync(folder, { recursive: true });
   const trace = join(folder, `${basename(scenario, ".json")}-${seed}.jsonl`);
-  simulate(scenario, "--seed", String(seed), "--trace", trace);
+  simulate(scenario, "--seed", String(seed), "--trace", trace, ...options);
   if (!existsSync(trace)) throw new Error(`${scenario} wrote no trace file`);
+  return makeReport(trace);
+}
+
+/** Writes a trace by hand. The records get ids unless they have one. */
+export function writeReport(name: string, header: object, records: object[]): Report {
+  mkdirSync(folder, { recursive: true });
+  const trace = join(folder, `${name}.jsonl`);
+  const lines = [{ event: "header", format: 4, program: "0", mode: "virtual", began: 0, ...header }, ...records.map((record, i) => ({ id: i + 1, ...record }))];
+  writeFileSync(trace, lines.map((line) => `${JSON.stringify(line)}\n`).join(""));
   return makeReport(trace);
 }
 

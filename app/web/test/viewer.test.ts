@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import type { Browser } from "playwright-core";
-import { viewUrl, countCrosses, goTo, opacity, openBrowser, openPage, countPixels, press, showView, waitForRender, stateOf, text } from "./browser";
-import { runScenario, withWrongReply, withWrongEntry, type Report } from "./reports";
+import { isInSight, labelsOf, laptop, viewUrl, countCrosses, goTo, opacity, openBrowser, openPage, countPixels, press, showView, waitForRender, stateOf, text } from "./browser";
+import { runScenario, withWrongReply, withWrongEntry, writeReport, type Report } from "./reports";
 
 let browser: Browser;
 let killed: Report; // the leader is killed twice
@@ -61,7 +61,7 @@ test("a report opens on the first election after a fault, with its arrows", asyn
 });
 
 test("a report opens on its violation, or else on the first election if it has no other", async () => {
-  for (const [report, name] of [[wrongEntry, "Violation"], [runScenario("simple-1", 7), "First election"]] as const) {
+  for (const [report, name] of [[wrongEntry, "Failure"], [runScenario("simple-1", 7), "First election"]] as const) {
     const { page } = await openPage(browser, report.url);
     assert.equal(await text(page, "#views [aria-pressed=true]"), name);
     assert.equal(await page.isVisible("#too-many"), false);
@@ -81,6 +81,83 @@ test("buttons lead to the best views, and from the whole run back to the arrows"
   await waitForRender(page);
   assert.equal(await page.isVisible("#too-many"), false);
   assert.equal(await page.locator("#views [aria-pressed=true]").count(), 0);
+  await page.close();
+});
+
+test("a laptop shows all five replicas in every view, and a run that passed mentions no failure", async () => {
+  for (const report of [killed, partitioned]) {
+    const { page } = await openPage(browser, report.url, laptop);
+    for (const name of await page.locator("#views button").allTextContents()) {
+      await showView(page, name);
+      assert.ok(await isInSight(page, "#lanes"), name);
+      assert.ok(await isInSight(page, "#legend"), name);
+    }
+    assert.doesNotMatch(await page.innerText("body"), /failure|failed/i);
+    await page.close();
+  }
+});
+
+test("a tall window has room for the plots, which are by time", async () => {
+  const { page } = await openPage(browser, killed.url);
+  assert.equal(await page.isVisible("#plots"), false);
+  await showView(page, "Whole run");
+  assert.ok((await isInSight(page, "#lanes")) && (await isInSight(page, "#plots")));
+  await page.close();
+});
+
+test("arrows are labelled, and the legend explains the letters of the roles", async () => {
+  const { page } = await openPage(browser, killed.url, laptop);
+  const labels = await labelsOf(page);
+  for (const type of ["pre_vote_request", "pre_vote_reply", "vote_request", "vote_reply", "append_request"]) assert.ok(labels.includes(type), `${type} in ${labels.join()}`);
+  const legend = await page.locator("#legend span").allTextContents();
+  for (const item of ["L leader", "C candidate", "P pre-candidate", "F follower", "number: term", "write", "read"]) assert.ok(legend.includes(item), item);
+  await page.close();
+});
+
+test("by order, the events of one instant stand side by side; by time, they coincide", async () => {
+  const { page } = await openPage(browser, killed.url, laptop);
+  await showView(page, "A write");
+  const canvas = (await page.locator("#lanes").boundingBox())!;
+  const eventsOn = async (actor: string) => {
+    const track = (await page.locator(`#gutter .actor >> text=${actor}`).boundingBox())!;
+    // Hovers over each pixel, and keeps the first one that shows an event.
+    return page.evaluate(([left, width, y]) => {
+      const found: Record<string, number> = {};
+      for (let x = 0; x < width; ++x) {
+        document.querySelector("#lanes")!.dispatchEvent(new MouseEvent("mousemove", { clientX: left + x, clientY: y }));
+        found[/ s {2}(\w+)/.exec(document.querySelector("#tooltip")!.textContent!)?.[1] ?? ""] ??= x;
+      }
+      return found;
+    }, [canvas.x, canvas.width, track.y + track.height / 2]);
+  };
+  const distance = async () => (await eventsOn("raft")).propose - (await eventsOn("router")).client_request;
+  assert.ok((await distance()) > 10);
+  await press(page, "o");
+  assert.ok(Math.abs(await distance()) <= 1);
+  await page.close();
+});
+
+test("the view of a write fades neither the operation nor any of its messages", async () => {
+  const { page } = await openPage(browser, killed.url, laptop);
+  await showView(page, "A write");
+  const client = await text(page, "#details dt:text-is('client') + dd");
+  const canvas = (await page.locator("#lanes").boundingBox())!;
+  const row = (await page.locator("#gutter .client", { hasText: client }).boundingBox())!;
+  assert.ok((await opacity(page, canvas.width / 2, row.y - canvas.y + 3)) > 0.8);
+  // Faded arrows have no label. Only one follower's reply is a cause of the commit.
+  assert.ok((await labelsOf(page)).filter((label) => label === "append_accepted").length >= 2);
+  await page.close();
+});
+
+test("the report of a server is titled and labelled with names instead of ids", async () => {
+  const names = ["alpha", "beta"].map((name, i) => ({ event: "name", at: i, replica: `000${i + 1}`, text: name }));
+  const vote = { event: "message", replica: "0001", from: "network", to: "raft", type: "received", sent: 5, begin: 5, end: 6, content: { from: "0002" }, raft: { role: "follower", term: 1, voted_for: "0002" } };
+  const report = writeReport("server", { mode: "real", replica: "0001" }, [...names, vote, { event: "end", at: second }]);
+  const { page } = await openPage(browser, viewUrl(report.url, 0.5, 1, "&event=3"));
+  assert.equal(await page.title(), "alpha · Troupe");
+  assert.deepEqual((await stateOf(page, "alpha")).slice(0, 3), ["F follower", "1", "beta"]);
+  assert.equal(await text(page, "#gutter button"), "▸ alpha");
+  assert.match(await text(page, "#details .content"), /"from": "0002" \(beta\)/);
   await page.close();
 });
 
@@ -222,14 +299,17 @@ test("search finds exactly the matching records", async () => {
   await page.close();
 });
 
-test("keyboard shortcuts jump to elections and failures", async () => {
+test("keyboard shortcuts jump to elections, faults and unanswered requests", async () => {
   const { page } = await openPage(browser, viewUrl(killed.url, 0.1));
   await press(page, "e", "e");
   assert.match(await text(page, "#leader"), /is leader at term 2/);
   await press(page, "Shift+E");
   assert.match(await text(page, "#leader"), /is leader at term 1/);
-  await press(page, "f", "f"); // the first failure is an unanswered request, sent just before the crash
+  await press(page, "f");
   assert.match(await text(page, "#details h2"), /^crash #/);
+  const crashed = await text(page, "#cursor-time");
+  await press(page, "u");
+  assert.notEqual(await text(page, "#cursor-time"), crashed);
   await page.close();
 });
 
@@ -241,7 +321,7 @@ test("a partition shows its sides, the new leader and the lost messages", async 
   for (const name of ["0000", "0001", "0002", "0003", "0004"]) roles.set(name, await stateOf(page, name));
   assert.deepEqual(roles.get(second.replica)!.slice(0, 2), ["L leader", "2"]);
   assert.equal(await text(page, "#leader"), `${second.replica} is leader at term 2`);
-  const options = await page.locator('select[aria-label="Failures"] option').allTextContents();
+  const options = await page.locator('select[aria-label="Faults"] option').allTextContents();
   assert.ok(options.some((o) => o.includes("part_hard")), options.join());
   assert.ok((await countPixels(page, "warn")) > 50, "the sides are labelled");
   const lost = partitioned.records.filter((r) => ["lost", "partitioned"].includes(r.outcome) && r.from === "0004");
@@ -252,7 +332,7 @@ test("a partition shows its sides, the new leader and the lost messages", async 
 
 test("an invariant violation appears in the header, and a shortcut jumps to it", async () => {
   const { page } = await openPage(browser, wrongEntry.url);
-  assert.match(await text(page, "#verdict button"), /^✕ log matching|^✕ state machine safety: entry 1\d\d is/);
+  assert.match(await text(page, "#verdict button"), /^✕ Failed: (log matching|state machine safety: entry 1\d\d is)/);
   await press(page, "v");
   assert.match(await text(page, "#details h2"), /^committed #/);
   assert.match(await text(page, "#details .content"), /"BAD"/);
@@ -261,13 +341,13 @@ test("an invariant violation appears in the header, and a shortcut jumps to it",
 
 test("a non-linearizable operation is red", async () => {
   const { page } = await openPage(browser, wrongReply.url);
-  assert.match(await text(page, "#verdict button"), /^✕ not linearizable/);
+  assert.match(await text(page, "#verdict button"), /^✕ Failed: not linearizable/);
   await press(page, "v");
   assert.equal(await text(page, "#details h3.error"), "Operation: not linearizable");
   assert.match(await text(page, "#details"), /STALE/);
   const top = (await page.locator("#gutter .client").first().boundingBox())!;
   const canvas = (await page.locator("#lanes").boundingBox())!;
-  const rows = 8 * 14;
+  const rows = 8 * 12;
   assert.ok((await countPixels(page, "error", top.y - canvas.y, top.y - canvas.y + rows)) > 20);
   await page.close();
 });
@@ -346,7 +426,7 @@ test("all controls are reachable by keyboard", async () => {
     await page.keyboard.press("Tab");
     reached.add(await page.evaluate(() => { const e = document.activeElement!; return e.id || e.getAttribute("aria-label") || (e as HTMLElement).dataset.replica || e.tagName; }));
   }
-  for (const name of ["copy", "link", "theme", "show-help", "zoom-in", "play", "speed", "Elections", "Failures", "search", "lanes", "0"]) assert.ok(reached.has(name), `${name} in ${[...reached].join()}`);
+  for (const name of ["copy", "link", "theme", "show-help", "zoom-in", "play", "speed", "Elections", "Faults", "search", "axis-kind", "lanes", "0"]) assert.ok(reached.has(name), `${name} in ${[...reached].join()}`);
   await page.evaluate(() => (document.activeElement as HTMLElement).blur());
   await press(page, "?");
   assert.equal(await page.locator("#help").isVisible(), true);

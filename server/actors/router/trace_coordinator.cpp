@@ -43,10 +43,10 @@ void trace_coordinator::on_notice(replica_id from, const cluster::record_request
   };
   if (!context_.setup.hooks.record_trace)
     return on_done("", "this node cannot record traces");
-  std::vector<replica_id> members;
+  std::map<replica_id, std::string> names;
   for (const auto& member : context_.state.cluster().members())
-    members.push_back(member.id);
-  context_.setup.hooks.record_trace(request.length, std::move(members), on_done);
+    names.emplace(member.id, member.name);
+  context_.setup.hooks.record_trace(request.length, std::move(names), on_done);
 }
 
 void trace_coordinator::on_notice(replica_id from, const cluster::record_response& response) {

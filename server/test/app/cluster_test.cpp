@@ -367,6 +367,8 @@ TEST_CASE("cluster: TROUPE TRACE writes one file per node, and the files merge i
     const auto path = fmt::format("{}/trace-000{}.jsonl", servers.nodes.at(n).data_dir(), n + 1);
     CHECK(admin.read_line() == fmt::format("{}  {}", servers.names.at(n), path));
     files += ' ' + path;
+    CHECK(run_shell_command("grep -F '\"event\":\"name\"' " + path)
+              .contains(R"("replica":"0002","text":"beta")"));
   }
   running = false;
   client.join();

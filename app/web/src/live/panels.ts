@@ -20,9 +20,10 @@ export function renderHeader(status: ClusterStatus): void {
   const self = status.servers.find((node) => node.is_self)?.name;
   const leader = status.servers.find(isLeader)?.name;
   const total = status.servers.length;
+  const [cause, ...others] = status.problems;
   if (status.health === "unavailable") showVerdict("error", "unavailable", self);
   else if (status.problems.some((problem) => problem.affects_writes)) showVerdict("error", "degraded: writes fail", self);
-  else if (status.health === "degraded") showVerdict("warning", leader ? `degraded: ${leader} is leader` : "degraded", self);
+  else if (status.health === "degraded") showVerdict("warning", `degraded: ${cause.text}${others.length > 0 ? `, and ${others.length} more` : ""}`, self);
   else showVerdict("ok", `${leader} is leader, ${total > 1 ? `all ${total} nodes are reachable` : status.shards ? "single-node shard" : "single-node cluster"}`, self);
   find("#summary").textContent = self ? `reported by ${self} · term ${status.terms.at(-1)}` : "";
   find("#problems").replaceChildren(...status.problems.map((problem) => element("li", problem.affects_writes ? "error" : "warning", problem.text)));

@@ -1,6 +1,7 @@
 // Network messages as arrows from sender to receiver, with their delivery outcome.
 
-import { Kind, type Records } from "./records";
+import type { Fault } from "./faults";
+import { isClient, Kind, startOfInstant, type Records } from "./records";
 import { lowerBound } from "./sorted";
 
 /** The messages in which a network actor receives input from a peer. */
@@ -34,10 +35,7 @@ export interface Arrow {
   outcome: DeliveryOutcome;
 }
 
-/** The fraction of the path to draw. Lost and in-flight messages end halfway. */
-export function pathFraction(outcome: DeliveryOutcome): number {
-  return outcome === DeliveryOutcome.lost || outcome === DeliveryOutcome.inFlight ? 0.5 : 1;
-}
+export const isDropped = (outcome: DeliveryOutcome) => outcome === DeliveryOutcome.lost || outcome === DeliveryOutcome.dead;
 
 /** A message is late if it takes more than this multiple of the median latency, or if it is reordered. */
 const lateFactor = 4;
@@ -60,7 +58,10 @@ export class Arrows {
   readonly lost: Int32Array;
   readonly lostTimes: Float64Array;
 
-  constructor(private readonly trace: Records) {
+  constructor(
+    private readonly trace: Records,
+    private readonly faults: Fault[],
+  ) {
     const found = this.collect();
     found.sort((a, b) => a.sent - b.sent);
     this.count = found.length;
@@ -72,13 +73,13 @@ export class Arrows {
     this.to = Int32Array.from(found, (f) => f.to);
     this.outcomes = Uint8Array.from(found, (f) => f.outcome);
     for (let i = this.count - 1; i >= 0; --i) this.indexByRow.set(this.rows[i], i);
-    const latencies = found.filter((f) => f.arrival >= 0).map((f) => f.arrived - f.sent).sort((a, b) => a - b);
-    this.medianLatency = latencies.length > 0 ? latencies[latencies.length >> 1] : 1e5;
+    const latencies = found.filter((f) => f.arrival >= 0 || f.arrived > f.sent + 1).map((f) => f.arrived - f.sent).sort((a, b) => a - b);
+    this.medianLatency = latencies.length > 0 ? latencies[latencies.length >> 1] : trace.isForeign ? 1e4 : 1e5;
     this.p99Latency = Math.max(latencies.length > 0 ? latencies[Math.floor(latencies.length * 0.99)] : 0, this.medianLatency);
     this.markLate();
     this.extendZeroDurations();
     for (let i = 0; i < this.count; ++i) if (this.arrived[i] - this.sent[i] > this.p99Latency) this.outliers.push(i);
-    this.lost = Int32Array.from([...this.outcomes.keys()].filter((i) => this.outcomes[i] === DeliveryOutcome.lost || this.outcomes[i] === DeliveryOutcome.dead));
+    this.lost = Int32Array.from([...this.outcomes.keys()].filter((i) => isDropped(this.outcomes[i])));
     this.lostTimes = Float64Array.from(this.lost, (i) => this.sent[i]);
   }
 
@@ -127,12 +128,12 @@ export class Arrows {
   private collect() {
     const t = this.trace;
     const [from, to, outcomeOf] = [t.int32Column("from"), t.int32Column("to"), t.int32Column("outcome")];
-    const queued = t.float64Column("queued");
+    const [queued, elapsed] = [t.float64Column("queued"), t.float64Column("elapsed")];
     const stringCount = t.header.strings.length;
     const replicaIds = t.replicas.map((name, r) => (t.header.strings.includes(name) ? t.header.strings.indexOf(name) : stringCount + r));
     const found: { row: number; arrival: number; sent: number; arrived: number; from: number; to: number; outcome: DeliveryOutcome }[] = [];
     const arrivalsOf = (row: number) =>
-      [...t.effectsOf(row)].filter((e) => (t.kind(e) === Kind.message ? inputTypes.includes(t.type(e)) : t.kind(e) === Kind.network));
+      [...t.effectsOf(row)].filter((e) => (t.kind(e) === Kind.message ? inputTypes.includes(t.type(e)) : ["dead", "full"].includes(t.text(outcomeOf[e]))));
     for (let row = 0; row < t.count; ++row) {
       if (t.kind(row) === Kind.network) {
         const outcome = t.text(outcomeOf[row]);
@@ -145,9 +146,10 @@ export class Arrows {
           found.push({ ...base, arrival: -1, arrived: at, outcome: outcome === "lost" || outcome === "partitioned" ? DeliveryOutcome.lost : DeliveryOutcome.dead });
           continue;
         }
-        if (t.text(to[row]).startsWith("C")) {
-          // Clients are not traced, so a reply has no separate arrival record.
-          found.push({ ...base, arrival: -1, arrived: at, outcome: outcome === "duplicated" ? DeliveryOutcome.duplicated : DeliveryOutcome.arrived });
+        if (t.isForeign || isClient(t.text(to[row]))) {
+          // The receiver is not traced, so the arrival has no record of its own.
+          const arrived = elapsed[row] > 0 ? startOfInstant(at + elapsed[row]) : base.sent;
+          found.push({ ...base, arrival: -1, arrived, outcome: this.outcomeAt(t.text(to[row]), arrived, outcome) });
           continue;
         }
         const ends = arrivalsOf(row);
@@ -173,6 +175,13 @@ export class Arrows {
     return hasDirectLinks ? found.filter((f) => f.outcome !== DeliveryOutcome.inFlight) : found;
   }
 
+  /** The simulator records an outcome when a message is sent, but its receiver may be killed before it arrives. */
+  private outcomeAt(receiver: string, arrived: number, recorded: string): DeliveryOutcome {
+    const isDown = this.faults.some((f) => f.kind === "kill" && f.from < arrived && (arrived < f.to || f.to === this.trace.last) && this.trace.replicas[f.replicas[0]] === receiver);
+    if (isDown) return DeliveryOutcome.dead;
+    return recorded === "duplicated" ? DeliveryOutcome.duplicated : recorded === "held" ? DeliveryOutcome.inFlight : DeliveryOutcome.arrived;
+  }
+
   /** The time at which the sending actor handled the message. */
   private sendTime(row: number): number {
     const { causes, begin } = this.trace;
@@ -184,11 +193,11 @@ export class Arrows {
 
   private markLate(): void {
     const newest = new Map<number, number>(); // per link, the latest send time delivered so far
-    const byArrival = [...this.rows.keys()].filter((i) => this.arrivals[i] >= 0).sort((a, b) => this.arrived[a] - this.arrived[b]);
+    const byArrival = [...this.rows.keys()].filter((i) => this.arrivals[i] >= 0 || this.arrived[i] > this.sent[i] + 1).sort((a, b) => this.arrived[a] - this.arrived[b]);
     const links = this.trace.header.strings.length;
     for (const i of byArrival) {
       const link = this.from[i] * links + this.to[i];
-      const overtaken = (newest.get(link) ?? -Infinity) > this.sent[i];
+      const overtaken = (newest.get(link) ?? -Infinity) >= this.sent[i] + 1;
       newest.set(link, Math.max(newest.get(link) ?? -Infinity, this.sent[i]));
       const isLong = this.arrived[i] - this.sent[i] > lateFactor * this.medianLatency;
       if (this.outcomes[i] === DeliveryOutcome.arrived && (overtaken || isLong)) this.outcomes[i] = DeliveryOutcome.late;
@@ -198,9 +207,6 @@ export class Arrows {
   /** Gives zero-duration arrows a nominal duration, so that they are visible. */
   private extendZeroDurations(): void {
     for (let i = 0; i < this.count; ++i)
-      if (this.arrivals[i] < 0 && this.arrived[i] <= this.sent[i]) {
-        const isHalf = this.outcomes[i] === DeliveryOutcome.lost || this.outcomes[i] === DeliveryOutcome.inFlight;
-        this.arrived[i] = this.sent[i] + (isHalf ? this.medianLatency / 2 : this.medianLatency);
-      }
+      if (this.arrivals[i] < 0 && this.arrived[i] < this.sent[i] + 1) this.arrived[i] = this.sent[i] + this.medianLatency;
   }
 }

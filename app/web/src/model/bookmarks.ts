@@ -1,15 +1,18 @@
-// Navigation targets: elections and failures.
+// Navigation targets: elections, faults and unanswered requests.
 
 import type { Fault } from "./faults";
 import { Outcome } from "./operations";
+import { lowerBound, upperBound } from "./sorted";
 import type { Trace } from "./trace";
+
+export type Range = [from: number, to: number];
 
 export interface Bookmark {
   time: number;
   row: number;
   label: string;
-  /** The width of the time range to show, in nanoseconds. */
-  span: number;
+  /** The times to show. */
+  range: Range;
 }
 
 export interface Election extends Bookmark {
@@ -23,23 +26,41 @@ function spanFor(trace: Trace, min_ns: number, messages: number): number {
   return Math.max(min_ns, messages * trace.arrows.medianLatency);
 }
 export const electionSpan = (trace: Trace) => spanFor(trace, 1e6, 25);
-export const failureSpan = (trace: Trace) => spanFor(trace, 2e7, 50);
+const faultSpan = (trace: Trace) => spanFor(trace, 2e7, 50);
+
+export const centred = (time: number, span: number): Range => [time - span / 2, time + span / 2];
+
+/** Widens a range by some messages on either side. */
+export function withNeighbours(trace: Trace, [from, to]: Range, before: number, after: number): Range {
+  const { sent } = trace.arrows;
+  return [sent[lowerBound(sent, from) - before] ?? -Infinity, sent[upperBound(sent, to) + after] ?? Infinity];
+}
+
+/** A foreign replica may take any time for a step of its protocol, so its ranges are measured in messages. */
+function around(trace: Trace, time: number, span: number): Range {
+  return trace.isForeign ? withNeighbours(trace, [time, time], 20, 16) : centred(time, span);
+}
 
 /** One bookmark per elected leader, and one per candidate in a term without a leader. */
 export function elections(trace: Trace): Election[] {
   const all: Election[] = [];
   const won = new Set<number>();
   trace.states.bands.forEach((bands, replica) => {
-    for (const [n, b] of bands.entries())
-      if (b.role === "leader") {
-        won.add(b.term);
-        all.push({ time: b.from, row: -1, label: `${trace.replicas[replica]} is leader at term ${b.term}`, span: electionSpan(trace), isWon: true, hasCampaign: n > 0 && bands[n - 1].role !== "unknown" });
-      }
+    for (const [n, b] of bands.entries()) {
+      // A pause divides a band. The term of a foreign replica is a guess, which may differ from message to message.
+      const continues = bands[n - 1]?.role === "leader" && (trace.isForeign || bands[n - 1].term === b.term);
+      if (b.role !== "leader" || continues) continue;
+      won.add(b.term);
+      const label = `${trace.replicas[replica]} ${trace.isForeign ? "claims to lead" : "is leader"}${b.term > 0 ? ` at term ${b.term}` : ""}`;
+      // The votes precede the new leader, and a crowd of waiting clients follows it.
+      const range = trace.isForeign ? around(trace, b.from, 0) : centred(b.from - electionSpan(trace) / 5, electionSpan(trace) / 2);
+      all.push({ time: b.from, row: -1, label, range, isWon: true, hasCampaign: n > 0 && bands[n - 1].role !== "unknown" });
+    }
   });
   trace.states.bands.forEach((bands, replica) => {
     for (const b of bands)
-      if (b.role === "candidate" && !won.has(b.term))
-        all.push({ time: b.from, row: -1, label: `${trace.replicas[replica]} failed election at term ${b.term}`, span: electionSpan(trace), isWon: false, hasCampaign: true });
+      if (b.role === "candidate" && !b.paused && !won.has(b.term))
+        all.push({ time: b.from, row: -1, label: `${trace.replicas[replica]} failed election at term ${b.term}`, range: centred(b.from, electionSpan(trace)), isWon: false, hasCampaign: true });
   });
   return all.sort((a, b) => a.time - b.time);
 }
@@ -49,15 +70,16 @@ export function faultLabel(trace: Trace, fault: Fault): string {
   return isNamed ? fault.label : `${fault.replicas.map((r) => trace.replicas[r]).join(" ")} ${fault.label}`;
 }
 
-/** Crashes, pauses and partitions, and requests that failed or got no reply. */
-export function failures(trace: Trace): Bookmark[] {
-  const all: Bookmark[] = trace.faults
+/** Crashes, pauses and partitions. */
+export function faults(trace: Trace): Bookmark[] {
+  return trace.faults
     .filter((s) => s.kind !== "other")
-    .map((s) => ({ time: s.from, row: s.row, label: faultLabel(trace, s), span: failureSpan(trace) }));
-  for (const op of trace.operations.all)
-    if (op.outcome === Outcome.unanswered || op.outcome === Outcome.failed) {
-      const outcome = op.outcome === Outcome.failed ? "failed" : "got no reply";
-      all.push({ time: op.call, row: op.attempts[0]?.row ?? -1, label: `${op.kind} ${op.mids.at(-1)} from ${op.client} ${outcome}`, span: failureSpan(trace) });
-    }
-  return all.sort((a, b) => a.time - b.time);
+    .map((s) => ({ time: s.from, row: s.row, label: faultLabel(trace, s), range: around(trace, s.from, faultSpan(trace)) }));
+}
+
+/** The requests that got no reply. */
+export function unanswered(trace: Trace): Bookmark[] {
+  return trace.operations.all
+    .filter((op) => op.outcome === Outcome.unanswered)
+    .map((op) => ({ time: op.call, row: op.attempts[0]?.row ?? -1, label: `${op.kind} ${op.mids.at(-1)} from ${op.client}`, range: around(trace, op.call, faultSpan(trace)) }));
 }

@@ -33,13 +33,22 @@ export function findFaults(trace: Records): Fault[] {
     const from = trace.begin[row];
     const base = { from, to: trace.last, row };
     const replicas = (text.match(replicaIdPattern) ?? []).map((n) => trace.replicas.indexOf(n)).filter((r) => r >= 0);
-    if (event === "crash") start(`kill ${replica}`, { ...base, kind: "kill", replicas: [replica], label: "killed" });
+    if (event === "crash") {
+      // A replica that died by itself can have two notes: the crash and the violation.
+      if (!active.has(`kill ${replica}`)) start(`kill ${replica}`, { ...base, kind: "kill", replicas: [replica], label: "killed" });
+      if (text.startsWith("died:")) active.get(`kill ${replica}`)!.label = "died";
+    }
     if (event === "start") close(`kill ${replica}`, from);
     if (event === "crash" || event === "resume") close(`pause ${replica}`, from);
     if (event === "pause") start(`pause ${replica}`, { ...base, kind: "pause", replicas: [replica], label: "paused" });
     if (event !== "fault") continue;
     if (text.startsWith("part_end")) close("partition", from);
-    else if (text.startsWith("part_")) start("partition", { ...base, kind: "partition", replicas, label: text });
+    else if (text.startsWith("part_") && replicas.length > 0) start("partition", { ...base, kind: "partition", replicas, label: text });
+    // A fault of all links is `loss 0.1`, and later `loss ends`.
+    const linkFault = /^(loss|duplicate|delay|reorder) (\S+)$/.exec(text);
+    if (linkFault?.[2] === "ends") close(linkFault[1], from);
+    else if (linkFault) start(linkFault[1], { ...base, kind: "other", replicas: [], label: text });
+    if (text.startsWith("all faults end")) for (const [name, fault] of active) if (fault.kind !== "kill") close(name, from);
     // Chaos runs number their faults: `f3 at 0.2 s for 0.4 s: partition 0002`, and later `f3 ends`.
     const chaosFault = /^(f\d+) (?:at [^:]*: (.*)|(ends))$/.exec(text);
     if (chaosFault?.[3]) close(chaosFault[1], from);

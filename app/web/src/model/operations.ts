@@ -1,7 +1,7 @@
 // Client operations and their outcomes.
 
 import { clientRows } from "./client_rows";
-import type { Records } from "./records";
+import { isClient, Kind, startOfInstant, type Records } from "./records";
 
 export enum Outcome {
   unanswered,
@@ -33,6 +33,8 @@ export interface Operation {
   key: string;
   /** The remaining arguments. */
   value: string;
+  /** The value that a compare-and-set expects. */
+  expected: string;
   result: string;
   call: number;
   /** The reply time, or Infinity if there was no reply. */
@@ -48,6 +50,11 @@ export interface Operation {
   attempts: Attempt[];
 }
 
+/** Foreign replicas show no log, so their writes are known by name. */
+export const isWrite = (op: Operation) => op.index > 0 || ["SET", "put", "write", "cas"].includes(op.kind);
+
+export const isNormal = (op: Operation) => op.highlight === 0 && op.outcome === Outcome.ok;
+
 /** The operations of one client row, sorted by call time. */
 export interface ClientHistory {
   list: Operation[];
@@ -60,6 +67,15 @@ export interface ClientHistory {
   abnormal: number[];
 }
 
+/** Gives an operation's times the fractions by which rows of the same instant differ. */
+function alignWithRows(trace: Records, op: Operation): void {
+  const rows = op.attempts.flatMap(({ row }) => [row, ...trace.effectsOf(row)]);
+  const timeAt = (time: number) => rows.map((row) => trace.begin[row]).findLast((begin) => Math.ceil(begin) === time) ?? startOfInstant(time);
+  op.call = timeAt(op.call);
+  op.done = Math.max(op.call, timeAt(op.done));
+  if (op.linearizationRow >= 0 && Math.ceil(trace.begin[op.linearizationRow]) === op.linearizationTime) op.linearizationTime = trace.begin[op.linearizationRow];
+}
+
 export class Operations {
   readonly all: Operation[];
   readonly callTimes: Float64Array;
@@ -68,12 +84,16 @@ export class Operations {
   readonly replyTimes: Float64Array;
   readonly clientRows = new Map<string, ClientHistory>();
 
-  private readonly byMid = new Map<string, Operation>();
+  /** The operation with the wrong reply, if any. */
+  readonly culprit: Operation | undefined;
 
-  constructor(trace: Records) {
+  private readonly byMid = new Map<string, Operation>();
+  private readonly byRow = new Map<number, Operation>();
+
+  constructor(private readonly trace: Records) {
     const int32 = (name: string) => trace.int32Column(`op_${name}`);
     const float64 = (name: string) => trace.float64Column(`op_${name}`);
-    const [client, kind, key, value, result] = ["client", "kind", "key", "value", "result"].map(int32);
+    const [client, kind, key, value, expected, result] = ["client", "kind", "key", "value", "expected", "result"].map(int32);
     const [call, done, linearizationTime] = ["call", "done", "linearization_time"].map(float64);
     const [linearizationRow, index, outcome, highlight] = ["linearization_row", "index", "outcome", "highlight"].map(int32);
     this.all = Array.from(client, (_, i) => ({
@@ -83,6 +103,7 @@ export class Operations {
       kind: trace.text(kind[i]),
       key: trace.text(key[i]),
       value: trace.text(value[i]),
+      expected: trace.text(expected[i]),
       result: trace.text(result[i]),
       call: call[i],
       done: outcome[i] === Outcome.unanswered ? Infinity : done[i],
@@ -97,7 +118,10 @@ export class Operations {
     const rows = trace.int32Column("attempt_row");
     trace.int32Column("attempt_operation").forEach((op, i) => {
       this.all[op].attempts.push({ row: rows[i], step: steps[i], replica: trace.replica(rows[i]) });
+      this.byRow.set(rows[i], this.all[op]);
     });
+    for (const op of this.all) alignWithRows(trace, op);
+    this.culprit = this.all.find((op) => op.highlight === 2);
     const mids = trace.int32Column("mid_text");
     trace.int32Column("mid_operation").forEach((op, i) => {
       const mid = trace.text(mids[i]);
@@ -115,10 +139,15 @@ export class Operations {
   private historyOf(list: Operation[]): ClientHistory {
     const calls = Float64Array.from(list, (op) => op.call);
     const nextCalls = Float64Array.from(list, (_, i) => calls[i + 1] ?? Infinity);
-    const isNormal = (op: Operation) => op.highlight === 0 && op.outcome === Outcome.ok;
     const maxLatency = list.reduce((max, op) => (isNormal(op) ? Math.max(max, op.done - op.call) : max), 0);
     const abnormal = list.map((_, i) => i).filter((i) => !isNormal(list[i]));
     return { list, calls, nextCalls, maxLatency, abnormal };
+  }
+
+  /** The operation of a request or a reply. */
+  findByRow(row: number): Operation | undefined {
+    const { kind, from, to, mid } = this.trace.row(row);
+    return this.byRow.get(row) ?? (kind === Kind.network && (isClient(from) || isClient(to)) ? this.byMid.get(mid) : undefined);
   }
 
   findByMid(mid: string): Operation | undefined {

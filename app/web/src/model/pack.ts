@@ -16,7 +16,12 @@ export interface TraceFile {
 export interface Header {
   format: number;
   files: TraceFile[];
+  /** Their ids. */
   replicas: string[];
+  /** The names of servers, by id. */
+  names: Record<string, string>;
+  /** The replicas recorded nothing themselves, so only their messages and their output are known. */
+  is_foreign: boolean;
   strings: string[];
   /** The trace clock value shown as time 0. Times in columns are relative to it. */
   zero_ns: number;
@@ -24,6 +29,14 @@ export interface Header {
   records_per_chunk: number;
   chunks: number;
   verdict: { state: "ok" | "violation" | "unknown"; summary: string; rows: number[] };
+  findings: Finding[];
+}
+
+/** A sentence that explains the failure. `row` is -1 if no single event shows it. */
+export interface Finding {
+  text: string;
+  row: number;
+  is_guess: boolean;
 }
 
 export type Column = Int32Array | Float64Array;

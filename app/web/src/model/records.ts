@@ -1,7 +1,7 @@
 // The trace records as rows in chronological order, with their causal links.
 
 import type { Column, Header, Pack } from "./pack";
-import { upperBound } from "./sorted";
+import { lowerBound, upperBound } from "./sorted";
 
 export enum Kind {
   message,
@@ -47,15 +47,34 @@ export interface Note {
   text: string;
 }
 
+/** On virtual time, handling a message takes no time. Spreads the rows of an instant over the half nanosecond that ends
+ * with it, so that a time identifies a row, and an axis can separate them. */
+function breakTies(times: Float64Array): Float64Array {
+  const distinct = times.slice();
+  for (let first = 0, end = 0; first < times.length; first = end) {
+    while (times[end] === times[first]) ++end;
+    for (let row = first; row < end; ++row) distinct[row] -= (end - 1 - row) / (end - first) / 2;
+  }
+  return distinct;
+}
+
+/** A time that precedes all rows of this nanosecond. */
+export const startOfInstant = (time: number) => Math.ceil(time) - 0.5;
+
+export const isClient = (name: string) => /^C[0-9A-F]{3}$/.test(name);
+
 export class Records {
   readonly header: Header;
   readonly count: number;
+  /** The time of each row. Rows of the same nanosecond differ by a fraction of it: see `breakTies`. */
   readonly begin: Float64Array;
   readonly causes: Int32Array;
+  /** The names of servers, and the ids of other replicas. */
   readonly replicas: string[];
-  /** Decoded eagerly: notes are few, and the first frame needs their text. */
+  readonly isForeign: boolean;
+  /** The notes other than output. */
   readonly notes: Note[];
-  /** Message rows and their times, indexed by replica and actor. */
+  /** Message rows and their times, indexed by replica and actor. A foreign replica has the messages that it sent. */
   readonly tracks: { rows: Int32Array; times: Float64Array }[][];
   readonly first: number;
   readonly last: number;
@@ -71,8 +90,9 @@ export class Records {
     this.header = pack.header;
     this.columns = pack.columns;
     this.readChunk = pack.chunk;
-    this.replicas = pack.header.replicas;
-    this.begin = this.float64Column("begin");
+    this.replicas = pack.header.replicas.map((id) => this.nameOf(id));
+    this.isForeign = pack.header.is_foreign;
+    this.begin = breakTies(this.float64Column("begin"));
     this.count = this.begin.length;
     this.causes = this.causeRows();
     [this.firstEffect, this.effects] = this.effectLists();
@@ -93,6 +113,14 @@ export class Records {
     return this.header.strings[id];
   }
 
+  /** The name of the server with this id. Any other id is returned as it is. */
+  nameOf(id: string): string {
+    return Object.hasOwn(this.header.names, id) ? this.header.names[id] : id;
+  }
+
+  isOutput(row: number): boolean {
+    return this.kind(row) === Kind.note && this.type(row) === "output";
+  }
   kind(row: number): Kind {
     return this.int32Column("kind")[row];
   }
@@ -137,7 +165,7 @@ export class Records {
 
   /** The text of a note. Empty for other records. */
   noteOf(row: number): string {
-    return this.kind(row) === Kind.note ? (this.notes.find((n) => n.row === row)?.text ?? "") : "";
+    return this.kind(row) === Kind.note ? this.text(this.int32Column("note_text")[lowerBound(this.int32Column("note_row"), row)]) : "";
   }
 
   /** The last row that began at or before this time, or -1. */
@@ -171,7 +199,8 @@ export class Records {
 
   private causeRows(): Int32Array {
     const distances = this.int32Column("cause");
-    return distances.map((distance, row) => (distance === 0 ? -1 : row - distance));
+    // The simulator cannot see why a foreign replica sends a message.
+    return distances.map((distance, row) => (distance === 0 || this.isForeign ? -1 : row - distance));
   }
 
   private effectLists(): [Int32Array, Int32Array] {
@@ -188,16 +217,12 @@ export class Records {
   }
 
   private readNotes(): Note[] {
-    const contents = this.int32Column("note_text");
-    const all = Array.from(this.int32Column("note_row"), (row, i) => ({
-      row,
-      event: this.type(row),
-      replica: this.replica(row),
-      text: this.text(contents[i]),
-    }));
+    const rows = this.int32Column("note_row").filter((row) => !this.isOutput(row) && this.type(row) !== "name");
+    const all = Array.from(rows, (row) => ({ row, event: this.type(row), replica: this.replica(row), text: this.noteOf(row) }));
     // A killed process cannot record its own crash. Fall back to the simulator's fault notes.
     const hasProcessNotes = all.some((n) => n.event === "crash" || n.event === "pause");
-    return hasProcessNotes ? all : all.flatMap((n) => [n, ...this.expandFaultNote(n)]);
+    const deathOf = (n: Note) => (n.event === "violation" && n.replica >= 0 && n.text.startsWith("died:") ? [{ ...n, event: "crash" }] : []);
+    return all.flatMap((n) => [n, ...deathOf(n), ...(hasProcessNotes ? [] : this.expandFaultNote(n))]);
   }
 
   /** Derives per-replica notes from a fault note such as `kill_leader 0004`. */
@@ -212,6 +237,7 @@ export class Records {
   private sortIntoTracks() {
     const lists = this.replicas.map(() => actors.map(() => [] as number[]));
     for (let row = 0; row < this.count; ++row) {
+      if (this.isForeign && this.kind(row) === Kind.network) lists[this.replicas.indexOf(this.text(this.int32Column("from")[row]))]?.[0].push(row);
       const actor = this.kind(row) === Kind.message ? this.actor(row) : -1;
       if (actor >= 0 && this.replica(row) >= 0) lists[this.replica(row)][actor].push(row);
     }

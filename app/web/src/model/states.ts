@@ -3,7 +3,8 @@
 import type { Records } from "./records";
 import { upperBound } from "./sorted";
 
-export type Role = "leader" | "candidate" | "pre_candidate" | "follower" | "learner" | "down" | "unknown";
+/** A foreign replica is `leaderless` if its messages name no leader, and `running` if they have no such field. */
+export type Role = "leader" | "candidate" | "pre_candidate" | "follower" | "learner" | "leaderless" | "running" | "down" | "unknown";
 
 export interface State {
   /** The row of the last state change, or -1 if the state is unknown. */
@@ -27,6 +28,9 @@ export interface Band {
   term: number;
   from: number;
   to: number;
+  paused?: boolean;
+  /** The leader that a foreign replica names in its messages. Its role is a claim if this is set. */
+  claim?: string;
 }
 
 interface ProcessState {
@@ -70,7 +74,7 @@ export class States {
     const state = this.changeAt(replica, row);
     // Ignore state from before the last restart.
     if (!state || (process && !process.down && state.row < this.startOf(replica, row)))
-      return { ...unknownState, role: process?.down ? "down" : "unknown" };
+      return { ...unknownState, role: process?.down ? "down" : this.trace.isForeign && process ? "running" : "unknown", paused: process?.paused ?? false };
     state.paused = process?.paused ?? false;
     if (process?.down) {
       state.role = "down";
@@ -103,8 +107,8 @@ export class States {
       row: rows[found],
       role: t.text(t.int32Column("state_role")[i]) as Role,
       term: t.float64Column("state_term")[i],
-      vote: t.text(t.int32Column("state_vote")[i]),
-      leader: t.text(t.int32Column("state_leader")[i]),
+      vote: t.nameOf(t.text(t.int32Column("state_vote")[i])),
+      leader: t.nameOf(t.text(t.int32Column("state_leader")[i])),
       lastIndex: t.float64Column("state_last_index")[i],
       lastTerm: t.float64Column("state_last_term")[i],
       commit: t.float64Column("state_commit")[i],
@@ -139,13 +143,14 @@ export class States {
     const changeRows = [...this.changes[replica].rows, ...this.processStates[replica].rows];
     const bands: Band[] = [];
     for (const row of changeRows.sort((a, b) => a - b)) {
-      const { role, term } = this.at(replica, row);
+      const { role, term, leader, paused } = this.at(replica, row);
+      const claim = this.trace.isForeign ? leader : undefined;
       const time = this.trace.begin[row];
       const last = bands.at(-1);
-      if (last && last.role === role && last.term === term) continue;
+      if (last && last.role === role && last.term === term && last.claim === claim && last.paused === paused) continue;
       if (last) last.to = time;
-      bands.push({ role, term, from: time, to: this.trace.last });
+      bands.push({ role, term, from: time, to: this.trace.last, paused, claim });
     }
-    return bands.filter((b) => b.to > b.from || b.role === "leader");
+    return bands.filter((b) => b.to - b.from >= 1 || b.role === "leader");
   }
 }

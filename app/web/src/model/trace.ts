@@ -3,6 +3,7 @@
 import { Arrows } from "./arrows";
 import { Logs } from "./logs";
 import { Operations } from "./operations";
+import { outputOf } from "./output";
 import { unpack, type Source } from "./pack";
 import { Records } from "./records";
 import { States } from "./states";
@@ -13,8 +14,9 @@ export class Trace extends Records {
   readonly logs = new Logs(this);
   readonly operations = new Operations(this);
   readonly clients = [...this.operations.clientRows.keys()].sort((a, b) => a.localeCompare(b, "en", { numeric: true }));
-  readonly arrows = new Arrows(this);
   readonly faults = findFaults(this);
+  readonly arrows = new Arrows(this, this.faults);
+  readonly output = outputOf(this);
 
   static async read(source: Source): Promise<Trace> {
     return new Trace(await unpack(source));

@@ -1,13 +1,16 @@
 // The views that explain a run best. The viewer opens on the first one.
 
 import { maxArrows } from "./arrows";
-import { elections, electionSpan, faultLabel, type Bookmark } from "./bookmarks";
-import { Outcome, type Operation } from "./operations";
+import { centred, elections, electionSpan, faultLabel, withNeighbours, type Bookmark, type Range } from "./bookmarks";
+import { isWrite, Outcome, type Operation } from "./operations";
 import type { Trace } from "./trace";
+import { writeInQuestion } from "./values";
 
 export interface NamedView extends Bookmark {
   /** The text of its button. `label` says what it shows. */
   name: string;
+  /** The replicas whose actors it shows. */
+  expanded: ReadonlySet<number>;
 }
 
 /** Far below the limit for drawing, so that each arrow can be followed. */
@@ -17,28 +20,34 @@ const minSpan_ns = 2_000;
 /** Most instructive first. Each has few enough messages to show them as arrows. */
 export function bestViews(trace: Trace, violation: Bookmark | undefined): NamedView[] {
   const { failover, first } = wonElections(trace);
+  const { culprit } = trace.operations;
+  const write = trace.isForeign && culprit ? writeInQuestion(trace, culprit) : undefined;
   const views: [string, Bookmark | undefined][] = [
-    ["Violation", violation],
+    ["Failure", violation],
     ["Failover", failover],
     ["First election", first],
-    ["A write", typicalOperation(trace, isWrite)],
-    ["A read", typicalOperation(trace, (op) => !isWrite(op))],
+    write ? ["The write", operationView(trace, write, "The write that the wrong reply is about")] : ["A write", typicalOperation(trace, isWrite)],
+    ["A read", typicalOperation(trace, (op) => !isWrite(op) && op.kind !== "init")],
   ];
-  const found = views.flatMap(([name, view]) => (view ? [{ ...view, name }] : []));
-  if (found.length === 0) found.push({ name: "Messages", label: "The middle of the run", row: -1, time: middle(trace), span: trace.last - trace.first });
+  // The messages of a single replica are between its actors. An operation passes through all actors of the one that replies.
+  const expandedIn = (name: string, row: number) => new Set(trace.isForeign ? [] : trace.replicas.length === 1 ? [0] : name.startsWith("A ") && row >= 0 ? [trace.replica(row)] : []);
+  const found = views.flatMap(([name, view]) => (view ? [{ ...view, name, expanded: expandedIn(name, view.row) }] : []));
+  if (found.length === 0) found.push({ name: "Messages", expanded: expandedIn("Messages", -1), label: "The middle of the run", row: -1, time: middle(trace), range: [trace.first, trace.last] });
   // A violation is understood from what led to it, so it keeps as much of its range as can be drawn.
-  return found.map((view) => ({ ...view, span: readableSpan(trace, view.time, view.span, view.name === "Violation" ? maxArrows : maxReadableArrows) }));
+  const limitOf = (view: NamedView) => (view.name === "Failure" && !trace.isForeign ? maxArrows : maxReadableArrows);
+  return found.map((view) => ({ ...view, range: readableRange(trace, view.time, view.range, limitOf(view)) }));
 }
 
-/** The largest fraction of `span` around `time` in which arrows can be followed. */
-export function readableSpan(trace: Trace, time: number, span: number, limit = maxReadableArrows): number {
-  const count = () => {
-    const from = Math.max(trace.first, Math.min(time - span / 2, trace.last - span)); // the view ends where the run does
-    return trace.arrows.countIn(from, from + span);
-  };
-  while (span > minSpan_ns && count() > limit) span /= 1.25;
-  return span;
+/** Narrows a range towards `time` until its arrows can be followed. */
+export function readableRange(trace: Trace, time: number, range: Range, limit = maxReadableArrows): Range {
+  const margin = marginOf(trace);
+  let [from, to] = [Math.max(range[0], trace.first - margin), Math.min(range[1], trace.last + margin)];
+  while (to - from > minSpan_ns && trace.arrows.countIn(from, to) > limit) [from, to] = [time - (time - from) / 1.25, time + (to - time) / 1.25];
+  return [from, to];
 }
+
+/** The time that can be shown before and after the run. */
+export const marginOf = (trace: Trace) => Math.max((trace.last - trace.first) * 0.01, minSpan_ns);
 
 function middle(trace: Trace): number {
   const { sent } = trace.arrows;
@@ -58,17 +67,18 @@ function wonElections(trace: Trace): { first?: Bookmark; failover?: Bookmark } {
   return { first, failover: fault ? { ...failover, label: `${failover.label} (last fault: ${faultLabel(trace, fault)})` } : failover };
 }
 
-/** A trace of only the network has no log indexes, but then SET is the only write. */
-function isWrite(op: Operation): boolean {
-  return op.index > 0 || op.kind === "SET";
-}
-
 /** The successful operation with the median latency. */
 function typicalOperation(trace: Trace, isWanted: (op: Operation) => boolean): Bookmark | undefined {
   const latency = (op: Operation) => op.done - op.call;
   const all = trace.operations.completed.filter((op) => op.outcome === Outcome.ok && isWanted(op)).sort((a, b) => latency(a) - latency(b));
   const op = all.at(all.length >> 1);
-  if (!op) return undefined;
-  const span = 2 * latency(op) || electionSpan(trace);
-  return { time: (op.call + op.done) / 2, row: op.attempts.at(-1)?.row ?? -1, label: `A typical ${op.kind}, from the request to the reply`, span };
+  return op && operationView(trace, op, `A typical ${op.kind}, from the request to the reply`);
+}
+
+function operationView(trace: Trace, op: Operation, label: string): Bookmark {
+  const done = op.done === Infinity ? op.call : op.done;
+  const row = op.attempts.at(-1)?.row ?? -1;
+  // A foreign replica may replicate a write after it has replied.
+  const range = trace.isForeign ? withNeighbours(trace, [op.call, done], 2, 14) : centred((op.call + done) / 2, 1.5 * (done - op.call) || electionSpan(trace));
+  return { time: row >= 0 ? trace.begin[row] : done, row, label, range };
 }

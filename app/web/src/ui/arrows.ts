@@ -1,46 +1,73 @@
 // Draws messages as arrows.
 
-import { DeliveryOutcome, maxArrows, pathFraction, type Arrow } from "../model/arrows";
+import { DeliveryOutcome, isDropped, maxArrows, type Arrow } from "../model/arrows";
 import { lowerBound } from "../model/sorted";
-import { endpointY, rowY } from "./layout";
-import type { Scene } from "./timeline";
+import { abbreviate } from "../format";
+import { labelHeight } from "./labels";
+import { actorY, endpointY, lineOf, rowY, type Line } from "./layout";
+import { faded, type Scene } from "./timeline";
 import { categoryColour, categoryOf } from "./theme";
-
-export interface Line {
-  x1: number;
-  y1: number;
-  x2: number;
-  y2: number;
-}
-
-export function lineOf(scene: Scene, arrow: Arrow): Line | undefined {
-  const y1 = endpointY(scene.layout, scene.trace, arrow.from);
-  const end = endpointY(scene.layout, scene.trace, arrow.to);
-  if (y1 < 0 || end < 0) return undefined;
-  return { x1: scene.x(arrow.sent), y1, x2: scene.x(arrow.arrived), y2: y1 + (end - y1) * pathFraction(arrow.outcome) };
-}
 
 /** Returns true if there were too many arrows to draw. */
 export function drawArrows(scene: Scene): boolean {
-  const { arrows } = scene.trace;
-  const { from, to } = scene.view;
-  if (arrows.countIn(from, to) > maxArrows) {
-    drawLost(scene);
-    return true;
-  }
-  for (const i of arrows.within(from, to)) {
-    const arrow = arrows.at(i);
+  const { ctx, trace, view, focus } = scene;
+  const isCrowded = trace.arrows.countIn(view.from, view.to) > maxArrows;
+  if (isCrowded) drawLost(scene);
+  const carriers = focus.value?.carriers.filter((arrow) => arrow.arrived >= view.from && arrow.sent <= view.to) ?? [];
+  const others = isCrowded ? [] : [...trace.arrows.within(view.from, view.to)].map((i) => trace.arrows.at(i)).filter((a) => !carriers.some((c) => c.row === a.row));
+  const isInFocus = (arrow: Arrow) => focus.has(arrow.row);
+  // Labels go to the first that ask for them.
+  const labelled = new Set<string>();
+  for (const arrow of [...others.filter(isInFocus), ...carriers, ...others.filter((a) => !isInFocus(a))]) {
     const line = lineOf(scene, arrow);
-    if (line) drawArrow(scene, arrow, line);
+    if (!line) continue;
+    const isCarrier = carriers.includes(arrow);
+    const isFaded = focus.cone !== undefined && !isInFocus(arrow);
+    const colour = colourOf(scene, arrow, isCarrier);
+    ctx.globalAlpha = isFaded ? faded : 1;
+    ctx.lineWidth = isCarrier || (!focus.cone && isInFocus(arrow)) ? 2.2 : 1;
+    drawArrow(ctx, arrow, line, colour);
+    // The copies of a broadcast share a label.
+    const broadcast = `${arrow.from} ${arrow.type} ${Math.ceil(arrow.sent)}`;
+    if (!isFaded && !labelled.has(broadcast) && labelArrow(scene, arrow, line, colour, isCarrier || isInFocus(arrow))) labelled.add(broadcast);
   }
-  drawActorMessages(scene);
-  return false;
+  ctx.globalAlpha = 1;
+  if (!isCrowded) drawActorMessages(scene);
+  return isCrowded;
 }
 
-function drawArrow({ ctx, theme }: Scene, arrow: Arrow, { x1, y1, x2, y2 }: Line): void {
-  const isLost = arrow.outcome === DeliveryOutcome.lost || arrow.outcome === DeliveryOutcome.dead;
-  ctx.strokeStyle = ctx.fillStyle = isLost ? theme.error : categoryColour(theme, categoryOf(arrow.type, arrow.type));
-  ctx.lineWidth = 1;
+function colourOf({ trace, theme }: Scene, arrow: Arrow, isCarrier: boolean): string {
+  const isWrongReply = trace.isForeign && arrow.row === trace.operations.culprit?.attempts.at(-1)?.row;
+  if (isDropped(arrow.outcome) || isWrongReply) return theme.error;
+  return isCarrier ? theme.value : categoryColour(theme, categoryOf(trace, arrow.row));
+}
+
+/** Puts the type beside the arrow, as close to its sender as there is room. */
+function labelArrow({ labels, layout, width }: Scene, arrow: Arrow, { x1, y1, x2, y2 }: Line, colour: string, isBold: boolean): boolean {
+  const offset = labelHeight / 2 + 3;
+  const heights = layout.lanes.flatMap((lane) => [actorY(lane, 0) - offset, actorY(lane, 0) + offset]);
+  const crossed = heights.filter((y) => (y - y1) * (y - y2) < 0).sort((a, b) => Math.abs(a - y1) - Math.abs(b - y1));
+  const places = crossed.map((y) => ({ x: x1 + ((x2 - x1) * (y - y1)) / (y2 - y1), y })).filter(({ x }) => x > 0 && x < width);
+  const beside = places.flatMap(({ x, y }) => [{ x: x + 4, y, align: 0 }, { x: x - 4, y, align: 1 }]);
+  return labels.place(abbreviate(arrow.type, 24), { colour, isBold }, beside);
+}
+
+/** Underlays the track of each replica that has been sent the value in question. */
+export function drawReceipts({ ctx, theme, layout, focus, x, width, labels }: Scene): void {
+  ctx.fillStyle = theme.value;
+  ctx.globalAlpha = 0.3;
+  for (const { replica, from, to } of focus.value?.receipts ?? []) {
+    const [left, right] = [Math.max(0, x(from)), Math.min(width, x(to))];
+    const y = actorY(layout.lanes[replica], 0);
+    if (right <= left) continue;
+    ctx.fillRect(left, y - 2.5, right - left, 5);
+    if (left === 0) labels.place(`was sent ${abbreviate(focus.value!.write.value)}`, { colour: theme.value, isBold: true }, [{ x: 4, y: y - 8, align: 0 }]);
+  }
+  ctx.globalAlpha = 1;
+}
+
+function drawArrow(ctx: CanvasRenderingContext2D, arrow: Arrow, { x1, y1, x2, y2 }: Line, colour: string): void {
+  ctx.strokeStyle = ctx.fillStyle = colour;
   ctx.setLineDash(arrow.outcome === DeliveryOutcome.late ? [6, 3] : arrow.outcome === DeliveryOutcome.inFlight ? [1, 3] : []);
   ctx.beginPath();
   ctx.moveTo(x1, y1);
@@ -56,7 +83,7 @@ function drawArrow({ ctx, theme }: Scene, arrow: Arrow, { x1, y1, x2, y2 }: Line
     ctx.lineTo(x2 + uy * 2.5, y2 - ux * 2.5);
     ctx.stroke();
   }
-  if (isLost) return cross(ctx, x2, y2, 4);
+  if (isDropped(arrow.outcome)) return cross(ctx, x2, y2, 4);
   if (arrow.outcome === DeliveryOutcome.inFlight) return;
   ctx.beginPath();
   ctx.moveTo(x2, y2);
@@ -118,12 +145,14 @@ function drawActorMessages(scene: Scene): void {
         const cause = trace.causes[track.rows[i]];
         if (cause < 0 || trace.kind(cause) !== 0 || trace.replica(cause) !== lane.replica) continue;
         if (trace.row(track.rows[i]).from === "timer") continue;
-        ctx.globalAlpha *= 0.5;
+        ctx.globalAlpha = scene.focus.cone && !scene.focus.has(track.rows[i]) ? faded / 2 : 0.7;
         ctx.beginPath();
-        ctx.moveTo(x(trace.begin[cause]), rowY(layout, trace, cause));
-        ctx.lineTo(x(track.times[i]), rowY(layout, trace, track.rows[i]));
+        ctx.moveTo(x(trace.begin[cause]), rowY(scene, cause));
+        ctx.lineTo(x(track.times[i]), rowY(scene, track.rows[i]));
         ctx.stroke();
-        ctx.globalAlpha *= 2;
+        ctx.globalAlpha = 1;
+        const row = track.rows[i];
+        if (!scene.focus.cone || scene.focus.has(row)) scene.labels.place(trace.type(row), { colour: theme.muted }, [{ x: x(track.times[i]), y: rowY(scene, row) + 9, align: 0.5 }]);
       }
     }
   }

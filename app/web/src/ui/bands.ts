@@ -2,16 +2,17 @@
 
 import type { Band, Role } from "../model/states";
 import type { Fault } from "../model/faults";
+import { abbreviate } from "../format";
 import { sizes } from "./layout";
 import type { Scene } from "./timeline";
 import { hatch, type Theme } from "./theme";
 
 export const roleLetters: Record<Role, string> = {
-  leader: "L", candidate: "C", pre_candidate: "P", follower: "F", learner: "N", down: "×", unknown: "?",
+  leader: "L", candidate: "C", pre_candidate: "P", follower: "F", learner: "N", leaderless: "–", running: "", down: "×", unknown: "?",
 };
 export const roleNames: Record<Role, string> = {
   leader: "leader", candidate: "candidate", pre_candidate: "pre-candidate", follower: "follower", learner: "learner",
-  down: "down", unknown: "unknown",
+  leaderless: "names no leader", running: "running", down: "down", unknown: "unknown",
 };
 
 function clip(scene: Scene, from: number, to: number): [number, number] {
@@ -24,9 +25,8 @@ export function drawFaultShading(scene: Scene): void {
   for (const fault of scene.trace.faults) {
     if (fault.to < view.from || fault.from > view.to || fault.kind === "other") continue;
     const [left, right] = clip(scene, fault.from, fault.to);
-    const targets = fault.replicas.length > 0 ? fault.replicas : layout.lanes.map((l) => l.replica);
-    for (const replica of targets) {
-      const lane = layout.lanes[replica];
+    // The course's partitions name the majority, and other faults name their victims.
+    for (const lane of layout.lanes.filter((l) => fault.replicas.length === 0 || fault.replicas.includes(l.replica) !== fault.label.startsWith("part_"))) {
       ctx.fillStyle = theme.shade;
       ctx.fillRect(left, lane.body - 1, right - left, lane.bottom - lane.body + 1);
       if (fault.kind !== "partition") {
@@ -39,9 +39,7 @@ export function drawFaultShading(scene: Scene): void {
 
 /** Labels each replica with its side of a partition. */
 export function drawPartitionSides(scene: Scene): void {
-  const { ctx, theme, layout, view } = scene;
-  ctx.font = "10px system-ui, sans-serif";
-  ctx.textBaseline = "top";
+  const { ctx, theme, layout, view, labels, width } = scene;
   for (const fault of scene.trace.faults) {
     if (fault.kind !== "partition" || fault.to < view.from || fault.from > view.to) continue;
     const [left, right] = clip(scene, fault.from, fault.to);
@@ -52,7 +50,7 @@ export function drawPartitionSides(scene: Scene): void {
       ctx.fillStyle = theme.warn;
       for (const edge of [left, right - 1.5]) ctx.fillRect(edge, lane.body, 1.5, lane.bottom - lane.body);
       const text = !isSplit ? "partitioned" : isNamed ? "majority" : "minority";
-      if (right - Math.max(left, 0) > 64) ctx.fillText(text, Math.max(left, 0) + 5, lane.body + 1);
+      if (right - Math.max(left, 0) > 64) labels.place(text, { colour: theme.warn, isBold: true }, [{ x: Math.min(right, width) - 5, y: lane.body + 6, align: 1 }]);
     }
   }
 }
@@ -64,7 +62,7 @@ export function drawFaultRows(scene: Scene): void {
   ctx.textBaseline = "middle";
   for (const n of scene.trace.notes) {
     const at = scene.trace.begin[n.row];
-    if (n.replica >= 0 || n.event === "end" || at < view.from || at > view.to) continue;
+    if (n.replica >= 0 || n.event === "end" || n.text.startsWith("leader is ") || at < view.from || at > view.to) continue;
     ctx.fillStyle = n.event === "violation" ? theme.error : theme.muted;
     ctx.fillRect(scene.x(at) - 0.75, layout.faultsTop, 1.5, sizes.fault - 2);
   }
@@ -112,19 +110,20 @@ export function drawBands(scene: Scene): void {
 
 function drawBand(scene: Scene, band: Band, top: number): void {
   const [left, right] = clip(scene, band.from, band.to);
-  paintBand(scene.ctx, scene.theme, band, left, right, top, sizes.band - 3);
+  paintBand(scene.ctx, scene.theme, band, left, right, top, sizes.band - 1);
 }
 
 export function paintBand(ctx: CanvasRenderingContext2D, theme: Theme, band: Band, left: number, right: number, top: number, height: number): void {
-  fillRole(ctx, { theme }, band.role, left, top, right - left, height);
-  const isDark = band.role === "leader";
-  const text = textFor(band, right - Math.max(0, left));
-  if (!text) return;
+  const role = band.paused ? "unknown" : band.role;
+  fillRole(ctx, { theme }, role, left, top, right - left - (band.claim === undefined || right - left < 6 ? 0 : 1), height);
+  const isDark = role === "leader";
   ctx.font = `${isDark ? 600 : 500} 11px system-ui, sans-serif`;
+  const text = textsFor(band).find((t) => ctx.measureText(t).width + 8 < right - Math.max(0, left));
+  if (!text) return;
   ctx.textBaseline = "middle";
   ctx.textAlign = "left";
   const x = Math.max(left, 0) + 5;
-  if (!isDark && band.role !== "follower") {
+  if (!isDark && role !== "follower" && role !== "running") {
     // Text on hatching needs a solid background.
     ctx.fillStyle = theme.background;
     ctx.fillRect(x - 2, top + 2, ctx.measureText(text).width + 4, height - 4);
@@ -137,14 +136,14 @@ export function fillRole(ctx: CanvasRenderingContext2D, { theme }: Pick<Scene, "
   if (role === "leader") {
     ctx.fillStyle = theme.leader;
     ctx.fillRect(x, y, width, height);
-  } else if (role === "candidate" || role === "pre_candidate") {
+  } else if (role === "candidate" || role === "pre_candidate" || role === "leaderless") {
     ctx.fillStyle = theme.candidate;
     ctx.globalAlpha = role === "candidate" ? 0.45 : 0.18;
     ctx.fillRect(x, y, width, height);
     ctx.globalAlpha = 1;
     ctx.fillStyle = hatch(ctx, theme.candidate, false, role === "candidate" ? 5 : 8);
     ctx.fillRect(x, y, width, height);
-  } else if (role === "follower" || role === "learner") {
+  } else if (role === "follower" || role === "learner" || role === "running") {
     ctx.fillStyle = theme.follower;
     ctx.fillRect(x, y, width, height);
   } else {
@@ -156,12 +155,16 @@ export function fillRole(ctx: CanvasRenderingContext2D, { theme }: Pick<Scene, "
   }
 }
 
-function textFor(band: Band, width: number): string {
-  const known = band.role !== "down" && band.role !== "unknown";
-  const name = roleNames[band.role];
-  const long = known ? `${name[0].toUpperCase()}${name.slice(1)} · term ${band.term}` : name;
-  if (width > 130) return long;
-  const short = known ? `${roleLetters[band.role]} ${band.term}` : roleLetters[band.role];
-  if (width > 12 + short.length * 6.5) return short;
-  return width > 16 ? roleLetters[band.role] : "";
+/** From the longest to the shortest. */
+function textsFor({ role, term, claim, paused }: Band): string[] {
+  if (paused) return ["paused"];
+  const hasTerm = role !== "down" && role !== "unknown" && (claim === undefined || term > 0);
+  const name = claim === undefined ? roleNames[role] : claimedRole(role, claim);
+  const letter = roleLetters[role];
+  return hasTerm ? [`${name} · term ${term}`, `${letter} ${term}`, letter] : [name, letter];
+}
+
+/** A foreign replica's role is only what its messages say. */
+export function claimedRole(role: Role, leader: string): string {
+  return role === "leader" ? "claims to lead" : role === "follower" ? `follows ${abbreviate(leader)}` : roleNames[role];
 }

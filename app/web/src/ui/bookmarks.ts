@@ -1,4 +1,4 @@
-// Controls for jumping to elections and failures.
+// Controls for jumping to elections, faults and unanswered requests.
 
 import type { Bookmark } from "../model/bookmarks";
 import { formatTime } from "../format";
@@ -11,7 +11,7 @@ export class BookmarkControls {
     private readonly jumpTo: (to: Bookmark) => void,
   ) {}
 
-  /** Adds a drop-down list with previous and next buttons. Returns the function that the buttons call. */
+  /** Adds a drop-down list, unless it would be empty. Returns a function that steps through it. */
   add(name: string, key: string, all: Bookmark[]): (step: 1 | -1) => void {
     const step = (by: 1 | -1) => {
       const epsilon = 1; // in ns; skips the bookmark at the cursor
@@ -19,28 +19,17 @@ export class BookmarkControls {
       const wrapped = next ?? (by > 0 ? all[0] : all.at(-1));
       if (wrapped) this.jumpTo(wrapped);
     };
-    const group = element("span", "jump");
-    const button = (text: string, label: string, action: () => void) => {
-      const b = element("button", "", text);
-      b.title = label;
-      b.setAttribute("aria-label", label);
-      b.disabled = all.length === 0;
-      b.addEventListener("click", action);
-      return b;
-    };
     const select = element("select");
     select.setAttribute("aria-label", name);
     select.append(new Option(`${name} (${all.length})`, ""));
     const maxListed = 500;
     all.slice(0, maxListed).forEach((m, i) => select.append(new Option(`${formatTime(m.time)}  ${m.label}`, String(i))));
-    select.disabled = all.length === 0;
+    select.title = `Next: ${key}, previous: ${key.toUpperCase()}`;
     select.addEventListener("change", () => {
       if (select.value !== "") this.jumpTo(all[Number(select.value)]);
       select.value = "";
     });
-    const upper = key.toUpperCase();
-    group.append(button("‹", `${name}: previous (${upper})`, () => step(-1)), select, button("›", `${name}: next (${key})`, () => step(1)));
-    this.container.append(group);
+    if (all.length > 0) this.container.append(select);
     return step;
   }
 }

@@ -1,13 +1,16 @@
 // The details panel for the selected event.
 
+import { DeliveryOutcome } from "../model/arrows";
 import type { CausalCone } from "../model/causal_cone";
+import type { Focus } from "../model/focus";
 import { Outcome, type Operation, Step } from "../model/operations";
 import type { Bookmark } from "../model/bookmarks";
 import type { State } from "../model/states";
-import { Kind, type Row } from "../model/records";
+import { isClient, Kind, type Row } from "../model/records";
 import type { Trace } from "../model/trace";
-import { formatDuration, formatTime } from "../format";
+import { formatDuration, formatTime, indentJson } from "../format";
 import { element, definitionList } from "./dom";
+import { outputList, scrollOutput } from "./output";
 
 const maxLinks = 12;
 /** Shown before the result. */
@@ -23,9 +26,9 @@ export class Details {
     private readonly violation: Bookmark | undefined,
   ) {}
 
-  async draw(row: number, cone: CausalCone | undefined): Promise<void> {
+  async draw(row: number, { cone, operation }: Focus): Promise<void> {
     const generation = ++this.generation;
-    if (row < 0 || !cone) {
+    if (row < 0) {
       this.container.replaceChildren(element("p", "hint", "Click an event, an arrow or an operation. Arrow keys step through events. Press ? for all shortcuts."));
       return;
     }
@@ -34,20 +37,44 @@ export class Details {
     if (generation !== this.generation) return; // the selection changed while loading
     const note = this.trace.noteOf(row);
     const parts = [
-      ...(this.isViolationRow(row) ? [element("p", "violation", this.violation!.label)] : []),
+      ...(this.isViolationRow(row) && !this.trace.isForeign ? [element("p", "violation", this.violation!.label)] : []),
       element("h2", "", titleOf(record)),
-      this.fields(record),
-      ...(note ? [element("p", "note", note)] : []),
-      ...this.operation(record, contents.content),
-      ...(contents.content && contents.content !== "{}" ? [element("h3", "", "Content"), jsonBlock(contents.content)] : []),
-      ...this.stateChange(record),
-      ...this.links(cone, record),
+      this.trace.isForeign ? element("p", "hint", this.sentence(record)) : this.fields(record),
+      ...(note && !this.trace.isOutput(row) ? [element("p", "note", note)] : []),
+      ...(this.trace.isForeign ? [] : this.describe(operation ?? this.operationIn(contents.content))),
+      ...this.content(record, contents.content),
+      ...this.output(record),
+      ...(cone ? [...this.stateChange(record), ...this.links(cone, record)] : this.describe(operation)),
     ];
     this.container.replaceChildren(...parts);
+    scrollOutput(this.container);
+  }
+
+  private content(record: Row, json: string): HTMLElement[] {
+    if (!json || json === "{}") return [];
+    if (record.kind === Kind.network) return [element("pre", "content", indentJson(String(JSON.parse(json).body ?? "")))];
+    const withNames = json.replace(/"(?:from|to|leader|id)":"([0-9A-F]{4})"/g, (field, id: string) => (this.trace.nameOf(id) === id ? field : `${field} (${this.trace.nameOf(id)})`));
+    return [element("h3", "", "Content"), element("pre", "content", indentJson(withNames))];
+  }
+
+  /** What the replica of this event printed. A message belongs to its sender, and a request to its receiver. */
+  private output(record: Row): HTMLElement[] {
+    const replica = record.kind === Kind.network ? this.trace.replicas.indexOf(isClient(record.from) ? record.to : record.from) : record.replica;
+    return replica >= 0 ? outputList(this.trace, replica, record.row, this.select) : [];
   }
 
   private isViolationRow(row: number): boolean {
     return this.violation !== undefined && (row === this.violation.row || this.trace.header.verdict.rows.includes(row));
+  }
+
+  /** Where and when, in one line, which leaves the space to a foreign replica's message and output. */
+  private sentence(record: Row): string {
+    const arrow = this.trace.arrows.findByRow(record.row);
+    const place = `${arrow ? `${arrow.from} → ${arrow.to}` : (this.trace.replicas[record.replica] ?? "cluster")} at ${formatTime(record.begin)}`;
+    if (!arrow) return place;
+    if (arrow.outcome === DeliveryOutcome.dead) return `${place}, dropped: ${record.outcome === "full" ? "the receiver's buffer was full" : "the receiver was down"}`;
+    if (arrow.outcome === DeliveryOutcome.lost) return `${place}, ${record.outcome === "lost" ? "lost" : "dropped by a partition"}`;
+    return record.end > record.begin ? `${place}, delivered after ${formatDuration(record.end - record.begin)}` : `${place}, delivered`;
   }
 
   private fields(record: Row): HTMLElement {
@@ -62,28 +89,29 @@ export class Details {
     return definitionList(fields);
   }
 
-  private operation(record: Row, content: string): HTMLElement[] {
-    const mid = record.mid || /"MID":"([^"]*)"/.exec(content)?.[1];
-    const operation = mid ? this.trace.operations.findByMid(mid) : undefined;
-    return operation ? this.describe(operation) : [];
+  private operationIn(content: string): Operation | undefined {
+    const mid = /"MID":"([^"]*)"/.exec(content)?.[1];
+    return mid ? this.trace.operations.findByMid(mid) : undefined;
   }
 
-  private describe(op: Operation): HTMLElement[] {
+  private describe(op: Operation | undefined): HTMLElement[] {
+    if (!op) return [];
     const fields: [string, string][] = [["command", `${op.kind} ${op.key}`], ["client", op.client]];
     if (op.value) fields.push(["value", op.value]);
+    if (op.expected) fields.push(["expected", op.expected]);
     fields.push(["reply", [outcomeLabels[op.outcome], op.result].filter(Boolean).join(": ") || "ok, no value"]);
     if (op.outcome !== Outcome.unanswered) fields.push(["latency", formatDuration(op.done - op.call)]);
     if (!Number.isNaN(op.linearizationTime)) fields.push(["linearized at", `${formatTime(op.linearizationTime)}${op.index > 0 ? `, entry ${op.index}` : ""}`]);
     const redirects = op.attempts.filter((a) => a.step === Step.redirected).length;
     const requests = op.attempts.filter((a) => a.step === Step.requested).length;
     if (op.mids.length > 1 || requests > 1) fields.push(["attempts", `${Math.max(op.mids.length, requests)}, ${redirects} redirected`]);
-    const heading = element("h3", op.highlight > 0 ? "error" : "", op.highlight === 2 ? "Operation: not linearizable" : op.highlight === 1 ? "Operation: part of the counterexample" : "Operation");
+    const heading = element("h3", op.highlight > 0 ? "error" : "", op.highlight === 2 ? `Operation: ${this.trace.isForeign ? "wrong reply" : "not linearizable"}` : op.highlight === 1 ? "Operation: part of the counterexample" : "Operation");
     return [heading, definitionList(fields)];
   }
 
   /** The Raft state before and after the event. */
   private stateChange(record: Row): HTMLElement[] {
-    if (record.replica < 0) return [];
+    if (record.replica < 0 || this.trace.isOutput(record.row)) return [];
     const before = this.trace.states.at(record.replica, record.row - 1);
     const after = this.trace.states.at(record.replica, record.row);
     const table = element("table", "change");
@@ -147,15 +175,4 @@ function stateFields(s: State): [string, string][] {
     ["commit", String(s.commit)], ["applied", String(s.applied)],
     ["lease until", s.leaseUntil > 0 ? formatTime(s.leaseUntil) : "–"],
   ];
-}
-
-/** Pretty-prints JSON. */
-function jsonBlock(json: string): HTMLElement {
-  const pre = element("pre", "content");
-  try {
-    pre.textContent = JSON.stringify(JSON.parse(json), null, 1).replaceAll(/^( +)/gm, (spaces) => spaces + spaces);
-  } catch {
-    pre.textContent = json; // truncated or malformed
-  }
-  return pre;
 }

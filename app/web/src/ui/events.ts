@@ -1,9 +1,9 @@
 // Draws the messages that actors handled: as glyphs, or as a histogram if they are too dense.
 
-import { histogram, lowerBound } from "../model/sorted";
+import { lowerBound } from "../model/sorted";
 import { actors } from "../model/records";
 import { actorY, sizes, type Lane } from "./layout";
-import type { Scene } from "./timeline";
+import { faded, type Scene } from "./timeline";
 import { categoryColour, categoryOf, type Category } from "./theme";
 
 const pixelsPerEvent = 3;
@@ -24,19 +24,22 @@ function drawTrack(scene: Scene, lane: Lane, actorIndexes: number[]): void {
   const tracks = actorIndexes.map((actor) => trace.tracks[lane.replica][actor]);
   const inView = tracks.reduce((n, t) => n + lowerBound(t.times, view.to) - lowerBound(t.times, view.from), 0);
   if (inView === 0) return;
-  if (inView * pixelsPerEvent > width) return drawHistogram(scene, tracks.map((t) => t.times), y, lane.expanded ? sizes.actor : lane.bottom - lane.body);
+  if (inView * pixelsPerEvent > width) return drawHistogram(scene, tracks.map((t) => t.times), y, lane.expanded ? sizes.actor : lane.bottom - lane.body - lane.output);
   for (const t of tracks) {
     const end = lowerBound(t.times, view.to);
-    for (let i = lowerBound(t.times, view.from); i < end; ++i) drawGlyph(scene, t.rows[i], x(t.times[i]), y);
+    for (let i = lowerBound(t.times, view.from); i < end; ++i) {
+      ctx.globalAlpha = scene.focus.cone && !scene.focus.has(t.rows[i]) ? faded : 1;
+      drawGlyph(scene, t.rows[i], x(t.times[i]), y);
+    }
   }
+  ctx.globalAlpha = 1;
 }
 
 function drawHistogram(scene: Scene, tracks: Float64Array[], y: number, trackHeight: number): void {
-  const { ctx, theme, view, width } = scene;
+  const { ctx, theme, x, width } = scene;
   const bins = Math.ceil(width / pixelsPerBin);
-  const to = view.from + ((view.to - view.from) * bins * pixelsPerBin) / width;
-  const sum = new Float64Array(bins);
-  for (const times of tracks) histogram(times, view.from, to, bins).forEach((n, i) => (sum[i] += n));
+  const before = Array.from({ length: bins + 1 }, (_, i) => tracks.reduce((n, times) => n + lowerBound(times, x.invert(i * pixelsPerBin)), 0));
+  const sum = before.slice(1).map((n, i) => n - before[i]);
   const max = sum.reduce((a, b) => Math.max(a, b), 1);
   const maxHeight = trackHeight - 8;
   ctx.fillStyle = theme.replication;
@@ -53,7 +56,7 @@ function drawHistogram(scene: Scene, tracks: Float64Array[], y: number, trackHei
 /** Each category has its own shape, so that it is recognisable without colour. */
 export function drawGlyph(scene: Scene, row: number, x: number, y: number, size = 3.2): void {
   const { ctx, theme, trace } = scene;
-  const category = categoryOf(trace.type(row), trace.inner(row));
+  const category = categoryOf(trace, row);
   ctx.fillStyle = categoryColour(theme, category);
   ctx.beginPath();
   shape(ctx, category, x, y, size);

@@ -19,13 +19,16 @@ export class Gutter {
     this.label("faults", layout.faultsTop, sizes.fault);
     layout.clients.forEach((name, i) => this.label(name, layout.clientsTop + i * sizes.client, sizes.client, "client"));
     for (const lane of layout.lanes) {
-      this.button(lane.replica, lane.expanded, lane.top);
+      if (this.trace.isForeign) this.label(this.trace.replicas[lane.replica], lane.top, sizes.band, "replica");
+      else this.button(lane.replica, lane.expanded, lane.top);
+      if (lane.output > 0) this.label("output", lane.bottom - lane.output, lane.output, "actor");
       if (lane.expanded) actors.forEach((actor, i) => this.label(actor.replace("_", " "), lane.body + i * sizes.actor, sizes.actor, "actor"));
     }
     if (focused) this.element.querySelector<HTMLElement>(`[data-replica="${focused}"]`)?.focus();
   }
 
   toggle(replica: number): void {
+    if (this.trace.isForeign) return; // it has no actors
     const expanded = new Set(this.store.current.expanded);
     if (!expanded.delete(replica)) expanded.add(replica);
     this.store.set({ expanded });
@@ -33,7 +36,7 @@ export class Gutter {
 
   private label(text: string, top: number, height: number, kind = ""): void {
     const label = document.createElement("div");
-    label.textContent = text;
+    label.textContent = label.title = text;
     label.className = kind;
     Object.assign(label.style, { top: `${top}px`, height: `${height}px`, lineHeight: `${height}px` });
     this.element.append(label);
@@ -43,9 +46,9 @@ export class Gutter {
     const button = document.createElement("button");
     button.dataset.replica = String(replica);
     button.textContent = `${expanded ? "▾" : "▸"} ${this.trace.replicas[replica]}`;
-    button.title = `${expanded ? "Collapse" : "Expand"} actors (${replica + 1})`;
+    button.title = `${this.trace.replicas[replica]}: ${expanded ? "collapse" : "expand"} its actors (${replica + 1})`;
     button.setAttribute("aria-expanded", String(expanded));
-    button.style.top = `${top - 1}px`;
+    button.style.top = `${top - 2}px`;
     button.addEventListener("click", () => this.toggle(replica));
     this.element.append(button);
   }

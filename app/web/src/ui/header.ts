@@ -1,14 +1,14 @@
 // The page header: run summary, verdict and replay command.
 
-import { formatCount, formatDuration } from "../format";
+import { abbreviate, formatCount, formatDuration } from "../format";
 import type { Trace } from "../model/trace";
 import { element, find } from "./dom";
 
 export function renderHeader(trace: Trace, jumpToViolation: () => void): void {
   const { header } = trace;
   const file = header.files.find((f) => f.scenario) ?? header.files[0];
-  const name = file?.scenario || file?.replica || "trace";
-  document.title = `${name}${file?.seed ? `, seed ${file.seed}` : ""} · Troupe`;
+  const name = file?.scenario || header.files.map((f) => trace.nameOf(f.replica)).sort().join(", ") || "trace";
+  document.title = `${header.verdict.state === "violation" ? "✕ " : ""}${name}${file?.scenario ? `, seed ${file.seed}` : ""} · Troupe`;
   find("#name").textContent = name;
   find("#summary").textContent = [
     `${trace.replicas.length} ${trace.replicas.length === 1 ? "replica" : "replicas"}`,
@@ -18,7 +18,7 @@ export function renderHeader(trace: Trace, jumpToViolation: () => void): void {
     `${formatCount(trace.count)} events`,
   ].join(" · ");
   const command = file?.command ?? "";
-  find("#command").textContent = command;
+  find("#command").textContent = find("#command").title = command;
   find("#replay").hidden = command === "";
   find("#copy").addEventListener("click", () => void copy(command, find("#copy")));
   find("#link").addEventListener("click", () => void copy(location.href, find("#link")));
@@ -35,11 +35,12 @@ function showVerdict(trace: Trace, jumpToViolation: () => void): void {
   const container = find("#verdict");
   container.dataset.state = state;
   if (state !== "violation") {
+    container.title = summary;
     container.append(element("span", "", `${state === "ok" ? "✓" : "?"} ${summary}`));
     return;
   }
-  const button = element("button", "", `✕ ${summary}`);
-  button.title = `${summary}\n\nGo to the first violation (v)`;
+  const button = element("button", "", `✕ Failed: ${summary.replace(/\b[0-9A-F]{32}\b/g, (random) => abbreviate(random))}`);
+  button.title = `${summary}\n\nGo to the failure (v)`;
   button.addEventListener("click", jumpToViolation);
   container.append(button);
 }

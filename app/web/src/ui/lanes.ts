@@ -4,31 +4,32 @@ import { maxArrows } from "../model/arrows";
 import type { CausalCone } from "../model/causal_cone";
 import { lowerBound } from "../model/sorted";
 import { Kind, actors } from "../model/records";
-import { drawArrows, lineOf } from "./arrows";
+import { drawArrows, drawReceipts } from "./arrows";
 import { drawBands, drawFaultShading, drawPartitionSides, drawFaultRows } from "./bands";
 import { drawEvents, drawGlyph } from "./events";
-import { actorY, rowY } from "./layout";
+import { actorY, lineOf, outputY, rowY } from "./layout";
 import type { Scene } from "./timeline";
 import { drawOperations } from "./operations";
-
-const dimmed = 0.22;
+import { drawOutput } from "./output";
 
 /** Returns true if arrows were omitted. */
-export function drawLanes(scene: Scene, cone: CausalCone | undefined, matches: readonly number[]): boolean {
-  const { ctx, width, layout } = scene;
+export function drawLanes(scene: Scene, matches: readonly number[]): boolean {
+  const { ctx, width, layout, focus, labels } = scene;
   ctx.clearRect(0, 0, width, layout.height);
   drawFaultShading(scene);
   drawFaultRows(scene);
   drawBands(scene);
   drawPartitionSides(scene);
-  ctx.globalAlpha = cone ? dimmed : 1;
+  drawReceipts(scene);
+  drawOutput(scene);
   drawOperations(scene);
   drawEvents(scene);
   const arrowsOmitted = drawArrows(scene);
-  ctx.globalAlpha = 1;
   if (matches.length > 0) drawMatches(scene, matches);
-  if (cone) drawCone(scene, cone);
+  if (focus.cone) drawCone(scene, focus.cone);
   drawCursor(scene);
+  labels.draw(scene.theme);
+  drawSelection(scene);
   return arrowsOmitted;
 }
 
@@ -40,14 +41,14 @@ function drawCursor({ ctx, theme, view, x, layout }: Scene): void {
 
 /** Circles the search matches, at most once per pixel. */
 function drawMatches(scene: Scene, matches: readonly number[]): void {
-  const { ctx, theme, trace, layout, view, x } = scene;
+  const { ctx, theme, trace, view, x } = scene;
   ctx.strokeStyle = theme.accent;
   ctx.lineWidth = 1.5;
   const begin = lowerBound(matches, trace.rowAt(view.from));
   const occupied = new Set<string>();
   const step = Math.max(1, Math.floor(matches.length / 200_000));
   for (let i = begin; i < matches.length && trace.begin[matches[i]] <= view.to; i += step) {
-    const y = rowY(layout, trace, matches[i]);
+    const y = rowY(scene, matches[i]);
     const at = Math.round(x(trace.begin[matches[i]]));
     const key = `${at} ${y}`;
     if (y < 0 || occupied.has(key)) continue;
@@ -59,7 +60,7 @@ function drawMatches(scene: Scene, matches: readonly number[]): void {
 }
 
 function drawCone(scene: Scene, cone: CausalCone): void {
-  const { ctx, theme, trace, view, x } = scene;
+  const { ctx, theme, trace, view } = scene;
   // Causes are in chronological order.
   const times = cone.causes.map((row) => trace.begin[row]);
   const begin = Math.max(0, lowerBound(times, view.from) - 1);
@@ -71,7 +72,11 @@ function drawCone(scene: Scene, cone: CausalCone): void {
   const effects = cone.effects.filter((row) => trace.begin[row] >= view.from && trace.begin[trace.causes[row]] <= view.to);
   for (const row of effects) drawStep(scene, row);
   for (const row of [...cone.causes.slice(begin, end), ...effects]) if (trace.kind(row) !== Kind.network) mark(scene, row, 3.8);
-  const y = rowY(scene.layout, trace, view.selected);
+}
+
+function drawSelection(scene: Scene): void {
+  const { ctx, theme, trace, view, x } = scene;
+  const y = view.selected >= 0 ? rowY(scene, view.selected) : -1;
   if (y < 0) return;
   ctx.strokeStyle = theme.accent;
   ctx.lineWidth = 2.5;
@@ -80,10 +85,11 @@ function drawCone(scene: Scene, cone: CausalCone): void {
   ctx.stroke();
 }
 
-function drawStep({ ctx, trace, layout, x }: Scene, row: number): void {
+function drawStep(scene: Scene, row: number): void {
+  const { ctx, trace, x } = scene;
   const cause = trace.causes[row];
   if (cause < 0) return;
-  const [y1, y2] = [rowY(layout, trace, cause), rowY(layout, trace, row)];
+  const [y1, y2] = [rowY(scene, cause), rowY(scene, row)];
   if (y1 < 0 || y2 < 0) return;
   ctx.beginPath();
   ctx.moveTo(x(trace.begin[cause]), y1);
@@ -92,7 +98,7 @@ function drawStep({ ctx, trace, layout, x }: Scene, row: number): void {
 }
 
 function mark(scene: Scene, row: number, size: number): void {
-  const y = rowY(scene.layout, scene.trace, row);
+  const y = rowY(scene, row);
   if (y >= 0) drawGlyph(scene, row, scene.x(scene.trace.begin[row]), y, size);
 }
 
@@ -104,10 +110,17 @@ export function rowAt(scene: Scene, px: number, py: number): number {
   let best = -1;
   let distance = hitRadius * hitRadius;
   const consider = (row: number, d: number) => {
-    if (d < distance) [best, distance] = [row, d];
+    // By time, the events of one instant coincide. The first of them wins.
+    if (d < distance - 0.1) [best, distance] = [row, d];
   };
   for (const lane of layout.lanes) {
     if (py < lane.top || py > lane.bottom) continue;
+    if (lane.output > 0 && Math.abs(py - outputY(lane)) <= lane.output / 2) {
+      // The text of a line lies to the right of its mark.
+      const { rows, times } = trace.output[lane.replica];
+      const last = lowerBound(times, x.invert(px + 3)) - 1;
+      if (last >= 0 && times[last] >= view.from) return rows[last];
+    }
     actors.forEach((_, actor) => {
       const dy = actorY(lane, actor) - py;
       if (Math.abs(dy) > (lane.expanded ? hitRadius : 22)) return;
@@ -130,7 +143,7 @@ export function rowAt(scene: Scene, px: number, py: number): number {
     }
   if (best < 0)
     for (const n of trace.notes) {
-      const y = rowY(layout, trace, n.row);
+      const y = rowY(scene, n.row);
       consider(n.row, (x(trace.begin[n.row]) - px) ** 2 + (y - py) ** 2);
     }
   return best;

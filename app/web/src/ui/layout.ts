@@ -1,14 +1,15 @@
 // The vertical layout of the canvas, in CSS pixels.
 
 import type { Fault } from "../model/faults";
-import { pathFraction } from "../model/arrows";
+import { DeliveryOutcome, type Arrow } from "../model/arrows";
 import { Kind, actorIndex, actors, type Row } from "../model/records";
 import type { Trace } from "../model/trace";
+import type { Scene } from "./timeline";
 
-export const sizes = { fault: 13, client: 14, band: 20, collapsed: 28, actor: 24, gap: 10 };
-const maxExtra = 36;
+export const sizes = { fault: 13, client: 12, band: 16, collapsed: 22, output: 12, actor: 22, gap: 4 };
+const maxExtra = 44;
 /** Faults that do not fit in these rows are shown only as ticks. */
-const maxFaultRows = 6;
+const maxFaultRows = 3;
 
 export interface Lane {
   replica: number;
@@ -17,6 +18,8 @@ export interface Lane {
   body: number;
   bottom: number;
   expanded: boolean;
+  /** The height of the output at the bottom; 0 if the replica printed nothing. */
+  output: number;
 }
 
 export interface Layout {
@@ -30,26 +33,28 @@ export interface Layout {
 }
 
 function layOut(trace: Trace, expanded: ReadonlySet<number>, extra = 0): Layout {
-  const faultsTop = 4;
+  const faultsTop = 2;
   const faultRows = assignRows(trace.faults.filter((s) => s.kind === "partition" || s.kind === "other"));
   const rows = 1 + Math.max(0, ...[...faultRows.values()].map((row) => row + 1));
-  const clientsTop = faultsTop + rows * sizes.fault + 4;
-  let y = clientsTop + trace.clients.length * sizes.client + sizes.gap;
+  const clientsTop = faultsTop + rows * sizes.fault + 2;
+  let y = clientsTop + trace.clients.length * sizes.client + 2 * sizes.gap;
   const lanes = trace.replicas.map((_, replica) => {
     const isExpanded = expanded.has(replica);
     const top = y;
     const body = top + sizes.band;
-    const bottom = body + (isExpanded ? actors.length * sizes.actor : sizes.collapsed + extra);
+    const output = trace.output[replica].rows.length > 0 ? sizes.output : 0;
+    const bottom = body + (isExpanded ? actors.length * sizes.actor : sizes.collapsed + extra) + output;
     y = bottom + sizes.gap;
-    return { replica, top, body, bottom, expanded: isExpanded };
+    return { replica, top, body, bottom, expanded: isExpanded, output };
   });
   return { faultsTop, faultRows, clientsTop, clients: trace.clients, lanes, height: y };
 }
 
-/** Distributes spare height among the collapsed lanes. */
-export function fitLayout(trace: Trace, expanded: ReadonlySet<number>, height: number): Layout {
+/** Distributes spare height among the collapsed lanes. It leaves room for the plots only if the lanes have enough. */
+export function fitLayout(trace: Trace, expanded: ReadonlySet<number>, available: number, plotsHeight: number): Layout {
   const compact = layOut(trace, expanded);
   const collapsed = compact.lanes.filter((lane) => !lane.expanded).length;
+  const height = available - plotsHeight >= compact.height + (collapsed * maxExtra) / 4 ? available - plotsHeight : available;
   const extra = Math.floor((height - compact.height) / Math.max(1, collapsed));
   return extra > 0 ? layOut(trace, expanded, Math.min(extra, maxExtra)) : compact;
 }
@@ -70,8 +75,10 @@ function assignRows(faults: Fault[]): Map<Fault, number> {
 
 /** In a collapsed lane, all actors share one y coordinate. */
 export function actorY(lane: Lane, actor: number): number {
-  return lane.expanded ? lane.body + (actor + 0.5) * sizes.actor : (lane.body + lane.bottom) / 2;
+  return lane.expanded ? lane.body + (actor + 0.5) * sizes.actor : (lane.body + lane.bottom - lane.output) / 2;
 }
+
+export const outputY = (lane: Lane) => lane.bottom - lane.output / 2;
 
 /** The y coordinate of the arrows to and from a replica or client, or -1 if the name is unknown. */
 export function endpointY(layout: Layout, trace: Trace, name: string): number {
@@ -81,21 +88,38 @@ export function endpointY(layout: Layout, trace: Trace, name: string): number {
   return client >= 0 ? layout.clientsTop + (client + 0.5) * sizes.client : -1;
 }
 
+export interface Line {
+  x1: number;
+  y1: number;
+  x2: number;
+  y2: number;
+}
+
+/** A message that does not arrive ends just short of its receiver. */
+export function lineOf({ layout, trace, x }: Scene, arrow: Arrow): Line | undefined {
+  const [y1, end] = [endpointY(layout, trace, arrow.from), endpointY(layout, trace, arrow.to)];
+  if (y1 < 0 || end < 0) return undefined;
+  const shortfall = arrow.outcome === DeliveryOutcome.lost || arrow.outcome === DeliveryOutcome.inFlight ? 10 : 0;
+  return { x1: x(arrow.sent), y1, x2: x(arrow.arrived), y2: end - Math.sign(end - y1) * shortfall };
+}
+
 /** Returns -1 if the record has no position on the canvas. */
-export function rowY(layout: Layout, trace: Trace, row: number): number {
+export function rowY(scene: Scene, row: number): number {
+  const { layout, trace } = scene;
   const record = trace.row(row);
-  if (record.kind === Kind.network) return networkRecordY(layout, trace, row, record);
+  if (record.kind === Kind.network) return networkRecordY(scene, record);
   if (record.replica < 0) return layout.faultsTop + sizes.fault / 2;
   const lane = layout.lanes[record.replica];
+  if (trace.isOutput(row)) return outputY(lane);
   return record.kind === Kind.note ? lane.top + sizes.band / 2 : actorY(lane, Math.max(0, actorIndex(record.to)));
 }
 
 /** A network record is positioned on the arrow of its message. */
-function networkRecordY(layout: Layout, trace: Trace, row: number, record: Row): number {
-  const arrow = trace.arrows.findByRow(row);
-  if (!arrow) return endpointY(layout, trace, record.to); // a drop at the end of another record's arrow
-  const [from, to] = [endpointY(layout, trace, arrow.from), endpointY(layout, trace, arrow.to)];
-  if (from < 0 || to < 0) return -1;
-  const progress = (record.begin - arrow.sent) / (arrow.arrived - arrow.sent || 1);
-  return from + (to - from) * pathFraction(arrow.outcome) * Math.max(0, Math.min(1, progress));
+function networkRecordY(scene: Scene, record: Row): number {
+  const arrow = scene.trace.arrows.findByRow(record.row);
+  if (!arrow) return endpointY(scene.layout, scene.trace, record.to); // a drop at the end of another record's arrow
+  const line = lineOf(scene, arrow);
+  if (!line) return -1;
+  const progress = (scene.x(record.begin) - line.x1) / (line.x2 - line.x1 || 1);
+  return line.y1 + (line.y2 - line.y1) * Math.max(0, Math.min(1, progress));
 }

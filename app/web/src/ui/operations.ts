@@ -1,38 +1,47 @@
 // Draws client operations as bars from call to reply, with their linearization points.
 
-import { Outcome, Step, type ClientHistory, type Operation } from "../model/operations";
+import { isNormal, isWrite, Outcome, Step, type ClientHistory, type Operation } from "../model/operations";
 import { lowerBound } from "../model/sorted";
+import { abbreviate } from "../format";
 import { sizes } from "./layout";
-import type { Scene } from "./timeline";
+import { faded, type Scene } from "./timeline";
 import { hatch } from "./theme";
 
 const minWidth = 2;
 /** Above this density, successful operations are sampled. */
 const maxPerPixel = 0.5;
 
+interface Bar {
+  op: Operation;
+  left: number;
+  right: number;
+  top: number;
+}
+
 export function drawOperations(scene: Scene): void {
-  const { trace, layout } = scene;
+  const { ctx, trace, layout } = scene;
   layout.clients.forEach((client, i) => {
-    const y = layout.clientsTop + i * sizes.client;
-    scene.ctx.fillStyle = scene.theme.line;
-    scene.ctx.fillRect(0, Math.round(y + sizes.client / 2), scene.width, 1);
-    const history = trace.operations.clientRows.get(client);
-    if (history) drawClient(scene, history, y);
+    const top = layout.clientsTop + i * sizes.client;
+    ctx.fillStyle = scene.theme.line;
+    ctx.fillRect(0, Math.round(top + sizes.client / 2), scene.width, 1);
+    const bars = barsOf(scene, trace.operations.clientRows.get(client)!, top);
+    for (const bar of bars) drawBar(scene, bar);
+    ctx.globalAlpha = 1;
+    labelBars(scene, bars);
   });
 }
 
-function drawClient(scene: Scene, history: ClientHistory, top: number): void {
-  const { from, to } = scene.view;
-  const begin = lowerBound(history.calls, from - history.maxLatency);
-  const end = lowerBound(history.calls, to);
-  const step = Math.max(1, Math.floor((end - begin) / (scene.width * maxPerPixel)));
-  for (let i = begin; i < end; i += step) drawOperation(scene, history.list[i], top, endOf(scene, history, i), hasLabelSpace(history, i));
-  for (const i of history.abnormal) if (history.calls[i] < to) drawOperation(scene, history.list[i], top, endOf(scene, history, i), hasLabelSpace(history, i));
-}
-
-/** Whether the operation overlaps neither neighbour, which leaves space for a label. */
-function hasLabelSpace(history: ClientHistory, i: number): boolean {
-  return history.list[i].done <= history.nextCalls[i] && (i === 0 || history.list[i - 1].done <= history.calls[i]);
+function barsOf(scene: Scene, history: ClientHistory, top: number): Bar[] {
+  const { view, x, width } = scene;
+  const begin = lowerBound(history.calls, view.from - history.maxLatency);
+  const end = lowerBound(history.calls, view.to);
+  const step = Math.max(1, Math.floor((end - begin) / (width * maxPerPixel)));
+  const sampled: number[] = [];
+  for (let i = begin; i < end; i += step) if (isNormal(history.list[i])) sampled.push(i);
+  return [...sampled, ...history.abnormal].filter((i) => i < end && endOf(scene, history, i) >= view.from).map((i) => {
+    const left = Math.max(-4, x(history.calls[i]));
+    return { op: history.list[i], left, right: Math.min(width + 4, Math.max(x(endOf(scene, history, i)), left + minWidth)), top };
+  });
 }
 
 /** An operation without a reply is drawn up to the next call in its row. */
@@ -41,46 +50,64 @@ function endOf({ trace }: Scene, history: ClientHistory, i: number): number {
   return done === Infinity ? Math.min(history.nextCalls[i], trace.last) : done;
 }
 
-function drawOperation({ ctx, theme, x, width, view, trace }: Scene, op: Operation, top: number, end: number, hasLabelSpace: boolean): void {
-  if (end < view.from) return;
-  const left = Math.max(-4, x(op.call));
-  const right = Math.min(width + 4, Math.max(x(end), left + minWidth));
-  const height = sizes.client - 5;
-  const y = top + 2.5;
-  const failed = op.outcome === Outcome.unanswered || op.outcome === Outcome.failed;
-  const isRead = !failed && op.index === 0; // reads have no log entry
+/** `put k=v`, `get k → v` */
+export function summaryOf(op: Operation, length = 8): string {
+  const [key, value, expected, result] = [op.key, op.value, op.expected, op.result].map((text) => abbreviate(text, length));
+  const isEmptyRead = op.kind === "get" && op.outcome === Outcome.ok;
+  const reply = op.outcome === Outcome.failed || op.result.includes(" ") ? abbreviate(op.result, 24) : result || (isEmptyRead ? '""' : "");
+  return `${op.kind} ${key}${value && ` = ${value}`}${expected && ` if ${expected}`}${reply && ` → ${reply}`}`.trim();
+}
+
+const isEmphasized = ({ focus }: Scene, op: Operation) => op.highlight > 0 || op === focus.operation;
+
+function drawBar(scene: Scene, { op, left, right, top }: Bar): void {
+  const { ctx, theme, x, trace, focus } = scene;
+  const height = sizes.client - 2;
+  const y = top + 1;
+  const alpha = focus.cone && !isEmphasized(scene, op) ? faded : 1;
+  ctx.globalAlpha = alpha;
   if (op.highlight > 0) {
-    // A counterexample is never dimmed.
-    const alpha = ctx.globalAlpha;
     ctx.fillStyle = theme.error;
     ctx.globalAlpha = op.highlight === 2 ? 1 : 0.5;
-    ctx.fillRect(left, y - 1, Math.max(right - left, 4), height + 2);
-    ctx.globalAlpha = alpha;
-  } else if (failed) {
+    ctx.fillRect(left, y, Math.max(right - left, 4), height);
+  } else if (op.outcome !== Outcome.ok) {
     ctx.fillStyle = hatch(ctx, theme.warn, false, 5);
     ctx.fillRect(left, y, right - left, height);
-    ctx.fillStyle = theme.warn;
-    ctx.fillRect(left, y - 1, 2, height + 2);
   } else {
     ctx.fillStyle = theme.client;
-    ctx.globalAlpha *= isRead ? 0.45 : 0.85;
+    ctx.globalAlpha = alpha * (isWrite(op) ? 0.85 : 0.45);
     ctx.fillRect(left, y, right - left, height);
-    ctx.globalAlpha /= isRead ? 0.45 : 0.85;
   }
+  ctx.globalAlpha = alpha;
   if (right - left < 14) return;
   for (const a of op.attempts) {
     if (a.step !== Step.redirected && a.step !== Step.failed) continue;
     ctx.fillStyle = theme.warn;
-    ctx.fillRect(x(trace.begin[a.row]) - 1, y - 2, 2, height + 4);
+    ctx.fillRect(x(trace.begin[a.row]) - 1, y - 1, 2, height + 2);
   }
   if (!Number.isNaN(op.linearizationTime)) diamond(ctx, theme.foreground, x(op.linearizationTime), y + height / 2, 4);
-  if (hasLabelSpace && right - left > 90) {
-    ctx.font = "10px system-ui, sans-serif";
-    ctx.textBaseline = "middle";
-    ctx.fillStyle = op.highlight === 2 || !isRead ? theme.background : theme.foreground;
-    const text = `${op.kind} ${op.key.slice(0, 6)}`;
-    if (Math.abs(x(op.linearizationTime) - left - 30) > 40 || Number.isNaN(op.linearizationTime)) ctx.fillText(text, Math.max(left, 0) + 5, y + height / 2 + 0.5);
-  }
+}
+
+/** Puts each label on its bar, or else beside it, where no other bar is. */
+function labelBars(scene: Scene, bars: Bar[]): void {
+  const { labels, theme, focus } = scene;
+  const others = focus.cone ? [] : bars.filter(({ op, left, right }) => !isEmphasized(scene, op) && right - left >= 14);
+  const wanted = [...bars.filter(({ op }) => isEmphasized(scene, op)), ...others.reverse()];
+  const middle = (bar: Bar) => bar.top + sizes.client / 2 + 0.5;
+  const unplaced = wanted.filter((bar) => {
+    const { op, left, right } = bar;
+    const isSolid = op.highlight > 0 || op.outcome === Outcome.ok;
+    const colour = op.highlight === 2 || (isNormal(op) && isWrite(op)) ? theme.background : theme.foreground;
+    return !labels.place(summaryOf(op), { colour, isBold: isEmphasized(scene, op), isOnBar: isSolid }, [{ x: Math.max(left, 0) + 4, y: middle(bar), align: 0, right }]);
+  });
+  const placeBeside = (bar: Bar) => {
+    const style = { colour: bar.op.highlight > 0 ? theme.error : theme.foreground, isBold: isEmphasized(scene, bar.op) };
+    labels.place(summaryOf(bar.op), style, [{ x: bar.left - 4, y: middle(bar), align: 1 }, { x: bar.right + 4, y: middle(bar), align: 0 }]);
+  };
+  // The label of a wrong reply matters more than the bars that it covers.
+  unplaced.filter(({ op }) => isEmphasized(scene, op)).forEach(placeBeside);
+  if (unplaced.length > 0) for (const { left, right, top } of bars) labels.reserve(left, top + 1, right - left, sizes.client - 2);
+  unplaced.filter(({ op }) => !isEmphasized(scene, op)).forEach(placeBeside);
 }
 
 function diamond(ctx: CanvasRenderingContext2D, colour: string, x: number, y: number, s: number): void {

@@ -5,6 +5,7 @@ import { brushX, type BrushBehavior, type D3BrushEvent } from "d3-brush";
 import { scaleLinear } from "d3-scale";
 import { select } from "d3-selection";
 import { formatRoughDuration } from "../format";
+import type { Band } from "../model/states";
 import type { Trace } from "../model/trace";
 import type { View } from "../view";
 import { fillRole } from "./bands";
@@ -12,8 +13,8 @@ import { find } from "./dom";
 import type { Timeline } from "./timeline";
 import { hatch } from "./theme";
 
-const height = 44;
-const funnelHeight = 24;
+const height = 42;
+const funnelHeight = 20;
 const leaderTop = 4;
 const leaderHeight = 16;
 
@@ -41,9 +42,9 @@ export class Overview {
   draw(view: View, changed: Set<keyof View>): void {
     const { width } = this.timeline;
     if (width !== this.width || changed.has("expanded")) this.resize(width);
-    if (!changed.has("from") && !changed.has("to")) return;
+    if (!changed.has("from") && !changed.has("to") && !changed.has("axis")) return;
     const [first, last] = this.timeline.fullRange();
-    this.canvas.parentElement!.classList.toggle("whole", view.to - view.from >= (last - first) * 0.999);
+    this.canvas.parentElement!.classList.toggle("whole", view.axis === "time" && view.to - view.from >= (last - first) * 0.999);
     const left = this.x(view.from);
     const right = Math.max(this.x(view.to), left + 3);
     find("#funnel polygon").setAttribute("points", `${left},0 ${right},0 ${width},${funnelHeight} 0,${funnelHeight}`);
@@ -65,6 +66,16 @@ export class Overview {
     this.drawAll(ctx);
   }
 
+  /** Underlines the times at which two replicas take themselves for the leader. */
+  private drawRivals(ctx: CanvasRenderingContext2D, leaders: Band[]): void {
+    ctx.fillStyle = this.timeline.theme.candidate;
+    let end = -Infinity;
+    for (const { from, to } of leaders.sort((a, b) => a.from - b.from)) {
+      if (from < end) ctx.fillRect(this.x(from), leaderTop + leaderHeight - 3, this.x(Math.min(to, end)) - this.x(from), 3);
+      end = Math.max(end, to);
+    }
+  }
+
   private drawAll(ctx: CanvasRenderingContext2D): void {
     const { theme } = this.timeline;
     const { trace, x } = this;
@@ -80,10 +91,11 @@ export class Overview {
       ctx.fillStyle = theme.background;
       ctx.fillRect(left - 1, leaderTop, 1, leaderHeight);
       fillRole(ctx, { theme }, "leader", left, leaderTop, right - left - 1, leaderHeight);
-      const fitting = [`${b.name} · term ${b.term}`, b.name].find((t) => ctx.measureText(t).width < right - left - 10);
+      const fitting = [...(b.term > 0 ? [`${b.name} · term ${b.term}`] : []), b.name].find((t) => ctx.measureText(t).width < right - left - 10);
       ctx.fillStyle = theme.background;
       if (fitting) ctx.fillText(fitting, left + 5, leaderTop + leaderHeight / 2 + 0.5);
     }
+    this.drawRivals(ctx, leaders);
     let textEnd = 0;
     ctx.font = "10.5px system-ui, sans-serif";
     for (const s of trace.faults) {
@@ -95,7 +107,7 @@ export class Overview {
       ctx.fillRect(left, 22, 1, 8);
       const text = s.kind === "partition" ? "partition" : `${s.replicas.map((r) => trace.replicas[r]).join(" ")} ${s.label}`;
       if (left < textEnd) continue;
-      ctx.fillText(text, left, 36);
+      ctx.fillText(text, Math.min(left, this.width - ctx.measureText(text).width), 36);
       textEnd = left + ctx.measureText(text).width + 8;
     }
     if (this.violation >= 0) {

@@ -45,9 +45,7 @@ export class Player {
     const end = this.timeline.fullRange()[1];
     const cursor = Math.min(this.store.current.cursor + Math.max(0, elapsed), end);
     this.store.set({ cursor });
-    const { from, to } = this.store.current;
-    if (cursor > from + (to - from) * 0.8 && to < end) this.timeline.show(cursor - (to - from) * 0.8, cursor + (to - from) * 0.2);
-    if (cursor < from) this.timeline.reveal(cursor);
+    this.timeline.follow(cursor);
     if (cursor >= end) return this.toggle();
     requestAnimationFrame((next) => this.tick(next));
   }

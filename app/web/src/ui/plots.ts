@@ -9,6 +9,8 @@ import { yAxis, decades, staticPlot } from "./chart";
 import type { Theme } from "./theme";
 
 const height = 96;
+/** Of both plots, with their border. */
+export const plotsHeight = 2 * height + 5;
 const labelSize = 16;
 const bins = 160;
 /** Above this limit, the plot shows the median and the maximum of each bin. */

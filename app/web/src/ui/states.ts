@@ -2,14 +2,18 @@
 
 import type { State } from "../model/states";
 import type { Trace } from "../model/trace";
-import { formatDuration, formatTime } from "../format";
+import type { FollowedValue } from "../model/values";
+import { abbreviate, formatDuration, formatTime } from "../format";
 import type { View } from "../view";
-import { roleLetters, roleNames } from "./bands";
+import { claimedRole, roleLetters, roleNames } from "./bands";
+import { element, find } from "./dom";
 import { termColour, type Theme } from "./theme";
 
 const cell = 17;
 const labelWidth = 44;
 const headerHeight = 16;
+const stateFields = { role: "role", term: "term", vote: "vote", commit: "commit", applied: "applied", lease: "lease" };
+const claimFields = { role: "says", term: "term", value: "" };
 
 export class StatePanel {
   private readonly table = document.querySelector<HTMLTableSectionElement>("#states tbody")!;
@@ -21,20 +25,25 @@ export class StatePanel {
   private scrollOffset = 0;
 
   constructor(private readonly trace: Trace) {
+    const fields = trace.isForeign ? claimFields : stateFields;
+    find("#states thead tr").append(...Object.values(fields).map((title) => element("th", "", title)));
+    find("#log").hidden = trace.isForeign;
+    find("#claims-hint").hidden = !trace.isForeign;
     trace.replicas.forEach((name) => {
       const row = this.table.insertRow();
       row.dataset.replica = name;
       row.append(Object.assign(document.createElement("th"), { textContent: name, scope: "row" }));
-      for (const field of ["role", "term", "vote", "commit", "applied", "lease"]) row.insertCell().dataset.field = field;
+      for (const field of Object.keys(fields)) row.insertCell().dataset.field = field;
     });
   }
 
-  draw(view: View, theme: Theme): void {
-    // The selection breaks ties between events with the same timestamp.
-    const row = view.selected >= 0 && this.trace.begin[view.selected] === view.cursor ? view.selected : this.trace.rowAt(view.cursor);
+  draw(view: View, theme: Theme, value: FollowedValue | undefined): void {
+    // A link rounds the cursor, so the selection decides among the events of an instant.
+    const row = view.selected >= 0 && Math.abs(this.trace.begin[view.selected] - view.cursor) < 1 ? view.selected : this.trace.rowAt(view.cursor);
     this.title.textContent = formatTime(view.cursor);
-    const leader = this.trace.states.leaderAt(row);
     const states = this.trace.replicas.map((_, r) => this.trace.states.at(r, row));
+    if (this.trace.isForeign) return this.drawClaims(states, view.cursor, value);
+    const leader = this.trace.states.leaderAt(row);
     this.leader.textContent = leader < 0 ? (states.some((state) => state.role === "unknown") ? "leader unknown" : "no leader") : `${this.trace.replicas[leader]} is leader at term ${states[leader].term}`;
     states.forEach((state, r) => this.fill(this.table.rows[r], state, view.cursor, r === leader));
     this.drawMatrix(states, row, theme);
@@ -42,6 +51,19 @@ export class StatePanel {
 
   shift(by: number): void {
     this.scrollOffset = Math.max(0, this.scrollOffset + by);
+  }
+
+  private drawClaims(states: State[], now: number, value: FollowedValue | undefined): void {
+    const leaders = this.trace.replicas.filter((_, r) => states[r].role === "leader");
+    this.leader.textContent = leaders.length === 0 ? "" : `${leaders.join(" and ")} ${leaders.length > 1 ? "claim" : "claims"} to lead`;
+    find("#states thead th:last-child").textContent = value ? `was sent ${abbreviate(value.write.value)}` : "";
+    states.forEach((state, r) => {
+      const row = this.table.rows[r];
+      const receipt = value?.receipts.find((found) => found.replica === r && found.from <= now && now <= found.to);
+      const texts = [`${claimedRole(state.role, state.leader)}${state.paused ? ", paused" : ""}`, state.term > 0 ? String(state.term) : "–", receipt ? formatTime(receipt.from) : !value ? "" : state.role === "down" ? "–" : "no"];
+      row.className = state.role;
+      texts.forEach((text, i) => (row.cells[i + 1].textContent = text));
+    });
   }
 
   private fill(row: HTMLTableRowElement, state: State, now: number, isLeader: boolean): void {
@@ -81,7 +103,7 @@ export class StatePanel {
       ctx.textAlign = "left";
       ctx.fillStyle = theme.muted;
       ctx.font = "11px ui-monospace, monospace";
-      ctx.fillText(name, 2, y + cell / 2 + 0.5);
+      ctx.fillText(abbreviate(name, 6), 2, y + cell / 2 + 0.5);
       ctx.globalAlpha = states[r].role === "down" ? 0.45 : 1;
       for (let index = first; index <= last; ++index) {
         const x = labelWidth + (index - first) * cell;

@@ -1,5 +1,7 @@
 // Colours from the style sheet, and hatch patterns that convey the same information without colour.
 
+import { isClient, Kind } from "../model/records";
+import type { Trace } from "../model/trace";
 import { find } from "./dom";
 
 export interface Theme {
@@ -15,6 +17,7 @@ export interface Theme {
   election: string;
   replication: string;
   storage: string;
+  value: string;
   leader: string;
   candidate: string;
   follower: string;
@@ -24,7 +27,7 @@ export interface Theme {
 }
 
 const names = [
-  "foreground", "muted", "line", "background", "surface", "accent", "error", "warn", "client", "election", "replication", "storage",
+  "foreground", "muted", "line", "background", "surface", "accent", "error", "warn", "client", "election", "replication", "storage", "value",
   "leader", "candidate", "follower", "shade", "inactive",
 ] as const;
 
@@ -65,15 +68,19 @@ const categories: Record<string, Category> = {
   reads_rejected: "client", locate_leader: "client", leader_contact: "client",
   forward_request: "client", forward_rejected: "client", read_index_request: "client", read_index_response: "client",
   socket_events: "client", request_batch: "client", response_batch: "client",
-  get: "client", put: "client", command: "client", ok: "client", fail: "client", redirect: "client",
   write: "storage", write_done: "storage", snapshot_taken: "storage", raft_tick: "timer", tick: "timer", flush: "timer",
 };
 
 /** These types take the category of the message that they wrap. */
 const wrapperTypes = ["received", "outbound", "from_peer", "to_peers"];
 
-export function categoryOf(type: string, inner: string): Category {
-  return (wrapperTypes.includes(type) ? categories[inner] : categories[type]) ?? "other";
+export function categoryOf(trace: Trace, row: number): Category {
+  const { kind, type, inner, from, to } = trace.row(row);
+  if (kind === Kind.network && (isClient(from) || isClient(to))) return "client";
+  // Foreign replicas choose their own names, but most take them from the paper.
+  if (trace.isForeign) return /vote|elect/i.test(type) ? "election" : /append|heart|entr|commit|replic/i.test(type) ? "replication" : "other";
+  const name = wrapperTypes.includes(type) ? inner : type;
+  return Object.hasOwn(categories, name) ? categories[name] : "other";
 }
 
 export function categoryColour(theme: Theme, category: Category): string {

@@ -1,5 +1,6 @@
 // Buttons for the best views of a run, and a caption for the current one.
 
+import type { AxisKind } from "../model/axis";
 import type { NamedView } from "../model/views";
 import type { View } from "../view";
 import { element, find } from "./dom";
@@ -14,14 +15,15 @@ interface ViewButton {
 export class ViewButtons {
   private readonly all: ViewButton[] = [];
 
-  constructor(views: NamedView[], timeline: Timeline, jumpTo: (to: NamedView) => void) {
-    for (const view of views) this.add(view.name, view.label, timeline.clamp(view.time - view.span / 2, view.time + view.span / 2), () => jumpTo(view));
-    this.add("Whole run", "", timeline.fullRange(), () => timeline.show(...timeline.fullRange()));
+  /** @param axis  of all views but the whole run, which is by time like the overview */
+  constructor(views: NamedView[], axis: AxisKind, timeline: Timeline, show: (view: NamedView) => void) {
+    for (const view of views) this.add(view.name, view.name === "Failure" ? "" : view.label, timeline.frame(view.range, axis), () => show(view));
+    this.add("Whole run", "", timeline.fullRange(), () => timeline.show(...timeline.fullRange(), "time"));
   }
 
   /** Marks the button whose range is shown. */
   draw({ from, to }: View): void {
-    const tolerance = (to - from) / 1000;
+    const tolerance = (to - from) / 10_000;
     const current = this.all.find(({ range }) => Math.abs(range[0] - from) < tolerance && Math.abs(range[1] - to) < tolerance);
     for (const { button } of this.all) button.setAttribute("aria-pressed", String(button === current?.button));
     find("#caption").textContent = current?.caption ?? "";

@@ -1,0 +1,198 @@
+// The pages of replicas that record nothing themselves.
+
+import assert from "node:assert/strict";
+import { readFileSync, statSync } from "node:fs";
+import { after, before, test } from "node:test";
+import type { Browser, Page } from "playwright-core";
+import { DeliveryOutcome } from "../src/model/arrows";
+import { Outcome } from "../src/model/operations";
+import { Trace } from "../src/model/trace";
+import { countPixels, goTo, isInSight, labelsOf, laptop, openBrowser, openPage, press, showView, stateOf, text, viewUrl, waitForRender } from "./browser";
+import { ForeignRun } from "./foreign_run";
+import type { Report } from "./reports";
+
+let browser: Browser;
+let lostWrite: Report;
+
+/** 0000 acknowledges a put that only 0001 has been sent, and is killed. 0002 takes over, and returns the older value. */
+function runThatLosesAWrite(): Report {
+  const run = new ForeignRun();
+  for (let at = 100; at <= 1000; at += 100) run.heartbeat(at, "0000", 1);
+  run.call(450, "C001", "0000", { type: "put", key: "colour", value: "OLDRED" }, { type: "ok", leader: "0000" });
+  for (const to of ["0001", "0002", "0003", "0004"]) run.send(450.5, "0000", to, { type: "append", leader: "0000", term: 1, carries: ["OLDRED"], padding: "OLDRED" });
+  run.call(1050, "C001", "0000", { type: "put", key: "colour", value: "NEWBLUE" }, { type: "ok", leader: "0000" });
+  run.send(1050.5, "0000", "0001", { type: "append", leader: "0000", term: 1, carries: ["NEWBLUE"], padding: "NEWBLUE" });
+  run.send(1050.5, "0000", "0002", { type: "append", leader: "0000", term: 1, carries: ["NEWBLUE"], padding: "NEWBLUE", outcome: "lost" });
+  run.send(1099.95, "0001", "0000", { type: "appended", leader: "0000", term: 1 });
+  run.note(1100, "crash", "0000");
+  run.note(1200, "pause", "0001");
+  run.note(1499, "output", "0002", "I am the leader now");
+  for (let at = 1500; at <= 4000; at += 100) run.heartbeat(at, "0002", 2, ["0003", "0004"]);
+  run.note(2050.5, "output", "0002", "serving colour");
+  const reply = run.call(2050, "C001", "0002", { type: "get", key: "colour" }, { type: "ok", leader: "0002", value: "OLDRED" });
+  run.note(2051, "violation", "0002", 'wrong value: the get of colour returned "OLDRED" instead of "NEWBLUE"', reply);
+  return run.report("lost-write", 4100);
+}
+
+function modelOf(report: Report): Promise<Trace> {
+  const html = readFileSync(new URL(report.url), "utf8");
+  return Trace.read((name) => new RegExp(`id="${name}">([^<]*)<`).exec(html)![1]);
+}
+
+/** Opens a page at the size of a laptop, and checks that it raises no error. */
+async function inspect(report: Report, check: (page: Page) => Promise<void>): Promise<void> {
+  const { page, errors } = await openPage(browser, report.url, laptop);
+  await check(page);
+  assert.deepEqual(errors, []);
+  await page.close();
+}
+
+before(async () => {
+  browser = await openBrowser();
+  lostWrite = runThatLosesAWrite();
+});
+after(() => browser.close());
+
+test("the page of a wrong value says so, and opens on the wrong reply with its body and the replica's output", () =>
+  inspect(lostWrite, async (page) => {
+    assert.match(await text(page, "#verdict"), /^✕ Failed: wrong value: the get of colour returned "OLDRED"/);
+    assert.equal(await text(page, "#views [aria-pressed=true]"), "Failure");
+    assert.match(await text(page, "#details .hint"), /^0002 → C001 at 2\.051000 s, delivered after 100\.0 µs$/);
+    assert.match(await text(page, "#details .content"), /^ {2}"value": "OLDRED",$/m);
+    assert.deepEqual(await page.locator("#details .output li").allTextContents(), ["I am the leader now", "serving colour"]);
+    assert.ok((await labelsOf(page)).includes("get colour → OLDRED"));
+    assert.ok(await isInSight(page, "#lanes"));
+  }));
+
+test("the explanation needs no scrolling, keeps facts from guesses, and links to its events", async () => {
+  const trace = await modelOf(lostWrite);
+  const { findings } = trace.header;
+  assert.ok(findings.length > 0);
+  await inspect(lostWrite, async (page) => {
+    for (const [list, isGuess] of [["#facts", false], ["#guesses", true]] as const)
+      assert.deepEqual(await page.locator(`${list} li`).allTextContents(), findings.filter((f) => f.is_guess === isGuess).map((f) => f.text));
+    assert.ok(await isInSight(page, "#findings li"));
+    for (const [i, { row }] of findings.filter((f) => f.row >= 0).entries()) {
+      await page.locator("#findings a").nth(i).click();
+      await page.waitForSelector(`#details h2:text-matches("#${trace.row(row).id}$")`);
+    }
+  });
+});
+
+test("the page shows who claims to lead, and who has been sent the value in question", () =>
+  inspect(lostWrite, async (page) => {
+    assert.equal(await text(page, "#leader"), "0002 claims to lead");
+    assert.equal(await text(page, "#states thead th:last-child"), "was sent NEWBLUE");
+    assert.deepEqual(await stateOf(page, "0000"), ["down", "1", "–"]);
+    assert.deepEqual(await stateOf(page, "0001"), ["follows 0000, paused", "1", "1.050600 s"]);
+    assert.deepEqual(await stateOf(page, "0002"), ["claims to lead", "2", "no"]);
+    assert.equal((await labelsOf(page)).filter((label) => label === "was sent NEWBLUE").length, 1);
+    await showView(page, "The write");
+    assert.ok((await labelsOf(page)).includes("put colour = NEWBLUE"));
+    assert.ok((await countPixels(page, "value")) > 100, "the messages that carry the value stand out");
+  }));
+
+test("the page has no panels for logs, commit indexes, actors or causes", () =>
+  inspect(lostWrite, async (page) => {
+    await press(page, "a", "1");
+    assert.doesNotMatch(await page.innerText("main"), /\blog\b|commit|router|lease|causes|storage|never handled/i);
+  }));
+
+test("messages are delivered unless they are lost or their receiver is down, and bands show crashes and pauses", async () => {
+  const { arrows, states } = await modelOf(lostWrite);
+  const dropped = Array.from({ length: arrows.count }, (_, i) => arrows.at(i)).filter((a) => a.outcome !== DeliveryOutcome.arrived);
+  assert.deepEqual(dropped.map((a) => [a.to, DeliveryOutcome[a.outcome]]), [["0002", "lost"], ["0000", "dead"]]);
+  assert.deepEqual(states.bands[0].map((b) => [b.role, b.term]), [["running", 0], ["leader", 1], ["down", 1]]);
+  assert.deepEqual(states.bands[1].map((b) => [b.role, b.paused]), [["running", false], ["follower", false], ["follower", true]]);
+});
+
+for (const [verdict, role] of [["died: 0003 exited with status 1", "down"], ["hang: 0003 has not waited for 10 s", "follows 0000"]])
+  test(`the page of "${verdict}" opens on that replica's last messages and output`, () => {
+    const run = new ForeignRun();
+    for (let at = 100; at <= 3000; at += 100) run.heartbeat(at, "0000", 1, at <= 1000 ? undefined : ["0001"]);
+    run.send(1001, "0003", "0004", { type: "last_words", leader: "0000" });
+    for (let line = 0; line < 500; ++line) run.note(2 * line, "output", "0003", `line ${line}`);
+    run.note(1002, "output", "0003", "KeyError: 102");
+    run.note(1500, "violation", "0003", verdict);
+    return inspect(run.report(verdict.slice(0, 4), 3100), async (page) => {
+      assert.equal(await text(page, "#verdict"), `✕ Failed: ${verdict}`);
+      assert.ok(await isInSight(page, '.output li:text-is("KeyError: 102")'));
+      assert.ok((await labelsOf(page)).includes("last_words"));
+      assert.equal((await stateOf(page, "0003"))[0], role);
+    });
+  });
+
+test("the page of a stall opens on the first request after the last success", () => {
+  const run = new ForeignRun();
+  for (let at = 100; at <= 9000; at += 100) run.heartbeat(at, "0000", 1);
+  run.call(500, "C001", "0000", { type: "put", key: "a", value: "WORKED" }, { type: "ok", leader: "0000" });
+  for (const at of [2050, 4050, 6050]) run.send(at, "C001", "0000", { type: "put", MID: `M${at}`, key: "a", value: `AT${at}` });
+  run.note(9000, "violation", undefined, "no progress: no request succeeded in 6 s");
+  return inspect(run.report("stall", 9100), async (page) => {
+    assert.match(await text(page, "#details .content"), /"AT2050"/);
+    assert.ok((await labelsOf(page)).includes("put a = AT2050"));
+    assert.equal(await text(page, '[aria-label="No reply"] option'), "No reply (3)");
+  });
+});
+
+test("Maelstrom's requests are operations, and each attempt is its own", async () => {
+  const run = new ForeignRun();
+  run.call(1, "C001", "0000", { type: "init" }, { type: "init_ok" });
+  run.call(3, "C001", "0000", { type: "read", key: "1" }, { type: "error", error: 20 });
+  run.call(5, "C001", "0000", { type: "write", key: "1", value: "1000001" }, { type: "error", error: 11 });
+  run.call(6, "C001", "0000", { type: "write", key: "1", value: "1000002" }, { type: "write_ok" });
+  run.call(8, "C002", "0001", { type: "cas", key: "1", expected: "1000002", value: "1000003" }, { type: "cas_ok" });
+  run.call(10, "C002", "0001", { type: "read", key: "1" }, { type: "read_ok", value: "1000003" });
+  run.call(12, "C002", "0001", { type: "read", key: "1" }, { type: "read_ok", value: "1000003", outcome: "lost" });
+  const report = run.report("maelstrom", 20);
+  const { operations, replicas } = await modelOf(report);
+  assert.equal(replicas.length, 5);
+  assert.deepEqual(operations.all.map((op) => [op.kind, Outcome[op.outcome], op.result]), [
+    ["init", "ok", ""], ["read", "ok", "no such key"], ["write", "failed", "error 11"], ["write", "ok", ""], ["cas", "ok", ""],
+    ["read", "ok", "1000003"], ["read", "unanswered", ""],
+  ]);
+  await inspect(report, async (page) => {
+    assert.match(await text(page, "#verdict"), /^✓ no check failed/);
+    assert.equal(await page.isVisible("#findings"), false);
+    await goTo(page, viewUrl(report.url, 0.0085, 0.004));
+    assert.ok((await labelsOf(page)).includes("cas 1 = 1000003 if 1000002"));
+    assert.equal((await stateOf(page, "0001"))[0], "running");
+  });
+});
+
+test("markup in messages and output is shown as text", () => {
+  const markup = '</script><img src=x onerror="document.body.dataset.injected=1">';
+  const run = new ForeignRun();
+  run.send(1, "0000", "0001", { type: markup, leader: markup, padding: markup });
+  run.send(1, "0000", "0001", { type: "constructor", leader: "__proto__" });
+  run.call(2, "C001", "0000", { type: "put", key: markup, value: markup }, { type: "ok", leader: markup });
+  run.note(4, "output", "0000", markup);
+  run.note(4, "fault", undefined, `part_hard ${markup}`);
+  run.note(6, "violation", "0000", `wrong value: ${markup}`, run.call(5, "C001", "0000", { type: "get", key: markup }, { type: "ok", value: `${markup}2` }));
+  return inspect(run.report("markup", 7), async (page) => {
+    assert.equal(await text(page, ".output li"), markup);
+    for (let step = 0; step < 10; ++step) {
+      await press(page, "ArrowLeft");
+      assert.equal(await page.locator("img, [data-injected]").count(), 0);
+    }
+  });
+});
+
+test("a page of 20,000 messages and 100,000 lines of output is small, and draws only what fits", async () => {
+  const run = new ForeignRun();
+  for (let at = 1; at <= 2500; ++at) {
+    run.heartbeat(at, "0000", 1);
+    for (let line = 0; line < 40; ++line) run.note(at + 0.1, "output", `000${line % 5}`, `at ${at}: handled append, step ${line} of 40`);
+  }
+  run.note(2501, "violation", "0002", "died: 0002 exited with status 1");
+  const report = run.report("large", 2502);
+  assert.ok(statSync(new URL(report.url)).size < 2e6);
+  await inspect(report, async (page) => {
+    assert.ok((await page.locator(".output li").count()) <= 130);
+    await showView(page, "Whole run");
+    await page.fill("#search", "type:output replica:0002 step");
+    await page.waitForSelector("#search-status[data-for]");
+    await waitForRender(page);
+    assert.equal(await text(page, "#search-status"), "20 000 found");
+  });
+});
