@@ -12,6 +12,8 @@ namespace troupe::sim {
 
 /// Time for a replica to exit after SIGTERM. The course's simulator waits indefinitely.
 inline constexpr duration exit_grace_period = std::chrono::seconds(5);
+/// A message is dropped if a stream socket stays full for this long.
+inline constexpr duration stream_send_timeout = std::chrono::milliseconds(10);
 /// Limit of the messages that wait in the simulator for one replica. Further ones are dropped.
 inline constexpr std::size_t max_backlog_bytes = 16 << 20;
 
@@ -19,6 +21,10 @@ inline constexpr std::size_t max_backlog_bytes = 16 << 20;
 /// shuffled, so that replicas cannot rely on their order.
 std::vector<std::vector<std::string>> id_arguments(const process_config& config);
 
+/// Does not block. Is false for -1.
+bool is_readable(int fd);
+
+std::unique_ptr<process_cluster> start_virtual_cluster(process_config config, process_listener& listener);
 std::unique_ptr<process_cluster> start_real_cluster(process_config config, process_listener& listener);
 
 } // namespace troupe::sim

@@ -3,6 +3,8 @@
 #include "app/sim/processes/clusters.hpp"
 #include "protocol/random_source.hpp"
 
+#include <poll.h>
+
 namespace troupe::sim {
 
 std::vector<std::vector<std::string>> id_arguments(const process_config& config) {
@@ -22,11 +24,16 @@ std::vector<std::vector<std::string>> id_arguments(const process_config& config)
   return arguments;
 }
 
+bool is_readable(int fd) {
+  pollfd entry{fd, POLLIN, 0};
+  return fd >= 0 && poll(&entry, 1, 0) > 0;
+}
+
 std::unique_ptr<process_cluster> process_cluster::start(process_config config, process_listener& listener) {
   if (!config.environment)
     config.environment = [](replica_id) { return std::vector<std::string>(); };
   if (config.virtual_time)
-    throw needs_real_time("this build has no virtual time for processes");
+    return start_virtual_cluster(std::move(config), listener);
   return start_real_cluster(std::move(config), listener);
 }
 

@@ -6,6 +6,7 @@
 #include "protocol/types.hpp"
 #include "testkit/course/run_log.hpp"
 
+#include <chrono>
 #include <functional>
 #include <memory>
 #include <stdexcept>
@@ -29,6 +30,8 @@ struct process_config {
   int stop_fd = -1; ///< becomes readable when all runs must stop
   /// Changes to a replica's inherited environment: `NAME=value` sets, `NAME` unsets.
   std::function<std::vector<std::string>(replica_id)> environment;
+  /// On virtual time, the CPU time after which a replica that never waits counts as hung.
+  duration max_computation = std::chrono::seconds(3);
 };
 
 /// Is told what the processes do, on the thread that calls the cluster. A callback may call `now`, `send`

@@ -14,8 +14,6 @@ namespace troupe::sim {
 
 namespace {
 
-/// A message is dropped if a stream socket stays full for this long.
-constexpr auto stream_send_timeout = std::chrono::milliseconds(10);
 /// Grace period after the user has interrupted the simulator.
 constexpr duration interrupt_grace_period = std::chrono::milliseconds(500);
 /// How long to wait for the exit status after a replica has closed its socket or output.

@@ -1,0 +1,142 @@
+// Joins the replica's schedule when a program starts, and makes the C library's system calls raise SIGSYS.
+
+#include "app/sim/processes/preload/handlers.hpp"
+#include "app/sim/processes/preload/scheduler.hpp"
+
+#include <csignal>
+#include <fcntl.h>
+#include <link.h>
+#include <linux/filter.h>
+#include <linux/seccomp.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+
+namespace troupe::preload {
+
+namespace {
+
+using handler = long (*)(const system_call&);
+/// Indexed by the number of the system call.
+std::array<handler, 512> handlers;
+
+void on_trap(int, siginfo_t* info, void* context) {
+  auto* caller = static_cast<ucontext_t*>(context);
+  const system_call call{info->si_syscall, arguments_of(*caller), caller};
+  const auto handle = shared ? handlers[static_cast<std::size_t>(call.number) % handlers.size()] : nullptr;
+  set_result(*caller, handle ? handle(call) : call.forward());
+}
+
+/// Traps the calls that have a handler, if they are made from the given addresses. A filter outlives `exec`,
+/// but the signal handler does not, so it must spare the dynamic loader of the next program.
+void install_filter(std::uint32_t high, std::uint32_t first, std::uint32_t last) {
+  std::array<sock_filter, 256> program{};
+  std::size_t size = 0;
+  const auto load = [&](std::uint32_t offset) { program[size++] = {BPF_LD | BPF_W | BPF_ABS, 0, 0, offset}; };
+  const auto allow_unless = [&](std::uint16_t test, std::uint32_t value, bool outcome) {
+    program[size++] = {static_cast<std::uint16_t>(BPF_JMP | test), outcome, !outcome, value};
+    program[size++] = {BPF_RET, 0, 0, SECCOMP_RET_ALLOW};
+  };
+  load(offsetof(seccomp_data, instruction_pointer) + 4);
+  allow_unless(BPF_JEQ, high, true);
+  load(offsetof(seccomp_data, instruction_pointer));
+  allow_unless(BPF_JGE, first, true);
+  allow_unless(BPF_JGT, last, false);
+  load(offsetof(seccomp_data, nr));
+  auto remaining = std::ranges::count_if(handlers, [](handler entry) { return entry != nullptr; });
+  for (std::uint32_t number = 0; number < handlers.size(); ++number)
+    if (handlers[number])
+      program[size++] = {BPF_JMP | BPF_JEQ, static_cast<std::uint8_t>(remaining--), 0, number};
+  program[size++] = {BPF_RET, 0, 0, SECCOMP_RET_ALLOW};
+  program[size++] = {BPF_RET, 0, 0, SECCOMP_RET_TRAP};
+  const sock_fprog filter{static_cast<unsigned short>(size), program.data()};
+  if (kernel(SYS_prctl, PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0 ||
+      kernel(SYS_seccomp, SECCOMP_SET_MODE_FILTER, SECCOMP_FILTER_FLAG_SPEC_ALLOW, &filter) != 0)
+    refuse("this system does not allow seccomp filters");
+}
+
+/// Before version 2.34, the C library was three files.
+int trap_c_library(dl_phdr_info* object, std::size_t, void*) {
+  std::string_view name = object->dlpi_name;
+  name.remove_prefix(name.rfind('/') + 1);
+  if (!name.starts_with("libc.so") && !name.starts_with("libpthread.so") && !name.starts_with("librt.so"))
+    return 0;
+  for (const auto& segment : std::span(object->dlpi_phdr, object->dlpi_phnum)) {
+    if (segment.p_type != PT_LOAD || !(segment.p_flags & PF_X))
+      continue;
+    // A filter compares only 32 bits at a time.
+    const auto last = object->dlpi_addr + segment.p_vaddr + segment.p_memsz;
+    for (auto first = last - segment.p_memsz; first <= last; first = (first | UINT32_MAX) + 1)
+      install_filter(static_cast<std::uint32_t>(first >> 32), static_cast<std::uint32_t>(first),
+                     static_cast<std::uint32_t>(std::min(last, first | UINT32_MAX)));
+  }
+  return 0;
+}
+
+const char* value_of(std::string_view name, const char* const* environment) {
+  for (; environment && *environment; ++environment)
+    if (std::string_view(*environment).starts_with(name) && (*environment)[name.size()] == '=')
+      return *environment + name.size() + 1;
+  return nullptr;
+}
+
+shared_state* map_state(const char* path) {
+  const long fd = kernel(SYS_openat, AT_FDCWD, path, O_RDWR);
+  const long address =
+      kernel(SYS_mmap, nullptr, sizeof(shared_state), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+  kernel(SYS_close, fd);
+  return address < 0 ? nullptr
+                     : reinterpret_cast<shared_state*>(address); // NOLINT(performance-no-int-to-ptr)
+}
+
+/// `exec` has ended the other threads of the process, and closed some of its descriptors.
+void join_schedule() {
+  auto& thread = self();
+  for (auto& other : shared->threads())
+    if (&other != &thread && other.process.real == thread.process.real)
+      other.process = {};
+  thread.thread = thread.process;
+  shared->wake_io_waiters();
+  shared->is_loading = false;
+}
+
+void initialize(const char* const* environment) {
+  const char* path = value_of(state_variable, environment);
+  shared = path ? map_state(path) : nullptr;
+  if (!shared)
+    return;
+  if (!shared->is_running) // the replica's first program
+    await_turn(self());
+  for (const auto rules : {descriptor_rules(), file_rules(), socket_rules(), task_rules(), time_rules()})
+    for (const auto& entry : rules)
+      handlers[static_cast<std::size_t>(entry.number)] = entry.handler;
+  dl_iterate_phdr(trap_c_library, nullptr);
+  join_schedule();
+}
+
+} // namespace
+
+/// The filter of the previous program may already trap the calls with which the C library initializes itself.
+/// The only code that runs earlier is the resolver of an indirect function.
+extern "C" [[gnu::visibility("hidden")]] decltype(&initialize) troupe_install_handler() {
+  constexpr unsigned long has_restorer = 0x04000000;
+  const signal_action action{reinterpret_cast<void*>(on_trap), SA_SIGINFO | has_restorer,
+                             troupe_signal_return, ~signal_set{0}};
+  kernel(SYS_rt_sigaction, SIGSYS, &action, nullptr, sizeof action.mask);
+  return initialize;
+}
+[[gnu::ifunc("troupe_install_handler"), gnu::visibility("hidden")]] void
+initialize_indirectly(const char* const* environment);
+
+[[gnu::constructor]] static void on_load(int, char**, char** environment) {
+  initialize_indirectly(environment);
+}
+
+long not_implemented(const system_call&) { return -ENOSYS; }
+
+bool keeps_library(const char* const* environment) {
+  const char* libraries = value_of("LD_PRELOAD", environment);
+  return value_of(state_variable, environment) && libraries &&
+         std::string_view(libraries).find(shared->library_path.data()) != std::string_view::npos;
+}
+
+} // namespace troupe::preload

@@ -1,0 +1,295 @@
+// A copy-on-write overlay of the file system, which the replicas of one run share.
+//
+// When a replica first changes or creates DIRECTORY/NAME, it claims that path by creating HASH-claims/NAME in
+// the overlay, where HASH stands for DIRECTORY. From then on, the path and all below it mean HASH/NAME. A
+// deleted file is one that is claimed but missing there.
+
+#include "app/sim/processes/preload/handlers.hpp"
+#include "app/sim/processes/preload/scheduler.hpp"
+
+#include <charconv>
+#include <climits>
+#include <cstring>
+#include <dirent.h>
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <utility>
+
+namespace troupe::preload {
+
+namespace {
+
+enum class intent { read, modify, replace };
+constexpr std::string_view claims = "-claims";
+
+std::string_view before(std::string_view text, std::size_t end) {
+  return {text.data(), std::min(end, text.size())};
+}
+std::string_view from(std::string_view text, std::size_t begin) {
+  return {text.data() + begin, text.size() - begin};
+}
+bool exists(const char* path) { return kernel(SYS_faccessat, AT_FDCWD, path, F_OK) == 0; }
+
+/// Sets `result` to the overlay's directory for `directory`, followed by `suffix` and `rest`.
+bool locate(path_buffer& result, std::string_view directory, std::string_view suffix,
+            std::string_view rest = {}) {
+  random_stream hash{};
+  for (const char letter : directory)
+    hash.state = hash.next() + static_cast<unsigned char>(letter);
+  std::array<char, 17> name{'/'};
+  for (std::size_t i = 1; i < name.size(); ++i)
+    name[i] = static_cast<char>('a' + hash.below(26));
+  result.truncate(0);
+  return result.append(shared->overlay_path.data()) && result.append({name.data(), name.size()}) &&
+         result.append(suffix) && result.append(rest);
+}
+
+bool is_exempt(std::string_view path) {
+  return path.starts_with("/dev/") || path.starts_with("/proc/") || path.starts_with("/sys/") ||
+         path.starts_with(shared->overlay_path.data());
+}
+
+/// Java keeps a file for each of its processes there, and examines those of the others.
+bool is_always_claimed(std::string_view path) { return path.starts_with("/tmp/hsperfdata_"); }
+
+/// Sets `result` to the place of an absolute path in the overlay, if it or a directory above it is claimed.
+bool find_claimed(std::string_view path, path_buffer& result) {
+  for (std::size_t slash = 0; slash < path.size();) {
+    const auto end = std::min(path.find('/', slash + 1), path.size());
+    if (locate(result, before(path, slash), claims, from(before(path, end), slash)) && exists(result.c_str()))
+      return locate(result, before(path, slash), {}, from(path, slash));
+    slash = end;
+  }
+  return false;
+}
+
+void copy_file(const char* source, const char* target, mode_t mode, intent purpose) {
+  const long out = kernel(SYS_openat, AT_FDCWD, target, O_WRONLY | O_CREAT, mode);
+  const long in = kernel(SYS_openat, AT_FDCWD, source, O_RDONLY);
+  while (purpose == intent::modify && kernel(SYS_sendfile, out, in, nullptr, INT_MAX) > 0) {
+  }
+  kernel(SYS_close, in);
+  kernel(SYS_close, out);
+}
+
+/// Claims a path, and sets `result` to its place in the overlay.
+void claim(std::string_view path, path_buffer& result) {
+  const auto slash = path.rfind('/');
+  for (const auto suffix : {claims, std::string_view()}) {
+    locate(result, before(path, slash), suffix);
+    kernel(SYS_mkdirat, AT_FDCWD, result.c_str(), S_IRWXU);
+    if (!result.append(from(path, slash)))
+      refuse("it writes a file with a very long path");
+    if (!suffix.empty())
+      kernel(SYS_mknodat, AT_FDCWD, result.c_str(), S_IFREG | S_IRUSR, 0);
+  }
+}
+
+/// Returns false if the call can go to the real path, because it fails there or changes no file.
+bool copy_up(const path_buffer& path, intent purpose, path_buffer& result) {
+  struct stat status {};
+  if (kernel(SYS_newfstatat, AT_FDCWD, path.c_str(), &status, 0) != 0) {
+    result.truncate(0);
+    result.append(before(path.view(), path.view().rfind('/') + 1));
+    if (!exists(result.c_str()))
+      return false;
+  } else if (!S_ISREG(status.st_mode) && !(S_ISDIR(status.st_mode) && purpose == intent::replace)) {
+    return false;
+  }
+  claim(path.view(), result);
+  if (S_ISREG(status.st_mode))
+    copy_file(path.c_str(), result.c_str(), status.st_mode, purpose);
+  else if (S_ISDIR(status.st_mode))
+    kernel(SYS_mkdirat, AT_FDCWD, result.c_str(), status.st_mode);
+  return true;
+}
+
+const char* redirect(int directory, const char* path, intent purpose, path_buffer& result) {
+  path_buffer absolute;
+  if (!path || !*path || !absolute.resolve(directory, path) || absolute.view().empty() ||
+      is_exempt(absolute.view()))
+    return path;
+  if (is_always_claimed(absolute.view()))
+    claim(before(absolute.view(), absolute.view().find('/', sizeof "/tmp")), result);
+  const bool is_moved = find_claimed(absolute.view(), result) ||
+                        (purpose != intent::read && copy_up(absolute, purpose, result));
+  return is_moved ? result.c_str() : path;
+}
+
+/// Stands for the index of a directory argument in calls that have none.
+constexpr int cwd = -1;
+
+const char* redirect(const system_call& call, int directory_index, std::size_t path_index, intent purpose,
+                     path_buffer& result) {
+  const int directory =
+      directory_index == cwd ? AT_FDCWD : call.integer(static_cast<std::size_t>(directory_index));
+  return redirect(directory, call.pointer<char>(path_index), purpose, result);
+}
+
+template <int Directory, intent Purpose, std::size_t Path = Directory + 1>
+long on_path(const system_call& call) {
+  path_buffer buffer;
+  return call.forward_with(Path, redirect(call, Directory, Path, Purpose, buffer));
+}
+
+template <int Directory>
+long on_open(const system_call& call) {
+  const int flags = call.integer(Directory + 2);
+  if ((flags & O_DIRECTORY) || !(flags & (O_WRONLY | O_RDWR | O_CREAT | O_TRUNC)))
+    return on_path<Directory, intent::read>(call);
+  return flags & O_TRUNC ? on_path<Directory, intent::replace>(call)
+                         : on_path<Directory, intent::modify>(call);
+}
+
+/// `rename` and `link`. A directory from before the run cannot move, as on other overlay file systems.
+template <int Source, int Target>
+long on_two_paths(const system_call& call) {
+  constexpr std::size_t source = Source + 1;
+  constexpr std::size_t target = Target == cwd ? 1 : Target + 1;
+  std::array<path_buffer, 2> buffers;
+  auto args = call.args;
+  args[source] = to_word(redirect(call, Source, source, intent::modify, buffers[0]));
+  args[target] = to_word(redirect(call, Target, target, intent::modify, buffers[1]));
+  struct stat status {};
+  if (args[source] == call.args[source] &&
+      kernel(SYS_newfstatat, Source == cwd ? AT_FDCWD : call.args[0], args[source], &status, 0) == 0 &&
+      buffers[0].resolve(Source == cwd ? AT_FDCWD : call.integer(0), call.pointer<char>(source)) &&
+      !is_exempt(buffers[0].view()))
+    return -EXDEV;
+  return kernel_call(call.number, args);
+}
+
+/// For each directory that is being listed, the descriptor of its part in the overlay; 0 before that is
+/// reached.
+std::array<int, 1024> listings;
+
+/// Removes the claimed names from a batch of entries, and returns its new size.
+long drop_claimed(std::string_view directory, char* entries, long size) {
+  long kept = 0;
+  for (long offset = 0; offset < size;) {
+    const auto* entry = reinterpret_cast<const dirent64*>(entries + offset);
+    const std::string_view name = entry->d_name;
+    const auto length = entry->d_reclen;
+    path_buffer marker;
+    if (name == "." || name == ".." || !locate(marker, directory, claims, "/") || !marker.append(name) ||
+        !exists(marker.c_str())) {
+      std::memmove(entries + kept, entry, length);
+      kept += length;
+    }
+    offset += length;
+  }
+  return kept;
+}
+
+/// Lists the unclaimed files of a real directory, and then those in the overlay.
+long on_getdents(const system_call& call) {
+  const auto fd = static_cast<std::size_t>(call.integer(0));
+  path_buffer directory, overlay;
+  if (fd >= listings.size() || !directory.resolve(call.integer(0), ".") ||
+      !locate(overlay, directory.view(), {}) || !exists(overlay.c_str()))
+    return call.forward();
+  while (const long size = call.forward())
+    if (const long kept = size < 0 ? size : drop_claimed(directory.view(), call.pointer<char>(1), size))
+      return kept;
+  if (listings[fd] <= 0)
+    listings[fd] = static_cast<int>(kernel(SYS_openat, AT_FDCWD, overlay.c_str(), O_RDONLY | O_CLOEXEC));
+  return call.forward_with(0, listings[fd]);
+}
+
+/// The files do not outlive the run.
+long on_sync(const system_call&) { return 0; }
+
+constexpr rule file_table[] = {
+    {SYS_openat, on_open<0>},
+    {SYS_newfstatat, on_path<0, intent::read>},
+    {SYS_statx, on_path<0, intent::read>},
+    {SYS_faccessat, on_path<0, intent::read>},
+    {SYS_faccessat2, on_path<0, intent::read>},
+    {SYS_readlinkat, on_path<0, intent::read>},
+    {SYS_statfs, on_path<cwd, intent::read>},
+    {SYS_chdir, on_path<cwd, intent::read>},
+    {SYS_getxattr, on_path<cwd, intent::read>},
+    {SYS_listxattr, on_path<cwd, intent::read>},
+    {SYS_mkdirat, on_path<0, intent::modify>},
+    {SYS_mknodat, on_path<0, intent::modify>},
+    {SYS_symlinkat, on_path<1, intent::modify>},
+    {SYS_fchmodat, on_path<0, intent::modify>},
+    {SYS_fchownat, on_path<0, intent::modify>},
+    {SYS_utimensat, on_path<0, intent::modify>},
+    {SYS_truncate, on_path<cwd, intent::modify>},
+    {SYS_unlinkat, on_path<0, intent::replace>},
+    {SYS_renameat, on_two_paths<0, 2>},
+    {SYS_renameat2, on_two_paths<0, 2>},
+    {SYS_linkat, on_two_paths<0, 2>},
+    {SYS_getdents64, on_getdents},
+    {SYS_openat2, not_implemented},
+    {SYS_fsync, on_sync},
+    {SYS_fdatasync, on_sync},
+#ifdef SYS_open
+    {SYS_open, on_open<cwd>},
+    {SYS_creat, on_path<cwd, intent::replace>},
+    {SYS_stat, on_path<cwd, intent::read>},
+    {SYS_lstat, on_path<cwd, intent::read>},
+    {SYS_access, on_path<cwd, intent::read>},
+    {SYS_readlink, on_path<cwd, intent::read>},
+    {SYS_mkdir, on_path<cwd, intent::modify>},
+    {SYS_symlink, on_path<cwd, intent::modify, 1>},
+    {SYS_chmod, on_path<cwd, intent::modify>},
+    {SYS_chown, on_path<cwd, intent::modify>},
+    {SYS_unlink, on_path<cwd, intent::replace>},
+    {SYS_rmdir, on_path<cwd, intent::replace>},
+    {SYS_rename, on_two_paths<cwd, cwd>},
+    {SYS_link, on_two_paths<cwd, cwd>},
+#endif
+};
+
+} // namespace
+
+std::span<const rule> file_rules() { return file_table; }
+
+bool path_buffer::append(std::string_view text) {
+  if (size_ + text.size() >= text_.size())
+    return false;
+  std::copy(text.begin(), text.end(), text_.begin() + size_);
+  truncate(size_ + text.size());
+  return true;
+}
+
+bool path_buffer::start_at(int directory) {
+  long size = 0;
+  if (directory == AT_FDCWD) {
+    size = kernel(SYS_getcwd, text_.data(), text_.size()) - 1;
+  } else {
+    std::array<char, 32> link{"/proc/self/fd/"};
+    std::to_chars(link.data() + std::strlen(link.data()), &link.back(), directory);
+    size = kernel(SYS_readlinkat, AT_FDCWD, link.data(), text_.data(), text_.size() - 1);
+  }
+  truncate(size > 1 ? static_cast<std::size_t>(size) : 0);
+  return size > 0;
+}
+
+bool path_buffer::resolve(int directory, std::string_view path) {
+  truncate(0);
+  if (!path.starts_with('/') && !start_at(directory))
+    return false;
+  while (!path.empty()) {
+    const auto name = before(path, path.find('/'));
+    path.remove_prefix(std::min(name.size() + 1, path.size()));
+    if (name == "..")
+      truncate(size_ == 0 ? 0 : std::min(view().rfind('/'), size_));
+    else if (!name.empty() && name != "." && !(append("/") && append(name)))
+      return false;
+  }
+  return true;
+}
+
+const char* path_for_reading(int directory, const char* path, path_buffer& buffer) {
+  return redirect(directory, path, intent::read, buffer);
+}
+
+void forget_listing_of(int fd) {
+  if (const auto index = static_cast<std::size_t>(fd); index < listings.size() && listings[index] > 0)
+    kernel(SYS_close, std::exchange(listings[index], 0));
+}
+
+} // namespace troupe::preload

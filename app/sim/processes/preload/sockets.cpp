@@ -1,0 +1,153 @@
+// Connects the replica's sockets with the simulator. UDP is emulated with Unix sockets, because the kernel
+// may deliver a loopback datagram later when it is busy, and because ports would differ from run to run.
+
+#include "app/sim/processes/preload/handlers.hpp"
+#include "app/sim/processes/preload/scheduler.hpp"
+
+#include <cstring>
+#include <netinet/in.h>
+
+namespace troupe::preload {
+
+namespace {
+
+constexpr std::uint16_t first_port = 40'000;
+constexpr std::uint16_t port_count = 20'000;
+constexpr std::uint16_t dns_port = 53;
+
+constexpr std::uint16_t swap_bytes(std::uint16_t port) { return __builtin_bswap16(port); }
+std::uint16_t port_in(const void* address) {
+  return swap_bytes(static_cast<const sockaddr_in*>(address)->sin_port);
+}
+
+long connect_to_simulator(long fd) {
+  return kernel(SYS_connect, fd, &shared->address, simulator_address_size);
+}
+
+/// The port is part of the socket's name, so it survives `dup`, `fork` and `exec`.
+long open_datagram_socket(int type) {
+  const long fd = kernel(SYS_socket, AF_UNIX, type, 0);
+  if (fd < 0)
+    return fd;
+  auto address = shared->address;
+  do
+    address.port = static_cast<std::uint16_t>(first_port + shared->datagram_sockets++ % port_count);
+  while (kernel(SYS_bind, fd, &address, sizeof address) == -EADDRINUSE);
+  // The kernel limits the queue to a few datagrams unless they come from the socket's peer.
+  connect_to_simulator(fd);
+  return fd;
+}
+
+/// The simulator has no IPv6 address. Runtimes that prefer IPv6 fall back to IPv4.
+long on_socket(const system_call& call) {
+  if (call.integer(0) == AF_INET6)
+    return -EAFNOSUPPORT;
+  const bool is_udp =
+      call.integer(0) == AF_INET && (call.integer(1) & ~(SOCK_NONBLOCK | SOCK_CLOEXEC)) == SOCK_DGRAM;
+  return is_udp ? open_datagram_socket(call.integer(1)) : call.forward();
+}
+
+int option_of(int fd, int name) {
+  int value = 0;
+  socklen_t size = sizeof value;
+  kernel(SYS_getsockopt, fd, SOL_SOCKET, name, &value, &size);
+  return value;
+}
+
+std::string_view unix_path_in(const system_call& call) {
+  constexpr auto offset = sizeof(sa_family_t);
+  const std::string_view bytes(call.pointer<char>(1) + offset,
+                               std::max<std::size_t>(static_cast<socklen_t>(call.args[2]), offset) - offset);
+  return {bytes.data(), std::min(bytes.find('\0'), bytes.size())};
+}
+
+bool names_replica_socket(std::string_view path) {
+  path.remove_prefix(path.rfind('/') + 1);
+  return (shared->socket_type == SOCK_STREAM || shared->socket_type == SOCK_SEQPACKET) &&
+         path == shared->replica_name.data();
+}
+
+long connect_transport(int fd) {
+  if (option_of(fd, SO_TYPE) != shared->socket_type)
+    return -EPROTOTYPE;
+  const long result = connect_to_simulator(fd);
+  if (result == 0) {
+    shared->connection = identity_of(fd);
+    tell_simulator(record_kind::connected, {});
+  }
+  return result;
+}
+
+void refuse_tcp(int fd) {
+  if (option_of(fd, SO_DOMAIN) == AF_INET)
+    refuse("it uses TCP, which the simulator does not control");
+}
+
+long on_connect(const system_call& call) {
+  const int fd = call.integer(0);
+  if (datagram_port(fd) != 0)
+    return port_in(call.pointer<void>(1)) == dns_port ? -ENETUNREACH : 0;
+  refuse_tcp(fd);
+  if (call.pointer<sockaddr>(1)->sa_family != AF_UNIX)
+    return call.forward();
+  const auto path = unix_path_in(call);
+  if (names_replica_socket(path))
+    return connect_transport(fd);
+  // The system's daemons, such as those for names and for the log, answer on real time.
+  if (path.starts_with("/run/") || path.starts_with("/var/run/"))
+    return -ENOENT;
+  const long result = call.forward();
+  if (result == 0)
+    shared->wake_io_waiters();
+  return result;
+}
+
+long on_listen(const system_call& call) {
+  refuse_tcp(call.integer(0));
+  return call.forward();
+}
+
+long on_bind(const system_call& call) { return datagram_port(call.integer(0)) != 0 ? 0 : call.forward(); }
+
+long on_socket_name(const system_call& call) {
+  const auto port = datagram_port(call.integer(0));
+  if (port == 0)
+    return call.forward();
+  store_address(call.number == SYS_getsockname ? port : simulator_port, call.pointer<void>(1),
+                call.pointer<socklen_t>(2));
+  return 0;
+}
+
+long on_setsockopt(const system_call& call) {
+  const long result = call.forward();
+  return datagram_port(call.integer(0)) != 0 ? 0 : result;
+}
+
+constexpr rule socket_table[] = {
+    {SYS_socket, on_socket},           {SYS_connect, on_connect},
+    {SYS_listen, on_listen},           {SYS_bind, on_bind},
+    {SYS_getsockname, on_socket_name}, {SYS_getpeername, on_socket_name},
+    {SYS_setsockopt, on_setsockopt},
+};
+
+} // namespace
+
+std::span<const rule> socket_rules() { return socket_table; }
+
+std::uint16_t datagram_port(int fd) {
+  socket_address address{};
+  socklen_t size = sizeof address;
+  const bool is_ours = kernel(SYS_getsockname, fd, &address, &size) == 0 && size == sizeof address &&
+                       address.family == AF_UNIX && address.name == shared->address.name;
+  return is_ours ? address.port : 0;
+}
+
+bool is_simulator_address(const void* address) { return port_in(address) == simulator_port; }
+
+void store_address(std::uint16_t port, void* address, socklen_t* size) {
+  const sockaddr_in loopback{AF_INET, swap_bytes(port), {__builtin_bswap32(INADDR_LOOPBACK)}, {}};
+  std::memcpy(address, &loopback, std::min<std::size_t>(*size, sizeof loopback));
+  *size = sizeof loopback;
+}
+
+} // namespace troupe::preload
