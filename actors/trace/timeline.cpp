@@ -190,11 +190,18 @@ std::vector<const trace_record*> timeline::path_to(const trace_record& record) c
 std::vector<std::pair<std::string, std::string>> retried_requests(const timeline& timeline) {
   std::vector<std::pair<std::string, std::string>> retries;
   const trace_record* rejection = nullptr; // set if the previous client event was a redirect or fail
+  std::map<std::string, const trace_record*> requests; // by MID
+  // Records of foreign replicas have no causes, and a chaos client may go on with another request.
+  const auto repeats = [](const trace_record& next, const trace_record& first) {
+    return next.content.empty() ||
+           (next.key == first.key && parse(next.content)["value"].text == parse(first.content)["value"].text);
+  };
   for (const auto& record : timeline.records()) {
     if (record.kind != event_kind::network || record.mid.empty())
       continue;
+    requests.emplace(record.mid, &record);
     if (rejection && record.from == rejection->to && record.cause == rejection->cause &&
-        record.mid != rejection->mid)
+        record.mid != rejection->mid && repeats(record, *requests[rejection->mid]))
       retries.emplace_back(rejection->mid, record.mid);
     rejection =
         record.outcome == "sent" && (record.type == "redirect" || record.type == "fail") ? &record : nullptr;

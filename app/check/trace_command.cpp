@@ -4,6 +4,7 @@
 #include "testkit/check/history/linearizable.hpp"
 #include "testkit/check/history/witness.hpp"
 #include "testkit/check/trace/client_history.hpp"
+#include "testkit/check/trace/explanation.hpp"
 #include "testkit/check/trace/invariant_checker.hpp"
 
 #include <CLI/CLI.hpp>
@@ -60,6 +61,24 @@ exit_status check_by_replay(const trace::timeline& merged, const trace::client_h
   return violations.empty() ? check_passed : check_failed;
 }
 
+exit_status check_linearizability(const trace::client_history& clients, double limit_s) {
+  history::check_limits limits;
+  limits.time = std::chrono::nanoseconds(static_cast<std::int64_t>(limit_s * 1e9));
+  const auto result = history::check(clients.operations, limits);
+  if (result.verdict == history::verdict::not_linearizable && clients.has_log_gaps) {
+    fmt::print("linearizability: unknown: an installed snapshot contains entries that are in no trace\n");
+    return check_unknown;
+  }
+  fmt::print("{} client operations: {}\n", clients.operations.size(), to_string(result.verdict));
+  if (result.counterexample)
+    fmt::print("{}\n", result.counterexample->message);
+  if (!result.unknown_reason.empty())
+    fmt::print("{}; try a higher --time-limit\n", result.unknown_reason);
+  return result.verdict == history::verdict::linearizable ? check_passed
+         : result.verdict == history::verdict::unknown    ? check_unknown
+                                                          : check_failed;
+}
+
 exit_status check_client_history(const trace::timeline& merged, double limit_s) {
   const auto clients = trace::history_of(merged);
   if (clients.observations.empty()) {
@@ -84,21 +103,41 @@ exit_status check_client_history(const trace::timeline& merged, double limit_s) 
     fmt::print("{} client operations: linearizable in log order\n", clients.operations.size());
     return check_passed;
   }
-  history::check_limits limits;
-  limits.time = std::chrono::nanoseconds(static_cast<std::int64_t>(limit_s * 1e9));
-  const auto result = history::check(clients.operations, limits);
-  if (result.verdict == history::verdict::not_linearizable && clients.has_log_gaps) {
-    fmt::print("linearizability: unknown: an installed snapshot contains entries that are in no trace\n");
-    return check_unknown;
-  }
-  fmt::print("{} client operations: {}\n", clients.operations.size(), to_string(result.verdict));
-  if (result.counterexample)
-    fmt::print("{}\n", result.counterexample->message);
-  if (!result.unknown_reason.empty())
-    fmt::print("{}; try a higher --time-limit\n", result.unknown_reason);
-  return result.verdict == history::verdict::linearizable ? check_passed
-         : result.verdict == history::verdict::unknown    ? check_unknown
-                                                          : check_failed;
+  return check_linearizability(clients, limit_s);
+}
+
+/// Prints the first violation with its explanation. Returns false if there is none.
+bool report_violation(const trace::timeline& merged) {
+  const auto violation = trace::find_violation(merged);
+  if (!violation)
+    return false;
+  fmt::print("violation: {}\n", violation->description);
+  for (const auto* record : violation->events)
+    if (record)
+      fmt::print("  {}\n", describe(*record, merged.start_time()));
+  fmt::print("{}", trace::format_findings(trace::explain_failure(merged)));
+  return true;
+}
+
+exit_status check_actors(const trace::timeline& merged, bool is_corrupt, double limit_s) {
+  if (report_violation(merged))
+    return check_failed;
+  fmt::print("{} events: no Raft invariant violated{}\n", merged.records().size(),
+             is_corrupt ? " before the corrupt record" : "");
+  return check_client_history(merged, limit_s);
+}
+
+/// Of foreign replicas, only what their clients saw can be checked.
+exit_status check_network(const trace::timeline& merged, double limit_s) {
+  const bool has_violation = report_violation(merged);
+  auto status = check_unknown;
+  if (std::ranges::none_of(merged.records(), trace::has_body))
+    fmt::print("unknown: the trace has neither actor messages nor message bodies\n");
+  else if (!merged.find(1) || merged.find(1)->event == "begin")
+    fmt::print("linearizability: unknown: the trace is missing the start of the run\n");
+  else
+    status = check_linearizability(trace::history_of(merged), limit_s);
+  return has_violation ? check_failed : status;
 }
 
 exit_status check_traces(const trace_options& options) {
@@ -118,22 +157,10 @@ exit_status check_traces(const trace_options& options) {
   const trace::timeline merged(std::move(files));
   if (trace::lacks_server_replay(merged))
     throw app::server_tools_error("a server's trace", "trace");
-  if (std::none_of(merged.records().begin(), merged.records().end(),
-                   [](const auto& record) { return record.kind == trace::event_kind::message; })) {
-    fmt::print("unknown: the trace has only network messages. The checks need the actor messages that "
-               "troupe-replica --trace writes, one file per process\n");
-    return check_unknown;
-  }
-  if (const auto violation = trace::find_violation(merged)) {
-    fmt::print("violation: {}\n", violation->description);
-    for (const auto* record : violation->events)
-      if (record)
-        fmt::print("  {}\n", describe(*record, merged.start_time()));
-    return check_failed;
-  }
-  fmt::print("{} events: no Raft invariant violated{}\n", merged.records().size(),
-             corrupt ? " before the corrupt record" : "");
-  const auto status = check_client_history(merged, options.time_limit_s);
+  const bool has_actors = std::ranges::any_of(
+      merged.records(), [](const auto& record) { return record.kind == trace::event_kind::message; });
+  const auto status = has_actors ? check_actors(merged, corrupt, options.time_limit_s)
+                                 : check_network(merged, options.time_limit_s);
   return corrupt ? std::max(status, status == check_failed ? check_failed : check_unknown) : status;
 }
 

@@ -5,6 +5,7 @@
 #include "actors/trace/context.hpp"
 #include "app/sim/message_fields.hpp"
 #include "protocol/utf8.hpp"
+#include "testkit/course/client_pool.hpp"
 
 #include <algorithm>
 #include <chrono>
@@ -21,8 +22,6 @@ namespace {
 
 constexpr std::size_t max_body_bytes = 2048;
 
-bool is_client_id(replica_id id) { return id.value >= 0xC000; }
-
 std::string content_of(const observed_message& message, const message_fields& fields,
                        const std::vector<std::string_view>& carried) {
   std::string content;
@@ -31,9 +30,9 @@ std::string content_of(const observed_message& message, const message_fields& fi
     writer.key(name);
     trace::write_text(writer, text);
   };
-  const bool has_client = is_client_id(message.from) || is_client_id(message.to);
+  const bool has_client = course::is_client(message.from) || course::is_client(message.to);
   writer.object([&] {
-    if (!fields.leader.empty() && !is_client_id(message.from))
+    if (!fields.leader.empty() && !course::is_client(message.from))
       text_member("leader", fields.leader);
     if (fields.term)
       writer.member("term", *fields.term);
@@ -64,18 +63,23 @@ class value_tracker {
       positions_.emplace(values_.emplace_back(value), positions_.size());
   }
 
-  /// The values in a message that are new to its receiver. Of the attempts that fail, only the first counts,
-  /// because a leader may send its whole log to a dead peer thousands of times.
+  /// The values in a message that are new to its receiver, or that overtake an earlier copy. Of the attempts
+  /// that fail, only the first counts, because a leader may send its whole log to a dead peer thousands of
+  /// times.
   std::vector<std::string_view> carried_by(const observed_message& message) {
     const bool arrives = message.outcome == "sent" || message.outcome == "duplicated";
-    const auto reached = arrives ? progress::sent : progress::attempted;
-    auto& receiver = progress_[message.to];
-    receiver.resize(values_.size());
+    const auto reached = !arrives ? attempted : message.arrival == never ? message.sent : message.arrival;
+    auto& receiver = arrivals_[message.to];
+    receiver.resize(values_.size(), never);
     std::vector<std::string_view> carried;
+    std::string_view previous;
     for (auto rest = message.bytes; !rest.empty();) {
       const auto word = take_word(rest);
-      const auto found = word.size() < min_value_bytes ? positions_.end() : positions_.find(word);
-      if (found != positions_.end() && receiver[found->second] < reached) {
+      // A cas only compares with the value in `from`.
+      if (word.empty() || std::exchange(previous, word) == "from" || word.size() < min_value_bytes)
+        continue;
+      const auto found = positions_.find(word);
+      if (found != positions_.end() && reached < receiver[found->second]) {
         receiver[found->second] = reached;
         carried.push_back(found->first);
       }
@@ -83,10 +87,11 @@ class value_tracker {
     return carried;
   }
 
-  void forget(replica_id receiver) { progress_.erase(receiver); }
+  void forget(replica_id receiver) { arrivals_.erase(receiver); }
 
  private:
-  enum class progress : std::uint8_t { none, attempted, sent };
+  /// Stands for the arrival of a message that was dropped.
+  static constexpr instant attempted = never - duration(1);
   /// A shorter value could be mistaken for an index or a term.
   static constexpr std::size_t min_value_bytes = 6;
 
@@ -105,7 +110,7 @@ class value_tracker {
 
   std::deque<std::string> values_; ///< owns the keys of `positions_`
   std::unordered_map<std::string_view, std::size_t> positions_;
-  std::map<replica_id, std::vector<progress>> progress_;
+  std::map<replica_id, std::vector<instant>> arrivals_; ///< by receiver and position
 };
 
 /// Bounds one replica's share of the trace. Of each second's output it keeps the first lines, and the last
@@ -176,12 +181,14 @@ void run_tracer::record_message(const observed_message& message) {
   std::string content;
   if (state_->has_bodies) {
     fields = read_fields(message.bytes);
-    if (is_client_id(message.from) && fields.value)
+    if (course::is_client(message.from) && fields.value)
       state_->values.add(*fields.value);
-    const bool is_between_replicas = !is_client_id(message.from) && !is_client_id(message.to);
-    content = content_of(message, fields,
-                         is_between_replicas ? state_->values.carried_by(message)
-                                             : std::vector<std::string_view>());
+    // A proxy that relays a result does not store the value.
+    const bool may_replicate = !course::is_client(message.from) && !course::is_client(message.to) &&
+                               fields.type != "read_ok" && fields.type != "error";
+    content =
+        content_of(message, fields,
+                   may_replicate ? state_->values.carried_by(message) : std::vector<std::string_view>());
   } else {
     fields.type = trace::peek_member(message.bytes, "type");
     fields.mid = trace::peek_member(message.bytes, "MID");
@@ -190,7 +197,7 @@ void run_tracer::record_message(const observed_message& message) {
   state_->recorder.record_event({to_string(message.from), to_string(message.to), message.outcome, fields.type,
                                  fields.mid, message.bytes.size(), fields.key, message.arrival, content},
                                 message.sent);
-  if (is_client_id(message.to) && !fields.mid.empty())
+  if (course::is_client(message.to) && !fields.mid.empty())
     state_->replies[fields.mid].push_back({message.sent, trace::current});
 }
 

@@ -1,10 +1,28 @@
 #include "app/trace/command.hpp"
 
+#include "protocol/quote.hpp"
+#include "testkit/check/trace/observed_run.hpp"
+
 #include <cstdio>
 #include <cstdlib>
 #include <fmt/format.h>
 
 namespace troupe::trace_app {
+
+namespace {
+
+/// The term comes first, wherever the body has it, because long lines are truncated.
+std::string describe_foreign(const trace::trace_record& record) {
+  const auto content = trace::parse(record.content);
+  auto text = fmt::format("{} {}", record.outcome, printable(record.type));
+  for (const auto* name : {"term", "leader"})
+    if (content.has(name))
+      text += fmt::format(" {}={}", name, printable(content[name].text));
+  const auto members = trace::describe_body(content);
+  return members.empty() ? text : text + ' ' + members;
+}
+
+} // namespace
 
 trace::timeline read_timeline(const std::vector<std::string>& paths) {
   app::reject_duplicate_inputs(paths);
@@ -61,6 +79,8 @@ std::string describe(const trace::trace_record& record) {
     return text;
   }
   case trace::event_kind::network:
+    if (trace::has_body(record))
+      return describe_foreign(record);
     return fmt::format("{} {}{}{}", record.outcome, record.type,
                        record.mid.empty() ? "" : fmt::format(" MID={}", record.mid),
                        record.key.empty() ? "" : fmt::format(" key={}", record.key));

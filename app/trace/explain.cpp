@@ -3,6 +3,8 @@
 #include "app/trace/command.hpp"
 #include "app/trace/filter.hpp"
 #include "app/trace/latency.hpp"
+#include "testkit/check/trace/client_attempts.hpp"
+#include "testkit/check/trace/explanation.hpp"
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
@@ -75,6 +77,12 @@ void print_effects(const trace::timeline& timeline, const trace_record& record, 
 
 exit_status explain_event(const trace::timeline& timeline, const trace_record& record) {
   constexpr std::int64_t path_begin = 0;
+  const auto violation = std::ranges::find(timeline.records(), "violation", &trace_record::event);
+  if (violation != timeline.records().end() && &*violation == &record)
+    if (const auto findings = trace::explain_failure(timeline); !findings.empty()) {
+      fmt::print("{}\n{}", describe(record), trace::format_findings(findings));
+      return success;
+    }
   fmt::print("causes of #{}:\n", record.id);
   print_path(timeline, timeline.path_to(record), path_begin);
   fmt::print("effects:\n");
@@ -103,8 +111,9 @@ struct request_id {
 };
 
 bool mentions_request(const trace_record& record, const request_id& request) {
-  if (record.kind == event_kind::network)
+  if (record.kind == event_kind::network) // Maelstrom's nodes number their own messages as its clients do
     return record.mid == request.mid &&
+           (!trace::has_body(record) || trace::is_client_id(record.from) || trace::is_client_id(record.to)) &&
            (request.client.empty() || record.from == request.client || record.to == request.client);
   const auto has_mid = [&](const trace::value& item) { return request.matches(item["id"]); };
   if (record.type == "request_batch")
@@ -127,14 +136,22 @@ std::map<std::string, std::string> commands_by_client(const trace::timeline& tim
   return commands;
 }
 
-/// The records that mention one of the MIDs, and the network events that they caused, in order.
+/// The records that mention one of the MIDs, the network events that they caused, and those that carry the
+/// request's value, in order.
 std::vector<const trace_record*> related_records(const trace::timeline& timeline,
                                                  const std::vector<std::string>& mids,
                                                  const std::string& client) {
   std::vector<const trace_record*> related;
   std::set<std::uint64_t> message_ids;
+  std::string written;
+  const auto carries_value = [&](const trace_record& record) {
+    return !written.empty() && record.content.find(written) != record.content.npos &&
+           std::ranges::count(trace::parse(record.content)["carries"].items, written, &trace::value::text) >
+               0;
+  };
   for (const auto& record : timeline.records()) {
-    const bool is_effect = record.kind == event_kind::network && message_ids.contains(record.cause);
+    const bool is_effect =
+        record.kind == event_kind::network && (message_ids.contains(record.cause) || carries_value(record));
     if (!is_effect && std::none_of(mids.begin(), mids.end(), [&](const auto& mid) {
           return mentions_request(record, {mid, client});
         }))
@@ -142,6 +159,8 @@ std::vector<const trace_record*> related_records(const trace::timeline& timeline
     related.push_back(&record);
     if (record.kind == event_kind::message)
       message_ids.insert(record.id);
+    else if (trace::is_client_id(record.from))
+      written = trace::parse(record.content)["value"].text;
   }
   return related;
 }
@@ -176,10 +195,11 @@ void print_reply_paths(const trace::timeline& timeline, const std::vector<const 
     }
 }
 
-/// Whether a replica sent an `ok` reply or the simulator observed one.
+/// Whether a replica sent an `ok` reply or the simulator observed one. Maelstrom's errors are answers too.
 bool is_ok_reply(const trace_record& record) {
   const auto replies = trace::replies_in(record);
-  return (record.kind == event_kind::network && record.type == "ok" && record.outcome == "sent") ||
+  const bool is_answer = record.type == "ok" || record.type.ends_with("_ok") || record.type == "error";
+  return (record.kind == event_kind::network && is_answer && record.outcome == "sent") ||
          std::any_of(replies.begin(), replies.end(),
                      [](const auto& reply) { return reply["type"].text == "client_ok"; });
 }

@@ -68,18 +68,28 @@ bool filter::matches_keys(const trace::value& node) {
   return found;
 }
 
-/// In network records, a request has a key but its reply has only the MID.
+/// A request has a key, but its reply has only the MID, and a peer's message only the value.
+bool filter::matches_network_keys(const trace::trace_record& record) {
+  const auto content = trace::parse(record.content);
+  if (contains(keys, record.key)) {
+    matched_requests_.insert(record.from + ' ' + record.mid);
+    if (content.has("value"))
+      matched_values_.insert(content["value"].text);
+  }
+  return (!record.mid.empty() && (matched_requests_.contains(record.from + ' ' + record.mid) ||
+                                  matched_requests_.contains(record.to + ' ' + record.mid))) ||
+         std::ranges::any_of(content["carries"].items,
+                             [this](const auto& item) { return matched_values_.contains(item.text); });
+}
+
 bool filter::matches_keys(const trace::trace_record& record) {
+  if (record.kind == trace::event_kind::network)
+    return matches_network_keys(record);
   if (record.type == "request_batch")
     return matches_keys(trace::value{.text = {}, .members = {}, .items = trace::requests_in(record)});
   if (record.type == "response_batch")
     return matches_keys(trace::value{.text = {}, .members = {}, .items = trace::replies_in(record)});
-  if (record.kind != trace::event_kind::network)
-    return matches_keys(trace::parse(record.content));
-  if (contains(keys, record.key))
-    matched_requests_.insert(record.from + ' ' + record.mid);
-  return matched_requests_.contains(record.from + ' ' + record.mid) ||
-         matched_requests_.contains(record.to + ' ' + record.mid);
+  return matches_keys(trace::parse(record.content));
 }
 
 bool filter::matches(const trace::trace_record& record, std::int64_t start_time) {
@@ -92,6 +102,8 @@ bool filter::matches(const trace::trace_record& record, std::int64_t start_time)
     return false;
   if (changes && record.kind != event_kind::note && (record.raft.empty() || only_extends_lease(record)))
     return false;
+  if (changes && record.event == "output")
+    return false;
   const bool on_network = record.kind == event_kind::network;
   if (!replicas.empty() && !contains(replicas, record.replica) &&
       !(on_network && (contains(replicas, record.from) || contains(replicas, record.to))))
@@ -101,10 +113,12 @@ bool filter::matches(const trace::trace_record& record, std::int64_t start_time)
   if (types.empty() && terms.empty() && clients.empty() && mids.empty())
     return true;
   const auto content = trace::parse(record.content);
-  const bool type_matches = types.empty() || contains(types, record.type) ||
+  const bool type_matches = types.empty() ||
+                            contains(types, record.kind == event_kind::note ? record.event : record.type) ||
                             mentions_any(content, "type", types) || carries_command(content, types);
   if (on_network)
-    return type_matches && terms.empty() && (mids.empty() || contains(mids, record.mid)) &&
+    return type_matches && mentions_any(content, "term", terms) &&
+           (mids.empty() || contains(mids, record.mid)) &&
            (clients.empty() || contains(clients, record.from) || contains(clients, record.to));
   return type_matches && mentions_any(content, "client", clients) && mentions_any(content, "MID", mids) &&
          (mentions_any(content, "term", terms) || mentions_any(trace::parse(record.raft), "term", terms));

@@ -30,9 +30,11 @@ class filter {
 
  private:
   bool matches_keys(const trace::trace_record& record);
+  bool matches_network_keys(const trace::trace_record& record);
   bool matches_keys(const trace::value& node);
 
   std::set<std::string> matched_requests_; ///< clients and MIDs of the requests for `keys`
+  std::set<std::string> matched_values_;   ///< the values that they write
 };
 
 /// Whether a member with this name and value exists at any depth.

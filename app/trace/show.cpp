@@ -43,7 +43,7 @@ bool use_color() {
 fmt::text_style style_of(const trace::trace_record& record) {
   if (record.event == "violation" || (record.kind == trace::event_kind::network && record.outcome != "sent"))
     return fg(fmt::terminal_color::red);
-  if (record.kind == trace::event_kind::note)
+  if (record.kind == trace::event_kind::note && record.event != "output")
     return fg(fmt::terminal_color::yellow);
   if (record.raft.find("\"role\"") != record.raft.npos)
     return fg(fmt::terminal_color::green) | fmt::emphasis::bold;
@@ -165,7 +165,7 @@ void add_show(CLI::App& app, exit_status& status) {
                    "Filter by actor: network, peer_network, router, raft, log_store or net")
       ->check(CLI::IsMember({"network", "peer_network", "router", "raft", "log_store", "net"}));
   command->add_option("--type", options->filter.types,
-                      "Filter by message type, including wrapped messages, or by command name");
+                      "Filter by message type, including wrapped messages, by command name, or by `output`");
   command->add_option("--term", options->filter.terms, "Filter by Raft term")->check(app::uint64_validator());
   command->add_option("--key", options->filter.keys, "Show only requests for these keys, and their replies");
   command->add_option("--client", options->filter.clients, "Filter by client id");

@@ -3,6 +3,7 @@
 #include "actors/json/writer.hpp"
 #include "app/trace/command.hpp"
 #include "app/trace/latency.hpp"
+#include "testkit/check/trace/observed_run.hpp"
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
@@ -84,6 +85,21 @@ std::optional<std::int64_t> last_record_time(const trace::timeline& timeline, co
   return last == records.rend() ? std::nullopt : std::optional(last->begin);
 }
 
+/// Foreign replicas record no roles and no handlers, so their messages must do.
+void add_observations(trace_stats& stats, const trace::observed_run& run) {
+  std::set<std::uint64_t> terms;
+  for (const auto& message : run.messages)
+    if (message.term > 0U)
+      terms.insert(*message.term);
+  stats.elections = terms.size();
+  for (const auto& claim : run.leaderships)
+    stats.leader_periods.push_back(
+        {claim.first->begin, claim.last->begin, claim.replica, claim.term.value_or(0)});
+  for (const auto& attempt : run.clients.attempts())
+    if (const auto& op = attempt.operation; op.completion == history::completion::ok)
+      stats.total.samples.push_back(op.return_time - op.call_time);
+}
+
 trace_stats compute_stats(const trace::timeline& timeline) {
   trace_stats stats;
   stats.start_time = timeline.start_time();
@@ -109,6 +125,8 @@ trace_stats compute_stats(const trace::timeline& timeline) {
     if (const auto last = last_record_time(timeline, leader); last && last < stats.leader_periods.back().from)
       stats.leader_periods[period].to = *last;
   stats.elections = campaigns.size();
+  if (stats.messages.empty())
+    add_observations(stats, trace::observed_run(timeline));
   for (const auto& completed : completed_requests(timeline)) {
     stats.total.samples.push_back(completed.reply->begin - completed.request->begin);
     std::map<std::string, std::int64_t> spent; // summed over all replicas
@@ -131,7 +149,8 @@ void print_distribution(const std::string& name, distribution& latency) {
 }
 
 void print_text(trace_stats& stats) {
-  fmt::print("messages handled by actors:\n");
+  if (!stats.messages.empty())
+    fmt::print("messages handled by actors:\n");
   for (const auto& [type, count] : stats.messages)
     fmt::print("  {:<20} {:>8}\n", type, count);
   if (!stats.total.samples.empty()) {
@@ -147,7 +166,8 @@ void print_text(trace_stats& stats) {
                format_seconds(period.from - stats.start_time),
                period.to == 0 ? "to the end"
                               : fmt::format("to {}", format_seconds(period.to - stats.start_time)));
-  fmt::print("maximum mailbox depth:\n");
+  if (!stats.depths.empty())
+    fmt::print("maximum mailbox depth:\n");
   for (const auto& [actor, count] : stats.depths)
     fmt::print("  {:<16} {:>6}\n", actor, count);
   if (!stats.links.empty())

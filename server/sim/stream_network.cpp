@@ -26,14 +26,21 @@ bool stream_network::send(stream& connection, std::string_view type, std::string
     status_ = delivery_status::sent;
   }
   const trace::context_scope trace_scope(trace::current); // the send is the cause of this delivery only
+  const auto arrival = copies_.empty() ? never : std::max(connection.last_arrival, copies_.front().first);
   if (recorder_)
-    recorder_->record_event(
-        {label_of(connection.from), label_of(connection.to), to_string(status_), type, {}, bytes.size()},
-        now);
+    recorder_->record_event({label_of(connection.from),
+                             label_of(connection.to),
+                             to_string(status_),
+                             type,
+                             {},
+                             bytes.size(),
+                             {},
+                             arrival},
+                            now);
   if (on_status_)
     on_status_(connection.from, connection.to, bytes, status_);
   for (auto& copy : copies_) {
-    connection.last_arrival = std::max(connection.last_arrival, copies_.front().first);
+    connection.last_arrival = arrival;
     last_arrival_ = std::max(last_arrival_, connection.last_arrival);
     cluster_.schedule_at(connection.last_arrival,
                          [deliver, data = std::move(copy.second)]() mutable { deliver(std::move(data)); });

@@ -370,7 +370,7 @@ TEST_CASE("trace: network events are recorded for third-party replicas") {
   const auto key = member(line_with(file_contents(dir / "t.jsonl"), "\"type\":\"put\""), "key");
   const auto filtered = run_process(dir, {TROUPE_TRACE, "show", "--key", key, "t.jsonl"});
   CHECK(filtered.out.find(" key=" + key) != filtered.out.npos);
-  CHECK(filtered.out.find("sent ok MID=") != filtered.out.npos);
+  CHECK(filtered.out.find("sent ok leader=") != filtered.out.npos);
   const auto answered = member(line_with(file_contents(dir / "t.jsonl"), "\"type\":\"ok\""), "MID");
   const auto explained = run_process(dir, {TROUPE_TRACE, "explain", answered, "t.jsonl"});
   CHECK(explained.status == 0);

@@ -36,7 +36,15 @@ troupe_library(troupe_transactions
     transactions/read.cpp
   PUBLIC troupe_history)
 
-# Checks Raft invariants on a trace. No socket, thread or CAF.
+# Checks Raft invariants on a trace, and explains failures. No socket, thread or CAF.
 troupe_library(troupe_trace_check INSTALL
-  SOURCES trace/client_history.cpp trace/explanation.cpp trace/invariant_checker.cpp
+  SOURCES
+    trace/client_attempts.cpp
+    trace/client_history.cpp
+    trace/explain_stall.cpp
+    trace/explain_value.cpp
+    trace/explanation.cpp
+    trace/invariant_checker.cpp
+    trace/observed_run.cpp
+    trace/value_evidence.cpp
   PUBLIC troupe_trace troupe_history troupe_state)

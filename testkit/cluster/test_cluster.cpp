@@ -90,7 +90,7 @@ void test_cluster::record_delivery_status(replica_id from, replica_id to, std::s
     if (!is_client(from) && !is_client(to))
       labels.mid = labels.key = "";
     recorder()->record_event({to_string(from), to_string(to), to_string(status), labels.type, labels.mid,
-                              bytes.size(), labels.key},
+                              bytes.size(), labels.key, network_.current_arrival()},
                              now());
   }
   if (on_delivery_status_)

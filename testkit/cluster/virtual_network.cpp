@@ -43,6 +43,7 @@ void virtual_network::cut(const std::vector<replica_id>& inside, const std::vect
 
 void virtual_network::send(replica_id from, replica_id to, std::string_view bytes, instant now) {
   ++sent_;
+  current_arrival_ = never;
   if (is_cut(from, to))
     return notify(from, to, bytes, delivery_status::partitioned);
   const auto& params = quality(from, to);
@@ -54,9 +55,13 @@ void virtual_network::send(replica_id from, replica_id to, std::string_view byte
   }
   auto& state = links_[{from, to}];
   const bool duplicated = rng_.bernoulli(params.duplicate);
+  const auto first = arrival_time(state, params, bytes.size(), now);
+  const auto second = duplicated ? arrival_time(state, params, bytes.size(), now) : never;
+  current_arrival_ = std::min(first, second);
   notify(from, to, bytes, duplicated ? delivery_status::duplicated : delivery_status::sent);
-  for (int copies = duplicated ? 2 : 1; copies > 0; --copies)
-    deliver_(from, to, std::string(bytes), arrival_time(state, params, bytes.size(), now));
+  deliver_(from, to, std::string(bytes), first);
+  if (duplicated)
+    deliver_(from, to, std::string(bytes), second);
 }
 
 instant virtual_network::arrival_time(link& state, const link_quality& params, std::size_t bytes,

@@ -52,6 +52,8 @@ class virtual_network {
   virtual_network(random_source rng, deliver_hook deliver)
       : rng_(std::move(rng)), deliver_(std::move(deliver)) {}
   void on_delivery_status(status_hook hook) { on_status_ = std::move(hook); }
+  /// For the status hook: when the message's first copy arrives, or `never` if it is dropped or held.
+  instant current_arrival() const { return current_arrival_; }
 
   /// Set the defaults for links between replicas and for client links, respectively.
   void set_quality(link_quality params) { quality_ = params; }
@@ -113,6 +115,7 @@ class virtual_network {
   bool holding_ = false;
   bool holding_clients_ = false;
   std::uint64_t sent_ = 0;
+  instant current_arrival_ = never;
   std::vector<held_message> held_;
 };
 

@@ -14,7 +14,7 @@ namespace {
 
 client_history finish_history(history_collector& clients) {
   auto observed = clients.finish();
-  if (observed.observations.empty())
+  if (observed.observations.empty() && observed.operations.empty())
     throw export_error("the trace contains no client requests");
   if (observed.has_other_commands) {
     const auto other = std::find_if(observed.observations.begin(), observed.observations.end(),

@@ -5,6 +5,7 @@
 #include "actors/trace/recorder.hpp"
 #include "app/trace/export/exporter.hpp"
 #include "protocol/utf8.hpp"
+#include "testkit/check/trace/client_attempts.hpp"
 
 #include <algorithm>
 #include <charconv>
@@ -22,11 +23,13 @@ constexpr std::uint64_t global_pid = 1;
 constexpr std::uint64_t first_pid = 1000;
 constexpr std::uint64_t first_other_pid = 100'000;
 
-/// tid = pid * threads_per_process + index in `threads`.
-constexpr std::uint64_t threads_per_process = 100;
+/// tid = pid * threads_per_process + index in `threads`. Further actors follow, and then the further wires.
+constexpr std::uint64_t threads_per_process = 1000;
+constexpr std::uint64_t first_extra_wire = 100;
 constexpr std::string_view threads[] = {"role",      "network", "router",      "raft",
                                         "log_store", "wire",    "peer_network"};
 constexpr std::size_t role_thread = 0;
+constexpr std::size_t network_thread = 1;
 constexpr std::size_t wire_thread = 5;
 
 /// Viewers compute a slice's end in floating point, so rounding could make adjacent slices overlap. Slices
@@ -40,9 +43,6 @@ std::string micros(std::int64_t ns) {
   const auto magnitude = ns < 0 ? -static_cast<std::uint64_t>(ns) : static_cast<std::uint64_t>(ns);
   return fmt::format("{}{}.{:03}", sign, magnitude / 1000, magnitude % 1000);
 }
-
-/// The course assigns client ids from C000 upwards.
-bool is_client_id(std::string_view name) { return name.size() == 4 && name >= "C000" && name <= "FFFE"; }
 
 /// For these wrappers, the inner message type is more informative than their own.
 bool is_wrapper(const trace_record& record) {
@@ -113,10 +113,13 @@ class perfetto_exporter : public exporter {
     if (record.kind == event_kind::note)
       return write_instant(record);
     const auto pid = pid_of(process_of(record));
-    const auto tid = thread_of(pid, record.kind == event_kind::network ? threads[wire_thread] : record.to);
     const auto from = record.from == "timer" ? slices_.end() : slices_.find(record.cause);
     const bool has_arrow = record.cause != 0 && from != slices_.end();
-    const auto span = layout_slice(record, pid, tid, has_arrow ? &from->second : nullptr);
+    const auto* cause = has_arrow ? &from->second : nullptr;
+    const bool is_network = record.kind == event_kind::network;
+    const auto begin = is_network ? departure_of(record, cause) : record.begin;
+    const auto tid = is_network ? free_wire(pid, begin) : thread_of(pid, record.to);
+    const auto span = layout_slice({pid, tid, begin, record.end}, cause);
     write_slice(record, span);
     if (has_arrow)
       write_arrow(record.id, from->second, span);
@@ -167,10 +170,25 @@ class perfetto_exporter : public exporter {
     const auto it = std::find(std::begin(threads), std::end(threads), name);
     auto number = static_cast<std::uint64_t>(it - std::begin(threads));
     if (it == std::end(threads)) // an actor that is not in the table
-      number += extra_threads_
-                    .try_emplace(std::string(name),
-                                 extra_threads_.size() % (threads_per_process - std::size(threads)))
-                    .first->second;
+      number +=
+          extra_threads_
+              .try_emplace(std::string(name), extra_threads_.size() % (first_extra_wire - std::size(threads)))
+              .first->second;
+    return named_thread(pid, number, name);
+  }
+
+  /// The slices of a thread must not overlap, so messages that are in flight together need a thread each. If
+  /// all are busy, the slice is shifted.
+  std::uint64_t free_wire(std::uint64_t pid, std::int64_t time_ns) {
+    auto number = std::uint64_t{wire_thread};
+    for (auto next = first_extra_wire; next < threads_per_process; number = next++)
+      if (const auto busy = busy_until_.find(pid * threads_per_process + number);
+          busy == busy_until_.end() || busy->second <= time_ns)
+        break;
+    return named_thread(pid, number, threads[wire_thread]);
+  }
+
+  std::uint64_t named_thread(std::uint64_t pid, std::uint64_t number, std::string_view name) {
     const auto tid = pid * threads_per_process + number;
     if (named_.insert(tid).second) {
       write_metadata("thread_name", pid, tid, fmt::format("\"name\":{}", quote_json(name)));
@@ -192,16 +210,21 @@ class perfetto_exporter : public exporter {
 
   // ---- layout
 
+  /// The course's simulator records a message when it passes through. If the trace has the handler that sent
+  /// it, the flight includes the way to the simulator.
+  std::int64_t departure_of(const trace_record& message, const slice* cause) {
+    const bool is_sender = cause && cause->tid == pid_of(message.from) * threads_per_process + network_thread;
+    return is_sender ? std::min(cause->end, message.begin) : message.begin;
+  }
+
   /// Gives the slice a minimum duration and shifts it after its cause and the thread's previous slice.
   /// Handlers take zero virtual time, and timestamps of real processes can be skewed.
-  slice layout_slice(const trace_record& record, std::uint64_t pid, std::uint64_t tid, const slice* cause) {
-    auto& busy_until = busy_until_.try_emplace(tid, INT64_MIN).first->second;
-    auto begin = std::max(record.begin, busy_until);
-    if (cause)
-      begin = std::max(begin, cause->begin + 1);
-    busy_until = std::max(record.end, begin + min_slice_ns);
+  slice layout_slice(slice span, const slice* cause) {
+    auto& busy_until = busy_until_.try_emplace(span.tid, INT64_MIN).first->second;
+    span.begin = std::max({span.begin, busy_until, cause ? cause->begin + 1 : INT64_MIN});
+    busy_until = span.end = std::max(span.end, span.begin + min_slice_ns);
     latest_ = std::max(latest_, busy_until);
-    return {pid, tid, begin, busy_until};
+    return span;
   }
 
   // ---- events
@@ -276,14 +299,19 @@ class perfetto_exporter : public exporter {
                       quote_json(fmt::format("{}, term {}", state.role, state.term)), state.term));
   }
 
-  /// Writes faults, crashes and violations as instant events.
+  /// Writes faults, crashes, violations and output as instant events.
   void write_instant(const trace_record& record) {
     if (record.event == "end")
       return;
     const auto pid = pid_of(record.replica);
-    const slice span{pid, thread_of(pid, threads[role_thread]), record.begin, record.begin};
-    write(fmt::format(R"("ph":"i",{},"s":"{}","cat":"fault","name":{})", format_position(span),
-                      record.replica.empty() ? 'g' : 'p', quote_json(title_of(record))));
+    const bool is_output = record.event == "output";
+    const slice span{pid, thread_of(pid, is_output ? "output" : threads[role_thread]), record.begin,
+                     record.begin};
+    write(fmt::format(R"("ph":"i",{},"s":"{}","cat":"{}","name":{})", format_position(span),
+                      is_output                ? 't'
+                      : record.replica.empty() ? 'g'
+                                               : 'p',
+                      is_output ? "output" : "fault", quote_json(title_of(record))));
     if (record.event != "crash")
       return;
     auto& state = roles_[pid];

@@ -1,4 +1,5 @@
 #include "app/web/report/tables.hpp"
+#include "testkit/check/trace/client_attempts.hpp"
 
 #include <algorithm>
 #include <map>
@@ -8,6 +9,7 @@ namespace troupe::web {
 namespace {
 
 using trace::event_kind;
+using trace::is_delivered;
 using trace::trace_record;
 
 enum class outcome { unanswered, ok, failed };
@@ -34,10 +36,6 @@ struct operation {
 
 std::string arg_at(const trace::value& command, std::size_t index) {
   return index < command.items.size() ? command.items[index].text : "";
-}
-
-bool is_delivered(const trace_record& record) {
-  return record.outcome == "sent" || record.outcome == "duplicated";
 }
 
 /// The meaning of Maelstrom's error codes that answer a request, as opposed to refusing it. Empty for others.

@@ -58,7 +58,8 @@ void check_history(const trace::timeline& timeline, std::chrono::nanoseconds lim
   if (observed.has_other_commands ||
       !history::find_order_violation(observed.operations, observed.writes_in_log)) {
     if (outcome.state == "ok")
-      outcome.summary += fmt::format(", {} operations linearizable", observed.observations.size());
+      outcome.summary += fmt::format(", {} operations linearizable",
+                                     std::max(observed.observations.size(), observed.operations.size()));
     return;
   }
   history::check_limits limits;
@@ -97,9 +98,7 @@ verdict recorded_verdict(const trace::timeline& timeline, const trace::trace_rec
 
 verdict check_run(const trace::timeline& timeline, bool is_foreign, std::chrono::nanoseconds limit) {
   const auto violation = trace::find_violation(timeline);
-  const bool has_bodies = std::ranges::any_of(timeline.records(), [](const auto& record) {
-    return record.kind == trace::event_kind::network && !record.content.empty();
-  });
+  const bool has_bodies = std::ranges::any_of(timeline.records(), trace::has_body);
   if (violation && violation->events.back()->event == "violation" && (is_foreign || has_bodies))
     return recorded_verdict(timeline, *violation->events.back());
   verdict outcome;

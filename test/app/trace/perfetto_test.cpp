@@ -183,7 +183,7 @@ void check_timestamps(const event_index& events, const std::vector<trace::trace_
     ++expected;
     const auto& event = *events.by_record.at(record.id);
     const auto shift = ns(event["ts"]) - record.begin;
-    CHECK(shift >= 0);
+    CHECK((shift >= 0 || record.kind == trace::event_kind::network)); // on its way to the simulator
     CHECK(shift <= max_shift_ns);
     CHECK((shift != 0) == event["args"].HasMember("begin_ns"));
     CHECK(ns(event["dur"]) >= record.end - record.begin - shift - 1);
@@ -245,6 +245,29 @@ TEST_CASE("perfetto: slices, flows, counters and metadata match the trace") {
       return record.kind == trace::event_kind::note && record.event != "end";
     });
     CHECK(events.instants.size() == static_cast<std::size_t>(notes));
+  }
+}
+
+TEST_CASE("perfetto: a message of a virtual run is in flight until it arrives") {
+  for (const auto& run : traced_runs()) {
+    CAPTURE(run.name);
+    const auto document = parse_json(export_as(target::perfetto, run.timeline).text);
+    const event_index events(document);
+    std::size_t delivered = 0, exact = 0;
+    for (const auto& record : run.timeline.records()) {
+      const auto* cause = run.timeline.cause_of(record);
+      if (record.from != "transport" || !cause || cause->outcome != "sent")
+        continue;
+      const auto& flight = *events.by_record.at(cause->id);
+      const auto early_ns = record.sent - ns(flight["ts"]) - ns(flight["dur"]);
+      ++delivered;
+      exact += std::abs(early_ns) <= 1 ? 1U : 0U;
+    }
+    CHECK(exact > delivered * 3 / 4); // a paused replica reads later
+    const auto is_instant = [&](const trace::trace_record& record) {
+      return record.outcome == "sent" && ns((*events.by_record.at(record.id))["dur"]) < 1000;
+    };
+    CHECK(std::ranges::count_if(run.timeline.records(), is_instant) == 0);
   }
 }
 

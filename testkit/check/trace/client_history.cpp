@@ -27,7 +27,8 @@ command from_redis(const command& cmd) {
 }
 
 bool is_from_server(const trace_record& record) {
-  return record.type == "request_batch" || record.to == "peer_network";
+  return record.kind == event_kind::message &&
+         (record.type == "request_batch" || record.to == "peer_network");
 }
 
 /// Whether the default state machine rejects the command.
@@ -45,7 +46,7 @@ std::string request_key(const value& id) { return id["client"].text + ' ' + id["
 void history_collector::add(const trace_record& record) {
   start_time_ = std::min(start_time_.value_or(record.sent), record.sent);
   if (record.kind != event_kind::message)
-    return;
+    return attempts_.add(record);
   for (const auto& request : requests_in(record))
     add_request(request, record.sent);
   for (const auto& reply : replies_in(record))
@@ -58,6 +59,11 @@ void history_collector::add(const trace_record& record) {
 
 client_history history_collector::finish() {
   client_history result;
+  if (observations_.empty() && !attempts_.attempts().empty()) {
+    for (const auto& attempt : attempts_.attempts())
+      result.operations.push_back(attempt.operation);
+    return result;
+  }
   result.has_log_gaps = has_log_gaps_;
   result.log = std::move(log_);
   std::vector<std::size_t> position(observations_.size(),

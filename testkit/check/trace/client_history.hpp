@@ -4,6 +4,7 @@
 #include "actors/trace/reader.hpp"
 #include "testkit/check/history/history.hpp"
 #include "testkit/check/replay/replay.hpp"
+#include "testkit/check/trace/client_attempts.hpp"
 
 #include <optional>
 #include <set>
@@ -14,7 +15,8 @@
 namespace troupe::trace {
 
 /// Client operations as the routers observed them. Each interval lies within the one that the client
-/// observed, and contains the linearization point.
+/// observed, and contains the linearization point. If no router recorded any, `operations` has the attempts
+/// in the network records, and the other members are empty.
 struct client_history {
   history::operations operations; ///< single-key string operations only
   /// Indexes into `operations`, in commit order.
@@ -61,6 +63,7 @@ class history_collector {
   void on_commit(const value& entries);
   void on_snapshot(const value& snapshot);
 
+  attempt_collector attempts_;
   std::vector<replay::observation> observations_;
   std::unordered_map<std::string, std::size_t> positions_; ///< by client and MID
   std::set<std::size_t> in_other_database_;                ///< a server's observations outside database 0

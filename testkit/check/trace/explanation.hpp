@@ -20,4 +20,7 @@ struct finding {
 /// nothing if the trace has no violation, or no message bodies.
 std::vector<finding> explain_failure(const timeline& timeline);
 
+/// One indented line per finding, which ends with the id of its record.
+std::string format_findings(const std::vector<finding>& findings);
+
 } // namespace troupe::trace

@@ -1,0 +1,265 @@
+// Explains why requests got no answer. The guesses cite the extended Raft paper.
+
+#include "protocol/quote.hpp"
+#include "testkit/check/trace/narration.hpp"
+
+#include <algorithm>
+#include <fmt/format.h>
+#include <functional>
+#include <map>
+#include <utility>
+
+namespace troupe::trace {
+
+namespace {
+
+/// `40 x`, `12 y` and so on, for the most frequent names.
+std::vector<std::string> most_frequent(const std::map<std::string, std::size_t>& counts) {
+  constexpr std::size_t max_names = 4;
+  std::vector<std::pair<std::string, std::size_t>> sorted(counts.begin(), counts.end());
+  std::ranges::stable_sort(sorted, std::greater(), [](const auto& item) { return item.second; });
+  std::vector<std::string> phrases;
+  for (std::size_t i = 0; i < std::min(sorted.size(), max_names); ++i)
+    phrases.push_back(fmt::format("{} {}", sorted[i].second, sorted[i].first));
+  return phrases;
+}
+
+/// What the clients and the replicas did in a period.
+class period_story {
+ public:
+  period_story(const observed_run& run, std::int64_t from, std::int64_t until)
+      : run_(run), from_(from), until_(until) {
+    for (const auto& message : run.messages)
+      if (contains(message.record->begin))
+        messages_.push_back(&message);
+    for (const auto& claim : run.leaderships)
+      if (claim.last->begin >= from && claim.first->begin <= until)
+        leaders_.push_back(&claim);
+  }
+
+  /// @param opening  names the period
+  std::vector<finding> summary(const std::string& opening) const {
+    std::vector<finding> findings{requests(opening), leaders()};
+    if (!messages_.empty())
+      findings.push_back(traffic());
+    if (auto line = notable_output(run_, "", from_, until_))
+      findings.push_back(std::move(*line));
+    return findings;
+  }
+
+  /// Adds what became of the writes, and a guess.
+  void diagnose(std::vector<finding>& findings) const {
+    const auto* write = unanswered_write();
+    const auto holders = write ? follow(*write, findings) : 0;
+    const bool is_repeating = find_repetition(findings);
+    if (auto text = guess(write, holders, is_repeating); !text.empty())
+      findings.push_back({std::move(text), 0, true});
+  }
+
+ private:
+  /// This many leaders, or this many terms without one, are more than bad luck with timeouts.
+  static constexpr std::size_t many_elections = 4;
+
+  bool contains(std::int64_t time) const { return time >= from_ && time <= until_; }
+  std::string at(std::int64_t time) const { return time_phrase(run_, time); }
+
+  finding requests(const std::string& opening) const {
+    std::map<std::string, std::size_t> answers;
+    std::size_t count = 0;
+    std::uint64_t first_unanswered = 0;
+    for (const auto& attempt : run_.clients.attempts()) {
+      if (!contains(attempt.operation.call_time))
+        continue;
+      ++count;
+      const bool is_done = attempt.operation.completion == history::completion::ok;
+      ++answers[is_done ? "completed" : attempt.reply == 0 ? "got no reply" : "got " + quote(attempt.answer)];
+      if (!is_done && first_unanswered == 0)
+        first_unanswered = attempt.request;
+    }
+    return {fmt::format("{}, clients sent {}{}{}.", opening, count_phrase(count, "request"),
+                        count > 0 ? ": " : "", list_phrase(most_frequent(answers))),
+            first_unanswered};
+  }
+
+  /// The lowest and the highest term in the messages.
+  std::optional<std::pair<std::uint64_t, std::uint64_t>> terms() const {
+    std::optional<std::pair<std::uint64_t, std::uint64_t>> range;
+    for (const auto* message : messages_)
+      if (const auto term = message->term)
+        range = {std::min(range ? range->first : *term, *term),
+                 std::max(range ? range->second : *term, *term)};
+    return range;
+  }
+
+  finding leaders() const {
+    const auto range = terms();
+    const auto rise = range && range->first < range->second
+                          ? fmt::format(", and the terms rose from {} to {}", range->first, range->second)
+                          : "";
+    if (messages_.empty())
+      return {"No replica sent a message to a peer, neither as a leader nor as a candidate."};
+    if (leaders_.empty())
+      return {fmt::format("No replica claimed to lead in a message to a peer{}.", rise)};
+    const auto& last = *leaders_.back();
+    const auto claim =
+        fmt::format("claimed to lead{} from {} to {}", last.term ? fmt::format(" term {}", *last.term) : "",
+                    at(last.first->begin), at(std::min(last.last->begin, until_)));
+    if (leaders_.size() == 1)
+      return {fmt::format("Only {} {}{}.", last.replica, claim, rise), last.first->id};
+    return {
+        fmt::format("There were {} leaders{}; the last, {}, {}.", leaders_.size(), rise, last.replica, claim),
+        last.first->id};
+  }
+
+  finding traffic() const {
+    std::map<std::string, std::size_t> types;
+    auto silent = run_.replicas;
+    for (const auto* message : messages_) {
+      ++types[printable(message->record->type)];
+      silent.erase(message->record->from);
+    }
+    std::erase_if(silent, [&](const auto& replica) { return run_.is_down(replica, until_); });
+    return {fmt::format("The replicas sent each other {} messages{}.", list_phrase(most_frequent(types)),
+                        silent.empty() ? "" : fmt::format("; {} sent none", list_phrase(silent)))};
+  }
+
+  /// The first write without any reply. One that a peer was sent says more than one that was just dropped.
+  const client_attempt* unanswered_write() const {
+    const client_attempt* first = nullptr;
+    std::set<std::string_view> carried;
+    for (const auto* message : messages_)
+      carried.insert(message->carries.begin(), message->carries.end());
+    for (const auto& attempt : run_.clients.attempts()) {
+      const auto& op = attempt.operation;
+      if (op.kind == history::operation_kind::get || attempt.reply != 0 || !contains(op.call_time) ||
+          !is_delivered(*run_.timeline.find(attempt.request)))
+        continue;
+      if (carried.contains(op.value))
+        return &attempt;
+      first = first ? first : &attempt;
+    }
+    return run_.shows_values ? first : nullptr;
+  }
+
+  /// Returns how many replicas got the value.
+  std::size_t follow(const client_attempt& write, std::vector<finding>& findings) const {
+    const auto& request = *run_.timeline.find(write.request);
+    std::set<std::string> holders{request.to};
+    auto last = request.end;
+    for (const auto* message : run_.carriers_of(write.operation.value))
+      if (message->received <= until_ && holders.insert(message->record->to).second)
+        last = std::max(last, message->received);
+    const auto fate = holders.size() == 1 ? std::string("no peer received its value")
+                                          : fmt::format("{} of {} replicas had its value by {}",
+                                                        holders.size(), run_.replicas.size(), at(last));
+    findings.push_back(
+        {fmt::format("{}'s {} of {} reached {} at {}, and {}, but the client got no reply.", request.from,
+                     request.type, value_phrase(write.operation.value), request.to, at(request.end), fate),
+         request.id});
+    return holders.size();
+  }
+
+  /// A value that the leader still sent in its last second, though it had arrived long before, or else "".
+  std::string resent_value(const leadership& leader) const {
+    constexpr std::int64_t second_ns = 1'000'000'000;
+    const peer_traffic* largest = nullptr;
+    for (const auto* message : messages_)
+      if (const auto& sent = *message->record; sent.from == leader.replica && is_delivered(sent) &&
+                                               sent.begin >= leader.last->begin - second_ns &&
+                                               (!largest || message->body.size() >= largest->body.size()))
+        largest = message;
+    for (const auto& earlier : run_.messages)
+      for (const auto& carried : earlier.carries)
+        if (largest && earlier.received < largest->record->begin - second_ns &&
+            largest->body.find(carried) != std::string::npos)
+          return carried;
+    return {};
+  }
+
+  /// Looks for peers that reply to the last leader, and yet are sent the same value again and again.
+  bool find_repetition(std::vector<finding>& findings) const {
+    constexpr std::size_t min_copies = 5;
+    const auto resent = leaders_.empty() ? std::string() : resent_value(*leaders_.back());
+    if (resent.empty())
+      return false;
+    const auto& leader = leaders_.back()->replica;
+    std::map<std::string, std::size_t> copies; // by peer
+    std::set<std::string> repeated;
+    const trace_record* reply = nullptr;
+    for (const auto* message : messages_) {
+      const auto& sent = *message->record;
+      if (sent.from == leader && is_delivered(sent) && message->body.find(resent) != std::string::npos)
+        ++copies[sent.to];
+      if (sent.to == leader && is_delivered(sent) && copies[sent.from] >= min_copies && sent.key.empty()) {
+        repeated.insert(sent.from);
+        reply = &sent;
+      }
+    }
+    if (!reply)
+      return false;
+    std::set<std::string> others;
+    for (const auto& peer : run_.replicas)
+      if (peer != leader && copies[peer] < min_copies && !run_.is_down(peer, until_))
+        others.insert(peer);
+    findings.push_back(
+        {fmt::format("{} kept sending {} to {}{}; {} got it {} times, and its last reply was: {}.", leader,
+                     value_phrase(resent), list_phrase(repeated),
+                     others.empty() ? "" : ", but not to " + list_phrase(others), reply->from,
+                     copies[reply->from], message_phrase(*reply)),
+         reply->id});
+    return true;
+  }
+
+  std::string guess(const client_attempt* write, std::size_t holders, bool is_repeating) const {
+    const auto range = terms();
+    if (leaders_.empty() && range && range->second - range->first >= many_elections)
+      return "Probably no candidate gets a majority: check when votes are granted, and that the election "
+             "timeouts "
+             "are random (Raft paper, 5.2).";
+    if (leaders_.empty())
+      return "";
+    if (is_repeating)
+      return fmt::format(
+          "{} probably does not advance its next and match index for these peers: check how it "
+          "handles their replies, and which peer it credits with each (Raft paper, 5.3).",
+          leaders_.back()->replica);
+    if (leaders_.size() >= many_elections)
+      return "Probably followers time out although they have a leader: check the heartbeat interval, and "
+             "where "
+             "the election timer is reset (Raft paper, 5.2).";
+    if (write && holders >= run_.majority())
+      return "Probably the leader does not advance its commit index, or does not reply when it applies an "
+             "entry "
+             "(Raft paper, 5.3).";
+    return "";
+  }
+
+  const observed_run& run_;
+  std::int64_t from_;
+  std::int64_t until_;
+  std::vector<const peer_traffic*> messages_;
+  std::vector<const leadership*> leaders_;
+};
+
+} // namespace
+
+std::vector<finding> explain_stall(const observed_run& run, const trace_record& violation) {
+  auto changes = run.partitions;
+  for (const auto& [replica, notes] : run.lifecycle)
+    changes.insert(changes.end(), notes.begin(), notes.end());
+  auto from = run.timeline.start_time();
+  for (const auto* change : changes)
+    if (change->begin < violation.begin)
+      from = std::max(from, change->begin);
+  const period_story story(run, from, violation.begin);
+  auto findings = story.summary(fmt::format("From {} to {}, with no new fault", time_phrase(run, from),
+                                            time_phrase(run, violation.begin)));
+  story.diagnose(findings);
+  return findings;
+}
+
+std::vector<finding> summarize_run(const observed_run& run, const trace_record& violation) {
+  return period_story(run, run.timeline.start_time(), violation.begin).summary("In the whole run");
+}
+
+} // namespace troupe::trace
