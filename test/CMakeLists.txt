@@ -43,8 +43,8 @@ troupe_test_sources(test_testkit cluster PRECOMPILE caf
 
 # End-to-end tests of the programs.
 troupe_test(test_programs IO_BOUND
-  LIBRARIES troupe_child_process troupe_course troupe_disk troupe_rapidjson
-  RUNS troupe-check troupe-replica troupe-sim troupe-trace failing_chaos faulty_replica)
+  LIBRARIES troupe_processes troupe_disk troupe_rapidjson
+  RUNS troupe-check troupe-replica troupe-sim troupe-trace failing_chaos faulty_replica c_probe cpp_probe)
 troupe_test_sources(test_programs all app/*_test.cpp support/replica_processes.cpp)
 
 # troupe_test_helper(<name> <source> <library>...): a program that takes longer to optimize than to run.
@@ -56,6 +56,15 @@ function(troupe_test_helper name source)
 endfunction()
 troupe_test_helper(failing_chaos app/failing_chaos.cpp troupe_sim_program)
 troupe_test_helper(faulty_replica app/faulty_replica.cpp troupe_rapidjson)
+
+# Replicas for virtual time. They lack troupe_options, because a sanitized program runs only on real time.
+enable_language(C)
+find_package(Threads REQUIRED)
+add_executable(c_probe app/replicas/probe.c)
+target_compile_options(c_probe PRIVATE -O2 -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)
+target_link_libraries(c_probe PRIVATE Threads::Threads ${CMAKE_DL_LIBS})
+add_executable(cpp_probe app/replicas/probe.cpp)
+target_link_libraries(cpp_probe PRIVATE Threads::Threads)
 
 # The documentation examples. Each exits with status 1 if its checks fail.
 foreach(example bank lost_leader split)

@@ -24,6 +24,7 @@ jobs:
           - scripts/faults --limits 600
           - scripts/faults --shards 600 5461
           - scripts/upgrade
+          - scripts/replay-languages
           - scripts/bench speed --rounds 1 --seconds 0.2
           - scripts/package
     uses: ./.github/workflows/run.yml

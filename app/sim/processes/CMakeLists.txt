@@ -10,7 +10,9 @@ if(CMAKE_SYSTEM_PROCESSOR MATCHES "^(x86_64|aarch64)$")
     $<FILTER:$<TARGET_PROPERTY:troupe_options,INTERFACE_COMPILE_OPTIONS>,INCLUDE,^-W>
     -O2 -fvisibility=hidden -fno-exceptions -fno-rtti -fno-sanitize=all -fno-stack-protector -fno-lto
     -U_FORTIFY_SOURCE -U_GLIBCXX_ASSERTIONS)
-  target_link_options(troupe_preload PRIVATE -nodefaultlibs -fno-sanitize=all -s LINKER:-z,defs,-z,now,-z,initfirst)
+  # The address keeps it away from where an earlier program of the same process had its C library: see entry.cpp.
+  target_link_options(troupe_preload PRIVATE
+    -nodefaultlibs -fno-sanitize=all -s -fuse-ld=bfd LINKER:-z,defs,-z,now,-z,initfirst,-Ttext-segment=0x2000000000)
   target_link_libraries(troupe_preload PRIVATE c gcc)
   set(preload_library $<TARGET_FILE:troupe_preload>)
 endif()
@@ -19,10 +21,10 @@ troupe_embed_text(${preload_library} preload_library.cpp BINARY
 
 troupe_library(troupe_processes
   SOURCES
-    ../replica_socket.cpp
     process_cluster.cpp
     program_check.cpp
     real_cluster.cpp
+    replica_socket.cpp
     virtual_cluster.cpp
     virtual_link.cpp
     virtual_process.cpp

@@ -21,6 +21,10 @@ inline constexpr std::size_t max_backlog_bytes = 16 << 20;
 /// shuffled, so that replicas cannot rely on their order.
 std::vector<std::vector<std::string>> id_arguments(const process_config& config);
 
+/// Makes `setsid` and `setpgid` do nothing from now on, so that no descendant of a replica can leave its
+/// process group and outlive the run. Async-signal-safe. Has no effect on a system without seccomp.
+void keep_descendants_in_group();
+
 /// Does not block. Is false for -1.
 bool is_readable(int fd);
 

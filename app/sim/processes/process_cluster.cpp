@@ -3,7 +3,12 @@
 #include "app/sim/processes/clusters.hpp"
 #include "protocol/random_source.hpp"
 
+#include <array>
+#include <linux/filter.h>
+#include <linux/seccomp.h>
 #include <poll.h>
+#include <sys/prctl.h>
+#include <sys/syscall.h>
 
 namespace troupe::sim {
 
@@ -22,6 +27,17 @@ std::vector<std::vector<std::string>> id_arguments(const process_config& config)
       arguments[i].push_back(rng.pick(peers));
   }
   return arguments;
+}
+
+void keep_descendants_in_group() {
+  std::array<sock_filter, 5> program{{{BPF_LD | BPF_W | BPF_ABS, 0, 0, offsetof(seccomp_data, nr)},
+                                      {BPF_JMP | BPF_JEQ, 2, 0, SYS_setsid},
+                                      {BPF_JMP | BPF_JEQ, 1, 0, SYS_setpgid},
+                                      {BPF_RET, 0, 0, SECCOMP_RET_ALLOW},
+                                      {BPF_RET, 0, 0, SECCOMP_RET_ERRNO}}}; // an errno of 0 is success
+  const sock_fprog filter{program.size(), program.data()};
+  prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0);
+  syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, SECCOMP_FILTER_FLAG_SPEC_ALLOW, &filter);
 }
 
 bool is_readable(int fd) {

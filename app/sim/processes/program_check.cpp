@@ -83,7 +83,8 @@ void require_interceptable(const std::filesystem::path& program) {
   for (int depth = 0; depth <= max_interpreters && std::filesystem::is_regular_file(path, ignored); ++depth) {
     std::ifstream file(path, std::ios::binary);
     const auto start = read_at(file, 0, header_bytes);
-    if (start.starts_with(ELFMAG))
+    // The dynamic loader looks like a static program. The tarball's programs start through it.
+    if (start.starts_with(ELFMAG) && !path.filename().string().starts_with("ld-linux"))
       if (const auto obstacle = obstacle_in(file, start); !obstacle.empty())
         throw needs_real_time(fmt::format("{} {}", printable(path.filename().string()), obstacle));
     if (!start.starts_with("#!"))

@@ -2,7 +2,7 @@
 
 #include "app/sim/child_process.hpp"
 #include "app/sim/processes/clusters.hpp"
-#include "app/sim/replica_socket.hpp"
+#include "app/sim/processes/replica_socket.hpp"
 
 #include <algorithm>
 #include <csignal>
@@ -148,7 +148,9 @@ class real_cluster final : public process_cluster {
     command.insert(command.end(), ids.begin(), ids.end());
     const auto output = replica.socket->take_child_output();
     replica.process.emplace(command, config_.guard, config_.environment(replica.id),
-                            child_options{.input = replica.socket->child_input(), .output = output.get()});
+                            child_options{.input = replica.socket->child_input(),
+                                          .output = output.get(),
+                                          .prepare = keep_descendants_in_group});
     replica.running = true;
     replica.unannounced = uses(process_transport::standard_io);
   }

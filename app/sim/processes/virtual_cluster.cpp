@@ -3,8 +3,8 @@
 
 #include "app/sim/processes/clusters.hpp"
 #include "app/sim/processes/program_check.hpp"
+#include "app/sim/processes/replica_socket.hpp"
 #include "app/sim/processes/virtual_process.hpp"
-#include "app/sim/replica_socket.hpp"
 #include "app/sim/scratch_directory.hpp"
 
 #include <algorithm>

@@ -11,6 +11,7 @@
 #include <sstream>
 #include <sys/mman.h>
 #include <sys/personality.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <system_error>
@@ -33,7 +34,7 @@ constexpr duration exit_watch_interval = std::chrono::microseconds(200);
 constexpr int max_times_asleep = 100;
 /// A wrapper script may compile the replica first.
 constexpr int start_up_allowance = 10;
-constexpr std::size_t max_output_per_turn = 16 << 20;
+constexpr std::size_t max_output_per_stretch = 16 << 20;
 
 struct task_status {
   char state = 'X'; ///< as in `ps`; X if there is no such task
@@ -104,8 +105,14 @@ void store(std::array<char, Size>& field, const std::string& text) {
   text.copy(field.data(), text.size());
 }
 
-/// Docker's default profile forbids this. Then only a replica that depends on addresses does not replay.
-void disable_address_randomization() { personality(ADDR_NO_RANDOMIZE); }
+void prepare_child() {
+  keep_descendants_in_group();
+  // Docker's default profile forbids this. Then a replica that depends on addresses does not replay.
+  personality(ADDR_NO_RANDOMIZE);
+  // A search can crash a replica many times. A limit of 0 would not stop the system's crash reporter.
+  const rlimit no_core_dump{1, 1};
+  setrlimit(RLIMIT_CORE, &no_core_dump);
+}
 
 } // namespace
 
@@ -140,7 +147,7 @@ void virtual_process::spawn(const launch& setup) {
   // latency.
   environment.emplace_back("PYTHONUNBUFFERED=1");
   child_.emplace(setup.command, config_.guard, environment,
-                 child_options{.input = setup.link.child_input(), .prepare = disable_address_randomization});
+                 child_options{.input = setup.link.child_input(), .prepare = prepare_child});
   state_->standard_input = identity_of(setup.link.child_input());
   state_->standard_output = identity_of(child_->pipes()[0]);
   state_->standard_error = identity_of(child_->pipes()[1]);
@@ -174,7 +181,7 @@ virtual_process::outcome virtual_process::run_turn(instant now, const record_sin
   state_->sends = 0;
   if (std::exchange(has_input_, false))
     state_->note_progress();
-  std::size_t output_bytes = 0;
+  stretch_ = {};
   for (bool can_run = state_->choose_thread(); can_run;) {
     state_->holder = turn::replica;
     auto& thread = state_->current_thread();
@@ -183,8 +190,8 @@ virtual_process::outcome virtual_process::run_turn(instant now, const record_sin
     const auto failure = await_turn();
     if (failure) // the outbox must not change while it is read
       child_->signal(SIGKILL);
-    output_bytes += read_outbox(sink);
-    if (failure || output_bytes > max_output_per_turn)
+    read_outbox(sink);
+    if (failure || stretch_.output_bytes > max_output_per_stretch)
       return failure.value_or(outcome::prints_forever);
     if (state_->holder == turn::await_exit)
       remove_process(state_->exiting_process);
@@ -198,11 +205,6 @@ virtual_process::outcome virtual_process::run_turn(instant now, const record_sin
 /// Watches the thread that has the turn until the simulator gets it back. Returns an outcome if it never
 /// will.
 std::optional<virtual_process::outcome> virtual_process::await_turn() {
-  struct {
-    std::uint32_t switches = 0;
-    duration cpu_time{0};
-    int times_asleep = 0;
-  } first_seen;
   for (auto interval = is_terminating_ ? exit_watch_interval : watch_interval;;
        interval = std::min(2 * interval, watch_interval)) {
     const timespec timeout{0, interval.count()};
@@ -212,11 +214,12 @@ std::optional<virtual_process::outcome> virtual_process::await_turn() {
     if (is_readable(config_.stop_fd))
       return outcome::interrupted;
     const auto switches = state_->switches.load();
-    const auto& thread = state_->current_thread();
-    const auto process = thread.process.real;
-    const auto status = status_of(process, thread.thread.real);
+    const auto& slot = state_->current_thread();
+    const pid_t process = slot.process.real;
+    const pid_t thread = slot.thread.real;
+    const auto status = status_of(process, thread);
     const bool is_dead = process != 0 && has_ended(process);
-    if (state_->holder != turn::replica || state_->switches != switches)
+    if (state_->holder != turn::replica || state_->switches != switches || (status.state == 'X' && !is_dead))
       continue;
     if (is_dead) {
       require_library_loaded();
@@ -224,17 +227,25 @@ std::optional<virtual_process::outcome> virtual_process::await_turn() {
       state_->holder = turn::await_exit;
       return std::nullopt;
     }
-    if (first_seen.switches != switches)
-      first_seen = {switches, status.cpu_time, 0};
-    if (status.state == 'S' && (state_->is_running || state_->is_loading) &&
-        ++first_seen.times_asleep > max_times_asleep) {
+    auto& stretch = current_stretch();
+    const bool is_asleep =
+        (status.state == 'S' || status.state == 'T') && (state_->is_running || state_->is_loading);
+    if (is_asleep && ++stretch.times_asleep > max_times_asleep) {
       require_library_loaded();
       throw needs_real_time("it blocks in a system call that virtual time does not cover");
     }
-    if (status.cpu_time - first_seen.cpu_time >
+    if (std::exchange(stretch.thread, thread) != thread)
+      stretch.first_cpu_time = status.cpu_time;
+    if (status.cpu_time - stretch.first_cpu_time >
         config_.max_computation * (has_started_ ? 1 : start_up_allowance))
       return judge_endless_computation();
   }
+}
+
+virtual_process::busy_stretch& virtual_process::current_stretch() {
+  if (const auto id = state_->progress + state_->switches; id != stretch_.id)
+    stretch_ = {.id = id};
+  return stretch_;
 }
 
 void virtual_process::require_library_loaded() const {
@@ -253,8 +264,7 @@ virtual_process::outcome virtual_process::judge_endless_computation() {
   return outcome::computes_forever;
 }
 
-/// Returns the number of bytes read.
-std::size_t virtual_process::read_outbox(const record_sink& sink) {
+void virtual_process::read_outbox(const record_sink& sink) {
   const auto size = std::min<std::size_t>(std::exchange(state_->outbox_size, 0), state_->outbox.size());
   preload::record_header header{};
   for (std::string_view rest(state_->outbox.data(), size); rest.size() >= sizeof header;) {
@@ -263,6 +273,8 @@ std::size_t virtual_process::read_outbox(const record_sink& sink) {
     rest.remove_prefix(sizeof header + bytes.size());
     has_started_ =
         has_started_ || header.kind == record_kind::message || header.kind == record_kind::connected;
+    if (header.kind == record_kind::standard_output || header.kind == record_kind::standard_error)
+      current_stretch().output_bytes += bytes.size() + sizeof header;
     if (header.kind == record_kind::unsupported)
       throw needs_real_time(std::string(bytes));
     if (header.kind == record_kind::executes)
@@ -270,7 +282,6 @@ std::size_t virtual_process::read_outbox(const record_sink& sink) {
     else
       sink(header, bytes);
   }
-  return size;
 }
 
 /// Nobody else may run until the kernel has closed the descriptors of the process and signalled its parent.

@@ -50,10 +50,19 @@ class virtual_process {
   struct unmap {
     void operator()(preload::shared_state* state) const;
   };
+  /// A period in which one thread runs, and no message comes or goes.
+  struct busy_stretch {
+    std::uint64_t id = 0;
+    pid_t thread = 0;
+    duration first_cpu_time{0};
+    int times_asleep = 0;
+    std::size_t output_bytes = 0;
+  };
+  busy_stretch& current_stretch();
   void spawn(const launch& setup);
   std::optional<outcome> await_turn();
   outcome judge_endless_computation();
-  std::size_t read_outbox(const record_sink& sink);
+  void read_outbox(const record_sink& sink);
   void remove_process(pid_t process);
   void require_library_loaded() const;
 
@@ -62,6 +71,7 @@ class virtual_process {
   std::unique_ptr<preload::shared_state, unmap> state_;
   std::optional<child_process> child_;
   instant busy_until_;
+  busy_stretch stretch_;
   bool has_started_ = false; ///< it has connected or sent a message
   bool has_input_ = false;
   bool is_terminating_ = false;

@@ -161,20 +161,26 @@ long post_stream(record_kind kind, const msghdr& message) {
   return static_cast<long>(size);
 }
 
-long send_to_simulator(const msghdr& message, std::uint16_t port) {
+long send_to_simulator(const msghdr& message, std::uint16_t port = 0) {
   const auto size = size_of(message);
-  if (port != 0 && size > max_datagram_bytes)
-    return -EMSGSIZE;
-  if (port != 0 && message.msg_name && !is_simulator_address(message.msg_name)) {
-    if (shared->socket_type == SOCK_DGRAM)
-      refuse("it sends a datagram to an address other than the simulator's");
-  } else if (port != 0 || shared->socket_type == SOCK_SEQPACKET) {
+  if (shared->socket_type == SOCK_DGRAM || shared->socket_type == SOCK_SEQPACKET)
     post(record_kind::message, parts_of(message), 0, std::min(size, max_record_bytes), port);
-  } else {
+  else
     post_stream(record_kind::message, message);
-  }
   pace_sending();
   return static_cast<long>(size);
+}
+
+long send_datagram(int fd, const msghdr& message) {
+  if (size_of(message) > max_datagram_bytes)
+    return -EMSGSIZE;
+  if (shared->socket_type != SOCK_DGRAM) { // the user has chosen the wrong transport
+    pace_polling();
+    return static_cast<long>(size_of(message));
+  }
+  if (!leads_to_simulator(fd, message.msg_name))
+    refuse("it sends a datagram to an address other than the simulator's");
+  return send_to_simulator(message, datagram_port(fd));
 }
 
 /// A pipe that is ready has room for PIPE_BUF bytes. With more, the kernel could block.
@@ -205,9 +211,9 @@ long transmit(const system_call& call, const msghdr& message, int flags, Execute
   case role::standard_error:
     return post_stream(record_kind::standard_error, message);
   case role::datagram:
-    return send_to_simulator(message, datagram_port(fd));
+    return send_datagram(fd, message);
   case role::transport:
-    return send_to_simulator(message, 0);
+    return send_to_simulator(message);
   case role::pipe:
     return write_in_pieces(call, message);
   case role::socket:

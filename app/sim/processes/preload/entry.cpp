@@ -8,6 +8,7 @@
 #include <link.h>
 #include <linux/filter.h>
 #include <linux/seccomp.h>
+#include <sys/auxv.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
 
@@ -27,7 +28,8 @@ void on_trap(int, siginfo_t* info, void* context) {
 }
 
 /// Traps the calls that have a handler, if they are made from the given addresses. A filter outlives `exec`,
-/// but the signal handler does not, so it must spare the dynamic loader of the next program.
+/// but the signal handler does not, so it must spare the dynamic loader of the next program, and this
+/// library.
 void install_filter(std::uint32_t high, std::uint32_t first, std::uint32_t last) {
   std::array<sock_filter, 256> program{};
   std::size_t size = 0;
@@ -54,6 +56,30 @@ void install_filter(std::uint32_t high, std::uint32_t first, std::uint32_t last)
     refuse("this system does not allow seccomp filters");
 }
 
+/// Java before version 17 looks `clock_gettime` up in the C library itself, which would bypass our
+/// definition.
+void redirect_clock_symbol(const dl_phdr_info& object, const Elf64_Phdr& dynamic) {
+  // NOLINTBEGIN(performance-no-int-to-ptr)
+  std::array<Elf64_Addr, DT_NUM> tables{};
+  for (auto* entry = reinterpret_cast<Elf64_Dyn*>(object.dlpi_addr + dynamic.p_vaddr);
+       entry->d_tag != DT_NULL; ++entry)
+    if (entry->d_tag < DT_NUM)
+      tables[static_cast<std::size_t>(entry->d_tag)] = entry->d_un.d_ptr;
+  // The names follow the symbols.
+  for (auto address = tables[DT_SYMTAB]; address + sizeof(Elf64_Sym) <= tables[DT_STRTAB];
+       address += sizeof(Elf64_Sym)) {
+    auto& symbol = *reinterpret_cast<Elf64_Sym*>(address);
+    if (symbol.st_shndx == SHN_UNDEF || symbol.st_name >= tables[DT_STRSZ] ||
+        reinterpret_cast<const char*>(tables[DT_STRTAB] + symbol.st_name) !=
+            std::string_view("clock_gettime"))
+      continue;
+    const auto page = (address + offsetof(Elf64_Sym, st_value)) & -getauxval(AT_PAGESZ);
+    if (kernel(SYS_mprotect, page, 1, PROT_READ | PROT_WRITE) == 0)
+      symbol.st_value = reinterpret_cast<Elf64_Addr>(clock_gettime) - object.dlpi_addr;
+  }
+  // NOLINTEND(performance-no-int-to-ptr)
+}
+
 /// Before version 2.34, the C library was three files.
 int trap_c_library(dl_phdr_info* object, std::size_t, void*) {
   std::string_view name = object->dlpi_name;
@@ -61,6 +87,8 @@ int trap_c_library(dl_phdr_info* object, std::size_t, void*) {
   if (!name.starts_with("libc.so") && !name.starts_with("libpthread.so") && !name.starts_with("librt.so"))
     return 0;
   for (const auto& segment : std::span(object->dlpi_phdr, object->dlpi_phnum)) {
+    if (segment.p_type == PT_DYNAMIC)
+      redirect_clock_symbol(*object, segment);
     if (segment.p_type != PT_LOAD || !(segment.p_flags & PF_X))
       continue;
     // A filter compares only 32 bits at a time.

@@ -19,7 +19,7 @@ namespace troupe::preload {
 
 namespace {
 
-enum class intent { read, modify, replace };
+enum class intent { read, modify, replace, remove_file, remove_directory };
 constexpr std::string_view claims = "-claims";
 
 std::string_view before(std::string_view text, std::size_t end) {
@@ -63,12 +63,15 @@ bool find_claimed(std::string_view path, path_buffer& result) {
   return false;
 }
 
+/// The copy is empty unless the contents are needed.
 void copy_file(const char* source, const char* target, mode_t mode, intent purpose) {
   const long out = kernel(SYS_openat, AT_FDCWD, target, O_WRONLY | O_CREAT, mode);
-  const long in = kernel(SYS_openat, AT_FDCWD, source, O_RDONLY);
-  while (purpose == intent::modify && kernel(SYS_sendfile, out, in, nullptr, INT_MAX) > 0) {
+  if (purpose == intent::modify) {
+    const long in = kernel(SYS_openat, AT_FDCWD, source, O_RDONLY);
+    while (kernel(SYS_sendfile, out, in, nullptr, INT_MAX) > 0) {
+    }
+    kernel(SYS_close, in);
   }
-  kernel(SYS_close, in);
   kernel(SYS_close, out);
 }
 
@@ -85,22 +88,88 @@ void claim(std::string_view path, path_buffer& result) {
   }
 }
 
+bool is_dots(std::string_view name) { return name == "." || name == ".."; }
+
+/// For each directory that is being listed, the descriptor of its part in the overlay; 0 before that is
+/// reached.
+std::array<int, 1024> listings;
+
+/// Keeps the names that satisfy `keep` in a batch of entries, and returns its new size.
+template <class Predicate>
+long keep_entries(char* entries, long size, Predicate keep) {
+  long kept = 0;
+  for (long offset = 0; offset < size;) {
+    const auto* entry = reinterpret_cast<const dirent64*>(entries + offset);
+    const std::string_view name = entry->d_name;
+    const auto length = entry->d_reclen;
+    if (keep(name)) {
+      std::memmove(entries + kept, entry, length);
+      kept += length;
+    }
+    offset += length;
+  }
+  return size < 0 ? size : kept;
+}
+
+/// Lists the unclaimed files of a real directory, and then those in the overlay.
+long list_directory(const system_call& call) {
+  const auto fd = static_cast<std::size_t>(call.integer(0));
+  path_buffer directory, overlay;
+  if (fd >= listings.size() || !directory.resolve(call.integer(0), ".") ||
+      !locate(overlay, directory.view(), {}) || !exists(overlay.c_str()))
+    return call.forward();
+  const auto is_unclaimed = [&](std::string_view name) {
+    path_buffer marker;
+    return is_dots(name) || !locate(marker, directory.view(), claims, "/") || !marker.append(name) ||
+           !exists(marker.c_str());
+  };
+  while (const long size = call.forward())
+    if (const long kept = keep_entries(call.pointer<char>(1), size, is_unclaimed))
+      return kept;
+  if (listings[fd] <= 0)
+    listings[fd] = static_cast<int>(kernel(SYS_openat, AT_FDCWD, overlay.c_str(), O_RDONLY | O_CLOEXEC));
+  while (const long size = call.forward_with(0, listings[fd]))
+    if (const long kept =
+            keep_entries(call.pointer<char>(1), size, [](std::string_view name) { return !is_dots(name); }))
+      return kept;
+  return 0;
+}
+
+bool is_empty_directory(const char* path) {
+  const long fd = kernel(SYS_openat, AT_FDCWD, path, O_RDONLY | O_DIRECTORY);
+  alignas(dirent64) std::array<char, 512> entries{};
+  long size = 0;
+  bool is_empty = true;
+  while (is_empty && (size = list_directory(
+                          {SYS_getdents64, {fd, to_word(entries.data()), entries.size()}, nullptr})) > 0)
+    keep_entries(entries.data(), size,
+                 [&](std::string_view name) { return is_empty = is_empty && is_dots(name); });
+  forget_listing_of(static_cast<int>(fd));
+  kernel(SYS_close, fd);
+  return is_empty && size == 0;
+}
+
+/// Whether the change needs a copy of an existing file. Devices and the like are written to directly.
+bool needs_copy(const char* path, mode_t mode, intent purpose) {
+  if (purpose == intent::remove_directory)
+    return S_ISDIR(mode) && is_empty_directory(path);
+  return purpose == intent::remove_file ? !S_ISDIR(mode) : S_ISREG(mode);
+}
+
 /// Returns false if the call can go to the real path, because it fails there or changes no file.
 bool copy_up(const path_buffer& path, intent purpose, path_buffer& result) {
   struct stat status {};
-  if (kernel(SYS_newfstatat, AT_FDCWD, path.c_str(), &status, 0) != 0) {
-    result.truncate(0);
-    result.append(before(path.view(), path.view().rfind('/') + 1));
-    if (!exists(result.c_str()))
-      return false;
-  } else if (!S_ISREG(status.st_mode) && !(S_ISDIR(status.st_mode) && purpose == intent::replace)) {
+  const int flags = purpose == intent::remove_file ? AT_SYMLINK_NOFOLLOW : 0;
+  const bool is_new = kernel(SYS_newfstatat, AT_FDCWD, path.c_str(), &status, flags) != 0;
+  result.truncate(0);
+  result.append(before(path.view(), path.view().rfind('/') + 1));
+  if (is_new ? !exists(result.c_str()) : !needs_copy(path.c_str(), status.st_mode, purpose))
     return false;
-  }
   claim(path.view(), result);
-  if (S_ISREG(status.st_mode))
-    copy_file(path.c_str(), result.c_str(), status.st_mode, purpose);
-  else if (S_ISDIR(status.st_mode))
+  if (S_ISDIR(status.st_mode))
     kernel(SYS_mkdirat, AT_FDCWD, result.c_str(), status.st_mode);
+  else if (!is_new)
+    copy_file(path.c_str(), result.c_str(), status.st_mode, purpose);
   return true;
 }
 
@@ -109,6 +178,8 @@ const char* redirect(int directory, const char* path, intent purpose, path_buffe
   if (!path || !*path || !absolute.resolve(directory, path) || absolute.view().empty() ||
       is_exempt(absolute.view()))
     return path;
+  if (purpose != intent::read && absolute.view().ends_with(".so"))
+    refuse("it writes a shared library, which the dynamic loader would not find");
   if (is_always_claimed(absolute.view()))
     claim(before(absolute.view(), absolute.view().find('/', sizeof "/tmp")), result);
   const bool is_moved = find_claimed(absolute.view(), result) ||
@@ -119,17 +190,15 @@ const char* redirect(int directory, const char* path, intent purpose, path_buffe
 /// Stands for the index of a directory argument in calls that have none.
 constexpr int cwd = -1;
 
-const char* redirect(const system_call& call, int directory_index, std::size_t path_index, intent purpose,
-                     path_buffer& result) {
-  const int directory =
-      directory_index == cwd ? AT_FDCWD : call.integer(static_cast<std::size_t>(directory_index));
-  return redirect(directory, call.pointer<char>(path_index), purpose, result);
+int directory_of(const system_call& call, int index) {
+  return index == cwd ? AT_FDCWD : call.integer(static_cast<std::size_t>(index));
 }
 
 template <int Directory, intent Purpose, std::size_t Path = Directory + 1>
 long on_path(const system_call& call) {
   path_buffer buffer;
-  return call.forward_with(Path, redirect(call, Directory, Path, Purpose, buffer));
+  return call.forward_with(
+      Path, redirect(directory_of(call, Directory), call.pointer<char>(Path), Purpose, buffer));
 }
 
 template <int Directory>
@@ -144,56 +213,24 @@ long on_open(const system_call& call) {
 /// `rename` and `link`. A directory from before the run cannot move, as on other overlay file systems.
 template <int Source, int Target>
 long on_two_paths(const system_call& call) {
-  constexpr std::size_t source = Source + 1;
-  constexpr std::size_t target = Target == cwd ? 1 : Target + 1;
+  constexpr std::array directories{Source, Target};
+  constexpr std::array<std::size_t, 2> paths{Source + 1, Target == cwd ? 1 : Target + 1};
   std::array<path_buffer, 2> buffers;
   auto args = call.args;
-  args[source] = to_word(redirect(call, Source, source, intent::modify, buffers[0]));
-  args[target] = to_word(redirect(call, Target, target, intent::modify, buffers[1]));
-  struct stat status {};
-  if (args[source] == call.args[source] &&
-      kernel(SYS_newfstatat, Source == cwd ? AT_FDCWD : call.args[0], args[source], &status, 0) == 0 &&
-      buffers[0].resolve(Source == cwd ? AT_FDCWD : call.integer(0), call.pointer<char>(source)) &&
-      !is_exempt(buffers[0].view()))
-    return -EXDEV;
+  for (std::size_t i = 0; i < paths.size(); ++i) {
+    const int directory = directory_of(call, directories[i]);
+    const char* path = redirect(directory, call.pointer<char>(paths[i]), intent::modify, buffers[i]);
+    if (path != buffers[i].c_str() && buffers[i].resolve(directory, path) && !is_exempt(buffers[i].view()) &&
+        exists(buffers[i].c_str()))
+      return -EXDEV;
+    args[paths[i]] = to_word(path);
+  }
   return kernel_call(call.number, args);
 }
 
-/// For each directory that is being listed, the descriptor of its part in the overlay; 0 before that is
-/// reached.
-std::array<int, 1024> listings;
-
-/// Removes the claimed names from a batch of entries, and returns its new size.
-long drop_claimed(std::string_view directory, char* entries, long size) {
-  long kept = 0;
-  for (long offset = 0; offset < size;) {
-    const auto* entry = reinterpret_cast<const dirent64*>(entries + offset);
-    const std::string_view name = entry->d_name;
-    const auto length = entry->d_reclen;
-    path_buffer marker;
-    if (name == "." || name == ".." || !locate(marker, directory, claims, "/") || !marker.append(name) ||
-        !exists(marker.c_str())) {
-      std::memmove(entries + kept, entry, length);
-      kept += length;
-    }
-    offset += length;
-  }
-  return kept;
-}
-
-/// Lists the unclaimed files of a real directory, and then those in the overlay.
-long on_getdents(const system_call& call) {
-  const auto fd = static_cast<std::size_t>(call.integer(0));
-  path_buffer directory, overlay;
-  if (fd >= listings.size() || !directory.resolve(call.integer(0), ".") ||
-      !locate(overlay, directory.view(), {}) || !exists(overlay.c_str()))
-    return call.forward();
-  while (const long size = call.forward())
-    if (const long kept = size < 0 ? size : drop_claimed(directory.view(), call.pointer<char>(1), size))
-      return kept;
-  if (listings[fd] <= 0)
-    listings[fd] = static_cast<int>(kernel(SYS_openat, AT_FDCWD, overlay.c_str(), O_RDONLY | O_CLOEXEC));
-  return call.forward_with(0, listings[fd]);
+long on_unlinkat(const system_call& call) {
+  return call.integer(2) & AT_REMOVEDIR ? on_path<0, intent::remove_directory>(call)
+                                        : on_path<0, intent::remove_file>(call);
 }
 
 /// The files do not outlive the run.
@@ -217,11 +254,11 @@ constexpr rule file_table[] = {
     {SYS_fchownat, on_path<0, intent::modify>},
     {SYS_utimensat, on_path<0, intent::modify>},
     {SYS_truncate, on_path<cwd, intent::modify>},
-    {SYS_unlinkat, on_path<0, intent::replace>},
+    {SYS_unlinkat, on_unlinkat},
     {SYS_renameat, on_two_paths<0, 2>},
     {SYS_renameat2, on_two_paths<0, 2>},
     {SYS_linkat, on_two_paths<0, 2>},
-    {SYS_getdents64, on_getdents},
+    {SYS_getdents64, list_directory},
     {SYS_openat2, not_implemented},
     {SYS_fsync, on_sync},
     {SYS_fdatasync, on_sync},
@@ -236,8 +273,8 @@ constexpr rule file_table[] = {
     {SYS_symlink, on_path<cwd, intent::modify, 1>},
     {SYS_chmod, on_path<cwd, intent::modify>},
     {SYS_chown, on_path<cwd, intent::modify>},
-    {SYS_unlink, on_path<cwd, intent::replace>},
-    {SYS_rmdir, on_path<cwd, intent::replace>},
+    {SYS_unlink, on_path<cwd, intent::remove_file>},
+    {SYS_rmdir, on_path<cwd, intent::remove_directory>},
     {SYS_rename, on_two_paths<cwd, cwd>},
     {SYS_link, on_two_paths<cwd, cwd>},
 #endif

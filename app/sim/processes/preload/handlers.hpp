@@ -45,7 +45,8 @@ void fill_randomly(void* buffer, std::size_t size);
 // sockets.cpp
 /// The port of an emulated UDP socket, or 0 for any other descriptor.
 std::uint16_t datagram_port(int fd);
-bool is_simulator_address(const void* address);
+/// @param address  the destination; null for the socket's peer
+bool leads_to_simulator(int fd, const void* address);
 /// Stores an address on 127.0.0.1 as `getsockname` does.
 void store_address(std::uint16_t port, void* address, socklen_t* size);
 

@@ -126,12 +126,12 @@ struct shared_state {
   // The watchdog reads these while the replica has the turn.
   std::atomic<std::uint32_t> current;  ///< index of the thread that has or last had the turn
   std::atomic<std::uint32_t> switches; ///< in this turn of the replica
+  std::atomic<std::uint64_t> progress; ///< counts the messages that came or went
   std::atomic<bool> is_running;        ///< the current thread has woken up
   std::atomic<bool> is_loading; ///< the current thread has called exec, and this library is not yet back
   std::atomic<bool> has_signal_timer;
 
-  std::uint32_t sends;    ///< in this turn of the replica
-  std::uint64_t progress; ///< counts the messages that came or went
+  std::uint32_t sends; ///< in this turn of the replica
   nanoseconds progress_at;
   std::uint64_t futex_waits;
   file_identity connection;

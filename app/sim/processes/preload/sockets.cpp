@@ -78,6 +78,16 @@ long connect_transport(int fd) {
   return result;
 }
 
+/// Programs also connect to other addresses only to learn their own.
+long connect_datagram_socket(int fd, const sockaddr* address) {
+  const sockaddr nobody{AF_UNSPEC, {}};
+  if (address->sa_family == AF_UNSPEC || port_in(address) == simulator_port)
+    connect_to_simulator(fd);
+  else
+    kernel(SYS_connect, fd, &nobody, sizeof nobody);
+  return port_in(address) == dns_port ? -ENETUNREACH : 0;
+}
+
 void refuse_tcp(int fd) {
   if (option_of(fd, SO_DOMAIN) == AF_INET)
     refuse("it uses TCP, which the simulator does not control");
@@ -86,7 +96,7 @@ void refuse_tcp(int fd) {
 long on_connect(const system_call& call) {
   const int fd = call.integer(0);
   if (datagram_port(fd) != 0)
-    return port_in(call.pointer<void>(1)) == dns_port ? -ENETUNREACH : 0;
+    return connect_datagram_socket(fd, call.pointer<sockaddr>(1));
   refuse_tcp(fd);
   if (call.pointer<sockaddr>(1)->sa_family != AF_UNIX)
     return call.forward();
@@ -107,7 +117,11 @@ long on_listen(const system_call& call) {
   return call.forward();
 }
 
-long on_bind(const system_call& call) { return datagram_port(call.integer(0)) != 0 ? 0 : call.forward(); }
+long on_bind(const system_call& call) {
+  if (call.pointer<sockaddr>(1)->sa_family == AF_UNIX && !unix_path_in(call).empty())
+    refuse("it creates a Unix socket of its own, which parallel runs would share");
+  return datagram_port(call.integer(0)) != 0 ? 0 : call.forward();
+}
 
 long on_socket_name(const system_call& call) {
   const auto port = datagram_port(call.integer(0));
@@ -142,7 +156,11 @@ std::uint16_t datagram_port(int fd) {
   return is_ours ? address.port : 0;
 }
 
-bool is_simulator_address(const void* address) { return port_in(address) == simulator_port; }
+bool leads_to_simulator(int fd, const void* address) {
+  socket_address peer{};
+  socklen_t size = sizeof peer;
+  return address ? port_in(address) == simulator_port : kernel(SYS_getpeername, fd, &peer, &size) == 0;
+}
 
 void store_address(std::uint16_t port, void* address, socklen_t* size) {
   const sockaddr_in loopback{AF_INET, swap_bytes(port), {__builtin_bswap32(INADDR_LOOPBACK)}, {}};

@@ -1,4 +1,4 @@
-#include "app/sim/replica_socket.hpp"
+#include "app/sim/processes/replica_socket.hpp"
 
 #include "app/sim/file_descriptor.hpp"
 #include "app/sim/udp_socket.hpp"

@@ -1,0 +1,301 @@
+// Replica processes on virtual time, and what they have in common with those on real time.
+
+#include "test/app/probe_cluster.hpp"
+
+#include <csignal>
+#include <dlfcn.h>
+#include <doctest/doctest.h>
+#include <elf.h>
+#include <fcntl.h>
+#include <future>
+#include <set>
+#include <sys/auxv.h>
+#include <sys/file.h>
+#include <sys/personality.h>
+#include <sys/wait.h>
+
+namespace troupe::test::process_cluster_test {
+
+namespace {
+
+using namespace std::chrono_literals;
+using enum sim::process_transport;
+constexpr auto probe = probe_cluster::probe;
+
+struct fixture {
+  sim::watchdog guard;
+  temp_directory dir;
+
+  /// The answers to the commands, with their times.
+  std::string transcript(const probe_options& options, const std::vector<std::string>& commands) const {
+    probe_cluster cluster(guard, options);
+    for (const auto& command : commands)
+      cluster.ask(command);
+    return cluster.messages + cluster.output;
+  }
+
+  void check_each_takes_a_second(const probe_options& options,
+                                 const std::vector<std::string>& commands) const {
+    probe_cluster cluster(guard, options);
+    for (const auto& command : commands) {
+      const auto seconds = cluster.time(command);
+      INFO(command, " took ", seconds, " s\n", cluster.output);
+      CHECK((seconds >= 1 && seconds < 1.03));
+    }
+  }
+
+  /// Why the probe cannot run on virtual time.
+  std::string refusal(const probe_options& options, const std::string& command = "ping") const {
+    try {
+      return "answered " + probe_cluster(guard, options).ask(command);
+    } catch (const sim::needs_real_time& reason) {
+      return reason.what();
+    }
+  }
+
+  std::string script(const std::string& text) const {
+    return write_program(dir, "wrapper", "#!/bin/sh\n" + text + "\n");
+  }
+
+  /// Whether no process that has run `daemonize` is alive.
+  bool is_unlocked() const {
+    const sim::file_descriptor directory(open(dir.path().c_str(), O_RDONLY | O_CLOEXEC));
+    return flock(directory.get(), LOCK_EX | LOCK_NB) == 0;
+  }
+};
+
+bool contains(const std::string& text, const std::string& part) { return text.find(part) != text.npos; }
+
+} // namespace
+
+TEST_CASE_FIXTURE(fixture, "a replica process answers, pauses, dies and restarts with every transport") {
+  // On real time, the Unix sockets lie in the working directory.
+  const auto working_directory = std::filesystem::current_path();
+  std::filesystem::current_path(dir.path());
+  for (const bool virtual_time : {true, false})
+    for (const auto transport : {datagram, stream, seqpacket, standard_io}) {
+      INFO(transport_names.at(static_cast<std::size_t>(transport)), " with virtual_time = ", virtual_time);
+      probe_cluster cluster(guard, {.transport = transport, .virtual_time = virtual_time});
+      CHECK(cluster.greeting == "hello");
+      cluster->pause(probe);
+      cluster.tell("ping");
+      CHECK(cluster.next(20ms).empty());
+      cluster->resume(probe);
+      CHECK(cluster.next() == "pong");
+      cluster->kill(probe, false);
+      CHECK(cluster.next(20ms).empty());
+      cluster->restart(probe);
+      CHECK(cluster.next() == "hello");
+      CHECK(cluster.ask("crash") == "exit: exited with status 1");
+      CHECK(contains(cluster.output, "pinged\n"));
+      CHECK(contains(cluster.output, "RuntimeError: last words\n"));
+    }
+  std::filesystem::current_path(working_directory);
+}
+
+TEST_CASE_FIXTURE(fixture, "every way in which Python waits or spins takes its time on the virtual clock") {
+  check_each_takes_a_second({}, {"wait_sleep", "wait_select", "wait_selectors", "wait_socket_timeout",
+                                 "wait_queue", "wait_timer_thread", "wait_join", "wait_alarm",
+                                 "wait_interval_timer", "wait_asyncio", "wait_subprocess",
+                                 "wait_spinning_on_clock", "wait_spinning_on_select", "wait_spinning_on_recv",
+                                 "wait_spinning_beside_thread"});
+}
+
+TEST_CASE_FIXTURE(fixture, "every way in which C and C++ wait takes its time on the virtual clock") {
+  check_each_takes_a_second({.program = C_PROBE, .transport = standard_io},
+                            {"wait_condition", "wait_mutex", "wait_eventfd", "wait_timerfd",
+                             "wait_posix_timer", "wait_system", "wait_spinning_on_clock"});
+  check_each_takes_a_second({.program = CPP_PROBE, .transport = standard_io}, {"number"});
+}
+
+TEST_CASE_FIXTURE(fixture, "on virtual time, a message wakes a waiting or spinning replica at once") {
+  probe_cluster cluster(guard, {});
+  CHECK(cluster->now().since_start < 1010ms); // starting costs no time
+  for (const std::string command :
+       {"receive", "receive_spinning", "receive_in_thread", "receive_with_asyncio"}) {
+    INFO(command);
+    cluster.tell(command);
+    CHECK(cluster.next(2s).empty());
+    const auto sent = cluster->now();
+    CHECK(cluster.ask("text") == "text");
+    CHECK(cluster->now() - sent < 200us);
+  }
+}
+
+TEST_CASE_FIXTURE(fixture, "a seed replays a replica process, also in parallel, and another seed differs") {
+  for (auto options :
+       {probe_options{.transport = stream}, probe_options{.program = C_PROBE, .transport = standard_io},
+        probe_options{.program = CPP_PROBE, .transport = standard_io}}) {
+    INFO(options.program);
+    const auto run = [&] {
+      return transcript(options, {"random_numbers", "wait_spinning_on_clock", "random_numbers"});
+    };
+    auto parallel = std::async(std::launch::async, run);
+    const auto first = run();
+    CHECK(parallel.get() == first);
+    const auto numbers = probe_cluster(guard, options).ask("random_numbers");
+    options.seed = 2;
+    CHECK(probe_cluster(guard, options).ask("random_numbers") != numbers);
+  }
+}
+
+TEST_CASE_FIXTURE(fixture, "a seed replays ports and addresses") {
+  CHECK(transcript({}, {"addresses"}) == transcript({}, {"addresses"}));
+  const auto before = personality(ADDR_NO_RANDOMIZE);
+  if (before < 0) // as in Docker
+    return;
+  personality(static_cast<unsigned>(before));
+  const probe_options options{.program = C_PROBE, .transport = standard_io};
+  CHECK(transcript(options, {"addresses"}) == transcript(options, {"addresses"}));
+}
+
+TEST_CASE_FIXTURE(fixture, "the seed decides the order of a replica's threads") {
+  const auto orders = [&](std::uint64_t seed) {
+    probe_cluster cluster(guard, {.seed = seed});
+    return cluster.ask("race") + cluster.ask("race") + cluster.ask("race");
+  };
+  const auto first = orders(1);
+  CHECK(orders(1) == first);
+  CHECK(orders(2) != first);
+}
+
+TEST_CASE_FIXTURE(fixture, "printing and logging do not change a run on virtual time") {
+  probe_cluster quiet(guard, {});
+  probe_cluster verbose(guard, {.directory = dir.path(), .setting = "PROBE_VERBOSE=1"});
+  for (auto* cluster : {&quiet, &verbose})
+    for (auto answer = cluster->ask("chatter"); answer != "done"; answer = cluster->next())
+      REQUIRE(answer.starts_with("17"));
+  CHECK(verbose.messages == quiet.messages);
+  CHECK(verbose.output_times.size() == 10);
+  CHECK(std::set(verbose.output_times.begin(), verbose.output_times.end()).size() == 5);
+}
+
+TEST_CASE_FIXTURE(fixture, "a replica runs on virtual time behind shell wrappers") {
+  for (const auto* text : {R"(exec "`echo "$PROBE" | cat`" "$@")", R"("$PROBE" "$@" 2>&1 | cat)",
+                           R"(sleep 9 & kill -9 $!; wait; "$PROBE" "$@" & wait)"}) {
+    INFO(std::string(text));
+    const probe_options options{.program = script(text), .setting = "PROBE=" + python_probe};
+    const auto first = transcript(options, {"ping", "random_numbers"});
+    CHECK(contains(first, "{pong}"));
+    CHECK(contains(first, "pinged"));
+    CHECK(transcript(options, {"ping", "random_numbers"}) == first);
+  }
+}
+
+TEST_CASE_FIXTURE(fixture, "a replica that starts through the dynamic loader runs on virtual time") {
+  Dl_info loader{};
+  REQUIRE(dladdr(reinterpret_cast<void*>(getauxval(AT_BASE)), &loader)); // NOLINT(performance-no-int-to-ptr)
+  const auto wrapper = script(fmt::format(R"(exec {} "$PROBE")", loader.dli_fname));
+  check_each_takes_a_second({.program = wrapper, .transport = standard_io, .setting = "PROBE=" CPP_PROBE},
+                            {"number"});
+}
+
+TEST_CASE_FIXTURE(fixture, "on virtual time, a replica's files survive its restart, but not the run") {
+  std::filesystem::create_directories(dir / "data");
+  std::filesystem::create_directories(dir / "kept");
+  for (const auto* name : {"data/file", "kept/file", "log", "obsolete", "state"})
+    dir.write(name, "old");
+  const std::string changed = "data/deep/copy=old kept/file=old log=old+new state=new";
+  probe_cluster cluster(guard, {.directory = dir.path()});
+  CHECK(cluster.ask("change_files") == changed);
+  cluster->kill(probe, true);
+  cluster->restart(probe);
+  CHECK(cluster.next() == "hello");
+  CHECK(cluster.ask("list_files") == changed);
+  CHECK(probe_cluster(guard, {.directory = dir.path()}).ask("list_files") ==
+        "data/file=old kept/file=old log=old obsolete=old state=old");
+}
+
+TEST_CASE_FIXTURE(fixture, "on virtual time, a replica has five seconds to exit after SIGTERM") {
+  probe_cluster cluster(guard, {});
+  cluster.ask("handle_sigterm");
+  cluster->kill(probe, false);
+  CHECK(cluster.next(10s).empty());
+  CHECK(cluster.output == "goodbye\n");
+
+  cluster->restart(probe);
+  cluster.next();
+  cluster.ask("ignore_sigterm");
+  const auto start = cluster->now();
+  cluster->stop();
+  CHECK(cluster.next() == "hang: still running after SIGTERM");
+  CHECK(cluster->now() - start == 5s);
+}
+
+TEST_CASE_FIXTURE(fixture,
+                  "on virtual time, a replica that crashes, disconnects or never waits is reported") {
+  CHECK(probe_cluster(guard, {}).ask("segfault").starts_with("exit: killed by signal 11"));
+  CHECK(probe_cluster(guard, {.transport = seqpacket}).ask("disconnect") == "exit: closed its connection");
+  CHECK(probe_cluster(guard, {.max_computation = 300ms})
+            .ask("loop_forever")
+            .starts_with("hang: loops without"));
+  CHECK(probe_cluster(guard, {}).ask("print_forever").starts_with("hang: prints without end"));
+}
+
+TEST_CASE_FIXTURE(fixture, "virtual time passes while a replica sends without waiting") {
+  probe_cluster cluster(guard, {.transport = standard_io});
+  const auto start = cluster->now();
+  cluster.tell("send_forever");
+  for (int number = 0; number < 1000; ++number)
+    REQUIRE(cluster.next() == std::to_string(number));
+  CHECK(cluster->now() - start > 10ms);
+}
+
+TEST_CASE_FIXTURE(fixture, "on virtual time, each transport treats a full socket as on real time") {
+  for (const auto transport : {datagram, stream, seqpacket, standard_io}) {
+    INFO(transport_names.at(static_cast<std::size_t>(transport)));
+    probe_cluster cluster(guard, {.transport = transport});
+    cluster.ask("stop_reading");
+    for (int i = 0; i < 1000; ++i)
+      cluster.tell(std::string(10'000, 'x'));
+    CHECK(cluster.next(2s) == (transport == seqpacket ? "hang: socket buffer full, sender blocked" : ""));
+    CHECK((cluster.blocked_sends > 0) == (transport == stream));
+  }
+}
+
+TEST_CASE_FIXTURE(fixture, "a program that bypasses the preloaded library needs real time") {
+  using namespace std::string_literals;
+  const auto elf = ELFMAG "\2"s + std::string(100, '\0');
+  const auto go = write_program(dir, "raft", elf + "\4\0\0\0Go\0\0"s);
+  CHECK(refusal({.program = go}) == "raft is a Go program, which bypasses the C library");
+  CHECK(refusal({.program = script(go + "; exit")}) == "raft is a Go program, which bypasses the C library");
+  CHECK(contains(refusal({.program = script(write_program(dir, "static", elf))}),
+                 "static is linked statically"));
+  CHECK(contains(refusal({.program = script("unset LD_PRELOAD; " + python_probe)}), "LD_PRELOAD"));
+}
+
+TEST_CASE_FIXTURE(fixture, "a replica that does what virtual time does not cover needs real time") {
+  CHECK(contains(refusal({}, "use_tcp"), "TCP"));
+  CHECK(contains(refusal({}, "send_elsewhere"), "an address other than the simulator's"));
+  CHECK(contains(refusal({.directory = dir.path()}, "lock_twice"), "blocks in a system call"));
+  CHECK(contains(refusal({.max_computation = 300ms}, "loop_beside_thread"), "one of its threads loops"));
+}
+
+TEST_CASE_FIXTURE(fixture, "a replica's daemon does not outlive the cluster") {
+  for (const bool virtual_time : {true, false}) {
+    {
+      probe_cluster cluster(guard, {.virtual_time = virtual_time, .directory = dir.path()});
+      cluster.ask("daemonize");
+      CHECK(!is_unlocked());
+    }
+    CHECK(eventually([&] { return is_unlocked(); }));
+  }
+}
+
+TEST_CASE_FIXTURE(fixture, "a replica's daemon does not outlive a simulator that gets SIGKILL") {
+  const temp_directory scratch;
+  const pid_t simulator = fork();
+  if (simulator == 0) {
+    setenv("TMPDIR", scratch.path().c_str(), 1);
+    const sim::watchdog own_guard;
+    probe_cluster cluster(own_guard, {.directory = dir.path()});
+    cluster.ask("daemonize");
+    raise(is_unlocked() ? SIGABRT : SIGKILL);
+  }
+  int status = 0;
+  waitpid(simulator, &status, 0);
+  CHECK(WTERMSIG(status) == SIGKILL);
+  CHECK(eventually([&] { return is_unlocked(); }));
+}
+
+} // namespace troupe::test::process_cluster_test
