@@ -148,9 +148,10 @@ message_fields read_fields(std::string_view bytes) {
     fields.mid = trace::peek_member(bytes, "MID");
     return fields;
   }
-  const auto body = message.FindMember("body");
+  const json_node& envelope = message;
+  const auto body = envelope.FindMember("body");
   const bool is_maelstrom =
-      !message.HasMember("dst") && body != message.MemberEnd() && body->value.IsObject();
+      !message.HasMember("dst") && body != envelope.MemberEnd() && body->value.IsObject();
   const json_node& payload = is_maelstrom ? body->value : message;
   auto fields = is_maelstrom ? read_maelstrom_fields(payload) : read_course_fields(payload);
   fields.type = member_text(payload, "type").value_or("");

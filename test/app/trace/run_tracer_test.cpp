@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <doctest/doctest.h>
+#include <utility>
 
 namespace troupe::test::run_tracer_test {
 
@@ -54,7 +55,8 @@ TEST_CASE("run tracer: the term is the sender's, however it is spelled or nested
   for (const auto& [members, term] : cases) {
     scripted_run run;
     run.send(0, 1, "x", members);
-    CHECK_MESSAGE(last_content(run)["term"].text == term, std::string(members));
+    const std::string shown = members;
+    CHECK_MESSAGE(last_content(run)["term"].text == term, shown);
   }
 }
 

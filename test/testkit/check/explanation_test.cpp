@@ -35,8 +35,8 @@ void check_explanation(const scripted_run& run, parts expected, parts unexpected
 
 /// 0000 leads term 1, and all replicas have "oldvalue".
 struct cluster_with_value : scripted_run {
-  cluster_with_value() { write(0, 1, {1, 2, 3, 4}, "oldvalue"); }
-  void write(int leader, int term, std::initializer_list<int> peers, const std::string& value) {
+  cluster_with_value() { store(0, 1, {1, 2, 3, 4}, "oldvalue"); }
+  void store(int leader, int term, std::initializer_list<int> peers, const std::string& value) {
     put(leader, value, value);
     append(leader, term, peers, value);
     reply(leader, value);
@@ -84,7 +84,7 @@ TEST_CASE("explanation: a deposed leader answers a get") {
   cluster_with_value run;
   run.fault("part_hard 0002 0003 0004");
   run.append(0, 1, {2, 3, 4}, "", "partitioned");
-  run.write(2, 2, {3, 4}, "newvalue");
+  run.store(2, 2, {3, 4}, "newvalue");
   SUBCASE("during the partition") {
     run.read_wrongly(0, "oldvalue", "not linearizable");
     check_explanation(run, {"0002 (leader of term 2) acknowledged", "0000 (leader of term 1) answered",
@@ -100,7 +100,7 @@ TEST_CASE("explanation: a deposed leader answers a get") {
 
 TEST_CASE("explanation: a new leader has the value, but answers too early") {
   cluster_with_value run;
-  run.write(0, 1, {1, 2, 3, 4}, "newvalue");
+  run.store(0, 1, {1, 2, 3, 4}, "newvalue");
   run.fault("part_hard 0001 0002 0003");
   run.append(1, 2, {2});
   run.read_wrongly(1, "oldvalue");
@@ -116,7 +116,7 @@ TEST_CASE("explanation: a replica had conflicting entries when the value reached
   run.fault("part_hard 0002 0003 0004");
   run.put(0, "P", "lostvalue", run.other_client);
   run.append(0, 1, {1}, "lostvalue");
-  run.write(2, 2, {3, 4}, "newvalue");
+  run.store(2, 2, {3, 4}, "newvalue");
   run.fault("part_end");
   run.append(2, 2, {1}, "newvalue");
   run.append(1, 3, {2, 3});
@@ -146,7 +146,7 @@ TEST_CASE("explanation: a replica that is down or paused receives nothing") {
   cluster_with_value run;
   run.note("pause", 1);
   run.note("crash", 2);
-  run.write(0, 1, {1, 2, 3}, "newvalue");
+  run.store(0, 1, {1, 2, 3}, "newvalue");
   run.note("resume", 1);
   run.read_wrongly(1, "oldvalue");
   check_explanation(run, {"only 0003 had received it", R"(received "newvalue" at 0.014000 s)",
@@ -167,7 +167,7 @@ TEST_CASE("explanation: says nothing about who had a value if the replicas encod
 TEST_CASE("explanation: two replicas claim one term") {
   cluster_with_value run;
   run.send(3, 2, "requestVote", R"("leader":"0003","term":1)"); // a candidate is not a leader
-  run.write(1, 1, {2, 3}, "newvalue");
+  run.store(1, 1, {2, 3}, "newvalue");
   run.read_wrongly(0, "oldvalue");
   check_explanation(run,
                     {"0000 and 0001 both claimed to lead term 1", "guess: Probably a replica votes twice"});
@@ -190,15 +190,15 @@ TEST_CASE("explanation: tells the course's rule from linearizability") {
                             "the history is linearizable", "guess: 0000 probably rejects"});
   }
   SUBCASE("two puts are acknowledged out of order") {
-    run.write(0, 1, {1, 2, 3, 4}, "lastvalue");
+    run.store(0, 1, {1, 2, 3, 4}, "lastvalue");
     run.reply(0, "P");
     run.read_wrongly(0, "lastvalue");
     check_explanation(run, {"ahead of a write that had been sent earlier", "the history is linearizable"});
   }
   SUBCASE("an earlier attempt does not excuse a stale value") {
     run.reply(0, "P", "redirect");
-    run.write(0, 1, {1, 2, 3, 4}, "newvalue");
-    run.write(0, 1, {1, 2, 3, 4}, "lastvalue");
+    run.store(0, 1, {1, 2, 3, 4}, "newvalue");
+    run.store(0, 1, {1, 2, 3, 4}, "lastvalue");
     run.read_wrongly(0, "newvalue");
     check_explanation(run, {R"(acknowledged "lastvalue" itself)"}, {"linearizable"});
   }
@@ -270,10 +270,12 @@ TEST_CASE("explanation: a leader replicates a value, but never answers") {
         run.send(peer, 0, "appended", R"("leader":"0000","success":true)");
     }
     run.fail("no progress: x");
+    run.reply(0, "P"); // too late
     check_explanation(run,
                       {"1 got no reply", "Only 0000 claimed to lead term 1", "5 of 5 replicas had its value",
-                       R"(0000 kept sending "newvalue" to 0001, 0002 and 0003, but not to 0004)",
-                       "success=true", "guess: 0000 probably does not advance its next and match index"});
+                       "0000 kept sending old values to 0001, 0002 and 0003, but not to 0004",
+                       R"(0001 got "newvalue" 7 times)", "success=true",
+                       "guess: 0000 probably does not advance its next and match index"});
   }
   SUBCASE("and raises an exception") {
     run.note("output", 0, "KeyError: 7");

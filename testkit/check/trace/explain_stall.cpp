@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 #include <functional>
 #include <map>
+#include <string_view>
 #include <utility>
 
 namespace troupe::trace {
@@ -63,6 +64,10 @@ class period_story {
   bool contains(std::int64_t time) const { return time >= from_ && time <= until_; }
   std::string at(std::int64_t time) const { return time_phrase(run_, time); }
 
+  bool has_reply(const client_attempt& attempt) const {
+    return attempt.reply != 0 && attempt.operation.return_time <= until_;
+  }
+
   finding requests(const std::string& opening) const {
     std::map<std::string, std::size_t> answers;
     std::size_t count = 0;
@@ -71,8 +76,10 @@ class period_story {
       if (!contains(attempt.operation.call_time))
         continue;
       ++count;
-      const bool is_done = attempt.operation.completion == history::completion::ok;
-      ++answers[is_done ? "completed" : attempt.reply == 0 ? "got no reply" : "got " + quote(attempt.answer)];
+      const bool is_done = has_reply(attempt) && attempt.operation.completion == history::completion::ok;
+      ++answers[is_done               ? "completed"
+                : !has_reply(attempt) ? "got no reply"
+                                      : "got " + quote(attempt.answer)];
       if (!is_done && first_unanswered == 0)
         first_unanswered = attempt.request;
     }
@@ -131,7 +138,7 @@ class period_story {
       carried.insert(message->carries.begin(), message->carries.end());
     for (const auto& attempt : run_.clients.attempts()) {
       const auto& op = attempt.operation;
-      if (op.kind == history::operation_kind::get || attempt.reply != 0 || !contains(op.call_time) ||
+      if (op.kind == history::operation_kind::get || has_reply(attempt) || !contains(op.call_time) ||
           !is_delivered(*run_.timeline.find(attempt.request)))
         continue;
       if (carried.contains(op.value))
@@ -159,55 +166,66 @@ class period_story {
     return holders.size();
   }
 
-  /// A value that the leader still sent in its last second, though it had arrived long before, or else "".
-  std::string resent_value(const leadership& leader) const {
+  /// A value that the leader still sent to the peer in its last second, though it had arrived long before.
+  /// Empty if there is none.
+  std::string resent_value(const leadership& leader, const std::string& peer) const {
     constexpr std::int64_t second_ns = 1'000'000'000;
+    const auto since = std::min(leader.last->begin, until_) - second_ns;
     const peer_traffic* largest = nullptr;
     for (const auto* message : messages_)
-      if (const auto& sent = *message->record; sent.from == leader.replica && is_delivered(sent) &&
-                                               sent.begin >= leader.last->begin - second_ns &&
+      if (const auto& sent = *message->record; sent.from == leader.replica && sent.to == peer &&
+                                               sent.begin >= since &&
                                                (!largest || message->body.size() >= largest->body.size()))
         largest = message;
     for (const auto& earlier : run_.messages)
-      for (const auto& carried : earlier.carries)
-        if (largest && earlier.received < largest->record->begin - second_ns &&
-            largest->body.find(carried) != std::string::npos)
-          return carried;
+      if (largest && earlier.record->to == peer && earlier.received < largest->record->begin - second_ns)
+        for (const auto& carried : earlier.carries)
+          if (largest->body.find(carried) != std::string::npos)
+            return carried;
     return {};
   }
 
-  /// Looks for peers that reply to the last leader, and yet are sent the same value again and again.
-  bool find_repetition(std::vector<finding>& findings) const {
+  /// Tells of a peer that is sent the same value again and again, although it replies.
+  std::optional<finding> repetition(const leadership& leader, const std::string& peer) const {
     constexpr std::size_t min_copies = 5;
-    const auto resent = leaders_.empty() ? std::string() : resent_value(*leaders_.back());
-    if (resent.empty())
-      return false;
-    const auto& leader = leaders_.back()->replica;
-    std::map<std::string, std::size_t> copies; // by peer
-    std::set<std::string> repeated;
+    const auto resent = resent_value(leader, peer);
+    std::size_t copies = 0;
     const trace_record* reply = nullptr;
     for (const auto* message : messages_) {
       const auto& sent = *message->record;
-      if (sent.from == leader && is_delivered(sent) && message->body.find(resent) != std::string::npos)
-        ++copies[sent.to];
-      if (sent.to == leader && is_delivered(sent) && copies[sent.from] >= min_copies && sent.key.empty()) {
-        repeated.insert(sent.from);
+      if (resent.empty() || !is_delivered(sent))
+        continue;
+      if (sent.from == leader.replica && sent.to == peer && message->body.find(resent) != std::string::npos)
+        ++copies;
+      const bool is_forwarded_request = !sent.key.empty();
+      if (sent.from == peer && sent.to == leader.replica && copies >= min_copies && !is_forwarded_request)
         reply = &sent;
-      }
     }
     if (!reply)
-      return false;
-    std::set<std::string> others;
-    for (const auto& peer : run_.replicas)
-      if (peer != leader && copies[peer] < min_copies && !run_.is_down(peer, until_))
-        others.insert(peer);
-    findings.push_back(
-        {fmt::format("{} kept sending {} to {}{}; {} got it {} times, and its last reply was: {}.", leader,
-                     value_phrase(resent), list_phrase(repeated),
-                     others.empty() ? "" : ", but not to " + list_phrase(others), reply->from,
-                     copies[reply->from], message_phrase(*reply)),
-         reply->id});
-    return true;
+      return std::nullopt;
+    return finding{fmt::format("{} got {} {} times, and its last reply was: {}", peer, value_phrase(resent),
+                               copies, message_phrase(*reply)),
+                   reply->id};
+  }
+
+  bool find_repetition(std::vector<finding>& findings) const {
+    std::optional<finding> example;
+    std::set<std::string> stuck, others;
+    for (const auto& peer : run_.replicas) {
+      if (leaders_.empty() || peer == leaders_.back()->replica || run_.is_down(peer, until_))
+        continue;
+      auto found = repetition(*leaders_.back(), peer);
+      (found ? stuck : others).insert(peer);
+      if (!example)
+        example = std::move(found);
+    }
+    if (example)
+      findings.push_back(
+          {fmt::format("{} kept sending old values to {}{}; {}.", leaders_.back()->replica,
+                       list_phrase(stuck), others.empty() ? "" : ", but not to " + list_phrase(others),
+                       example->text),
+           example->event});
+    return example.has_value();
   }
 
   std::string guess(const client_attempt* write, std::size_t holders, bool is_repeating) const {
