@@ -208,8 +208,8 @@ TEST_CASE("excessive output blocks neither the replica nor the simulator") {
 
 TEST_CASE("parallel runs use consecutive seeds") {
   const temp_directory dir;
-  const auto result = simulate(dir, {"--real", "--replica", faulty_replica(dir, "none"), "--seed", "5", "--runs", "3",
-                                     "--jobs", "3", dir.write("short.json", short_run)});
+  const auto result = simulate(dir, {"--real", "--replica", faulty_replica(dir, "none"), "--seed", "5",
+                                     "--runs", "3", "--jobs", "3", dir.write("short.json", short_run)});
   CAPTURE(result.out);
   CHECK(result.status == 0);
   REQUIRE(result.report["runs"].Size() == 3);
@@ -223,8 +223,8 @@ TEST_CASE("parallel runs use consecutive seeds") {
 TEST_CASE("no process outlives a run, even if it ignores SIGTERM and forks") {
   adopt_orphans();
   const temp_directory dir;
-  simulator sim(dir,
-                {"--real", "--replica", faulty_replica(dir, "ignores-sigterm"), dir.write("short.json", short_run)});
+  simulator sim(dir, {"--real", "--replica", faulty_replica(dir, "ignores-sigterm"),
+                      dir.write("short.json", short_run)});
   const auto groups = sim.await_replicas(5);
   CHECK(groups.size() == 5);
   CHECK(sim.wait() == 1); // the course's simulator would hang
@@ -238,8 +238,8 @@ TEST_CASE("no process outlives a killed or interrupted simulator") {
   for (int signal : {SIGKILL, SIGINT, SIGTERM}) {
     CAPTURE(signal);
     const temp_directory dir;
-    simulator sim(dir, {"--real", "--jobs", "2", "--runs", "2", "--replica", faulty_replica(dir, "ignores-sigterm"),
-                        dir.write("long.json", long_run)});
+    simulator sim(dir, {"--real", "--jobs", "2", "--runs", "2", "--replica",
+                        faulty_replica(dir, "ignores-sigterm"), dir.write("long.json", long_run)});
     const auto groups = sim.await_replicas(10);
     CHECK(groups.size() == 10);
     sim.signal(SIGUSR1); // must have no effect on the simulator
@@ -258,7 +258,8 @@ TEST_CASE("bad input is rejected with a one-line error") {
   expect_rejected(dir, {"--real", "--replica", replica, "--shrink", good}, "cannot be combined with --real");
   expect_rejected(dir, {"--transport", "maelstrom", good}, "--transport maelstrom requires --replica");
   expect_rejected(dir, {"chaos", "--transport", "stream"}, "--transport requires --replica");
-  expect_rejected(dir, {"chaos", "--replica", replica, "--faults", "throttle"}, "expected one of: loss, delay");
+  expect_rejected(dir, {"chaos", "--replica", replica, "--faults", "throttle"},
+                  "expected one of: loss, delay");
   expect_rejected(dir, {"chaos", "--replica", replica, "--keep", "f0"}, "cannot be combined with --replica");
   expect_rejected(dir, {"chaos", "--faults", "flood"},
                   "unknown fault kind \"flood\"; expected one of: crash, pause, partition");

@@ -24,8 +24,9 @@ std::string scenario(const std::string& transport, double start, double lifetime
 sim_result run_short_scenario(const std::string& transport, const std::string& fault, double lifetime = 0.5,
                               int requests = 60) {
   const temp_directory dir;
-  return simulate(dir, {"--real", "--transport", transport, "--seed", "1", "--replica", faulty_replica(dir, fault),
-                        dir.write("short.json", scenario(transport, 1.5, lifetime, requests))});
+  return simulate(dir,
+                  {"--real", "--transport", transport, "--seed", "1", "--replica", faulty_replica(dir, fault),
+                   dir.write("short.json", scenario(transport, 1.5, lifetime, requests))});
 }
 
 } // namespace
@@ -126,8 +127,9 @@ TEST_CASE("stale sockets are replaced, but sockets in use and other files are no
   first.signal(SIGKILL); // leaves stale sockets
   first.wait();
   REQUIRE(std::filesystem::exists(dir / "0001"));
-  const auto third = simulate(dir, {"--real", "--transport", "stream", "--replica", faulty_replica(dir, "none"),
-                                    dir.write("short.json", scenario("stream", 1.5, 0.5, 60))});
+  const auto third =
+      simulate(dir, {"--real", "--transport", "stream", "--replica", faulty_replica(dir, "none"),
+                     dir.write("short.json", scenario("stream", 1.5, 0.5, 60))});
   CHECK(third.status == 0);
   dir.write("0002", "precious");
   const auto fourth = run_process(dir, stream_args);

@@ -1,0 +1,175 @@
+// Tests what troupe-sim does with the failures of a foreign replica: search, replay, shrink and explain.
+
+#include "test/app/sim_support.hpp"
+
+#include <algorithm>
+#include <array>
+#include <doctest/doctest.h>
+#include <filesystem>
+
+namespace troupe::test::failure_report_test {
+
+namespace {
+
+const std::string two_seconds = R"({"start_wait": 3, "lifetime": 2, "end_wait": 0.5, "replicas": 3,
+  "requests": 200, "mix": 0.5, "tests": {"maximum_get_generation_fail_fraction": 1}})";
+
+bool contains(const std::string& text, const std::string& part) { return text.find(part) != text.npos; }
+
+/// Links a program of test/app/replicas under a name that selects its defect.
+std::string link(const temp_directory& dir, const std::string& program, const std::string& name) {
+  std::filesystem::create_symlink(TROUPE_TEST_DIR "/app/replicas/" + program, dir / name);
+  return "./" + name;
+}
+
+/// The rest of the last line that begins with the label, such as "replay:".
+std::string value_of(const std::string& text, const std::string& label) {
+  const auto at = text.rfind("  " + label);
+  REQUIRE_MESSAGE(at != text.npos, text);
+  const auto begin = text.find_first_not_of(' ', at + 2 + label.size());
+  return text.substr(begin, text.find('\n', begin) - begin);
+}
+
+/// Runs a command that troupe-sim has printed.
+process_result run_printed(const temp_directory& dir, const std::string& command) {
+  const auto programs = std::filesystem::path(TROUPE_SIM).parent_path().string();
+  return run_process(dir, {"/bin/sh", "-c", "PATH='" + programs + "':$PATH; " + command});
+}
+
+} // namespace
+
+TEST_CASE("a failed virtual run is explained, and its printed command gives the same trace") {
+  const temp_directory dir;
+  const auto first =
+      simulate(dir, {"--replica", link(dir, "minimal.py", "forgets"), dir.write("a b.json", two_seconds)});
+  CAPTURE(first.out);
+  CHECK(first.status == 1);
+  CHECK(std::string(first.run()["mode"].GetString()) == "virtual");
+  CHECK(contains(first.out, "0000 acknowledged"));
+  CHECK(contains(first.out, "repeated it exactly"));
+  CHECK(contains(first.out, "virtual time hides slow code"));
+  CHECK(file_contents(dir / value_of(first.out, "page:")).starts_with("<!"));
+  const auto trace = dir / value_of(first.out, "trace:");
+  CHECK(run_process(dir, {TROUPE_CHECK, "trace", trace}).status == 1);
+  const auto recorded = file_contents(trace);
+  std::filesystem::remove(trace);
+  CHECK(run_printed(dir, value_of(first.out, "replay:")).status == 1);
+  CHECK((file_contents(trace) == recorded));
+}
+
+TEST_CASE("a failure shrinks to a file that replays it") {
+  const temp_directory dir;
+  const auto result = simulate(dir, {"--replica", faulty_replica(dir, "no-replication"), "crash-3", "--seed",
+                                     "1", "--shrink", "--shrink-time", "500"});
+  CAPTURE(result.out);
+  CHECK(result.status == 1);
+  CHECK(contains(result.err, "runs: 2 requests and 1 fault\n"));
+  CHECK(contains(result.out, "kill_leader (0000)"));
+  const auto replayed = run_printed(dir, value_of(result.out, "replay:"));
+  CHECK(contains(replayed.out, "crash-3-1-small"));
+  CHECK(contains(replayed.out, "wrong value"));
+  CHECK(run_process(dir, {TROUPE_SIM, "troupe-failures/crash-3-1-small.json"}).status == 0); // troupe-replica
+}
+
+TEST_CASE("shrinking that is out of time keeps a file that replays the failure") {
+  const temp_directory dir;
+  const auto result =
+      simulate(dir, {"--replica", faulty_replica(dir, "clears-store"), dir.write("short.json", two_seconds),
+                     "--seed", "1", "--shrink", "--shrink-time", "0.001"});
+  CHECK(contains(result.out, "stopped early"));
+  CHECK(run_printed(dir, value_of(result.out, "replay:")).status == 1);
+}
+
+TEST_CASE("the last output of a crashed replica is shown, and all of it is in a file") {
+  for (const std::string clock : {"--virtual", "--real"}) {
+    const temp_directory dir;
+    const auto result = simulate(
+        dir, {clock, "--replica", link(dir, "minimal.py", "raises"), dir.write("short.json", two_seconds)});
+    CAPTURE(result.out);
+    CHECK(contains(result.out, "died: 0000: exited with status 1"));
+    CHECK(contains(result.out, "    ValueError: the hundredth message\n"));
+    const auto output = file_contents(dir / value_of(result.out, "output:"));
+    CHECK(contains(output, " 0000 message 1 line 0\n"));
+    CHECK(std::ranges::count(output, '\n') > 2000);
+    CHECK(std::filesystem::exists(dir / value_of(result.out, "page:")));
+    if (clock == "--real")
+      CHECK(value_of(result.out, "search:").starts_with("troupe-sim --replica ./raises "));
+  }
+}
+
+TEST_CASE("only ten failed runs of a command leave files") {
+  const temp_directory dir;
+  const auto result = simulate(dir, {"--replica", faulty_replica(dir, "wrong-value"), "--runs", "12",
+                                     dir.write("short.json", two_seconds)});
+  CHECK(contains(result.out, "12 of 12 runs failed"));
+  CHECK(std::ranges::count_if(std::filesystem::directory_iterator(dir / "troupe-failures"),
+                              [](const auto& file) { return file.path().extension() == ".html"; }) == 10);
+}
+
+TEST_CASE("a flood passes as in the course, with a warning, and fails a chaos run") {
+  const temp_directory dir;
+  const auto replica = link(dir, "minimal.py", "floods");
+  const auto course =
+      simulate(dir, {"--replica", replica, "--seed", "1", dir.write("flood.json", R"({"lifetime": 30,
+    "replicas": 5, "requests": 500, "max_packets": 3000, "events": [{"type": "kill_leader", "time": 25}]})")});
+  CAPTURE(course.out);
+  CHECK(course.status == 0);
+  CHECK(contains(course.out, "warning: stopped at max_packets"));
+  CHECK(contains(course.out, "no fault was tested"));
+  CHECK(contains(course.out, "0000 message storm"));
+  const auto chaos = simulator(dir, {"chaos", "--replica", replica, "--seed", "1", "--runs", "1", "--faults",
+                                     "delay", "--for", "30"})
+                         .finish();
+  CHECK(chaos.status == 1);
+  CHECK(contains(chaos.out, "0000: message storm"));
+}
+
+TEST_CASE("a wrong transport suggests the right one, and ends the search") {
+  const temp_directory dir;
+  const auto datagram = link(dir, "minimal.py", "correct");
+  const auto node = link(dir, "maelstrom_node.py", "node");
+  const std::vector<std::array<std::string, 3>> cases{
+      {datagram, "stream", "datagram"}, {datagram, "maelstrom", "datagram"}, {node, "datagram", "maelstrom"}};
+  for (const auto& [replica, given, right] : cases) {
+    const auto result = simulate(dir, {"--replica", replica, "--transport", given, "--jobs", "1"});
+    CAPTURE(result.out);
+    CHECK(result.status == 1);
+    CHECK(contains(result.out, "but it does with --transport " + right));
+    CHECK(contains(result.out, "stopped after 1 of 17 runs"));
+  }
+}
+
+TEST_CASE("troupe-replica passes chaos runs as a foreign process, also with restarts and duplicates") {
+  const temp_directory dir;
+  const std::vector<std::string> chaos{"chaos", "--replica", TROUPE_REPLICA, "--seed", "1", "--runs", "4"};
+  auto durable = chaos;
+  durable.insert(durable.end(), {"--durable", "--faults", "restart,duplicate,partition"});
+  for (const auto& arguments : {chaos, durable}) {
+    const auto result = simulator(dir, arguments).finish();
+    CAPTURE(result.out);
+    CHECK(result.status == 0);
+    CHECK(contains(result.out, "4 runs from seed 1: 0 failed"));
+    CHECK(contains(result.out, " restart") == (arguments == durable));
+  }
+}
+
+TEST_CASE("a Maelstrom node passes, and its stale reads are found, shrunk and explained") {
+  const temp_directory dir;
+  const auto correct = simulate(dir, {"--transport", "maelstrom", "--replica",
+                                      link(dir, "maelstrom_node.py", "node"), "crash-4", "--seed", "1"});
+  CAPTURE(correct.out);
+  CHECK(correct.status == 0);
+  CHECK(correct.run()["puts_ok"].GetInt() > 100);
+  CHECK(correct.run()["events"][1]["replicas"].Size() == 1);
+  const auto stale = simulator(dir, {"chaos", "--transport", "maelstrom", "--replica",
+                                     link(dir, "maelstrom_node.py", "stale"), "--seed", "1", "--runs", "1",
+                                     "--for", "3", "--shrink", "--shrink-time", "3"})
+                         .finish();
+  CAPTURE(stale.out);
+  CHECK(stale.status == 1);
+  CHECK(contains(stale.out, "not linearizable"));
+  CHECK(contains(stale.out, " shared keys"));
+  CHECK(contains(run_printed(dir, value_of(stale.out, "replay:")).out, "not linearizable"));
+}
+
+} // namespace troupe::test::failure_report_test

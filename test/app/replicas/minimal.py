@@ -1,0 +1,45 @@
+#!/usr/bin/env python3
+"""The minimal replica of docs/simulator.md. The name of the link that starts it selects a defect."""
+
+import json
+import os
+import socket
+import sys
+
+defect = os.path.basename(sys.argv[0])
+port, me, peers = int(sys.argv[1]), sys.argv[2], sys.argv[3:]
+leader = min(peers + [me])
+values = {}
+messages = 0
+sock = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+
+
+def send(to, kind, **fields):
+    message = {"src": me, "dst": to, "leader": leader, "type": kind, **fields}
+    sock.sendto(json.dumps(message).encode(), ("127.0.0.1", port))
+
+
+send("FFFF", "hello")
+while True:
+    m = json.loads(sock.recv(65535))
+    messages += 1
+    if defect == "forgets" and messages % 60 == 0:
+        values.clear()
+    if defect == "raises" and me == leader:
+        for line in range(20):
+            print("message", messages, "line", line)
+        if messages == 100:
+            raise ValueError("the hundredth message")
+    if defect == "floods" and messages == 150:
+        while True:
+            send("FFFF", "copy", key="", value="")
+    if m["type"] == "copy":
+        values[m["key"]] = m["value"]
+    elif leader != me:
+        send(m["src"], "redirect", MID=m["MID"])
+    elif m["type"] == "get":
+        send(m["src"], "ok", MID=m["MID"], value=values.get(m["key"], ""))
+    else:
+        values[m["key"]] = m["value"]
+        send("FFFF", "copy", key=m["key"], value=m["value"])
+        send(m["src"], "ok", MID=m["MID"])
