@@ -92,17 +92,15 @@ std::string failure_of(const run_stats& stats) {
 
 /// The numbers of the messages that 0000 sends to 0001 under the fault, in the order of their arrival.
 std::vector<int> arrivals_under(event fault) {
-  scripted_cluster cluster(checked({put(1s, 0)}, {fault, {fault.type, 1050ms}}));
+  scripted_cluster cluster(checked({put(1s, 0)}, {fault}));
   std::vector<int> arrivals;
   int sent = 0;
   cluster.run([&](const deliver& delivery) {
     const auto request = read_request(delivery.bytes);
     if (request.type == "numbered")
       arrivals.push_back(std::stoi(request.key));
-    if ((request.type == "put" || request.type == "tick") && sent < 100) {
+    while (sent < 100)
       cluster.send({0}, message({0}, "0001", {0}, "numbered", fmt::format(R"(,"key":"{}")", sent++)));
-      cluster.send({2}, message({2}, "0002", {0}, "tick"));
-    }
     cluster.serve_correctly(delivery);
   });
   return arrivals;
@@ -285,7 +283,7 @@ TEST_CASE("invalid output of a Maelstrom node gets an error that says what is wr
 
 TEST_CASE("the file of a replayable run repeats its deliveries") {
   const auto deliveries_of = [](const scenario& config, std::string* file) {
-    scripted_cluster cluster(config, 3, {.is_replayable = true});
+    scripted_cluster cluster(config, 1, {.is_replayable = true});
     std::string log;
     int requests = 0;
     cluster.run([&](const deliver& delivery) {

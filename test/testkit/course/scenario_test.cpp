@@ -121,7 +121,8 @@ TEST_CASE("scenario errors name the missing, unknown, duplicate or invalid field
   CHECK(error_with_fields(R"("events": [3])") == "file.json: events[0] must be an object");
   CHECK(error_with_fields(R"("events": [{"type": "explode", "time": 3}])") ==
         "file.json: events[0].type must be one of kill_leader, kill_non_leader, part_easy, part_hard, "
-        "part_end, crash_leader, crash_non_leader, pause_leader, pause_non_leader, resume");
+        "part_end, crash_leader, crash_non_leader, pause_leader, pause_non_leader, resume, part_leader, "
+        "restart, loss, duplicate, delay, reorder");
   CHECK(error_with_fields(R"("events": [{"type": "part_end", "time": 3}, {"type": "part_end"}])") ==
         "file.json: events[1].time is missing");
   CHECK(error_with_fields(R"("events": [{"type": "part_end", "time": 33}])") ==
@@ -184,6 +185,31 @@ TEST_CASE("the seventeen scenarios are built in and complete") {
   CHECK(config.events == std::vector<course::event>{{course::event_type::kill_leader, 8s},
                                                     {course::event_type::kill_leader, 16s}});
   CHECK(config.benchmarks->median_latency == course::tier_limits{0.00015, 0.005, 0.05});
+}
+
+TEST_CASE("errors in a workload or a network fault name their field") {
+  const auto error_of = [](const std::string& fields) {
+    try {
+      parse_scenario(R"({"lifetime": 10, "replicas": 5, )" + fields + "}", "", "f");
+    } catch (const scenario_error& error) {
+      return std::string(error.what());
+    }
+    return std::string();
+  };
+  const auto request = [&](const std::string& fields) {
+    return error_of(R"("workload": [{)" + fields + "}]");
+  };
+  CHECK(request(R"("time": 1, "client": 7, "type": "put", "key": "k", "value": "v")").empty());
+  CHECK(
+      request(R"("time": 1, "client": 8, "type": "get", "key": "k")").starts_with("f: workload[0].client "));
+  CHECK(request(R"("time": 11, "client": 0, "type": "get", "key": "k")").starts_with("f: workload[0].time "));
+  CHECK(request(R"("time": 1, "client": 0, "type": "get", "key": "")").starts_with("f: workload[0].key "));
+  CHECK(request(R"("time": 1, "client": 0, "type": "put", "key": "k")") == "f: workload[0].value is missing");
+  CHECK(error_of(R"("workload": [], "requests": 3)") == "f: requests cannot be combined with workload");
+  CHECK(error_of(R"("workload": [], "events": [{"type": "loss", "time": 1, "amount": 2}])")
+            .starts_with("f: events[0].amount must be a number from 0 to 1"));
+  CHECK(error_of(R"("workload": [], "events": [{"type": "restart", "time": 1}])")
+            .starts_with("f: events[0].type restart requires"));
 }
 
 } // namespace troupe::test::scenario_test
