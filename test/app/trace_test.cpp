@@ -290,7 +290,8 @@ TEST_CASE("trace: the files of real replicas merge into one timeline") {
   const temp_directory dir;
   dir.write("short.json",
             R"({"lifetime": 3, "replicas": 3, "requests": 60, "mix": 0.5, "start_wait": 1.5, "end_wait": 2,
-              "events": [{"type": "kill_leader", "time": 2}]})");
+              "events": [{"type": "kill_leader", "time": 2}],
+              "tests": {"maximum_get_generation_fail_fraction": 1}})");
   const auto run = run_process(
       dir, {TROUPE_SIM, "--real", "--replica", TROUPE_REPLICA, "short.json", "--trace", "t.jsonl"});
   CAPTURE(run.out);

@@ -190,8 +190,8 @@ TEST_CASE("the seventeen scenarios are built in and complete") {
 TEST_CASE("errors in a workload or a network fault name their field") {
   const auto error_of = [](const std::string& fields) {
     try {
-      parse_scenario(R"({"lifetime": 10, "replicas": 5, )" + fields + "}", "", "f");
-    } catch (const scenario_error& error) {
+      course::parse_scenario(R"({"lifetime": 10, "replicas": 5, )" + fields + "}", "", "f");
+    } catch (const course::scenario_error& error) {
       return std::string(error.what());
     }
     return std::string();
