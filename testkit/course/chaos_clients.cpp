@@ -37,7 +37,8 @@ chaos_clients::chaos_clients(const scenario& config, std::uint64_t seed, run_log
 
 std::optional<outgoing_request> chaos_clients::issue(const planned_request& request,
                                                      const std::vector<replica_id>& alive, instant now) {
-  if (request.kind != operation_kind::put && !keys_[request.key].last_seen) {
+  const bool is_course = config_.format == message_format::course;
+  if (is_course && request.kind != operation_kind::put && !keys_[request.key].last_seen) {
     ++log_.stats.gets_not_generated;
     return std::nullopt;
   }
@@ -80,7 +81,7 @@ std::optional<outgoing_request> chaos_clients::send_due(const std::vector<replic
   if (plan.kind != operation_kind::get)
     operation.value = fmt::format("{}{}", is_maelstrom ? "" : "v", first_value + history_.size());
   if (plan.kind == operation_kind::cas)
-    operation.expected = *keys_[plan.key].last_seen;
+    operation.expected = keys_[plan.key].last_seen.value_or("0");
   operation.call_time = now.since_start.count();
   log_.stats.retries += request.attempts > 0 ? 1 : 0;
   attempts_[operation.id] = {index, ++request.attempts, history_.size() - 1};

@@ -146,7 +146,7 @@ scenario with_linearizability_checks(scenario config, std::uint64_t seed) {
   constexpr std::uint64_t keys_per_client = 2;
   if (!config.workload) {
     random_source rng(seed, generator_stream);
-    auto& workload = config.workload.emplace();
+    std::vector<planned_request> workload;
     for (std::size_t i = 0; i < config.requests; ++i) {
       const auto key = rng.below(client_count * keys_per_client);
       workload.push_back({request_time(config, i),
@@ -155,6 +155,7 @@ scenario with_linearizability_checks(scenario config, std::uint64_t seed) {
                           key_name(config, key),
                           {}});
     }
+    config.workload = std::move(workload);
   }
   config.requests = config.workload->size();
   config.checks = check_set::linearizability;

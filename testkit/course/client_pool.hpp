@@ -40,8 +40,8 @@ class client_pool {
  public:
   virtual ~client_pool() = default;
 
-  /// Starts a request of an explicit workload. Skips a get or cas of a key without an acknowledged put,
-  /// because the course never asks a replica for one.
+  /// Starts a request of an explicit workload. Except for Maelstrom, skips a get of a key without an
+  /// acknowledged put, because the course never asks a replica for one.
   virtual std::optional<outgoing_request> issue(const planned_request& request,
                                                 const std::vector<replica_id>& alive, instant now) = 0;
   /// Handles a reply from a replica. Returns a retry that is due at once.
