@@ -19,6 +19,10 @@ constexpr duration retry_pause = std::chrono::milliseconds(50);
 constexpr duration redirect_pause = std::chrono::milliseconds(1);
 constexpr duration final_get_spacing = std::chrono::milliseconds(5);
 constexpr std::uint64_t max_attempts = 6;
+/// Beyond this many open requests, a timeout is final, so that retries do not overload a slow cluster.
+constexpr std::size_t max_open_requests = 64;
+/// Without any fault, a cluster that is sent puts for this many seconds must acknowledge one.
+constexpr std::size_t max_stall_seconds = 10;
 /// The probability that a request for a shared key ignores its client's hint, and so may ask a follower.
 constexpr double stray_probability = 0.2;
 /// Values have the same length, so that none occurs inside another.
@@ -64,7 +68,9 @@ std::optional<outgoing_request> chaos_clients::send_due(const std::vector<replic
   const auto& plan = request.plan;
   if (request.awaits_reply)
     hints_[plan.client] = no_replica; // the last attempt has timed out
-  if (alive.empty() || (!request.is_final && request.attempts == max_attempts)) {
+  const bool gives_up =
+      request.attempts == max_attempts || (request.awaits_reply && timers_.size() > max_open_requests);
+  if (alive.empty() || (gives_up && !request.is_final)) {
     schedule(index, never);
     return std::nullopt;
   }
@@ -86,6 +92,8 @@ std::optional<outgoing_request> chaos_clients::send_due(const std::vector<replic
   log_.stats.retries += request.attempts > 0 ? 1 : 0;
   attempts_[operation.id] = {index, ++request.attempts, history_.size() - 1};
   request.awaits_reply = true;
+  if (plan.kind == operation_kind::put && !request.is_final)
+    check_for_stall(now);
   schedule(index, now + reply_timeout);
   return outgoing_request{to, encode(operation, client_id(plan.client), to), client_id(plan.client)};
 }
@@ -164,6 +172,8 @@ void chaos_clients::on_answered(std::size_t index, const history::operation& ope
   const bool is_get = operation.kind == operation_kind::get;
   if (operation.applied && (!is_get || !operation.result->empty()))
     keys_[operation.key].last_seen = is_get ? *operation.result : operation.value;
+  if (!is_get)
+    seconds_without_put_.clear();
   if (std::exchange(requests_[index].is_answered, true))
     return;
   ++(is_get ? log_.stats.gets_ok : log_.stats.puts_ok);
@@ -211,6 +221,20 @@ void chaos_clients::finish(instant start, std::size_t) {
   check_linearizability();
   if (!log_.stats.first_failure) // the run has ended early otherwise
     check_progress(start + log_.stats.elapsed);
+}
+
+/// Finds a cluster that cannot keep up with a steady load, and would recover for the final requests. After a
+/// fault, a correct one may be slow for long, so only the time before the first fault counts.
+void chaos_clients::check_for_stall(instant now) {
+  if (config_.drops > 0 || !log_.stats.events.empty())
+    return;
+  seconds_without_put_.insert(now.since_start / std::chrono::seconds(1));
+  if (seconds_without_put_.size() > max_stall_seconds + 1) // the first and the last second are partial
+    log_.report_violation(
+        {.kind = failure_kind::no_progress,
+         .detail =
+             fmt::format("no put was acknowledged for {} s, although there was no fault", max_stall_seconds),
+         .at = now});
 }
 
 void chaos_clients::check_linearizability() {

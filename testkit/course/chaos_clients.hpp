@@ -69,6 +69,7 @@ class chaos_clients : public client_pool {
   bool complete(history::operation& operation, const json::envelope& reply, instant now) const;
   void on_answered(std::size_t request, const history::operation& operation, instant now);
   void on_rejected(const attempt_state& attempt, const json::envelope& reply, replica_id from, instant now);
+  void check_for_stall(instant now);
   void check_linearizability();
   void check_progress(instant now);
 
@@ -82,6 +83,7 @@ class chaos_clients : public client_pool {
   history::operations history_;
   std::set<std::pair<instant, std::size_t>> timers_; ///< one for each open request
   instant healed_at_ = never;
+  std::set<std::int64_t> seconds_without_put_; ///< in which puts were sent since the last acknowledged one
 };
 
 } // namespace troupe::course

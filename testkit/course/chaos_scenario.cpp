@@ -19,6 +19,7 @@ constexpr std::uint64_t storm_packets = 100'000;
 /// soon as its final requests are answered.
 constexpr duration recovery_limit = std::chrono::seconds(60);
 constexpr duration mean_request_spacing = milliseconds(120);
+constexpr double load_test_probability = 0.1;
 /// Raft's bugs show most often just around a fault, so that gets extra requests.
 constexpr std::size_t requests_per_fault = 4;
 
@@ -41,6 +42,8 @@ class generator {
   scenario generate(const chaos_settings& settings) {
     result_.replicas = 5;
     result_.mix = 0.55;
+    if (settings == chaos_settings() && rng_.bernoulli(load_test_probability))
+      return load_test();
     result_.lifetime = settings.lifetime > duration::zero()
                            ? settings.lifetime
                            : between(std::chrono::seconds(8), std::chrono::seconds(16));
@@ -53,6 +56,17 @@ class generator {
   }
 
  private:
+  /// No faults, but requests that follow each other closely.
+  scenario load_test() {
+    result_.lifetime = std::chrono::seconds(14);
+    auto& workload = result_.workload.emplace();
+    const auto spacing = between(milliseconds(25), milliseconds(50));
+    for (duration time{0}; time < result_.lifetime; time += spacing)
+      workload.push_back(
+          {time, rng_.below(client_count), draw_kind(result_, rng_), key_name(result_, rng_.below(2)), {}});
+    return std::move(result_);
+  }
+
   /// In whole milliseconds, which are easier to read in a scenario file.
   duration between(duration low, duration high) {
     const auto choices =

@@ -22,10 +22,11 @@ struct chaos_settings {
   std::set<chaos_fault> faults{chaos_fault::loss,      chaos_fault::delay, chaos_fault::reorder,
                                chaos_fault::partition, chaos_fault::pause, chaos_fault::kill};
   duration lifetime{0}; ///< of the faults and the workload; 0 for a random one
+  bool operator==(const chaos_settings&) const = default;
 };
 
 /// Adds a random lifetime, workload and faults for five replicas to `base`, whose name, transport and message
-/// format it keeps.
+/// format it keeps. With the default settings, a tenth of the scenarios have a steady load instead of faults.
 scenario generate_chaos(scenario base, const chaos_settings& settings, std::uint64_t seed);
 
 /// Turns a scenario of the course into one that is checked for linearizability and progress. If it has no

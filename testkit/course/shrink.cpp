@@ -285,9 +285,8 @@ std::vector<std::string> find_preconditions(const failed_run& whole_run, trial_r
   for (const auto& item : run.scenario.events)
     faults.insert(fault_beyond_course(item));
   faults.erase("");
-  return {is_same(own_keys, run.scenario)
-              ? "It does not need shared keys: each key has one client."
-              : try_without("shared keys, which the course's clients never use", own_keys, run, trials),
+  return {is_same(own_keys, run.scenario) ? "It does not need shared keys: each key has one client."
+                                          : try_without("shared keys", own_keys, run, trials),
           faults.empty()
               ? "It needs no fault that the course lacks."
               : try_without(fmt::format("a fault that the course lacks ({})", fmt::join(faults, ", ")),

@@ -213,6 +213,24 @@ TEST_CASE("a cluster must serve again after its faults, but may take a minute") 
   CHECK(recover_after(61s) == "no progress");
 }
 
+TEST_CASE("a stall under load fails a run without faults, even if the cluster would recover") {
+  const auto stall_for = [](duration length, const std::vector<event>& events) {
+    scenario config;
+    config.replicas = 5;
+    config.lifetime = 20s;
+    config.requests = 200;
+    config.events = events;
+    scripted_cluster cluster(with_linearizability_checks(config, 1));
+    return failure_of(cluster.run([&](const deliver& delivery) {
+      if (cluster.now >= origin + 5s + length)
+        cluster.serve_correctly(delivery);
+    }));
+  };
+  CHECK(stall_for(9s, {}) == "none");
+  CHECK(stall_for(15s, {}) == "no progress");
+  CHECK(stall_for(15s, {{event_type::kill_non_leader, 1s}}) == "none");
+}
+
 TEST_CASE("the final gets find a put that was lost after the last request") {
   scripted_cluster cluster(checked({put(1s, 0)}));
   CHECK(failure_of(cluster.run([&](const deliver& delivery) {
