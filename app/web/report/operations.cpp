@@ -147,8 +147,8 @@ class collector {
 
   /// Network records show an operation as the client observed it.
   void on_network_event(const trace_record& record) {
-    const bool is_reply = is_client(record.to);
-    if (!is_reply && !is_client(record.from))
+    const bool is_reply = trace::is_client_id(record.to);
+    if (!is_reply && !trace::is_client_id(record.from))
       return; // replicas may use MIDs among themselves
     auto& op = find_or_add(is_reply ? record.to : record.from, record.mid, record.begin);
     if (tables_.is_foreign)

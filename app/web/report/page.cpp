@@ -6,6 +6,7 @@
 #include "protocol/invariant.hpp"
 #include "testkit/check/history/linearizable.hpp"
 #include "testkit/check/history/witness.hpp"
+#include "testkit/check/trace/client_attempts.hpp"
 #include "testkit/check/trace/client_history.hpp"
 #include "testkit/check/trace/explanation.hpp"
 #include "testkit/check/trace/invariant_checker.hpp"
@@ -89,7 +90,7 @@ verdict recorded_verdict(const trace::timeline& timeline, const trace::trace_rec
   outcome.state = "violation";
   outcome.summary = violation.text;
   const auto* reply = timeline.cause_of(violation);
-  const bool has_reply = reply && reply->kind == trace::event_kind::network && is_client(reply->to);
+  const bool has_reply = reply && reply->kind == trace::event_kind::network && trace::is_client_id(reply->to);
   outcome.rows.push_back(row_of(timeline, has_reply ? *reply : violation));
   if (has_reply)
     outcome.culprits.emplace(reply->to, reply->mid);

@@ -1,5 +1,7 @@
 #include "app/web/report/tables.hpp"
 
+#include "testkit/check/trace/client_attempts.hpp"
+
 #include <algorithm>
 
 namespace troupe::web {
@@ -208,7 +210,7 @@ tables make_tables(const trace::timeline& timeline) {
     else
       ids.insert(record.replica);
   }
-  std::erase_if(ids, [](const auto& id) { return id.empty() || id == "FFFF" || is_client(id); });
+  std::erase_if(ids, [](const auto& id) { return id.empty() || id == "FFFF" || trace::is_client_id(id); });
   out.replicas.assign(ids.begin(), ids.end());
   out.is_foreign = std::ranges::count(timeline.records(), event_kind::message, &trace_record::kind) == 0;
   out.zero_ns = timeline.start_time();

@@ -45,9 +45,6 @@ using operation_ids = std::set<std::pair<std::string, std::string>>;
 void add_operations(tables& out, const trace::timeline& timeline, const operation_ids& culprits,
                     const operation_ids& counterexample);
 
-/// Whether the sender or receiver in a network record is a client.
-inline bool is_client(const std::string& id) { return id.starts_with('C'); }
-
 /// The record's index in the timeline.
 inline std::int64_t row_of(const trace::timeline& timeline, const trace::trace_record& record) {
   return &record - timeline.records().data();

@@ -20,8 +20,13 @@ export function formatRoughDuration(ns: number): string {
 }
 
 /** Keys and values can be long and random, so their beginning identifies them. */
-export function abbreviate(text: string, length = 8): string {
+export function abbreviate(text: string, length = 9): string {
   return text.length > length ? `${text.slice(0, length - 1)}…` : text;
+}
+
+/** The names of a cluster's nodes tend to differ at the end. */
+export function shortName(name: string, length: number): string {
+  return name.length > length ? `…${name.slice(1 - length)}` : name;
 }
 
 /** Indents JSON without parsing it, so that a truncated message is indented too, and large numbers stay exact. */

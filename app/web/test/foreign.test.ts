@@ -9,12 +9,12 @@ import { Outcome } from "../src/model/operations";
 import { Trace } from "../src/model/trace";
 import { countPixels, goTo, isInSight, labelsOf, laptop, openBrowser, openPage, press, showView, stateOf, text, viewUrl, waitForRender } from "./browser";
 import { ForeignRun } from "./foreign_run";
-import type { Report } from "./reports";
+import { pageOfFailure, type Report } from "./reports";
 
 let browser: Browser;
 let lostWrite: Report;
 
-/** 0000 acknowledges a put that only 0001 has been sent, and is killed. 0002 takes over, and returns the older value. */
+/** 0000 acknowledges a put that only 0001 has received, and is killed. 0002 takes over, and returns the older value. */
 function runThatLosesAWrite(): Report {
   const run = new ForeignRun();
   for (let at = 100; at <= 1000; at += 100) run.heartbeat(at, "0000", 1);
@@ -40,7 +40,7 @@ function modelOf(report: Report): Promise<Trace> {
 }
 
 /** Opens a page at the size of a laptop, and checks that it raises no error. */
-async function inspect(report: Report, check: (page: Page) => Promise<void>): Promise<void> {
+async function inspect(report: Pick<Report, "url">, check: (page: Page) => Promise<void>): Promise<void> {
   const { page, errors } = await openPage(browser, report.url, laptop);
   await check(page);
   assert.deepEqual(errors, []);
@@ -67,7 +67,7 @@ test("the page of a wrong value says so, and opens on the wrong reply with its b
 test("the explanation needs no scrolling, keeps facts from guesses, and links to its events", async () => {
   const trace = await modelOf(lostWrite);
   const { findings } = trace.header;
-  assert.ok(findings.length > 0);
+  assert.ok(findings.some((f) => f.is_guess) && findings.some((f) => !f.is_guess));
   await inspect(lostWrite, async (page) => {
     for (const [list, isGuess] of [["#facts", false], ["#guesses", true]] as const)
       assert.deepEqual(await page.locator(`${list} li`).allTextContents(), findings.filter((f) => f.is_guess === isGuess).map((f) => f.text));
@@ -79,14 +79,14 @@ test("the explanation needs no scrolling, keeps facts from guesses, and links to
   });
 });
 
-test("the page shows who claims to lead, and who has been sent the value in question", () =>
+test("the page shows who claims to lead, and who has received the value in question", () =>
   inspect(lostWrite, async (page) => {
     assert.equal(await text(page, "#leader"), "0002 claims to lead");
-    assert.equal(await text(page, "#states thead th:last-child"), "was sent NEWBLUE");
+    assert.equal(await text(page, "#states thead th:last-child"), "received NEWBLUE");
     assert.deepEqual(await stateOf(page, "0000"), ["down", "1", "–"]);
     assert.deepEqual(await stateOf(page, "0001"), ["follows 0000, paused", "1", "1.050600 s"]);
     assert.deepEqual(await stateOf(page, "0002"), ["claims to lead", "2", "no"]);
-    assert.equal((await labelsOf(page)).filter((label) => label === "was sent NEWBLUE").length, 1);
+    assert.equal((await labelsOf(page)).filter((label) => label === "received NEWBLUE").length, 1);
     await showView(page, "The write");
     assert.ok((await labelsOf(page)).includes("put colour = NEWBLUE"));
     assert.ok((await countPixels(page, "value")) > 100, "the messages that carry the value stand out");
@@ -133,6 +133,25 @@ test("the page of a stall opens on the first request after the last success", ()
     assert.ok((await labelsOf(page)).includes("put a = AT2050"));
     assert.equal(await text(page, '[aria-label="No reply"] option'), "No reply (3)");
   });
+});
+
+test("the simulator leaves such a page for a node that reads stale values", () => {
+  const url = pageOfFailure("test/app/replicas/maelstrom_node.py", "chaos --replica ./stale_node --transport maelstrom --seed 1 --max-failures 1 --jobs 1");
+  return inspect({ url }, async (page) => {
+    assert.match(await text(page, "#verdict"), /^✕ Failed: not linearizable/);
+    assert.equal(await text(page, "#details h3.error"), "Operation: wrong reply");
+    assert.match(await text(page, "#details .content"), /"in_reply_to": \d+/);
+    assert.ok((await isInSight(page, "#findings li")) && (await isInSight(page, "#lanes")));
+  });
+});
+
+test("a history that is not linearizable fails the page even if the run recorded no violation", async () => {
+  const run = new ForeignRun();
+  run.call(1, "C001", "0000", { type: "put", key: "a", value: "WRITTEN" }, { type: "ok" });
+  run.call(5, "C002", "0001", { type: "get", key: "a" }, { type: "ok", value: "" });
+  const { header, operations } = await modelOf(run.report("unrecorded", 9));
+  assert.match(header.verdict.summary, /^not linearizable/);
+  assert.equal(operations.culprit?.client, "C002");
 });
 
 test("Maelstrom's requests are operations, and each attempt is its own", async () => {

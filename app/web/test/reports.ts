@@ -1,7 +1,7 @@
 // Generates reports from seeded simulator runs.
 
-import { execFileSync } from "node:child_process";
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { execFileSync, spawnSync } from "node:child_process";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join, resolve } from "node:path";
 
@@ -33,12 +33,25 @@ function makeReport(trace: string): Report {
   return { url: `file://${page}`, trace, records: lines.map((line) => JSON.parse(line)) };
 }
 
-export function runScenario(scenario: string, seed: number, ...options: string[]): Report {
+export function runScenario(scenario: string, seed: number): Report {
   mkdirSync(folder, { recursive: true });
   const trace = join(folder, `${basename(scenario, ".json")}-${seed}.jsonl`);
-  simulate(scenario, "--seed", String(seed), "--trace", trace, ...options);
+  simulate(scenario, "--seed", String(seed), "--trace", trace);
   if (!existsSync(trace)) throw new Error(`${scenario} wrote no trace file`);
   return makeReport(trace);
+}
+
+/** Runs the simulator in a new directory, and returns the URL of the page that it leaves for its first failed run.
+ * @param program  relative to the repository. It appears in the directory as the value of `--replica` */
+export function pageOfFailure(program: string, command: string): string {
+  const args = command.split(" ");
+  mkdirSync(folder, { recursive: true });
+  const cwd = mkdtempSync(join(folder, "failure-"));
+  symlinkSync(resolve("../..", program), join(cwd, args[args.indexOf("--replica") + 1]));
+  const { stdout, stderr } = spawnSync(join(programs, "troupe-sim"), args, { cwd, encoding: "utf8" });
+  const page = /page: +(\S+)/.exec(stdout)?.[1];
+  if (!page) throw new Error(`troupe-sim ${command} left no page:\n${stdout}${stderr}`);
+  return `file://${join(cwd, page)}`;
 }
 
 /** Writes a trace by hand. The records get ids unless they have one. */

@@ -9,7 +9,7 @@ import { sendCommand, Cluster } from "./servers";
 const folder = process.argv[2];
 mkdirSync(folder, { recursive: true });
 const browser = await openBrowser();
-const size = { width: 1440, height: 900 };
+const size = { width: 1366, height: 720 };
 
 // Find a vote in the election after the first leader crash. Its time depends on the seed and on protocol details.
 const killed = runScenario("crash-4", 7);
@@ -20,13 +20,13 @@ const voted_s = vote.begin / 1e9 - 1; // the virtual clock starts at one second
 const opening = await openPage(browser, killed.url, size);
 await opening.page.screenshot({ path: join(folder, "run.png") });
 
-const expanded = `&expanded=${Number(vote.replica)}`;
-const election = await openPage(browser, viewUrl(killed.url, voted_s, 0.0016, expanded), size);
-await goTo(election.page, viewUrl(killed.url, voted_s, 0.0016, `${expanded}&event=${vote.id}`));
+const expanded = `&axis=events&expanded=${Number(vote.replica)}`;
+const election = await openPage(browser, viewUrl(killed.url, voted_s, 0.0005, expanded), size);
+await goTo(election.page, viewUrl(killed.url, voted_s, 0.0005, `${expanded}&event=${vote.id}`));
 await election.page.screenshot({ path: join(folder, "election.png") });
 
 const violation = await openPage(browser, withWrongEntry(killed).url, size, "dark");
-await press(violation.page, "-", "2");
+await press(violation.page, "2");
 await violation.page.screenshot({ path: join(folder, "violation.png") });
 
 // Run a cluster for 90 seconds, during which the leader is killed and restarted.

@@ -206,7 +206,9 @@ export class Arrows {
 
   /** Gives zero-duration arrows a nominal duration, so that they are visible. */
   private extendZeroDurations(): void {
+    // The simulator's clients get their replies at once, and may call again at once.
+    const isInstant = (i: number) => this.trace.isForeign && isClient(this.nameOf(this.to[i])) && !isDropped(this.outcomes[i]);
     for (let i = 0; i < this.count; ++i)
-      if (this.arrivals[i] < 0 && this.arrived[i] < this.sent[i] + 1) this.arrived[i] = this.sent[i] + this.medianLatency;
+      if (this.arrivals[i] < 0 && this.arrived[i] < this.sent[i] + 1 && !isInstant(i)) this.arrived[i] = this.sent[i] + this.medianLatency;
   }
 }

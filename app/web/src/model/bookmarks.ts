@@ -70,11 +70,8 @@ export function faultLabel(trace: Trace, fault: Fault): string {
   return isNamed ? fault.label : `${fault.replicas.map((r) => trace.replicas[r]).join(" ")} ${fault.label}`;
 }
 
-/** Crashes, pauses and partitions. */
 export function faults(trace: Trace): Bookmark[] {
-  return trace.faults
-    .filter((s) => s.kind !== "other")
-    .map((s) => ({ time: s.from, row: s.row, label: faultLabel(trace, s), range: around(trace, s.from, faultSpan(trace)) }));
+  return trace.faults.map((s) => ({ time: s.from, row: s.row, label: faultLabel(trace, s), range: around(trace, s.from, faultSpan(trace)) }));
 }
 
 /** The requests that got no reply. */

@@ -20,7 +20,7 @@ export function firstViolation(trace: Trace): Bookmark | undefined {
     const sent = trace.begin[stalled];
     return { time: sent, row: stalled, label, range: withNeighbours(trace, [sent, sent], 4, 36) };
   }
-  const last = trace.replica(row) >= 0 ? lastMessageOf(trace, trace.replica(row), time) : time;
+  const last = label.startsWith("hang") && trace.replica(row) >= 0 ? lastMessageOf(trace, trace.replica(row), time) : time;
   return { time, row, label, range: withNeighbours(trace, [culprit?.call ?? last, time], 20, 2) };
 }
 

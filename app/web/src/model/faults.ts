@@ -33,11 +33,9 @@ export function findFaults(trace: Records): Fault[] {
     const from = trace.begin[row];
     const base = { from, to: trace.last, row };
     const replicas = (text.match(replicaIdPattern) ?? []).map((n) => trace.replicas.indexOf(n)).filter((r) => r >= 0);
-    if (event === "crash") {
-      // A replica that died by itself can have two notes: the crash and the violation.
-      if (!active.has(`kill ${replica}`)) start(`kill ${replica}`, { ...base, kind: "kill", replicas: [replica], label: "killed" });
-      if (text.startsWith("died:")) active.get(`kill ${replica}`)!.label = "died";
-    }
+    // A replica that died by itself has two notes: the crash and the violation.
+    const death = trace.isForeign && !["", "killed by the scenario"].includes(text) ? "died" : "killed";
+    if (event === "crash" && !active.has(`kill ${replica}`)) start(`kill ${replica}`, { ...base, kind: "kill", replicas: [replica], label: death });
     if (event === "start") close(`kill ${replica}`, from);
     if (event === "crash" || event === "resume") close(`pause ${replica}`, from);
     if (event === "pause") start(`pause ${replica}`, { ...base, kind: "pause", replicas: [replica], label: "paused" });

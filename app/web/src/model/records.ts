@@ -61,7 +61,7 @@ function breakTies(times: Float64Array): Float64Array {
 /** A time that precedes all rows of this nanosecond. */
 export const startOfInstant = (time: number) => Math.ceil(time) - 0.5;
 
-export const isClient = (name: string) => /^C[0-9A-F]{3}$/.test(name);
+export const isClient = (name: string) => name.length === 4 && name >= "C000" && name < "FFFF";
 
 export class Records {
   readonly header: Header;

@@ -4,7 +4,7 @@ import { isDropped, type Arrow } from "./arrows";
 import { isWrite, Outcome, type Operation } from "./operations";
 import type { Trace } from "./trace";
 
-/** An interval in which a process has been sent the value. It may not have kept it. */
+/** An interval in which a process has received the value. It may not have kept it. */
 export interface Receipt {
   replica: number;
   /** The message that brought the value. */
@@ -23,7 +23,7 @@ export interface FollowedValue {
 export function followValue(trace: Trace, write: Operation): FollowedValue {
   const values = trace.int32Column("carried_value");
   const rows = trace.int32Column("carried_row").filter((_, i) => trace.text(values[i]) === write.value);
-  const carriers = [write.attempts[0].row, ...rows].flatMap((row) => trace.arrows.findByRow(row) ?? []);
+  const carriers = [...write.attempts.slice(0, 1).map((attempt) => attempt.row), ...rows].flatMap((row) => trace.arrows.findByRow(row) ?? []);
   const receipts: Receipt[] = [];
   for (const arrow of carriers.filter((a) => !isDropped(a.outcome))) {
     const replica = trace.replicas.indexOf(arrow.to);
@@ -33,10 +33,10 @@ export function followValue(trace: Trace, write: Operation): FollowedValue {
   return { write, carriers, receipts };
 }
 
-/** The write that a wrong reply should have seen: the last one to its key that was acknowledged before the call. If there
- * is none, it is the write whose value the reply has. */
+/** The write that a wrong reply should have seen: one that the explanation names, or else the last one to its key that
+ * was acknowledged before the call. */
 export function writeInQuestion(trace: Trace, wrong: Operation): Operation | undefined {
-  const isOfKey = (op: Operation) => isWrite(op) && op.key === wrong.key;
-  const acknowledged = trace.operations.completed.findLast((op) => isOfKey(op) && op.outcome === Outcome.ok && op.done <= wrong.call && !op.result);
-  return acknowledged ?? trace.operations.all.find((op) => isOfKey(op) && op.value === wrong.result);
+  const isMissed = (op: Operation | undefined) => op !== undefined && op !== wrong && isWrite(op) && op.key === wrong.key && op.value !== wrong.result;
+  const named = trace.header.findings.filter((finding) => finding.row >= 0).map((finding) => trace.operations.findByRow(finding.row));
+  return named.find(isMissed) ?? trace.operations.completed.findLast((op) => isMissed(op) && op.outcome === Outcome.ok && op.done <= wrong.call && !op.result);
 }

@@ -1,6 +1,7 @@
 // Draws messages as arrows.
 
 import { DeliveryOutcome, isDropped, maxArrows, type Arrow } from "../model/arrows";
+import { isClient } from "../model/records";
 import { lowerBound } from "../model/sorted";
 import { abbreviate } from "../format";
 import { labelHeight } from "./labels";
@@ -42,17 +43,18 @@ function colourOf({ trace, theme }: Scene, arrow: Arrow, isCarrier: boolean): st
   return isCarrier ? theme.value : categoryColour(theme, categoryOf(trace, arrow.row));
 }
 
-/** Puts the type beside the arrow, as close to its sender as there is room. */
+/** Puts the type beside the arrow, as close as possible to the replica that sends it, or that a client asks. */
 function labelArrow({ labels, layout, width }: Scene, arrow: Arrow, { x1, y1, x2, y2 }: Line, colour: string, isBold: boolean): boolean {
   const offset = labelHeight / 2 + 3;
+  const anchor = isClient(arrow.from) ? y2 : y1;
   const heights = layout.lanes.flatMap((lane) => [actorY(lane, 0) - offset, actorY(lane, 0) + offset]);
-  const crossed = heights.filter((y) => (y - y1) * (y - y2) < 0).sort((a, b) => Math.abs(a - y1) - Math.abs(b - y1));
+  const crossed = heights.filter((y) => (y - y1) * (y - y2) < 0).sort((a, b) => Math.abs(a - anchor) - Math.abs(b - anchor));
   const places = crossed.map((y) => ({ x: x1 + ((x2 - x1) * (y - y1)) / (y2 - y1), y })).filter(({ x }) => x > 0 && x < width);
   const beside = places.flatMap(({ x, y }) => [{ x: x + 4, y, align: 0 }, { x: x - 4, y, align: 1 }]);
   return labels.place(abbreviate(arrow.type, 24), { colour, isBold }, beside);
 }
 
-/** Underlays the track of each replica that has been sent the value in question. */
+/** Underlays the track of each replica that has received the value in question. */
 export function drawReceipts({ ctx, theme, layout, focus, x, width, labels }: Scene): void {
   ctx.fillStyle = theme.value;
   ctx.globalAlpha = 0.3;
@@ -61,7 +63,7 @@ export function drawReceipts({ ctx, theme, layout, focus, x, width, labels }: Sc
     const y = actorY(layout.lanes[replica], 0);
     if (right <= left) continue;
     ctx.fillRect(left, y - 2.5, right - left, 5);
-    if (left === 0) labels.place(`was sent ${abbreviate(focus.value!.write.value)}`, { colour: theme.value, isBold: true }, [{ x: 4, y: y - 8, align: 0 }]);
+    if (left === 0) labels.place(`received ${abbreviate(focus.value!.write.value)}`, { colour: theme.value, isBold: true }, [{ x: 4, y: y - 8, align: 0 }]);
   }
   ctx.globalAlpha = 1;
 }

@@ -2,6 +2,7 @@
 
 import { actors } from "../model/records";
 import type { Trace } from "../model/trace";
+import { shortName } from "../format";
 import type { ViewStore } from "../view";
 import { sizes, type Layout } from "./layout";
 
@@ -17,7 +18,7 @@ export class Gutter {
     this.element.replaceChildren();
     this.element.style.height = `${layout.height}px`;
     this.label("faults", layout.faultsTop, sizes.fault);
-    layout.clients.forEach((name, i) => this.label(name, layout.clientsTop + i * sizes.client, sizes.client, "client"));
+    layout.clients.forEach((name, i) => this.label(shortName(name, 10), layout.clientsTop + i * sizes.client, sizes.client, "client"));
     for (const lane of layout.lanes) {
       if (this.trace.isForeign) this.label(this.trace.replicas[lane.replica], lane.top, sizes.band, "replica");
       else this.button(lane.replica, lane.expanded, lane.top);
@@ -36,7 +37,7 @@ export class Gutter {
 
   private label(text: string, top: number, height: number, kind = ""): void {
     const label = document.createElement("div");
-    label.textContent = label.title = text;
+    label.textContent = text;
     label.className = kind;
     Object.assign(label.style, { top: `${top}px`, height: `${height}px`, lineHeight: `${height}px` });
     this.element.append(label);
@@ -45,7 +46,7 @@ export class Gutter {
   private button(replica: number, expanded: boolean, top: number): void {
     const button = document.createElement("button");
     button.dataset.replica = String(replica);
-    button.textContent = `${expanded ? "▾" : "▸"} ${this.trace.replicas[replica]}`;
+    button.textContent = `${expanded ? "▾" : "▸"} ${shortName(this.trace.replicas[replica], 8)}`;
     button.title = `${this.trace.replicas[replica]}: ${expanded ? "collapse" : "expand"} its actors (${replica + 1})`;
     button.setAttribute("aria-expanded", String(expanded));
     button.style.top = `${top - 2}px`;

@@ -57,9 +57,9 @@ export class Labels {
   draw(theme: Theme): void {
     const { ctx } = this;
     ctx.save();
-    Object.assign(ctx, { textBaseline: "middle", textAlign: "left", lineJoin: "round", lineWidth: 3.5, strokeStyle: theme.background });
+    Object.assign(ctx, { textBaseline: "middle", textAlign: "left", lineJoin: "round", strokeStyle: theme.background });
     for (const { text, left, y, style, font } of this.placed) {
-      Object.assign(ctx, { font, fillStyle: style.colour });
+      Object.assign(ctx, { font, fillStyle: style.colour, lineWidth: style.isBold ? 5 : 3.5 });
       if (!style.isOnBar) ctx.strokeText(text, left, y);
       ctx.fillText(text, left, y);
     }

@@ -23,11 +23,11 @@ export function drawLanes(scene: Scene, matches: readonly number[]): boolean {
   drawReceipts(scene);
   drawOutput(scene);
   drawOperations(scene);
+  drawCursor(scene);
   drawEvents(scene);
   const arrowsOmitted = drawArrows(scene);
   if (matches.length > 0) drawMatches(scene, matches);
   if (focus.cone) drawCone(scene, focus.cone);
-  drawCursor(scene);
   labels.draw(scene.theme);
   drawSelection(scene);
   return arrowsOmitted;

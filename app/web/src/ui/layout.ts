@@ -6,8 +6,8 @@ import { Kind, actorIndex, actors, type Row } from "../model/records";
 import type { Trace } from "../model/trace";
 import type { Scene } from "./timeline";
 
-export const sizes = { fault: 13, client: 12, band: 16, collapsed: 22, output: 12, actor: 22, gap: 4 };
-const maxExtra = 44;
+export const sizes = { fault: 13, client: 12, band: 16, collapsed: 18, output: 12, actor: 22, gap: 4 };
+const maxExtra = 48;
 /** Faults that do not fit in these rows are shown only as ticks. */
 const maxFaultRows = 3;
 
@@ -18,7 +18,7 @@ export interface Lane {
   body: number;
   bottom: number;
   expanded: boolean;
-  /** The height of the output at the bottom; 0 if the replica printed nothing. */
+  /** The height of the output at the bottom; 0 unless a foreign replica printed something. */
   output: number;
 }
 
@@ -42,7 +42,7 @@ function layOut(trace: Trace, expanded: ReadonlySet<number>, extra = 0): Layout 
     const isExpanded = expanded.has(replica);
     const top = y;
     const body = top + sizes.band;
-    const output = trace.output[replica].rows.length > 0 ? sizes.output : 0;
+    const output = trace.isForeign && trace.output[replica].rows.length > 0 ? sizes.output : 0;
     const bottom = body + (isExpanded ? actors.length * sizes.actor : sizes.collapsed + extra) + output;
     y = bottom + sizes.gap;
     return { replica, top, body, bottom, expanded: isExpanded, output };

@@ -1,7 +1,7 @@
 // The legend. It lists only what the trace has, so that it fits in a few lines.
 
 import { DeliveryOutcome } from "../model/arrows";
-import { Outcome, Step } from "../model/operations";
+import { isWrite, Outcome, Step } from "../model/operations";
 import type { Role } from "../model/states";
 import type { Trace } from "../model/trace";
 import { fillRole, roleLetters, roleNames } from "./bands";
@@ -33,11 +33,12 @@ function roleItems(trace: Trace, theme: Theme): Item[] {
     [bands.some((b) => b.paused), "paused", (ctx, width, height) => fillRole(ctx, { theme }, "unknown", 0, 0, width, height)],
     [trace.faults.some((f) => f.kind === "partition"), "partitioned", bar("warn", 0.15)],
     [hasRivals, "two leaders", filled("candidate", '<rect width="16" height="3" y="5"/>', 16)],
-    [trace.output.some((o) => o.rows.length > 0), "output", tick("muted")],
+    [trace.isForeign && trace.output.some((o) => o.rows.length > 0), "output", tick("muted")],
   ];
 }
 
 function messageItems(trace: Trace): Item[] {
+  const hasValues = trace.isForeign && trace.operations.all.some(isWrite);
   const has = (...outcomes: DeliveryOutcome[]) => outcomes.some((outcome) => trace.arrows.outcomes.includes(outcome));
   return [
     [true, "election", filled("election", '<path d="M6 1L11 6L6 11L1 6Z"/>')],
@@ -51,8 +52,8 @@ function messageItems(trace: Trace): Item[] {
     [has(DeliveryOutcome.late), "delayed", stroked("replication", '<path stroke-dasharray="6 3" d="M0 6H24"/>')],
     [has(DeliveryOutcome.inFlight), "never handled", stroked("replication", '<path stroke-dasharray="1 3" d="M0 6H24"/>')],
     [!trace.isForeign, "causes and effects", stroked("accent", '<path d="M0 6H24"/>')],
-    [trace.isForeign, "brings the value", stroked("value", '<path stroke-width="2.5" d="M0 6H24"/>')],
-    [trace.isForeign, "has been sent it", bar("value", 0.3)],
+    [hasValues, "brings the value", stroked("value", '<path stroke-width="2.5" d="M0 6H24"/>')],
+    [hasValues, "has received it", bar("value", 0.3)],
   ];
 }
 

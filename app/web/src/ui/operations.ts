@@ -51,7 +51,7 @@ function endOf({ trace }: Scene, history: ClientHistory, i: number): number {
 }
 
 /** `put k=v`, `get k → v` */
-export function summaryOf(op: Operation, length = 8): string {
+export function summaryOf(op: Operation, length = 9): string {
   const [key, value, expected, result] = [op.key, op.value, op.expected, op.result].map((text) => abbreviate(text, length));
   const isEmptyRead = op.kind === "get" && op.outcome === Outcome.ok;
   const reply = op.outcome === Outcome.failed || op.result.includes(" ") ? abbreviate(op.result, 24) : result || (isEmptyRead ? '""' : "");

@@ -9,7 +9,7 @@ import type { Scene } from "./timeline";
 
 /** Lines closer than this share a mark. */
 const markPixels = 4;
-const minTextPixels = 30;
+const minTextPixels = 70;
 const charPixels = 6.1;
 const [linesBefore, linesAfter] = [100, 30];
 
@@ -18,7 +18,7 @@ export function drawOutput({ ctx, theme, trace, layout, view, x, width }: Scene)
   ctx.font = "10px ui-monospace, monospace";
   ctx.textBaseline = "middle";
   ctx.fillStyle = theme.muted;
-  for (const lane of layout.lanes) {
+  for (const lane of layout.lanes.filter((l) => l.output > 0)) {
     const { rows, times } = trace.output[lane.replica];
     const end = lowerBound(times, view.to);
     const y = outputY(lane);

@@ -66,11 +66,12 @@ export class Overview {
     this.drawAll(ctx);
   }
 
-  /** Underlines the times at which two replicas take themselves for the leader. */
+  /** Underlines the times at which two replicas take themselves for the leader.
+   * @param leaders  sorted by their start */
   private drawRivals(ctx: CanvasRenderingContext2D, leaders: Band[]): void {
     ctx.fillStyle = this.timeline.theme.candidate;
     let end = -Infinity;
-    for (const { from, to } of leaders.sort((a, b) => a.from - b.from)) {
+    for (const { from, to } of leaders) {
       if (from < end) ctx.fillRect(this.x(from), leaderTop + leaderHeight - 3, this.x(Math.min(to, end)) - this.x(from), 3);
       end = Math.max(end, to);
     }
@@ -85,13 +86,14 @@ export class Overview {
     ctx.font = "600 10.5px system-ui, sans-serif";
     ctx.textBaseline = "middle";
     const leaders = trace.states.bands.flatMap((bands, r) => bands.filter((b) => b.role === "leader").map((b) => ({ ...b, name: trace.replicas[r] })));
-    // If two leaders overlap, draw the higher term on top.
-    for (const b of leaders.sort((a, c) => a.term - c.term)) {
+    // If two leaders overlap, the later one is on top.
+    leaders.sort((a, b) => a.from - b.from);
+    for (const [i, b] of leaders.entries()) {
       const [left, right] = [x(b.from), Math.max(x(b.to), x(b.from) + 1)];
       ctx.fillStyle = theme.background;
       ctx.fillRect(left - 1, leaderTop, 1, leaderHeight);
       fillRole(ctx, { theme }, "leader", left, leaderTop, right - left - 1, leaderHeight);
-      const fitting = [...(b.term > 0 ? [`${b.name} · term ${b.term}`] : []), b.name].find((t) => ctx.measureText(t).width < right - left - 10);
+      const fitting = [...(b.term > 0 ? [`${b.name} · term ${b.term}`] : []), b.name].find((t) => ctx.measureText(t).width < Math.min(right, x(leaders[i + 1]?.from ?? b.to)) - left - 10);
       ctx.fillStyle = theme.background;
       if (fitting) ctx.fillText(fitting, left + 5, leaderTop + leaderHeight / 2 + 0.5);
     }

@@ -3,7 +3,7 @@
 import type { State } from "../model/states";
 import type { Trace } from "../model/trace";
 import type { FollowedValue } from "../model/values";
-import { abbreviate, formatDuration, formatTime } from "../format";
+import { abbreviate, formatDuration, formatTime, shortName } from "../format";
 import type { View } from "../view";
 import { claimedRole, roleLetters, roleNames } from "./bands";
 import { element, find } from "./dom";
@@ -13,7 +13,6 @@ const cell = 17;
 const labelWidth = 44;
 const headerHeight = 16;
 const stateFields = { role: "role", term: "term", vote: "vote", commit: "commit", applied: "applied", lease: "lease" };
-const claimFields = { role: "says", term: "term", value: "" };
 
 export class StatePanel {
   private readonly table = document.querySelector<HTMLTableSectionElement>("#states tbody")!;
@@ -23,9 +22,11 @@ export class StatePanel {
   private readonly range = document.querySelector<HTMLElement>("#matrix-range")!;
   /** The number of entries by which the log matrix is scrolled back. */
   private scrollOffset = 0;
+  private readonly hasTerms: boolean;
 
   constructor(private readonly trace: Trace) {
-    const fields = trace.isForeign ? claimFields : stateFields;
+    this.hasTerms = trace.states.bands.flat().some((band) => band.term > 0);
+    const fields = trace.isForeign ? { role: "says", term: this.hasTerms ? "term" : "", value: "" } : stateFields;
     find("#states thead tr").append(...Object.values(fields).map((title) => element("th", "", title)));
     find("#log").hidden = trace.isForeign;
     find("#claims-hint").hidden = !trace.isForeign;
@@ -56,11 +57,15 @@ export class StatePanel {
   private drawClaims(states: State[], now: number, value: FollowedValue | undefined): void {
     const leaders = this.trace.replicas.filter((_, r) => states[r].role === "leader");
     this.leader.textContent = leaders.length === 0 ? "" : `${leaders.join(" and ")} ${leaders.length > 1 ? "claim" : "claims"} to lead`;
-    find("#states thead th:last-child").textContent = value ? `was sent ${abbreviate(value.write.value)}` : "";
+    find("#states thead th:last-child").textContent = value ? `received ${abbreviate(value.write.value)}` : "";
     states.forEach((state, r) => {
       const row = this.table.rows[r];
       const receipt = value?.receipts.find((found) => found.replica === r && found.from <= now && now <= found.to);
-      const texts = [`${claimedRole(state.role, state.leader)}${state.paused ? ", paused" : ""}`, state.term > 0 ? String(state.term) : "–", receipt ? formatTime(receipt.from) : !value ? "" : state.role === "down" ? "–" : "no"];
+      const texts = [
+        `${claimedRole(state.role, state.leader)}${state.paused ? ", paused" : ""}`,
+        this.hasTerms ? String(state.term || "–") : "",
+        receipt ? formatTime(receipt.from) : !value ? "" : state.role === "down" ? "–" : "no",
+      ];
       row.className = state.role;
       texts.forEach((text, i) => (row.cells[i + 1].textContent = text));
     });
@@ -103,7 +108,7 @@ export class StatePanel {
       ctx.textAlign = "left";
       ctx.fillStyle = theme.muted;
       ctx.font = "11px ui-monospace, monospace";
-      ctx.fillText(abbreviate(name, 6), 2, y + cell / 2 + 0.5);
+      ctx.fillText(shortName(name, 6), 2, y + cell / 2 + 0.5);
       ctx.globalAlpha = states[r].role === "down" ? 0.45 : 1;
       for (let index = first; index <= last; ++index) {
         const x = labelWidth + (index - first) * cell;
