@@ -130,6 +130,9 @@ async function main(): Promise<void> {
     lastFragment = location.hash;
     const patch = fromFragment(location.hash, rowOf);
     store.set(patch);
+    // A link rounds the cursor, which could put it at another event of the same instant.
+    const { selected, cursor } = store.current;
+    if (selected >= 0 && Math.abs(trace.begin[selected] - cursor) < 1) store.set({ cursor: trace.begin[selected] });
     timeline.show(store.current.from, store.current.to);
   };
   if (location.hash.length > 1) loadFragment();

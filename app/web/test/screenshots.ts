@@ -2,7 +2,7 @@
 
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { viewUrl, goTo, openBrowser, openPage, press } from "./browser";
+import { openBrowser, openPage, press } from "./browser";
 import { runScenario, withWrongEntry } from "./reports";
 import { sendCommand, Cluster } from "./servers";
 
@@ -20,9 +20,8 @@ const voted_s = vote.begin / 1e9 - 1; // the virtual clock starts at one second
 const opening = await openPage(browser, killed.url, size);
 await opening.page.screenshot({ path: join(folder, "run.png") });
 
-const expanded = `&axis=events&expanded=${Number(vote.replica)}`;
-const election = await openPage(browser, viewUrl(killed.url, voted_s, 0.0005, expanded), size);
-await goTo(election.page, viewUrl(killed.url, voted_s, 0.0005, `${expanded}&event=${vote.id}`));
+const votes = `#from=${voted_s - 0.00032}&to=${voted_s + 0.000099}&at=${voted_s}&axis=events&expanded=${Number(vote.replica)}&event=${vote.id}`;
+const election = await openPage(browser, killed.url + votes, size);
 await election.page.screenshot({ path: join(folder, "election.png") });
 
 const violation = await openPage(browser, withWrongEntry(killed).url, size, "dark");

@@ -39,8 +39,8 @@ export class StatePanel {
   }
 
   draw(view: View, theme: Theme, value: FollowedValue | undefined): void {
-    // A link rounds the cursor, so the selection decides among the events of an instant.
-    const row = view.selected >= 0 && Math.abs(this.trace.begin[view.selected] - view.cursor) < 1 ? view.selected : this.trace.rowAt(view.cursor);
+    // The selection breaks ties between events with the same timestamp.
+    const row = view.selected >= 0 && this.trace.begin[view.selected] === view.cursor ? view.selected : this.trace.rowAt(view.cursor);
     this.title.textContent = formatTime(view.cursor);
     const states = this.trace.replicas.map((_, r) => this.trace.states.at(r, row));
     if (this.trace.isForeign) return this.drawClaims(states, view.cursor, value);
