@@ -150,7 +150,7 @@ void child_process::read_stream(output& stream, const line_sink& sink, std::size
 void output_lines::append(std::string_view text, const line_sink& sink) {
   for (auto end = text.find('\n'); end != text.npos; end = text.find('\n')) {
     partial_line_.append(text.substr(0, end));
-    sink(printable(std::exchange(partial_line_, {}), max_line_bytes));
+    sink(stream_, printable(std::exchange(partial_line_, {}), max_line_bytes));
     text.remove_prefix(end + 1);
   }
   if (partial_line_.size() < max_line_bytes)
@@ -159,7 +159,7 @@ void output_lines::append(std::string_view text, const line_sink& sink) {
 
 void output_lines::flush(const line_sink& sink) {
   if (!partial_line_.empty())
-    sink(printable(std::exchange(partial_line_, {}), max_line_bytes));
+    sink(stream_, printable(std::exchange(partial_line_, {}), max_line_bytes));
 }
 
 } // namespace troupe::sim

@@ -14,15 +14,19 @@
 
 namespace troupe::sim {
 
+enum class output_stream { standard_output, standard_error };
+
 /// Splits a stream of output into printable lines, truncated to 2000 bytes.
 class output_lines {
  public:
-  using line_sink = std::function<void(const std::string&)>;
+  using line_sink = std::function<void(output_stream, const std::string&)>;
+  explicit output_lines(output_stream stream) : stream_(stream) {}
   void append(std::string_view text, const line_sink& sink);
   /// Passes on an unterminated last line.
   void flush(const line_sink& sink);
 
  private:
+  output_stream stream_;
   std::string partial_line_;
 };
 
@@ -71,7 +75,8 @@ class child_process {
 
   pid_t pid_ = -1;
   const watchdog& watchdog_;
-  std::array<output, 2> output_;
+  std::array<output, 2> output_{{{{}, output_lines(output_stream::standard_output)},
+                                 {{}, output_lines(output_stream::standard_error)}}};
 };
 
 } // namespace troupe::sim

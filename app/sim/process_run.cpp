@@ -128,7 +128,7 @@ class process_run final : process_listener {
     execute();
   }
   /// Output is not part of the hash, so that it shows that a run with an added print is still the same.
-  void on_output(replica_id replica, const std::string& line) override {
+  void on_output(replica_id replica, output_stream, const std::string& line) override {
     observer_.on_replica_output(replica, cluster_->now() - start_, line);
     recording_.add_output(replica, line, cluster_->now());
   }

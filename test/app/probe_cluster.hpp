@@ -92,8 +92,8 @@ class probe_cluster final : sim::process_listener {
     messages += fmt::format("{} {}\n", cluster_->now().since_start.count(), bytes);
     reports_.emplace_back(bytes.substr(1, bytes.size() - 2));
   }
-  void on_output(replica_id, const std::string& line) override {
-    output += line + '\n';
+  void on_output(replica_id, sim::output_stream stream, const std::string& line) override {
+    output += (stream == sim::output_stream::standard_error ? "stderr: " : "") + line + '\n';
     output_times.push_back(cluster_->now());
   }
   void on_exit(replica_id, const std::string& reason) override { reports_.push_back("exit: " + reason); }

@@ -88,7 +88,7 @@ TEST_CASE_FIXTURE(fixture, "a replica process answers, pauses, dies and restarts
       CHECK(cluster.next() == "hello");
       CHECK(cluster.ask("crash") == "exit: exited with status 1");
       CHECK(contains(cluster.output, "pinged\n"));
-      CHECK(contains(cluster.output, "RuntimeError: last words\n"));
+      CHECK(contains(cluster.output, "stderr: RuntimeError: last words\n"));
     }
   std::filesystem::current_path(working_directory);
 }
@@ -170,6 +170,13 @@ TEST_CASE_FIXTURE(fixture, "printing and logging do not change a run on virtual 
   CHECK(std::set(verbose.output_times.begin(), verbose.output_times.end()).size() == 5);
 }
 
+TEST_CASE_FIXTURE(fixture, "on virtual time, a line that C prints is reported at once") {
+  const probe_cluster cluster(
+      guard,
+      {.program = script(fmt::format("sleep 1 | {} & sleep 0.5; exec {} \"$@\"", C_PROBE, python_probe))});
+  CHECK(cluster.output == "{hello}\n");
+}
+
 TEST_CASE_FIXTURE(fixture, "a replica runs on virtual time behind shell wrappers") {
   for (const auto* text : {R"(exec "`echo "$PROBE" | cat`" "$@")", R"("$PROBE" "$@" 2>&1 | cat)",
                            R"(sleep 9 & kill -9 $!; wait; "$PROBE" "$@" & wait)"}) {
@@ -195,7 +202,7 @@ TEST_CASE_FIXTURE(fixture, "on virtual time, a replica's files survive its resta
   std::filesystem::create_directories(dir / "kept");
   for (const auto* name : {"data/file", "kept/file", "log", "obsolete", "state"})
     dir.write(name, "old");
-  const std::string changed = "data/deep/copy=old kept/file=old log=old+new state=new";
+  const std::string changed = "data/deep/copy=old data/file=data kept/file=old log=old+new state=new";
   probe_cluster cluster(guard, {.directory = dir.path()});
   CHECK(cluster.ask("change_files") == changed);
   cluster->kill(probe, true);

@@ -2,6 +2,7 @@
 // The replica processes of one run, on real or on virtual time. This layer moves bytes and signals, and knows
 // nothing about the messages.
 
+#include "app/sim/child_process.hpp"
 #include "app/sim/watchdog.hpp"
 #include "protocol/types.hpp"
 #include "testkit/course/run_log.hpp"
@@ -44,7 +45,7 @@ class process_listener {
   /// One message without its framing. It can be any bytes.
   virtual void on_message(replica_id replica, std::string_view bytes) = 0;
   /// One printable line of the replica's own output.
-  virtual void on_output(replica_id replica, const std::string& line) = 0;
+  virtual void on_output(replica_id replica, output_stream stream, const std::string& line) = 0;
   /// The replica has ended or disconnected without being told to. Its last output comes before this call.
   virtual void on_exit(replica_id replica, const std::string& reason) = 0;
   /// A message was dropped because the replica's socket buffer is full.
@@ -84,7 +85,7 @@ class process_cluster {
   /// Uses the source address of the replica's last datagram for all further sends.
   virtual void learn_address(replica_id replica) = 0;
 
-  /// Ends a replica with SIGTERM, or with SIGKILL if `force` is set.
+  /// Ends a replica with SIGTERM, or with SIGKILL if `force` is set. Only on real time does it wait for that.
   virtual void kill(replica_id replica, bool force) = 0;
   /// Starts a killed replica again, with the same arguments and the files that it has written.
   virtual void restart(replica_id replica) = 0;

@@ -258,8 +258,9 @@ class real_cluster final : public process_cluster {
   }
 
   void read_output_of(replica_process& replica, std::size_t max_bytes = child_process::max_read_bytes) {
-    replica.process->read_output([&](const std::string& line) { listener_.on_output(replica.id, line); },
-                                 max_bytes);
+    replica.process->read_output(
+        [&](output_stream stream, const std::string& line) { listener_.on_output(replica.id, stream, line); },
+        max_bytes);
     const auto [out, err] = replica.process->pipes();
     if (uses(process_transport::datagram) && (out < 0 || err < 0))
       on_disconnect(replica, "closed its output");

@@ -120,7 +120,8 @@ class virtual_cluster final : public process_cluster {
     virtual_link link;
     std::optional<virtual_process> process; ///< until it has ended
     message_splitter splitter;
-    std::array<output_lines, 2> output;
+    std::array<output_lines, 2> output{output_lines(output_stream::standard_output),
+                                       output_lines(output_stream::standard_error)};
     std::uint16_t last_port = 0;
     instant exit_deadline = never; ///< set by SIGTERM
     bool is_unannounced;
@@ -217,7 +218,9 @@ class virtual_cluster final : public process_cluster {
   }
 
   output_lines::line_sink printer_of(const virtual_replica& replica) {
-    return [this, id = replica.id](const std::string& line) { listener_.on_output(id, line); };
+    return [this, id = replica.id](output_stream stream, const std::string& line) {
+      listener_.on_output(id, stream, line);
+    };
   }
 
   /// As on real time, a replica is dead once its connection or output closes.

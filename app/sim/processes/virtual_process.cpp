@@ -32,7 +32,7 @@ constexpr duration exit_watch_interval = std::chrono::microseconds(200);
 /// A thread that is found asleep so often without having passed the turn is in a call that we missed. On a
 /// loaded machine, it would be found runnable instead.
 constexpr int max_times_asleep = 100;
-/// A wrapper script may compile the replica first.
+/// A wrapper script may compile the replica first, and a slow file system may hold up its imports.
 constexpr int start_up_allowance = 10;
 constexpr std::size_t max_output_per_stretch = 16 << 20;
 
@@ -228,16 +228,16 @@ std::optional<virtual_process::outcome> virtual_process::await_turn() {
       return std::nullopt;
     }
     auto& stretch = current_stretch();
+    const int allowance = has_started_ ? 1 : start_up_allowance;
     const bool is_asleep =
         (status.state == 'S' || status.state == 'T') && (state_->is_running || state_->is_loading);
-    if (is_asleep && ++stretch.times_asleep > max_times_asleep) {
+    if (is_asleep && ++stretch.times_asleep > max_times_asleep * allowance) {
       require_library_loaded();
       throw needs_real_time("it blocks in a system call that virtual time does not cover");
     }
     if (std::exchange(stretch.thread, thread) != thread)
       stretch.first_cpu_time = status.cpu_time;
-    if (status.cpu_time - stretch.first_cpu_time >
-        config_.max_computation * (has_started_ ? 1 : start_up_allowance))
+    if (status.cpu_time - stretch.first_cpu_time > config_.max_computation * allowance)
       return judge_endless_computation();
   }
 }

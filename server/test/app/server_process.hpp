@@ -128,7 +128,7 @@ class server_process {
     if (pipes[0] < 0 && pipes[1] < 0)
       return false;
     REQUIRE(::poll(readable.data(), readable.size(), server_timeout_ms) >= 1);
-    child_->read_output([this](const std::string& line) {
+    child_->read_output([this](sim::output_stream, const std::string& line) {
       lines.push_back(line);
       parse_port("listening for clients on port ", line, port_);
       parse_port("listening for peers on port ", line, peer_port_);

@@ -125,7 +125,8 @@ static const struct {
                 COMMAND(wait_spinning_on_clock), COMMAND(random_numbers),   COMMAND(addresses)};
 
 int main(void) {
-  setvbuf(stdout, NULL, _IOLBF, 0);
+  if (strcmp(getenv("PROBE_TRANSPORT"), "standard_io") == 0)
+    setvbuf(stdout, NULL, _IOLBF, 0);
   puts("{hello}");
   for (char line[100]; fgets(line, sizeof line, stdin);)
     for (size_t i = 0; i < sizeof commands / sizeof *commands; ++i)

@@ -215,7 +215,11 @@ def change_files():
     attempt(os.rmdir, "kept")
     shutil.rmtree("data")
     os.makedirs("data/deep")
-    shutil.copy("kept/file", "data/deep/copy")
+    shutil.copy("data/../kept/file", "data/deep/copy")
+    os.chdir("data")
+    with open("file", "w") as file:
+        file.write(os.path.relpath(os.getcwd(), os.environ["PROBE_DIRECTORY"]))
+    os.chdir("..")
     return list_files()
 
 
@@ -292,7 +296,7 @@ def ignore_sigterm():
 def handle_sigterm():
     def leave(*_):
         time.sleep(0.1)
-        print("goodbye", file=sys.stderr)
+        print("goodbye")
         sys.exit(0)
 
     signal.signal(signal.SIGTERM, leave)

@@ -4,6 +4,7 @@
 #include "app/sim/processes/preload/scheduler.hpp"
 
 #include <csignal>
+#include <cstdio>
 #include <fcntl.h>
 #include <link.h>
 #include <linux/filter.h>
@@ -11,6 +12,7 @@
 #include <sys/auxv.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
+#include <unistd.h>
 
 namespace troupe::preload {
 
@@ -139,6 +141,9 @@ void initialize(const char* const* environment) {
       handlers[static_cast<std::size_t>(entry.number)] = entry.handler;
   dl_iterate_phdr(trap_c_library, nullptr);
   join_schedule();
+  // As on a terminal. Otherwise lines would get the wrong times, and be lost when the replica is killed.
+  if (shared->socket_type != 0 && identity_of(STDOUT_FILENO) == shared->standard_output)
+    setvbuf(stdout, nullptr, _IOLBF, 0);
 }
 
 } // namespace

@@ -2,7 +2,7 @@
 //
 // When a replica first changes or creates DIRECTORY/NAME, it claims that path by creating HASH-claims/NAME in
 // the overlay, where HASH stands for DIRECTORY. From then on, the path and all below it mean HASH/NAME. A
-// deleted file is one that is claimed but missing there.
+// deleted file is one that is claimed but missing there. The link HASH-origin leads back to DIRECTORY.
 
 #include "app/sim/processes/preload/handlers.hpp"
 #include "app/sim/processes/preload/scheduler.hpp"
@@ -21,6 +21,8 @@ namespace {
 
 enum class intent { read, modify, replace, remove_file, remove_directory };
 constexpr std::string_view claims = "-claims";
+constexpr std::string_view origin = "-origin";
+constexpr std::size_t hash_name_size = 17; ///< with its slash
 
 std::string_view before(std::string_view text, std::size_t end) {
   return {text.data(), std::min(end, text.size())};
@@ -36,7 +38,7 @@ bool locate(path_buffer& result, std::string_view directory, std::string_view su
   random_stream hash{};
   for (const char letter : directory)
     hash.state = hash.next() + static_cast<unsigned char>(letter);
-  std::array<char, 17> name{'/'};
+  std::array<char, hash_name_size> name{'/'};
   for (std::size_t i = 1; i < name.size(); ++i)
     name[i] = static_cast<char>('a' + hash.below(26));
   result.truncate(0);
@@ -78,6 +80,10 @@ void copy_file(const char* source, const char* target, mode_t mode, intent purpo
 /// Claims a path, and sets `result` to its place in the overlay.
 void claim(std::string_view path, path_buffer& result) {
   const auto slash = path.rfind('/');
+  path_buffer directory;
+  directory.append(before(path, slash + 1));
+  locate(result, before(path, slash), origin);
+  kernel(SYS_symlinkat, directory.c_str(), AT_FDCWD, result.c_str());
   for (const auto suffix : {claims, std::string_view()}) {
     locate(result, before(path, slash), suffix);
     kernel(SYS_mkdirat, AT_FDCWD, result.c_str(), S_IRWXU);
@@ -117,6 +123,8 @@ long list_directory(const system_call& call) {
   path_buffer directory, overlay;
   if (fd >= listings.size() || !directory.resolve(call.integer(0), ".") ||
       !locate(overlay, directory.view(), {}) || !exists(overlay.c_str()))
+    return call.forward();
+  if (path_buffer moved; find_claimed(directory.view(), moved))
     return call.forward();
   const auto is_unclaimed = [&](std::string_view name) {
     path_buffer marker;
@@ -173,6 +181,13 @@ bool copy_up(const path_buffer& path, intent purpose, path_buffer& result) {
   return true;
 }
 
+/// Whether the path passes through a claimed directory and leaves it again with `..`.
+bool leaves_claimed(int directory, std::string_view path, path_buffer& scratch) {
+  path_buffer start;
+  return path.find("..") != path.npos && start.resolve(directory, before(path, path.find(".."))) &&
+         find_claimed(start.view(), scratch);
+}
+
 const char* redirect(int directory, const char* path, intent purpose, path_buffer& result) {
   path_buffer absolute;
   if (!path || !*path || !absolute.resolve(directory, path) || absolute.view().empty() ||
@@ -182,9 +197,10 @@ const char* redirect(int directory, const char* path, intent purpose, path_buffe
     refuse("it writes a shared library, which the dynamic loader would not find");
   if (is_always_claimed(absolute.view()))
     claim(before(absolute.view(), absolute.view().find('/', sizeof "/tmp")), result);
-  const bool is_moved = find_claimed(absolute.view(), result) ||
-                        (purpose != intent::read && copy_up(absolute, purpose, result));
-  return is_moved ? result.c_str() : path;
+  if (find_claimed(absolute.view(), result) ||
+      (purpose != intent::read && copy_up(absolute, purpose, result)))
+    return result.c_str();
+  return leaves_claimed(directory, path, result) ? (result = absolute).c_str() : path;
 }
 
 /// Stands for the index of a directory argument in calls that have none.
@@ -220,8 +236,8 @@ long on_two_paths(const system_call& call) {
   for (std::size_t i = 0; i < paths.size(); ++i) {
     const int directory = directory_of(call, directories[i]);
     const char* path = redirect(directory, call.pointer<char>(paths[i]), intent::modify, buffers[i]);
-    if (path != buffers[i].c_str() && buffers[i].resolve(directory, path) && !is_exempt(buffers[i].view()) &&
-        exists(buffers[i].c_str()))
+    if (path_buffer real;
+        path && real.resolve(directory, path) && !is_exempt(real.view()) && exists(real.c_str()))
       return -EXDEV;
     args[paths[i]] = to_word(path);
   }
@@ -231,6 +247,17 @@ long on_two_paths(const system_call& call) {
 long on_unlinkat(const system_call& call) {
   return call.integer(2) & AT_REMOVEDIR ? on_path<0, intent::remove_directory>(call)
                                         : on_path<0, intent::remove_file>(call);
+}
+
+long on_getcwd(const system_call& call) {
+  path_buffer path;
+  if (!path.resolve(AT_FDCWD, ".") || path.view().empty())
+    return call.forward();
+  const auto size = static_cast<long>(path.view().size() + 1);
+  if (size > call.args[1])
+    return -ERANGE;
+  std::copy_n(path.c_str(), size, call.pointer<char>(0));
+  return size;
 }
 
 /// The files do not outlive the run.
@@ -259,6 +286,7 @@ constexpr rule file_table[] = {
     {SYS_renameat2, on_two_paths<0, 2>},
     {SYS_linkat, on_two_paths<0, 2>},
     {SYS_getdents64, list_directory},
+    {SYS_getcwd, on_getcwd},
     {SYS_openat2, not_implemented},
     {SYS_fsync, on_sync},
     {SYS_fdatasync, on_sync},
@@ -302,7 +330,16 @@ bool path_buffer::start_at(int directory) {
     size = kernel(SYS_readlinkat, AT_FDCWD, link.data(), text_.data(), text_.size() - 1);
   }
   truncate(size > 1 ? static_cast<std::size_t>(size) : 0);
-  return size > 0;
+  const auto hash_end = std::strlen(shared->overlay_path.data()) + hash_name_size;
+  if (size_ <= hash_end || !view().starts_with(shared->overlay_path.data()))
+    return size > 0;
+  const auto moved = *this;
+  path_buffer link;
+  link.append(before(view(), hash_end));
+  link.append(origin);
+  size = kernel(SYS_readlinkat, AT_FDCWD, link.c_str(), text_.data(), text_.size() - 1);
+  truncate(static_cast<std::size_t>(std::max(size, 0L)));
+  return size > 0 && append(from(moved.view(), hash_end + 1));
 }
 
 bool path_buffer::resolve(int directory, std::string_view path) {

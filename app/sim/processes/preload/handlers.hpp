@@ -71,6 +71,7 @@ class path_buffer {
   std::string_view view() const { return {text_.data(), size_}; }
 
  private:
+  /// Becomes the path of a directory as the replica sees it, even if the directory is in the overlay.
   bool start_at(int directory);
 
   std::array<char, 1024> text_{};

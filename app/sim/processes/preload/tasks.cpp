@@ -310,6 +310,8 @@ constexpr rule task_table[] = {
 std::span<const rule> task_rules() { return task_table; }
 
 pid_t real_id(pid_t id) {
+  if (id <= -first_virtual_id && id != INT_MIN) // a process group
+    return -real_id(-id);
   const auto real = id >= first_virtual_id ? translate(id, &task_id::seen, &task_id::real) : 0;
   return real != 0 ? real : id;
 }
