@@ -106,7 +106,7 @@ class process_run final : process_listener {
     const auto next_arrival = in_flight_.empty() ? never : in_flight_.begin()->first;
     const auto wake_up = cluster_->run_until(std::min(simulation_.next_due(), next_arrival));
     if (wake_up == process_cluster::wake_up::interrupted ||
-        (settings_.is_cancelled && settings_.is_cancelled()))
+        (settings_.is_cancelled && settings_.is_cancelled(cluster_->now() - start_)))
       return false;
     while (!in_flight_.empty() && in_flight_.begin()->first <= cluster_->now())
       hand_over(std::move(in_flight_.extract(in_flight_.begin()).mapped()));

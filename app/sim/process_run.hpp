@@ -19,8 +19,8 @@ struct process_settings {
   int stop_fd = -1; ///< becomes readable when all runs must stop
   /// On real time, each troupe-replica writes its own trace to this path plus `.ID`. Empty disables that.
   std::string replica_traces = {};
-  /// Is asked often; the run is abandoned once it returns true.
-  std::function<bool()> is_cancelled = {};
+  /// Is asked often, with the time since the start of the run. The run is abandoned once it returns true.
+  std::function<bool(duration)> is_cancelled = {};
 };
 
 struct process_outcome {

@@ -8,6 +8,19 @@
 
 namespace troupe::sim {
 
+namespace {
+
+/// When a trial can no longer fail in the way that is sought. This saves waiting a minute for progress.
+duration horizon_of(const course::scenario& config, course::failure_kind kind) {
+  const auto healed = config.start_wait + config.lifetime;
+  if (config.checks == course::check_set::course || kind == course::failure_kind::no_progress)
+    return duration::max();
+  return kind == course::failure_kind::stall ? healed + std::chrono::seconds(1)
+                                             : healed + std::chrono::seconds(15);
+}
+
+} // namespace
+
 process_trials::process_trials(run_plan plan, const process_settings& settings, std::size_t jobs,
                                duration time_limit, std::function<void()> on_trial)
     : plan_(std::move(plan)), settings_(settings), jobs_(jobs),
@@ -18,7 +31,7 @@ bool process_trials::is_out_of_time() const {
 }
 
 std::optional<process_outcome> process_trials::run(const course::scenario& config,
-                                                   const std::function<bool()>& is_cancelled) const {
+                                                   const std::function<bool(duration)>& is_cancelled) const {
   const run_plan plan{std::make_shared<const course::scenario>(config), run_mode::virtual_processes,
                       *config.seed, plan_.durable};
   run_observer silent;
@@ -39,15 +52,17 @@ process_trials::first_failing(const std::vector<course::scenario>& candidates, c
   parallel_for(candidates.size(), jobs_, [&](std::size_t index) {
     if (is_out_of_time())
       return false;
-    const auto outcome =
-        run(candidates[index], [&] { return index > end || std::chrono::steady_clock::now() >= deadline_; });
+    const auto horizon = horizon_of(candidates[index], kind);
+    const auto outcome = run(candidates[index], [&](duration elapsed) {
+      return elapsed > horizon || index > end || std::chrono::steady_clock::now() >= deadline_;
+    });
     const std::lock_guard lock(mutex);
     if (outcome && outcome->result.stats.first_failure && outcome->result.stats.first_failure->kind == kind &&
         index < end) {
       first = hit{index, outcome->as_failed_run()};
       end = index;
     }
-    count_ += outcome ? 1 : 0;
+    ++count_;
     if (on_trial_)
       on_trial_();
     return !first;
@@ -66,7 +81,7 @@ std::string find_transport(const run_plan& plan, const process_settings& setting
     probe.replicas = plan.scenario->replicas;
     probe.requests = 3;
     probe.lifetime = probe.end_wait = std::chrono::milliseconds(500);
-    const auto outcome = trials.run(probe, [&] { return trials.is_out_of_time(); });
+    const auto outcome = trials.run(probe, [&](duration) { return trials.is_out_of_time(); });
     if (outcome && outcome->result.stats.valid_messages > 0)
       return std::string(name);
   }

@@ -24,7 +24,7 @@ class process_trials : public course::trial_runner {
 
   /// Runs a scenario that has a seed. Returns nullopt if it is cancelled, or cannot run on virtual time.
   std::optional<process_outcome> run(const course::scenario& config,
-                                     const std::function<bool()>& is_cancelled = {}) const;
+                                     const std::function<bool(duration)>& is_cancelled = {}) const;
 
  private:
   run_plan plan_;

@@ -231,7 +231,7 @@ void chaos_clients::check_for_stall(instant now) {
   seconds_without_put_.insert(now.since_start / std::chrono::seconds(1));
   if (seconds_without_put_.size() > max_stall_seconds + 1) // the first and the last second are partial
     log_.report_violation(
-        {.kind = failure_kind::no_progress,
+        {.kind = failure_kind::stall,
          .detail =
              fmt::format("no put was acknowledged for {} s, although there was no fault", max_stall_seconds),
          .at = now});

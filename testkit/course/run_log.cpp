@@ -53,8 +53,9 @@ std::string_view to_string(replica_error kind) {
 }
 
 std::string_view to_string(failure_kind kind) {
-  constexpr std::array<std::string_view, 7> names{"wrong value", "not linearizable", "no progress", "died",
-                                                  "hang",        "protocol error",   "failed check"};
+  constexpr std::array<std::string_view, 8> names{
+      "wrong value", "not linearizable", "no progress", "no progress", "died",
+      "hang",        "protocol error",   "failed check"};
   return names.at(static_cast<std::size_t>(kind));
 }
 

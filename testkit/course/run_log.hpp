@@ -40,7 +40,8 @@ std::string_view to_string(replica_error kind);
 enum class failure_kind {
   wrong_value,
   not_linearizable,
-  no_progress,
+  no_progress, ///< after the faults
+  stall,       ///< no progress under load, before any fault
   died,
   hang,
   protocol_error,
