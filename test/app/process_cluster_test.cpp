@@ -248,6 +248,10 @@ TEST_CASE_FIXTURE(fixture, "virtual time passes while a replica sends without wa
   CHECK(cluster->now() - start > 10ms);
 }
 
+TEST_CASE_FIXTURE(fixture, "a message takes no more virtual time if it is written in pieces") {
+  CHECK(probe_cluster(guard, {.transport = standard_io}).time("send_in_pieces") < 0.0001);
+}
+
 TEST_CASE_FIXTURE(fixture, "on virtual time, each transport treats a full socket as on real time") {
   for (const auto transport : {datagram, stream, seqpacket, standard_io}) {
     INFO(transport_names.at(static_cast<std::size_t>(transport)));

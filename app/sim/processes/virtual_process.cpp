@@ -145,7 +145,8 @@ void virtual_process::spawn(const launch& setup) {
   environment.push_back(fmt::format("{}={}", preload::state_variable, path_for_children(memory_)));
   // Otherwise Python holds its output back, and loses it when it is killed. On real time, this would add
   // latency.
-  environment.emplace_back("PYTHONUNBUFFERED=1");
+  if (config_.transport != process_transport::standard_io)
+    environment.emplace_back("PYTHONUNBUFFERED=1");
   child_.emplace(setup.command, config_.guard, environment,
                  child_options{.input = setup.link.child_input(), .prepare = prepare_child});
   state_->standard_input = identity_of(setup.link.child_input());

@@ -1,5 +1,5 @@
 // A replica for process_cluster_test.cpp, like probe.py. It uses standard input and output.
-#define _GNU_SOURCE
+#define _GNU_SOURCE // NOLINT(bugprone-reserved-identifier)
 #include <dlfcn.h>
 #include <poll.h>
 #include <pthread.h>
@@ -110,8 +110,9 @@ static void random_numbers(void) {
 }
 
 static void addresses(void) {
+  int local;
   void* block = malloc(1);
-  printf("%p %p %p", block, (void*)&block, (void*)stdin);
+  printf("%p %p %p", block, (void*)&local, (void*)stdin);
   free(block);
 }
 

@@ -264,6 +264,11 @@ def send_forever():
         send(number)
 
 
+def send_in_pieces():
+    for piece in "{" + "x" * 1000 + "}\n":
+        os.write(1, piece.encode())
+
+
 def lock_twice():
     files = [open("lock", "w"), open("lock", "w")]
     for file in files:

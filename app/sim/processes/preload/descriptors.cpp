@@ -161,14 +161,22 @@ long post_stream(record_kind kind, const msghdr& message) {
   return static_cast<long>(size);
 }
 
-long send_to_simulator(const msghdr& message, std::uint16_t port = 0) {
+long send_packet(const msghdr& message, std::uint16_t port = 0) {
   const auto size = size_of(message);
-  if (shared->socket_type == SOCK_DGRAM || shared->socket_type == SOCK_SEQPACKET)
-    post(record_kind::message, parts_of(message), 0, std::min(size, max_record_bytes), port);
-  else
-    post_stream(record_kind::message, message);
-  pace_sending();
+  post(record_kind::message, parts_of(message), 0, std::min(size, max_record_bytes), port);
+  pace_sending(1);
   return static_cast<long>(size);
+}
+
+/// A message costs the same however many writes it takes.
+long send_lines(const msghdr& message) {
+  const long size = post_stream(record_kind::message, message);
+  long lines = 0;
+  for (const auto& part : parts_of(message))
+    lines += std::ranges::count(std::span(static_cast<const char*>(part.iov_base), part.iov_len), '\n');
+  if (lines > 0)
+    pace_sending(static_cast<std::uint32_t>(lines));
+  return size;
 }
 
 long send_datagram(int fd, const msghdr& message) {
@@ -180,7 +188,7 @@ long send_datagram(int fd, const msghdr& message) {
   }
   if (!leads_to_simulator(fd, message.msg_name))
     refuse("it sends a datagram to an address other than the simulator's");
-  return send_to_simulator(message, datagram_port(fd));
+  return send_packet(message, datagram_port(fd));
 }
 
 /// A pipe that is ready has room for PIPE_BUF bytes. With more, the kernel could block.
@@ -213,7 +221,7 @@ long transmit(const system_call& call, const msghdr& message, int flags, Execute
   case role::datagram:
     return send_datagram(fd, message);
   case role::transport:
-    return send_to_simulator(message);
+    return shared->socket_type == SOCK_SEQPACKET ? send_packet(message) : send_lines(message);
   case role::pipe:
     return write_in_pieces(call, message);
   case role::socket:

@@ -148,9 +148,10 @@ void pace_clock() {
   pace_polling();
 }
 
-void pace_sending() {
+void pace_sending(std::uint32_t messages) {
   shared->note_progress();
-  if (++shared->sends >= max_sends_at_once)
+  shared->sends += messages;
+  if (shared->sends >= max_sends_at_once)
     park(shared->now + send_cost, false);
 }
 

@@ -35,7 +35,7 @@ void pace_polling();
 /// Counts a read of the clock. Returns true if there were so many that the caller must call pace_clock.
 bool clock_is_spinning();
 void pace_clock();
-void pace_sending();
+void pace_sending(std::uint32_t messages);
 
 struct wait_options {
   nanoseconds deadline = forever;

@@ -182,7 +182,8 @@ struct shared_state {
         chosen = &thread;
         break;
       }
-      if (++candidates == 1 || schedule.below(candidates) == 0)
+      ++candidates;
+      if (candidates == 1 || schedule.below(candidates) == 0)
         chosen = &thread;
     }
     if (!chosen)
