@@ -177,12 +177,17 @@ std::string describe_schedule(const process_outcome& outcome) {
   std::multimap<duration, std::string> lines;
   if (config.drops > 0)
     lines.emplace(duration::zero(), fmt::format("loss {}", config.drops));
-  for (const auto& request : *config.workload)
-    lines.emplace(config.start_wait + request.time,
-                  fmt::format("{} {} {}", to_string(course::client_id(request.client)),
-                              to_string(request.kind), request.key));
   for (std::size_t i = 0; i < fired.size(); ++i)
     lines.emplace(fired[i].time, describe(config.events[i], fired[i]));
+  for (std::size_t i = 0; i < config.workload->size(); ++i) {
+    const auto& request = (*config.workload)[i];
+    // The course's simulator sends a request when it next wakes up. Its history has one operation for each.
+    const auto sent = config.checks == course::check_set::course
+                          ? duration(outcome.history[i].call_time) - outcome.recording.start().since_start
+                          : config.start_wait + request.time;
+    lines.emplace(sent, fmt::format("{} {} {}", to_string(course::client_id(request.client)),
+                                    to_string(request.kind), request.key));
+  }
   if (config.checks == course::check_set::linearizability &&
       outcome.as_failed_run().failed_after >= config.start_wait + config.lifetime)
     lines.emplace(config.start_wait + config.lifetime,

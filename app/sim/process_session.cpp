@@ -15,6 +15,8 @@ namespace {
 
 /// For the experiments behind one report.
 constexpr duration experiment_time = std::chrono::seconds(60);
+/// The longest that shrinking stays silent where it has no progress line.
+constexpr auto quiet_time = std::chrono::seconds(15);
 /// The number of runs in a search that a report suggests.
 constexpr int suggested_runs = 50;
 
@@ -53,6 +55,9 @@ process_session::process_session(const options& opts, const watchdog& guard, int
   else if (opts.mode == run_mode::real && !opts.html.empty())
     settings_.replica_traces = (scratch_.emplace().path() / "trace").string();
 }
+
+/// The shrunk run has a report too.
+std::size_t process_session::max_reports() const { return max_failure_reports - (options_.shrink ? 1 : 0); }
 
 const std::string& process_session::scenario_argument(std::size_t index) const {
   return options_.scenarios[index / options_.runs];
@@ -95,7 +100,7 @@ std::optional<process_outcome> process_session::execute(run_plan& plan, std::siz
 
 void process_session::on_failure(const process_outcome& outcome, std::size_t index) {
   const auto& plan = outcome.result.plan;
-  if (++failures_ > max_failure_reports)
+  if (++failures_ > max_reports())
     return;
   const auto heading = fmt::format("{} (seed {}) failed", plan.scenario->name, plan.seed);
   const auto& failure = *outcome.result.stats.first_failure;
@@ -138,7 +143,7 @@ std::string process_session::advice(const process_outcome& outcome, const option
                ? fmt::format("  again:  {}\n", replay_command(opts, plan, scenario))
                : fmt::format(
                      "  A run on real time cannot be replayed. Search for one that can, on virtual time:\n"
-                     "  search: {}{} --runs {} --shrink\n",
+                     "  search: {}{} --seed 1 --runs {} --shrink\n",
                      command_for(opts, run_mode::virtual_processes, scenario),
                      opts.replica_argument.empty() ? " --replica " + shell_word(opts.replica) : "",
                      suggested_runs);
@@ -165,7 +170,7 @@ std::string process_session::reports() const {
   std::string text;
   for (const auto& [index, item] : reports_)
     text += item;
-  if (failures_ > max_failure_reports)
+  if (failures_ > max_reports())
     text += fmt::format("\nOnly {} of the {} failed runs have a report.\n", max_failure_reports,
                         failures_.load());
   if (!shrinkable_.empty() && !options_.shrink && !shrinkable_.begin()->second.first.scenario->workload)
@@ -201,11 +206,20 @@ std::string process_session::shrink_first_failure() {
     return fmt::format("{:5.0f} s, {:>3} runs: {}", in_seconds(std::chrono::steady_clock::now() - begin),
                        trials->count(), size);
   };
-  trials.emplace(plan, settings_, options_.jobs, options_.shrink_time, [&] { console_.show(progress()); });
+  auto next_line = begin;
+  const auto print_progress = [&] {
+    console_.line(progress());
+    next_line = std::chrono::steady_clock::now() + quiet_time;
+  };
+  trials.emplace(plan, settings_, options_.jobs, options_.shrink_time, [&] {
+    console_.show(progress());
+    if (!console_.is_interactive() && std::chrono::steady_clock::now() >= next_line)
+      print_progress();
+  });
   const auto best = course::shrink(original, *trials, [&](const course::failed_run& run) {
     save_scenario(run.scenario, path);
     if (std::exchange(size, size_of(run.scenario)) != size_of(run.scenario))
-      console_.line(progress());
+      print_progress();
   });
   console_.end_progress();
   if (!best)

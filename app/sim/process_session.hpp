@@ -37,6 +37,7 @@ class process_session {
   std::string advice(const process_outcome& outcome, const options& opts, const std::string& scenario) const;
   std::string report_shrunk(const course::failed_run& best, const run_plan& plan,
                             const std::string& path) const;
+  std::size_t max_reports() const;
   const std::string& scenario_argument(std::size_t index) const;
 
   const options& options_;

@@ -12,7 +12,7 @@ namespace troupe::sim {
 class process_trials : public course::trial_runner {
  public:
   /// @param plan  the trials differ from it in their scenario and seed
-  /// @param on_trial  is called after each trial, on any thread
+  /// @param on_trial  is called after each trial, on any thread, but never on two at once
   process_trials(run_plan plan, const process_settings& settings, std::size_t jobs, duration time_limit,
                  std::function<void()> on_trial = {});
 

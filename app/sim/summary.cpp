@@ -222,7 +222,8 @@ std::string format_problems(const std::vector<run_result>& results, bool colour,
     for (const auto& [key, error] : result.errors) {
       if (brief && key.second == course::replica_error::duplicate_reply)
         duplicates += error.count;
-      else
+      else if (key.second != course::replica_error::wrong_value || error.count > 1 ||
+               result.stats.incorrect > 1)
         text += fmt::format("{} {} {}: {}{}\n", run,
                             key.first == no_replica ? "unknown replica" : to_string(key.first),
                             to_string(key.second), error.first,

@@ -363,7 +363,7 @@ course::scenario simulation::as_replayed() const {
   auto replayed = scenario_;
   replayed.seed = seed_;
   replayed.benchmarks.reset();
-  if (!replayed.workload)
+  if (course_clients_)
     replayed.workload = course_clients_->workload();
   replayed.requests = replayed.workload->size();
   // `part_leader` makes the same choice here, and keeps its meaning when another replica leads.
