@@ -171,8 +171,7 @@ std::string process_session::reports() const {
   for (const auto& [index, item] : reports_)
     text += item;
   if (failures_ > max_reports())
-    text += fmt::format("\nOnly {} of the {} failed runs have a report.\n", max_failure_reports,
-                        failures_.load());
+    text += fmt::format("\nOnly {} of the {} failed runs have a report.\n", max_reports(), failures_.load());
   if (!shrinkable_.empty() && !options_.shrink && !shrinkable_.begin()->second.first.scenario->workload)
     text += "\nAdd --shrink to reduce a failure to a few requests and faults.\n";
   return text;

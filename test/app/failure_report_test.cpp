@@ -40,12 +40,12 @@ process_result run_printed(const temp_directory& dir, const std::string& command
 
 TEST_CASE("a failed virtual run is explained, and its printed command gives the same trace") {
   const temp_directory dir;
-  const auto first =
-      simulate(dir, {"--replica", link(dir, "minimal.py", "forgets"), dir.write("a b.json", two_seconds)});
+  const auto first = simulate(dir, {"--seed", "1", "--replica", link(dir, "minimal.py", "forgets"),
+                                    dir.write("a b.json", two_seconds)});
   CAPTURE(first.out);
   CHECK(first.status == 1);
   CHECK(std::string(first.run()["mode"].GetString()) == "virtual");
-  CHECK(contains(first.out, "0000 acknowledged"));
+  CHECK(contains(first.out, "0000 (leader) acknowledged"));
   CHECK(contains(first.out, "repeated it exactly"));
   CHECK(contains(first.out, "virtual time hides slow code"));
   CHECK(file_contents(dir / value_of(first.out, "page:")).starts_with("<!"));
@@ -83,8 +83,8 @@ TEST_CASE("shrinking that is out of time keeps a file that replays the failure")
 TEST_CASE("the last output of a crashed replica is shown, and all of it is in a file") {
   for (const std::string clock : {"--virtual", "--real"}) {
     const temp_directory dir;
-    const auto result = simulate(
-        dir, {clock, "--replica", link(dir, "minimal.py", "raises"), dir.write("short.json", two_seconds)});
+    const auto result = simulate(dir, {clock, "--seed", "1", "--replica", link(dir, "minimal.py", "raises"),
+                                       dir.write("short.json", two_seconds)});
     CAPTURE(result.out);
     CHECK(contains(result.out, "died: 0000: exited with status 1"));
     CHECK(contains(result.out, "    ValueError: the hundredth message\n"));
@@ -100,7 +100,7 @@ TEST_CASE("the last output of a crashed replica is shown, and all of it is in a 
 TEST_CASE("only ten failed runs of a command leave files") {
   const temp_directory dir;
   const auto result = simulate(dir, {"--replica", faulty_replica(dir, "wrong-value"), "--runs", "12",
-                                     dir.write("short.json", two_seconds)});
+                                     "--seed", "1", dir.write("short.json", two_seconds)});
   CHECK(contains(result.out, "12 of 12 runs failed"));
   CHECK(std::ranges::count_if(std::filesystem::directory_iterator(dir / "troupe-failures"),
                               [](const auto& file) { return file.path().extension() == ".html"; }) == 10);
