@@ -237,6 +237,14 @@ TEST_CASE_FIXTURE(fixture,
             .ask("loop_forever")
             .starts_with("hang: loops without"));
   CHECK(probe_cluster(guard, {}).ask("print_forever").starts_with("hang: prints without end"));
+  probe_cluster node(guard, {.transport = standard_io});
+  node.tell("write_one_line_forever");
+  const auto report = node.next(); // the line can be cut off and reported first
+  CHECK((report.starts_with("xxx") ? node.next() : report).starts_with("hang: prints without end"));
+}
+
+TEST_CASE_FIXTURE(fixture, "virtual time passes quickly while two threads only wake each other") {
+  CHECK(std::stoi(probe_cluster(guard, {}).ask("wake_each_other")) < 10'000);
 }
 
 TEST_CASE_FIXTURE(fixture, "virtual time passes while a replica sends without waiting") {
@@ -280,6 +288,7 @@ TEST_CASE_FIXTURE(fixture, "a replica that does what virtual time does not cover
   CHECK(contains(refusal({}, "send_elsewhere"), "an address other than the simulator's"));
   CHECK(contains(refusal({.directory = dir.path()}, "lock_twice"), "blocks in a system call"));
   CHECK(contains(refusal({.max_computation = 300ms}, "loop_beside_thread"), "one of its threads loops"));
+  CHECK(contains(refusal({.program = script("while :; do /bin/true; done")}), "one program after another"));
 }
 
 TEST_CASE_FIXTURE(fixture, "a replica's daemon does not outlive the cluster") {

@@ -267,6 +267,7 @@ virtual_process::outcome virtual_process::judge_endless_computation() {
 
 void virtual_process::read_outbox(const record_sink& sink) {
   const auto size = std::min<std::size_t>(std::exchange(state_->outbox_size, 0), state_->outbox.size());
+  current_stretch().output_bytes += size;
   preload::record_header header{};
   for (std::string_view rest(state_->outbox.data(), size); rest.size() >= sizeof header;) {
     std::memcpy(&header, rest.data(), sizeof header);
@@ -274,8 +275,6 @@ void virtual_process::read_outbox(const record_sink& sink) {
     rest.remove_prefix(sizeof header + bytes.size());
     has_started_ =
         has_started_ || header.kind == record_kind::message || header.kind == record_kind::connected;
-    if (header.kind == record_kind::standard_output || header.kind == record_kind::standard_error)
-      current_stretch().output_bytes += bytes.size() + sizeof header;
     if (header.kind == record_kind::unsupported)
       throw needs_real_time(std::string(bytes));
     if (header.kind == record_kind::executes)

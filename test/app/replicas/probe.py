@@ -259,6 +259,22 @@ def print_forever():
         print("x" * 10000)
 
 
+def write_one_line_forever():
+    while True:
+        os.write(1, b"x" * 100000)
+
+
+def wake_each_other():
+    """Returns how often two threads did that in a second."""
+    turns, end = [queue.Queue(), queue.Queue()], time.time() + 1
+    in_thread(lambda: [turns[0].put(turns[1].get()) for _ in itertools.count()])
+    for count in itertools.count():
+        turns[1].put(1)
+        turns[0].get()
+        if time.time() > end or count == 50000:
+            return count
+
+
 def send_forever():
     for number in itertools.count():
         send(number)

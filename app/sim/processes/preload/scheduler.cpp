@@ -19,8 +19,9 @@ constexpr int free_polls = 4;
 constexpr int free_clock_reads = 4096;
 constexpr int max_clock_halvings = 8;
 constexpr std::uint32_t max_sends_at_once = 64;
-/// Threads that only wake each other must let time pass too.
+/// Threads that only wake each other must let time pass too, and sooner each time.
 constexpr std::uint32_t max_switches_at_once = 1000;
+constexpr int max_switch_halvings = 5;
 /// Longer waits are never stretched, because replicas count them to measure time.
 constexpr nanoseconds short_wait = millisecond;
 constexpr nanoseconds max_poll_pause = 8 * millisecond;
@@ -33,6 +34,10 @@ spin_count& spin() {
   return count;
 }
 
+nanoseconds longest_pause(nanoseconds limit) {
+  return std::clamp((shared->now - shared->progress_at) / 8, short_wait, limit);
+}
+
 /// The pause grows with the time since the last message, so that it delays a timeout by a small fraction
 /// only. It is random, or else the replicas' election timeouts would be rounded to the same instants.
 nanoseconds next_pause(nanoseconds limit) {
@@ -41,8 +46,7 @@ nanoseconds next_pause(nanoseconds limit) {
   if (count.polls <= free_polls)
     return 0;
   count.clock_reads = 0;
-  const auto ceiling = std::clamp((shared->now - shared->progress_at) / 8, short_wait, limit);
-  const auto pause = std::min((4 * microsecond) << (2 * (count.polls - free_polls)), ceiling);
+  const auto pause = std::min((4 * microsecond) << (2 * (count.polls - free_polls)), longest_pause(limit));
   return pause / 2 + shared->schedule.below(pause);
 }
 
@@ -126,8 +130,10 @@ void refuse(std::string_view reason) {
 void park(nanoseconds deadline, bool awaits_io) {
   self().signalled = false;
   switch_until(std::min(deadline, next_timer(awaits_io)), awaits_io);
-  if (shared->switches > max_switches_at_once)
-    switch_until(shared->now + short_wait, false);
+  if (shared->switches > max_switches_at_once >> shared->switch_pauses) {
+    shared->switch_pauses = std::min(shared->switch_pauses + 1, max_switch_halvings);
+    switch_until(shared->now + longest_pause(max_poll_pause), false);
+  }
   fire_timers();
 }
 

@@ -133,6 +133,8 @@ struct shared_state {
 
   std::uint32_t sends; ///< in this turn of the replica
   nanoseconds progress_at;
+  int switch_pauses;    ///< since the last progress
+  int programs_started; ///< likewise
   std::uint64_t futex_waits;
   file_identity connection;
   std::uint16_t datagram_sockets;
@@ -154,6 +156,8 @@ struct shared_state {
   void note_progress() {
     ++progress;
     progress_at = now;
+    switch_pauses = 0;
+    programs_started = 0;
   }
 
   void wake_io_waiters() {

@@ -14,6 +14,9 @@ namespace troupe::preload {
 
 namespace {
 
+/// Ends a wrapper that restarts a crashing replica for ever.
+constexpr int max_programs_without_progress = 300;
+
 /// Translates an id of a live thread or a recently ended process. Returns 0 if there is none.
 pid_t translate(pid_t id, pid_t task_id::*from, pid_t task_id::*to) {
   for (const auto& slot : shared->threads())
@@ -145,6 +148,8 @@ long on_execve(const system_call& call) {
     return error;
   if (path_buffer absolute; absolute.resolve(AT_FDCWD, path))
     tell_simulator(record_kind::executes, absolute.view());
+  if (++shared->programs_started > max_programs_without_progress)
+    refuse("it starts one program after another, which takes no virtual time");
   if (!keeps_library(call.pointer<const char* const>(2)))
     refuse("it starts a program without the environment variables LD_PRELOAD and TROUPE_VIRTUAL_TIME");
   signal_set all = 0;
