@@ -193,6 +193,8 @@ class Replica:
 
 
 def main(port, replica_id, *peers):
+    # Unlike the default seed, this one leads to the same simulated run in every version of Python.
+    random.seed(f"{replica_id} {int(time.time())}")
     sock = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
     simulator = ("127.0.0.1", int(port))
     replica = Replica(replica_id, peers, lambda message: sock.sendto(json.dumps(message).encode(), simulator))
