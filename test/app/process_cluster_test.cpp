@@ -192,7 +192,9 @@ TEST_CASE_FIXTURE(fixture, "a replica runs on virtual time behind shell wrappers
 TEST_CASE_FIXTURE(fixture, "a replica that starts through the dynamic loader runs on virtual time") {
   Dl_info loader{};
   REQUIRE(dladdr(reinterpret_cast<void*>(getauxval(AT_BASE)), &loader)); // NOLINT(performance-no-int-to-ptr)
-  const auto wrapper = script(fmt::format(R"(exec {} "$PROBE")", loader.dli_fname));
+  const std::string link = dir / "any-name";
+  std::filesystem::create_symlink(loader.dli_fname, link);
+  const auto wrapper = script(fmt::format(R"(exec {} "$PROBE")", link));
   check_each_takes_a_second({.program = wrapper, .transport = standard_io, .setting = "PROBE=" CPP_PROBE},
                             {"number"});
 }

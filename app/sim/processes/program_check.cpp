@@ -83,8 +83,9 @@ void require_interceptable(const std::filesystem::path& program) {
   for (int depth = 0; depth <= max_interpreters && std::filesystem::is_regular_file(path, ignored); ++depth) {
     std::ifstream file(path, std::ios::binary);
     const auto start = read_at(file, 0, header_bytes);
-    // The dynamic loader looks like a static program. The tarball's programs start through it.
-    if (start.starts_with(ELFMAG) && !path.filename().string().starts_with("ld-linux"))
+    // The dynamic loader looks like a static program. The tarball's programs start through links to it.
+    const auto real_name = std::filesystem::canonical(path, ignored).filename().string();
+    if (start.starts_with(ELFMAG) && !real_name.starts_with("ld-linux"))
       if (const auto obstacle = obstacle_in(file, start); !obstacle.empty())
         throw needs_real_time(fmt::format("{} {}", printable(path.filename().string()), obstacle));
     if (!start.starts_with("#!"))
