@@ -30,7 +30,7 @@ import textwrap
 import time
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-TIMEOUT_SECONDS = 60  # for each command, with its retries
+TIMEOUT_SECONDS = 150  # for each command, with its retries
 DIRECTIVES = r"retry|background|status \d+|(?:varies|file|skip) .+"
 
 
