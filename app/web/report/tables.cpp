@@ -81,6 +81,8 @@ class state_table {
     auto& state = position->second;
     const auto before = state;
     state.apply(trace::parse(message.content));
+    // The viewer adds up the differences between terms, which must therefore be exact in JavaScript.
+    state.term = std::min(state.term, std::uint64_t{1} << 50U);
     if (state.leader.empty()) // Maelstrom's messages have no `leader`
       state.role = "running";
     else

@@ -179,6 +179,12 @@ test("Maelstrom's requests are operations, and each attempt is its own", async (
   });
 });
 
+test("an absurd term does not disturb the terms after it", async () => {
+  const run = new ForeignRun();
+  for (const [at, term] of [1, 2 ** 62, 3].entries()) run.send(at + 1, "0000", "0001", { type: "append", leader: "0000", term });
+  assert.equal((await modelOf(run.report("terms", 9))).states.bands[0].at(-1)!.term, 3);
+});
+
 test("markup in messages and output is shown as text", () => {
   const markup = '</script><img src=x onerror="document.body.dataset.injected=1">';
   const run = new ForeignRun();

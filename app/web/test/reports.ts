@@ -41,7 +41,7 @@ export function runScenario(scenario: string, seed: number): Report {
   return makeReport(trace);
 }
 
-/** Runs the simulator in a new directory, and returns the URL of the page that it leaves for its first failed run.
+/** Runs the simulator in a new directory, and returns the URL of the last page that it leaves.
  * @param program  relative to the repository. It appears in the directory as the value of `--replica` */
 export function pageOfFailure(program: string, command: string): string {
   const args = command.split(" ");
@@ -49,7 +49,7 @@ export function pageOfFailure(program: string, command: string): string {
   const cwd = mkdtempSync(join(folder, "failure-"));
   symlinkSync(resolve("../..", program), join(cwd, args[args.indexOf("--replica") + 1]));
   const { stdout, stderr } = spawnSync(join(programs, "troupe-sim"), args, { cwd, encoding: "utf8" });
-  const page = /page: +(\S+)/.exec(stdout)?.[1];
+  const page = [...stdout.matchAll(/page: +(\S+)/g)].at(-1)?.[1];
   if (!page) throw new Error(`troupe-sim ${command} left no page:\n${stdout}${stderr}`);
   return `file://${join(cwd, page)}`;
 }

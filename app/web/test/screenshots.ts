@@ -1,9 +1,9 @@
-// Screenshots for README.md, docs/trace_viewer.md and docs/operating/monitor.md: node build.mjs run screenshots.ts FOLDER
+// Screenshots for README.md and the pages in docs: node build.mjs run screenshots.ts FOLDER
 
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { openBrowser, openPage, press } from "./browser";
-import { runScenario, withWrongEntry } from "./reports";
+import { pageOfFailure, runScenario, withWrongEntry } from "./reports";
 import { sendCommand, Cluster } from "./servers";
 
 const folder = process.argv[2];
@@ -27,6 +27,9 @@ await election.page.screenshot({ path: join(folder, "election.png") });
 const violation = await openPage(browser, withWrongEntry(killed).url, size, "dark");
 await press(violation.page, "2");
 await violation.page.screenshot({ path: join(folder, "violation.png") });
+
+const flaky = pageOfFailure("docs/examples/flaky/replica.py", "--replica ./replica.py advanced-1 --seed 9 --shrink");
+await (await openPage(browser, flaky, size)).page.screenshot({ path: join(folder, "flaky.png") });
 
 // Run a cluster for 90 seconds, during which the leader is killed and restarted.
 const cluster = await Cluster.start();

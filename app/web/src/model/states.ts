@@ -151,6 +151,6 @@ export class States {
       if (last) last.to = time;
       bands.push({ role, term, from: time, to: this.trace.last, paused, claim });
     }
-    return bands.filter((b) => b.to - b.from >= 1 || b.role === "leader");
+    return bands.filter((b) => b.to - b.from >= 1 || b.role === "leader" || b.role === "down");
   }
 }
