@@ -55,7 +55,6 @@ function(troupe_test_helper name source)
   troupe_link_libraries_first(${name})
 endfunction()
 troupe_test_helper(failing_chaos app/failing_chaos.cpp troupe_sim_program)
-troupe_test_helper(faulty_replica app/faulty_replica.cpp troupe_rapidjson)
 
 # Replicas for virtual time. They lack troupe_options, because a sanitized program runs only on real time.
 enable_language(C)
@@ -63,6 +62,9 @@ find_package(Threads REQUIRED)
 add_executable(c_probe app/replicas/probe.c)
 target_compile_options(c_probe PRIVATE -O2 -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)
 target_link_libraries(c_probe PRIVATE Threads::Threads ${CMAKE_DL_LIBS})
+add_executable(faulty_replica app/faulty_replica.cpp)
+target_link_libraries(faulty_replica PRIVATE troupe_rapidjson)
+target_compile_options(faulty_replica PRIVATE -O0)
 add_executable(cpp_probe app/replicas/probe.cpp)
 target_link_libraries(cpp_probe PRIVATE Threads::Threads)
 

@@ -19,8 +19,8 @@ namespace troupe::sim {
 
 namespace {
 
-/// Enough for a traceback.
-constexpr std::size_t last_lines_shown = 15;
+constexpr std::size_t last_output_lines = 5;
+constexpr std::size_t last_error_lines = 15; ///< enough for a traceback
 constexpr std::size_t max_schedule_lines = 30;
 
 std::string trace_text(const process_outcome& outcome, const trace::header& header) {
@@ -52,10 +52,15 @@ std::string last_words(const process_outcome& outcome) {
   const auto& failure = *outcome.result.stats.first_failure;
   if (failure.kind != course::failure_kind::died && failure.kind != course::failure_kind::hang)
     return {};
-  const auto lines = outcome.recording.last_output(failure.replica, last_lines_shown);
-  return lines.empty() ? ""
-                       : fmt::format("  The last output of {}:\n    {}\n", to_string(failure.replica),
-                                     fmt::join(lines, "\n    "));
+  // The streams are shown apart, because buffered output can arrive after the error that ended the replica.
+  const auto show = [&](output_stream stream, std::string_view name, std::size_t count) {
+    const auto lines = outcome.recording.last_output(failure.replica, stream, count);
+    return lines.empty() ? ""
+                         : fmt::format("  The last {} of {}:\n    {}\n", name, to_string(failure.replica),
+                                       fmt::join(lines, "\n    "));
+  };
+  return show(output_stream::standard_output, "output", last_output_lines) +
+         show(output_stream::standard_error, "error output", last_error_lines);
 }
 
 /// The line that names a file, or says why it is missing.

@@ -128,9 +128,9 @@ class process_run final : process_listener {
     execute();
   }
   /// Output is not part of the hash, so that it shows that a run with an added print is still the same.
-  void on_output(replica_id replica, output_stream, const std::string& line) override {
+  void on_output(replica_id replica, output_stream stream, const std::string& line) override {
     observer_.on_replica_output(replica, cluster_->now() - start_, line);
-    recording_.add_output(replica, line, cluster_->now());
+    recording_.add_output(replica, stream, line, cluster_->now());
   }
   void on_exit(replica_id replica, const std::string& reason) override {
     hash_.add('e', cluster_->now(), replica, reason);

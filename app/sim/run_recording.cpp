@@ -28,8 +28,8 @@ void run_recording::add_note(std::string_view event, replica_id replica, std::st
   add(notes_, {0, at, event, replica, std::move(text)});
 }
 
-void run_recording::add_output(replica_id replica, std::string line, instant at) {
-  add(output_, {0, at, "output", replica, std::move(line)});
+void run_recording::add_output(replica_id replica, output_stream stream, std::string line, instant at) {
+  add(output_, {0, at, "output", replica, std::move(line), std::nullopt, never, stream});
 }
 
 void run_recording::write_trace(trace::recorder& recorder, const std::optional<course::failure>& failure,
@@ -65,10 +65,11 @@ void run_recording::write_output(std::ostream& out) const {
     out << fmt::format("{:.6f} {} {}\n", in_seconds(line.at - start_), to_string(line.from), line.text);
 }
 
-std::vector<std::string> run_recording::last_output(replica_id replica, std::size_t count) const {
+std::vector<std::string> run_recording::last_output(replica_id replica, output_stream stream,
+                                                    std::size_t count) const {
   std::vector<std::string> lines;
   for (auto line = output_.entries.rbegin(); line != output_.entries.rend() && lines.size() < count; ++line)
-    if (line->from == replica)
+    if (line->from == replica && line->stream == stream)
       lines.insert(lines.begin(), line->text);
   return lines;
 }

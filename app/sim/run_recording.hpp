@@ -3,10 +3,12 @@
 // disturb a run on real time, and every run can have one in case it fails.
 
 #include "actors/trace/recorder.hpp"
+#include "app/sim/child_process.hpp"
 #include "testkit/course/simulation.hpp"
 
 #include <deque>
 #include <iosfwd>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -22,7 +24,7 @@ class run_recording {
   void add_message(const course::deliver& message, std::string_view outcome, instant arrival = never);
   /// @param event  see run_tracer::record_note; must have static storage duration
   void add_note(std::string_view event, replica_id replica, std::string text, instant at);
-  void add_output(replica_id replica, std::string line, instant at);
+  void add_output(replica_id replica, output_stream stream, std::string line, instant at);
 
   /// Writes everything in the order of time, then the failure, and ends the trace.
   void write_trace(trace::recorder& recorder, const std::optional<course::failure>& failure,
@@ -30,8 +32,8 @@ class run_recording {
   /// Writes the output of all replicas, each line with its time and replica.
   void write_output(std::ostream& out) const;
   bool has_output() const { return !output_.entries.empty(); }
-  /// The replica's last lines, at most `count`, oldest first.
-  std::vector<std::string> last_output(replica_id replica, std::size_t count) const;
+  /// The replica's last lines on this stream, at most `count`, oldest first.
+  std::vector<std::string> last_output(replica_id replica, output_stream stream, std::size_t count) const;
 
  private:
   struct entry {
@@ -42,6 +44,7 @@ class run_recording {
     std::string text;
     std::optional<replica_id> to{}; ///< only a message has one
     instant arrival = never;
+    output_stream stream = {};
   };
   struct bounded_list {
     std::size_t max_bytes = 0;
