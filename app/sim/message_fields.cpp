@@ -7,6 +7,7 @@
 #include <array>
 #include <cctype>
 #include <charconv>
+#include <fmt/format.h>
 #include <rapidjson/document.h>
 #include <span>
 
@@ -66,14 +67,17 @@ std::optional<std::uint64_t> count_in(const json_node& node) {
   return node.IsUint64() ? std::optional(node.GetUint64()) : std::nullopt;
 }
 
-/// A null counts as missing.
+/// A null counts as missing. As for the clients in testkit/course/maelstrom.cpp, 7.0 is "7".
 std::optional<std::string> member_text(const json_node& object, const char* name) {
   const auto found = object.FindMember(name);
   if (found == object.MemberEnd() || found->value.IsNull())
     return std::nullopt;
   if (found->value.IsString())
     return std::string(view_of(found->value));
-  return found->value.IsInt64() ? std::to_string(found->value.GetInt64()) : "(not a string or an integer)";
+  if (found->value.IsInt64())
+    return std::to_string(found->value.GetInt64());
+  return found->value.IsNumber() ? fmt::format("{:.17g}", found->value.GetDouble())
+                                 : "(not a string or a number)";
 }
 
 /// A log entry has a term too, but not the sender's.

@@ -2,6 +2,7 @@
 
 #include "protocol/quote.hpp"
 #include "testkit/check/history/linearizable.hpp"
+#include "testkit/check/history/maelstrom_errors.hpp"
 #include "testkit/course/maelstrom.hpp"
 
 #include <algorithm>
@@ -149,23 +150,15 @@ std::optional<outgoing_request> chaos_clients::receive(const json::envelope& mes
 
 /// Records the reply in the operation. Returns false if the request should be repeated.
 bool chaos_clients::complete(history::operation& operation, const json::envelope& reply, instant now) const {
-  const auto code = reply.error_code.value_or(0);
-  const bool is_ok = reply.kind == json::message_kind::ok;
-  const bool is_missing = code == maelstrom::key_does_not_exist && operation.kind != operation_kind::put;
-  const bool differs = code == maelstrom::precondition_failed && operation.kind == operation_kind::cas;
   operation.return_time = now.since_start.count();
-  if (!is_ok && !is_missing && !differs) {
-    if (maelstrom::is_definite(code))
-      operation.completion = history::completion::refused;
-    return false;
+  if (reply.kind == json::message_kind::ok) {
+    operation.completion = history::completion::ok;
+    if (operation.kind == operation_kind::get)
+      operation.result = reply.value.value_or("");
+  } else if (reply.error_code) {
+    history::record_maelstrom_error(operation, static_cast<std::uint64_t>(*reply.error_code));
   }
-  operation.completion = history::completion::ok;
-  operation.applied = is_ok || operation.kind == operation_kind::get;
-  if (!is_ok && is_missing)
-    operation.result = "";
-  else if (operation.kind == operation_kind::get)
-    operation.result = reply.value.value_or("");
-  return true;
+  return operation.completion == history::completion::ok;
 }
 
 void chaos_clients::on_answered(std::size_t index, const history::operation& operation, instant now) {

@@ -5,11 +5,9 @@
 #include "testkit/course/client_pool.hpp"
 
 #include <algorithm>
-#include <array>
 #include <charconv>
 #include <fmt/format.h>
 #include <rapidjson/document.h>
-#include <rapidjson/error/en.h>
 
 namespace troupe::course::maelstrom {
 
@@ -74,11 +72,6 @@ std::string write_message(replica_id from, replica_id to, Fill fill_body) {
 }
 
 } // namespace
-
-bool is_definite(std::int64_t error_code) {
-  constexpr std::array<std::int64_t, 9> definite{1, 10, 11, 12, 14, 20, 21, 22, 30};
-  return std::ranges::find(definite, error_code) != definite.end();
-}
 
 std::optional<json::envelope> parse(std::string_view line, std::string& error) {
   rapidjson::Document document;

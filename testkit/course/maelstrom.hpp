@@ -16,12 +16,6 @@ namespace troupe::course::maelstrom {
 /// The `msg_id` of every `init`. Requests have higher ones.
 inline constexpr std::uint64_t init_id = 1;
 
-inline constexpr std::int64_t key_does_not_exist = 20;
-inline constexpr std::int64_t precondition_failed = 22;
-
-/// Whether this error promises that the operation has not happened and never will.
-bool is_definite(std::int64_t error_code);
-
 /// Parses one line of a node's output. A message to a client has the kind `fail` if it is an error, and `ok`
 /// otherwise; its `mid` is `in_reply_to`. `leader` is never set. On invalid input, returns nullopt and stores
 /// a one-line message in `error`.

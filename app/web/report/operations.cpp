@@ -1,4 +1,5 @@
 #include "app/web/report/tables.hpp"
+#include "testkit/check/history/maelstrom_errors.hpp"
 #include "testkit/check/trace/client_attempts.hpp"
 
 #include <algorithm>
@@ -40,7 +41,9 @@ std::string arg_at(const trace::value& command, std::size_t index) {
 
 /// The meaning of Maelstrom's error codes that answer a request, as opposed to refusing it. Empty for others.
 std::string_view answer_of(const trace::value& error) {
-  return error.text == "20" ? "no such key" : error.text == "22" ? "not the expected value" : "";
+  if (error.number() == history::key_does_not_exist)
+    return "no such key";
+  return error.number() == history::precondition_failed ? "not the expected value" : "";
 }
 
 class collector {

@@ -76,6 +76,13 @@ TEST_CASE("run tracer: understands Maelstrom's messages") {
   CHECK(last_content(run)["error"].text == "22");
 }
 
+TEST_CASE("run tracer: a node may write whole numbers as floating-point numbers") {
+  scripted_run run;
+  run.send_body(1, run.client, R"("type":"read_ok","in_reply_to":12.0,"value":1.000002e6)");
+  CHECK(last_of(run).mid == "12");
+  CHECK(last_content(run)["value"].text == "1000002");
+}
+
 TEST_CASE("run tracer: a message carries the values that are new to its receiver") {
   scripted_run run;
   run.put(1, "M1", "value1");

@@ -1,18 +1,13 @@
 #include "testkit/check/trace/client_attempts.hpp"
 
+#include "testkit/check/history/maelstrom_errors.hpp"
+
 #include <algorithm>
-#include <array>
 #include <optional>
 
 namespace troupe::trace {
 
 namespace {
-
-// Maelstrom's error codes, from its doc/protocol.md.
-constexpr std::uint64_t missing_key_error = 20;
-constexpr std::uint64_t comparison_error = 22;
-/// These promise that the request has no effect. 0 (timeout), 13 (crash) and a node's own codes do not.
-constexpr std::array<std::uint64_t, 9> definite_errors = {1, 10, 11, 12, 14, 20, 21, 22, 30};
 
 std::optional<history::operation_kind> requested_kind(std::string_view type) {
   if (type == "get" || type == "read")
@@ -20,18 +15,6 @@ std::optional<history::operation_kind> requested_kind(std::string_view type) {
   if (type == "put" || type == "write")
     return history::operation_kind::put;
   return type == "cas" ? std::optional(history::operation_kind::cas) : std::nullopt;
-}
-
-void complete_with_error(history::operation& op, std::uint64_t code) {
-  const bool is_missing = code == missing_key_error && op.kind != history::operation_kind::put;
-  if (is_missing || (code == comparison_error && op.kind == history::operation_kind::cas)) {
-    op.completion = history::completion::ok;
-    op.applied = op.kind != history::operation_kind::cas;
-    if (is_missing)
-      op.result = "";
-  } else if (std::ranges::find(definite_errors, code) != definite_errors.end()) {
-    op.completion = history::completion::refused;
-  }
 }
 
 } // namespace
@@ -94,7 +77,7 @@ void attempt_collector::add_reply(const trace_record& record) {
     op.completion = history::completion::ok;
     op.result = op.kind == history::operation_kind::get ? std::optional(content["value"].text) : std::nullopt;
   } else if (content.has("error")) {
-    complete_with_error(op, content["error"].number());
+    history::record_maelstrom_error(op, content["error"].number());
   }
 }
 
