@@ -287,6 +287,7 @@ TEST_CASE_FIXTURE(fixture, "a program that bypasses the preloaded library needs 
 
 TEST_CASE_FIXTURE(fixture, "a replica that does what virtual time does not cover needs real time") {
   CHECK(contains(refusal({}, "use_tcp"), "TCP"));
+  CHECK(contains(refusal({}, "overwrite_shared_memory"), "overwrites the memory"));
   CHECK(contains(refusal({}, "send_elsewhere"), "an address other than the simulator's"));
   CHECK(contains(refusal({.directory = dir.path()}, "lock_twice"), "blocks in a system call"));
   CHECK(contains(refusal({.max_computation = 300ms}, "loop_beside_thread"), "one of its threads loops"));

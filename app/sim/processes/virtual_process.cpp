@@ -4,6 +4,7 @@
 #include "app/sim/processes/program_check.hpp"
 
 #include <csignal>
+#include <cstddef>
 #include <cstring>
 #include <fmt/format.h>
 #include <fstream>
@@ -105,6 +106,11 @@ void store(std::array<char, Size>& field, const std::string& text) {
   text.copy(field.data(), text.size());
 }
 
+/// The members that only the simulator sets. They come first, so a buffer that overflows hits them first.
+std::string_view settings_in(const preload::shared_state& state) {
+  return {reinterpret_cast<const char*>(&state), offsetof(preload::shared_state, holder)};
+}
+
 void prepare_child() {
   keep_descendants_in_group();
   // Docker's default profile forbids this. Then a replica that depends on addresses does not replay.
@@ -137,6 +143,7 @@ virtual_process::virtual_process(const launch& setup, random_source& rng)
   state_->last_virtual_id = preload::first_virtual_id + static_cast<pid_t>(rng.below(1'000'000'000));
   state_->is_loading = true;
   spawn(setup);
+  settings_ = settings_in(*state_);
 }
 
 void virtual_process::spawn(const launch& setup) {
@@ -210,6 +217,8 @@ std::optional<virtual_process::outcome> virtual_process::await_turn() {
        interval = std::min(2 * interval, watch_interval)) {
     const timespec timeout{0, interval.count()};
     syscall(SYS_futex, &state_->holder, FUTEX_WAIT, turn::replica, &timeout);
+    if (settings_in(*state_) != settings_)
+      throw needs_real_time("it overwrites the memory that it shares with the simulator");
     if (state_->holder != turn::replica)
       return std::nullopt;
     if (is_readable(config_.stop_fd))

@@ -10,6 +10,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <string>
 #include <string_view>
 
 namespace troupe::sim {
@@ -69,6 +70,7 @@ class virtual_process {
   const process_config& config_;
   file_descriptor memory_;
   std::unique_ptr<preload::shared_state, unmap> state_;
+  std::string settings_; ///< a copy of the start of `state_`, to notice if the replica overwrites it
   std::optional<child_process> child_;
   instant busy_until_;
   busy_stretch stretch_;

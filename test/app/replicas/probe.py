@@ -234,6 +234,12 @@ def segfault():
     os.kill(os.getpid(), signal.SIGSEGV)
 
 
+def overwrite_shared_memory():
+    os.write(os.open(os.environ["TROUPE_VIRTUAL_TIME"], os.O_WRONLY), bytes(4096))
+    while True:
+        pass
+
+
 def disconnect():
     os.close(sock.fileno())
     time.sleep(1000)
