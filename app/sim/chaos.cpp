@@ -9,7 +9,6 @@
 #include "app/sim/stop_signal.hpp"
 #include "app/sim/terminal.hpp"
 #include "app/version.hpp"
-#include "protocol/quote.hpp"
 #include "testkit/cluster/chaos/shrink.hpp"
 
 #include <algorithm>
@@ -97,7 +96,7 @@ void add_chaos_options(CLI::App& app, chaos_options& options) {
       ->check(CLI::Range(std::size_t{1}, std::size_t{10'000'000}))
       ->capture_default_str();
   app.add_option("--jobs", options.jobs,
-                 "Number of parallel runs (default: 1, or one per core with --replica)")
+                 "Number of parallel runs (default: 1; with --replica, one per core, up to 8)")
       ->check(CLI::Range(std::size_t{1}, std::size_t{256}));
   app.add_option("--for", options.fault_phase_s,
                  "Length of the fault phase in seconds of virtual time (default: random, 2 to 20, or 2 to 12 "
@@ -425,23 +424,6 @@ class chaos_session {
   std::map<std::uint64_t, std::string> failed_; ///< seed -> violated invariant
 };
 
-course::chaos_settings settings_for_processes(const chaos_options& options) {
-  course::chaos_settings settings;
-  settings.lifetime =
-      std::chrono::duration_cast<duration>(std::chrono::duration<double>(options.fault_phase_s));
-  if (!options.faults.empty())
-    settings.faults.clear();
-  const auto& names = course::chaos_fault_names;
-  for (const auto& name : options.faults) {
-    const auto found = std::ranges::find(names, name);
-    if (found == names.end())
-      throw usage_error(fmt::format("unknown fault kind {}; with --replica, expected one of: {}", quote(name),
-                                    fmt::join(names, ", ")));
-    settings.faults.insert(static_cast<course::chaos_fault>(found - names.begin()));
-  }
-  return settings;
-}
-
 /// `chaos --replica` has the options of this command, but its runs and reports are those of scenarios.
 int run_with_processes(const CLI::App& command, const chaos_options& given) {
   constexpr std::size_t max_runs = 100'000;
@@ -467,11 +449,7 @@ int run_with_processes(const CLI::App& command, const chaos_options& given) {
   opts.history = given.history;
   opts.shrink = given.shrink;
   opts.max_failures = given.max_failures;
-  opts.chaos = std::make_shared<const course::chaos_settings>(settings_for_processes(given));
-  if (given.fault_phase_s > 0)
-    opts.chaos_arguments += fmt::format(" --for {}", given.fault_phase_s);
-  if (!given.faults.empty())
-    opts.chaos_arguments += fmt::format(" --faults {}", fmt::join(given.faults, ","));
+  set_chaos_options(opts, given.fault_phase_s, given.faults);
   complete_replica_options(command, opts);
   return simulate(opts);
 }

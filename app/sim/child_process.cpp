@@ -116,8 +116,6 @@ child_process::~child_process() {
   watchdog_.remove(pid_);
 }
 
-void child_process::terminate() const { signal(SIGTERM); }
-
 void child_process::signal(int signal_number) const { kill(-pid_, signal_number); }
 
 std::optional<std::string> child_process::exit_description() const {

@@ -52,9 +52,7 @@ class child_process {
   ~child_process();
 
   pid_t id() const { return pid_; }
-  /// Sends SIGTERM to the process group.
-  void terminate() const;
-  /// Sends any signal to the whole process group.
+  /// Sends a signal to the whole process group.
   void signal(int signal_number) const;
   /// Describes how the process exited; nullopt while it is running. Does not reap it, so that its process
   /// group ID cannot be reused.

@@ -6,12 +6,11 @@
 #include "testkit/course/client_pool.hpp"
 
 #include <algorithm>
+#include <cctype>
 #include <cerrno>
 #include <cstdlib>
-#include <cstring>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
-#include <fstream>
 #include <map>
 #include <unistd.h>
 
@@ -30,15 +29,6 @@ std::string trace_text(const process_outcome& outcome, const trace::header& head
   return format(header) + trace::print(buffer.records());
 }
 
-/// Throws usage_error.
-template <class Fill>
-void write_file(const std::string& path, Fill fill) {
-  std::ofstream file(path, std::ios::binary);
-  fill(file);
-  if (!file.flush())
-    throw usage_error(fmt::format("{}: {}", path, std::strerror(errno)));
-}
-
 std::string explanation_of(const std::string& trace) {
   std::vector<trace::recording> files;
   files.push_back(trace::read(trace));
@@ -48,7 +38,7 @@ std::string explanation_of(const std::string& trace) {
   return text;
 }
 
-std::string last_words(const process_outcome& outcome) {
+std::string last_output_of(const process_outcome& outcome) {
   const auto& failure = *outcome.result.stats.first_failure;
   if (failure.kind != course::failure_kind::died && failure.kind != course::failure_kind::hang)
     return {};
@@ -145,14 +135,12 @@ std::filesystem::path failure_directory() {
 std::string report_failure(const process_outcome& outcome, const trace::header& header,
                            const std::string& stem, const options& opts) {
   const auto trace = trace_text(outcome, header);
-  auto text = explanation_of(trace) + last_words(outcome);
+  auto text = explanation_of(trace) + last_output_of(outcome);
   if (opts.html.empty())
     text += try_to_write("page", stem + ".html",
                          [&](const std::string& path) { write_html_report(trace, stem, path); });
   if (opts.trace.empty())
-    text += try_to_write("trace", stem + ".jsonl", [&](const std::string& path) {
-      write_file(path, [&](std::ostream& out) { out << trace; });
-    });
+    text += try_to_write("trace", stem + ".jsonl", [&](const std::string& path) { write_file(path, trace); });
   if (outcome.recording.has_output())
     text += try_to_write("output", stem + ".log", [&](const std::string& path) {
       write_file(path, [&](std::ostream& out) { outcome.recording.write_output(out); });
@@ -164,7 +152,7 @@ void write_requested_files(const process_outcome& outcome, const trace::header& 
                            const std::string& replica_traces) {
   const auto trace = trace_text(outcome, header);
   if (!opts.trace.empty())
-    write_file(opts.trace, [&](std::ostream& out) { out << trace; });
+    write_file(opts.trace, trace);
   if (opts.html.empty())
     return;
   std::vector<trace::recording> files;

@@ -1,11 +1,14 @@
 #include "app/sim/options.hpp"
 
+#include "protocol/quote.hpp"
+#include "testkit/course/chaos_scenario.hpp"
 #include "testkit/course/scenario.hpp"
 
 #include <algorithm>
 #include <cstdlib>
 #include <filesystem>
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <sched.h>
 #include <unistd.h>
 
@@ -108,6 +111,27 @@ void complete_replica_options(const CLI::App& app, options& opts) {
                                   opts.transport));
 }
 
+void set_chaos_options(options& opts, double seconds, const std::vector<std::string>& faults) {
+  course::chaos_settings settings;
+  if (seconds > 0) {
+    settings.lifetime = std::chrono::duration_cast<duration>(std::chrono::duration<double>(seconds));
+    opts.chaos_arguments += fmt::format(" --for {}", seconds);
+  }
+  if (!faults.empty()) {
+    settings.faults.clear();
+    opts.chaos_arguments += fmt::format(" --faults {}", fmt::join(faults, ","));
+  }
+  const auto& names = course::chaos_fault_names;
+  for (const auto& name : faults) {
+    const auto found = std::ranges::find(names, name);
+    if (found == names.end())
+      throw usage_error(fmt::format("unknown fault kind {}; with --replica, expected one of: {}", quote(name),
+                                    fmt::join(names, ", ")));
+    settings.faults.insert(static_cast<course::chaos_fault>(found - names.begin()));
+  }
+  opts.chaos = std::make_shared<const course::chaos_settings>(std::move(settings));
+}
+
 std::optional<options> parse_options(CLI::App& app, int argc, char** argv) {
   options result;
   bool real = false;
@@ -127,16 +151,17 @@ std::optional<options> parse_options(CLI::App& app, int argc, char** argv) {
       ->check(app::uint64_validator());
   app.add_option("--runs", result.runs, "Number of runs per scenario")
       ->check(CLI::Range(std::size_t{1}, max_runs));
-  app.add_option("--jobs", result.jobs,
-                 "Number of parallel runs (default: 1, or one per core for --replica on virtual time). With "
-                 "--real, more than one increases latency")
+  app.add_option(
+         "--jobs", result.jobs,
+         "Number of parallel runs (default: 1; for --replica on virtual time, one per core, up to 8). "
+         "With --real, more than one increases latency")
       ->check(CLI::Range(std::size_t{1}, max_jobs));
-  app.add_flag("--durable", result.durable, "Store logs on disk; with --real, in temporary directories");
+  app.add_flag("--durable", result.durable, "Store logs on disk; for processes, in temporary directories");
   app.add_flag("--verbose", result.verbose,
                "Print events and the replicas' output, and list every lost request and duplicate reply");
   app.add_option("--trace", result.trace,
-                 "Write a message trace of a single run, for troupe-trace. With --real, the file contains "
-                 "the network traffic, and each troupe-replica writes FILE.ID");
+                 "Write a message trace of a single run, for troupe-trace. For processes, it has their "
+                 "messages and output; with --real, each troupe-replica also writes FILE.ID");
   app.add_option("--html", result.html, "Write an HTML report of a single run");
   app.add_option("--json", result.json, "Write a JSON report to this file; - for standard output");
   if (!app::parse_default_command(app, argc, argv))

@@ -52,9 +52,13 @@ using app::usage_error;
 
 /// Adds --replica, --transport and --shrink-time, which `chaos` has too.
 void add_replica_options(CLI::App& app, options& opts);
-/// Call after parsing, with `mode` set. Checks the replica and, without --jobs, uses all cores for processes
-/// on virtual time. Throws usage_error.
+/// Call after parsing, with `mode` set. Checks the replica and, without --jobs, uses several cores for
+/// processes on virtual time. Throws usage_error.
 void complete_replica_options(const CLI::App& app, options& opts);
+
+/// Takes over --for and --faults of `chaos --replica`; 0 and an empty list are their defaults. Throws
+/// usage_error.
+void set_chaos_options(options& opts, double seconds, const std::vector<std::string>& faults);
 
 /// Parses the command line. Returns nullopt if --help or a subcommand has already handled it. Throws
 /// usage_error.

@@ -48,12 +48,19 @@ void remove_replica_traces(const std::string& trace) {
           fmt::format("{}: cannot remove the trace of an earlier run: {}", file.string(), error.message()));
 }
 
-/// Includes a trailing space. Empty for the default transport.
-void write_history(const history::operations& operations, const std::string& path) {
-  std::ofstream file(path);
-  history::write(operations, file);
+void write_file(const std::string& path, const std::function<void(std::ostream&)>& fill) {
+  std::ofstream file(path, std::ios::binary);
+  fill(file);
   if (!file.flush())
     throw app::usage_error(fmt::format("{}: {}", path, std::strerror(errno)));
+}
+
+void write_file(const std::string& path, std::string_view text) {
+  write_file(path, [&](std::ostream& out) { out << text; });
+}
+
+void write_history(const history::operations& operations, const std::string& path) {
+  write_file(path, [&](std::ostream& out) { history::write(operations, out); });
 }
 
 std::string write_failure_trace(const trace::ring_sink& buffer, const trace::header& header,

@@ -6,7 +6,10 @@
 #include "testkit/check/history/history.hpp"
 
 #include <cstdint>
+#include <functional>
+#include <iosfwd>
 #include <string>
+#include <string_view>
 #include <vector>
 
 namespace troupe::sim {
@@ -30,7 +33,9 @@ inline constexpr std::size_t max_failure_reports = 10;
 /// Removes the per-replica traces of an earlier run, so that `run.jsonl*` matches only this run.
 void remove_replica_traces(const std::string& trace);
 
-/// Throws usage_error on a write error.
+/// These replace the file, and throw usage_error on a write error.
+void write_file(const std::string& path, const std::function<void(std::ostream&)>& fill);
+void write_file(const std::string& path, std::string_view text);
 void write_history(const history::operations& operations, const std::string& path);
 
 /// Writes the buffer to the temporary directory and returns the path, which contains the seed and the process

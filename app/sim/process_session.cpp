@@ -6,8 +6,8 @@
 #include "app/sim/processes/process_cluster.hpp"
 #include "app/sim/run_printers.hpp"
 
+#include <filesystem>
 #include <fmt/format.h>
-#include <fstream>
 
 namespace troupe::sim {
 
@@ -41,8 +41,7 @@ std::string size_of(const course::scenario& config) {
 /// Replaces the file in one step, so that it is whole even if the simulator is killed.
 void save_scenario(const course::scenario& config, const std::string& path) {
   const auto temporary = path + ".new";
-  if (!(std::ofstream(temporary) << course::format_scenario(config) << std::flush))
-    throw std::system_error(errno, std::generic_category(), temporary);
+  write_file(temporary, course::format_scenario(config));
   std::filesystem::rename(temporary, path);
 }
 
@@ -222,9 +221,8 @@ std::string process_session::shrink_first_failure() {
   });
   console_.end_progress();
   if (!best)
-    return "The run has missed one of the course's rates, but the cluster recovers once the faults end. A "
-           "rate "
-           "cannot be shrunk to a few requests.\n";
+    return "The run has missed one of the course's rates, but the cluster recovers once the faults end. "
+           "A rate cannot be shrunk to a few requests.\n";
   return fmt::format("\nShrunk from {} to {} in {}{}:\n{}", size_of(original.scenario),
                      size_of(best->scenario), app::pluralize(trials->count(), "run"),
                      trials->is_out_of_time() ? " (stopped early; see --shrink-time)" : "",

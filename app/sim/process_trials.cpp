@@ -10,7 +10,8 @@ namespace troupe::sim {
 
 namespace {
 
-/// When a trial can no longer fail in the way that is sought. This saves waiting a minute for progress.
+/// How long a trial runs. A stall is reported before the faults end, and most other failures by the final
+/// gets soon after. Only a search for `no_progress` has to wait the whole minute for those.
 duration horizon_of(const course::scenario& config, course::failure_kind kind) {
   const auto healed = config.start_wait + config.lifetime;
   if (config.checks == course::check_set::course || kind == course::failure_kind::no_progress)

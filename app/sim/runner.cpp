@@ -13,10 +13,7 @@
 
 #include <algorithm>
 #include <atomic>
-#include <cerrno>
-#include <cstring>
 #include <fmt/format.h>
-#include <fstream>
 #include <random>
 #include <unistd.h>
 
@@ -169,8 +166,8 @@ void print_summary(const run_results& outcome, const options& opts) {
 void write_json(const run_results& outcome, const std::string& path) {
   if (path == "-")
     fmt::print("{}", format_json(outcome));
-  else if (!path.empty() && !(std::ofstream(path) << format_json(outcome) << std::flush))
-    throw usage_error(fmt::format("{}: {}", path, std::strerror(errno)));
+  else if (!path.empty())
+    write_file(path, format_json(outcome));
 }
 
 /// With `--json -`, standard output is taken.

@@ -25,9 +25,6 @@ std::vector<std::vector<std::string>> id_arguments(const process_config& config)
 /// process group and outlive the run. Async-signal-safe. Has no effect on a system without seccomp.
 void keep_descendants_in_group();
 
-/// Does not block. Is false for -1.
-bool is_readable(int fd);
-
 std::unique_ptr<process_cluster> start_virtual_cluster(process_config config, process_listener& listener);
 std::unique_ptr<process_cluster> start_real_cluster(process_config config, process_listener& listener);
 

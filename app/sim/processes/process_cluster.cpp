@@ -4,9 +4,9 @@
 #include "protocol/random_source.hpp"
 
 #include <array>
+#include <cstddef>
 #include <linux/filter.h>
 #include <linux/seccomp.h>
-#include <poll.h>
 #include <sys/prctl.h>
 #include <sys/syscall.h>
 
@@ -38,11 +38,6 @@ void keep_descendants_in_group() {
   const sock_fprog filter{program.size(), program.data()};
   prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0);
   syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, SECCOMP_FILTER_FLAG_SPEC_ALLOW, &filter);
-}
-
-bool is_readable(int fd) {
-  pollfd entry{fd, POLLIN, 0};
-  return fd >= 0 && poll(&entry, 1, 0) > 0;
 }
 
 std::unique_ptr<process_cluster> process_cluster::start(process_config config, process_listener& listener) {

@@ -86,6 +86,15 @@ void remove_stale_socket(const std::string& name) {
   std::filesystem::remove(name, error);
 }
 
+/// @param sent  the result of `send` or `write`
+replica_socket::send_result consume_sent(ssize_t sent, std::string_view& rest) {
+  using enum replica_socket::send_result;
+  if (sent < 0)
+    return errno == EAGAIN || errno == EINTR ? would_block : closed;
+  rest.remove_prefix(static_cast<std::size_t>(sent));
+  return rest.empty() ? done : would_block;
+}
+
 class unix_socket : public replica_socket {
  public:
   unix_socket(int type, std::string name) : name_(std::move(name)) {
@@ -122,11 +131,7 @@ class unix_socket : public replica_socket {
     return bytes_read > 0;
   }
   send_result send(std::string_view& rest) override {
-    const auto sent = ::send(connection_.get(), rest.data(), rest.size(), MSG_NOSIGNAL);
-    if (sent < 0)
-      return errno == EAGAIN || errno == EINTR ? send_result::would_block : send_result::closed;
-    rest.remove_prefix(static_cast<std::size_t>(sent));
-    return rest.empty() ? send_result::done : send_result::would_block;
+    return consume_sent(::send(connection_.get(), rest.data(), rest.size(), MSG_NOSIGNAL), rest);
   }
   void learn_address() override {}
   void close() override {
@@ -188,11 +193,7 @@ class standard_pipes : public replica_socket {
   }
   std::string frame(std::string message) const override { return std::move(message) + '\n'; }
   send_result send(std::string_view& rest) override {
-    const auto sent = ::write(send_descriptor(), rest.data(), rest.size());
-    if (sent < 0)
-      return errno == EAGAIN || errno == EINTR ? send_result::would_block : send_result::closed;
-    rest.remove_prefix(static_cast<std::size_t>(sent));
-    return rest.empty() ? send_result::done : send_result::would_block;
+    return consume_sent(::write(send_descriptor(), rest.data(), rest.size()), rest);
   }
   void learn_address() override {}
   void close() override {

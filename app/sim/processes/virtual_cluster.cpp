@@ -1,6 +1,7 @@
 // Replicas on virtual time: a discrete-event loop in which an event is the arrival of a message or a
 // replica's turn.
 
+#include "app/sim/parallel.hpp"
 #include "app/sim/processes/clusters.hpp"
 #include "app/sim/processes/program_check.hpp"
 #include "app/sim/processes/replica_socket.hpp"
@@ -45,7 +46,7 @@ class virtual_cluster final : public process_cluster {
 
   wake_up run_until(instant deadline) override {
     for (has_activity_ = false; !has_activity_;) {
-      interrupted_ = interrupted_ || is_readable(config_.stop_fd);
+      interrupted_ = interrupted_ || stop_requested(config_.stop_fd);
       if (interrupted_)
         return wake_up::interrupted;
       if (!step(deadline)) {

@@ -1,5 +1,6 @@
 #include "app/sim/processes/virtual_process.hpp"
 
+#include "app/sim/parallel.hpp"
 #include "app/sim/processes/clusters.hpp"
 #include "app/sim/processes/program_check.hpp"
 
@@ -210,8 +211,7 @@ virtual_process::outcome virtual_process::run_turn(instant now, const record_sin
   return std::ranges::any_of(state_->threads(), is_alive) ? outcome::waiting : outcome::ended;
 }
 
-/// Watches the thread that has the turn until the simulator gets it back. Returns an outcome if it never
-/// will.
+/// Watches the running thread until the simulator gets the turn back. Returns an outcome if it never will.
 std::optional<virtual_process::outcome> virtual_process::await_turn() {
   for (auto interval = is_terminating_ ? exit_watch_interval : watch_interval;;
        interval = std::min(2 * interval, watch_interval)) {
@@ -221,7 +221,7 @@ std::optional<virtual_process::outcome> virtual_process::await_turn() {
       throw needs_real_time("it overwrites the memory that it shares with the simulator");
     if (state_->holder != turn::replica)
       return std::nullopt;
-    if (is_readable(config_.stop_fd))
+    if (stop_requested(config_.stop_fd))
       return outcome::interrupted;
     const auto switches = state_->switches.load();
     const auto& slot = state_->current_thread();
@@ -248,7 +248,7 @@ std::optional<virtual_process::outcome> virtual_process::await_turn() {
     if (std::exchange(stretch.thread, thread) != thread)
       stretch.first_cpu_time = status.cpu_time;
     if (status.cpu_time - stretch.first_cpu_time > config_.max_computation * allowance)
-      return judge_endless_computation();
+      return classify_endless_computation();
   }
 }
 
@@ -264,7 +264,7 @@ void virtual_process::require_library_loaded() const {
 }
 
 /// On real time, another thread or a signal could end the loop.
-virtual_process::outcome virtual_process::judge_endless_computation() {
+virtual_process::outcome virtual_process::classify_endless_computation() {
   require_library_loaded();
   const auto process = state_->current_thread().process.real;
   const auto is_sibling = [&](const auto& thread) { return thread.process.real == process; };
@@ -293,12 +293,12 @@ void virtual_process::read_outbox(const record_sink& sink) {
   }
 }
 
-/// Nobody else may run until the kernel has closed the descriptors of the process and signalled its parent.
+/// No thread may run until the kernel has closed the descriptors of the process and signalled its parent.
 void virtual_process::remove_process(pid_t process) {
-  while (!has_ended(process) && !is_readable(config_.stop_fd))
+  while (!has_ended(process) && !stop_requested(config_.stop_fd))
     std::this_thread::sleep_for(exit_watch_interval);
-  child_->signal(
-      0); // waits for the kernel's lock under which a process becomes a zombie and signals its parent
+  // Sending a signal waits for the kernel's lock under which a process becomes a zombie and tells its parent.
+  child_->signal(0);
   for (auto& thread : state_->threads())
     if (thread.process.real == process)
       state_->exited[state_->exits % state_->exited.size()] = std::exchange(thread.process, {});

@@ -62,7 +62,7 @@ class virtual_process {
   busy_stretch& current_stretch();
   void spawn(const launch& setup);
   std::optional<outcome> await_turn();
-  outcome judge_endless_computation();
+  outcome classify_endless_computation();
   void read_outbox(const record_sink& sink);
   void remove_process(pid_t process);
   void require_library_loaded() const;

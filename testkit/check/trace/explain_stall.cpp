@@ -26,9 +26,9 @@ std::vector<std::string> most_frequent(const std::map<std::string, std::size_t>&
 }
 
 /// What the clients and the replicas did in a period.
-class period_story {
+class period_explainer {
  public:
-  period_story(const observed_run& run, std::int64_t from, std::int64_t until)
+  period_explainer(const observed_run& run, std::int64_t from, std::int64_t until)
       : run_(run), from_(from), until_(until) {
     for (const auto& message : run.messages)
       if (contains(message.record->begin))
@@ -232,8 +232,7 @@ class period_story {
     const auto range = terms();
     if (leaders_.empty() && range && range->second - range->first >= many_elections)
       return "Probably no candidate gets a majority: check when votes are granted, and that the election "
-             "timeouts "
-             "are random (Raft paper, 5.2).";
+             "timeouts are random (Raft paper, 5.2).";
     if (leaders_.empty())
       return "";
     if (is_repeating)
@@ -243,12 +242,10 @@ class period_story {
           leaders_.back()->replica);
     if (leaders_.size() >= many_elections)
       return "Probably followers time out although they have a leader: check the heartbeat interval, and "
-             "where "
-             "the election timer is reset (Raft paper, 5.2).";
+             "where the election timer is reset (Raft paper, 5.2).";
     if (write && holders >= run_.majority())
       return "Probably the leader does not advance its commit index, or does not reply when it applies an "
-             "entry "
-             "(Raft paper, 5.3).";
+             "entry (Raft paper, 5.3).";
     return "";
   }
 
@@ -269,15 +266,15 @@ std::vector<finding> explain_stall(const observed_run& run, const trace_record& 
   for (const auto* change : changes)
     if (change->begin < violation.begin)
       from = std::max(from, change->begin);
-  const period_story story(run, from, violation.begin);
-  auto findings = story.summary(fmt::format("From {} to {}, with no new fault", time_phrase(run, from),
-                                            time_phrase(run, violation.begin)));
-  story.diagnose(findings);
+  const period_explainer period(run, from, violation.begin);
+  auto findings = period.summary(fmt::format("From {} to {}, with no new fault", time_phrase(run, from),
+                                             time_phrase(run, violation.begin)));
+  period.diagnose(findings);
   return findings;
 }
 
 std::vector<finding> summarize_run(const observed_run& run, const trace_record& violation) {
-  return period_story(run, run.timeline.start_time(), violation.begin).summary("In the whole run");
+  return period_explainer(run, run.timeline.start_time(), violation.begin).summary("In the whole run");
 }
 
 } // namespace troupe::trace

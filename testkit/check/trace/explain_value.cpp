@@ -14,7 +14,7 @@ namespace troupe::trace {
 namespace {
 
 /// Puts the evidence into words.
-class value_story : private value_evidence {
+class value_explainer : private value_evidence {
  public:
   using value_evidence::value_evidence;
 
@@ -331,7 +331,7 @@ std::vector<finding> explain_wrong_value(const observed_run& run, const trace_re
   const auto* wrong = reply ? run.clients.find(reply->to, reply->mid) : nullptr;
   if (!wrong || wrong->operation.completion != history::completion::ok)
     return {};
-  return value_story(run, *wrong, violation.text.starts_with("wrong value")).tell();
+  return value_explainer(run, *wrong, violation.text.starts_with("wrong value")).tell();
 }
 
 } // namespace troupe::trace

@@ -192,7 +192,7 @@ long send_datagram(int fd, const msghdr& message) {
 }
 
 /// A pipe that is ready has room for PIPE_BUF bytes. With more, the kernel could block.
-long write_in_pieces(const system_call& call, const msghdr& message) {
+long write_in_chunks(const system_call& call, const msghdr& message) {
   long total = 0;
   for (const auto& part : parts_of(message))
     for (std::size_t done = 0; done < part.iov_len;) {
@@ -223,7 +223,7 @@ long transmit(const system_call& call, const msghdr& message, int flags, Execute
   case role::transport:
     return shared->socket_type == SOCK_SEQPACKET ? send_packet(message) : send_lines(message);
   case role::pipe:
-    return write_in_pieces(call, message);
+    return write_in_chunks(call, message);
   case role::socket:
     if (const long error = await_ready(call, fd, POLLOUT, flags))
       return error;
@@ -353,7 +353,7 @@ long on_readiness_change(const system_call& call) {
   return call.forward();
 }
 
-/// Closing a log file must not wake anybody, or logging would change the run.
+/// Closing a log file must not wake a thread, or logging would change the run.
 template <std::size_t Index>
 long on_close(const system_call& call) {
   const int fd = call.integer(Index);

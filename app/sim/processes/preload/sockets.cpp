@@ -80,11 +80,11 @@ long connect_transport(int fd) {
 
 /// Programs also connect to other addresses only to learn their own.
 long connect_datagram_socket(int fd, const sockaddr* address) {
-  const sockaddr nobody{AF_UNSPEC, {}};
+  const sockaddr no_peer{AF_UNSPEC, {}};
   if (address->sa_family == AF_UNSPEC || port_in(address) == simulator_port)
     connect_to_simulator(fd);
   else
-    kernel(SYS_connect, fd, &nobody, sizeof nobody);
+    kernel(SYS_connect, fd, &no_peer, sizeof no_peer);
   return port_in(address) == dns_port ? -ENETUNREACH : 0;
 }
 
