@@ -25,5 +25,5 @@ body:
     attributes:
       label: Trace
       description: >-
-        Needed for runs with --real, which are not deterministic.
+        Needed for runs with --real, which are not deterministic, and for runs of your own replica.
         Add `--trace run.jsonl` to the command, compress the files, and attach them here.

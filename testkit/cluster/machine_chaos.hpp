@@ -3,8 +3,9 @@
 //
 //   const auto failure = troupe::testkit::run_chaos({
 //       .make_state = [] { return std::make_unique<counter>(); },
-//       .make_command = [](troupe::random_source& rng) { return troupe::command{rng.below(2) ? "ADD" :
-//       "GET"}; }});
+//       .make_command = [](troupe::random_source& rng) {
+//         return troupe::command{rng.below(2) ? "ADD" : "GET"};
+//       }});
 //   if (failure)
 //     std::puts(failure->report.c_str());
 
