@@ -109,7 +109,7 @@ class process_run final : process_listener {
         (settings_.is_cancelled && settings_.is_cancelled(cluster_->now() - start_)))
       return false;
     while (!in_flight_.empty() && in_flight_.begin()->first <= cluster_->now())
-      send_to_replica(std::move(in_flight_.extract(in_flight_.begin()).mapped()));
+      send_to_replica(in_flight_.extract(in_flight_.begin()).mapped());
     if (wake_up == process_cluster::wake_up::activity || cluster_->now() >= simulation_.next_due())
       while (simulation_.advance(cluster_->now(), actions_))
         execute();
@@ -158,7 +158,7 @@ class process_run final : process_listener {
     if (is_virtual())
       in_flight_.emplace(latency_model_.to_replica(message.to, cluster_->now()), std::move(message));
     else
-      send_to_replica(std::move(message));
+      send_to_replica(message);
   }
   void execute(const course::update_address& action) { cluster_->learn_address(action.replica); }
   void execute(const course::kill& action) {
@@ -178,7 +178,7 @@ class process_run final : process_listener {
     cluster_->resume(action.victim);
   }
 
-  void send_to_replica(course::deliver message) {
+  void send_to_replica(const course::deliver& message) {
     if (!simulation_.is_connected(message.to))
       return recording_.add_message(message, "dead");
     const auto now = cluster_->now();

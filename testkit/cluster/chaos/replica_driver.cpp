@@ -128,9 +128,11 @@ class replica_driver final : public cluster_driver, private node_driver {
 
 } // namespace
 
+// NOLINTBEGIN(performance-unnecessary-value-param): the signature is that of driver_factory
 std::unique_ptr<cluster_driver> make_replica_driver(const schedule& plan, trace::recorder* recorder,
                                                     note_logger) {
   return std::make_unique<replica_driver>(plan, recorder);
 }
+// NOLINTEND(performance-unnecessary-value-param)
 
 } // namespace troupe::testkit::chaos
