@@ -19,7 +19,8 @@ constexpr std::uint64_t storm_packets = 100'000;
 /// soon as its final requests are answered.
 constexpr duration recovery_limit = std::chrono::seconds(60);
 constexpr duration mean_request_spacing = milliseconds(120);
-constexpr double load_test_probability = 0.1;
+/// One of this many consecutive seeds is a load test, so that even a short search has one.
+constexpr std::uint64_t load_test_interval = 8;
 /// Raft's bugs show most often just around a fault, so that gets extra requests.
 constexpr std::size_t requests_per_fault = 4;
 
@@ -37,12 +38,13 @@ operation_kind draw_kind(const scenario& config, random_source& rng) {
 
 class generator {
  public:
-  generator(scenario base, std::uint64_t seed) : result_(std::move(base)), rng_(seed, generator_stream) {}
+  generator(scenario base, std::uint64_t seed)
+      : result_(std::move(base)), seed_(seed), rng_(seed, generator_stream) {}
 
   scenario generate(const chaos_settings& settings) {
     result_.replicas = 5;
     result_.mix = 0.55;
-    if (settings == chaos_settings() && rng_.bernoulli(load_test_probability))
+    if (settings == chaos_settings() && seed_ % load_test_interval == 0)
       return load_test();
     result_.lifetime = settings.lifetime > duration::zero()
                            ? settings.lifetime
@@ -147,6 +149,7 @@ class generator {
   }
 
   scenario result_;
+  std::uint64_t seed_;
   random_source rng_;
 };
 
@@ -160,6 +163,9 @@ scenario with_linearizability_checks(scenario config, std::uint64_t seed) {
   constexpr std::uint64_t keys_per_client = 2;
   if (!config.workload) {
     random_source rng(seed, generator_stream);
+    // The course's 17 requests a second are few for Maelstrom, whose own Raft tutorial sends up to 100.
+    if (config.format == message_format::maelstrom && config.checks == check_set::course)
+      config.requests *= 2;
     std::vector<planned_request> workload;
     for (std::size_t i = 0; i < config.requests; ++i) {
       const auto key = rng.below(client_count * keys_per_client);

@@ -26,11 +26,12 @@ struct chaos_settings {
 };
 
 /// Adds a random lifetime, workload and faults for five replicas to `base`, whose name, transport and message
-/// format it keeps. With the default settings, a tenth of the scenarios have a steady load instead of faults.
+/// format it keeps. With the default settings, every eighth seed has a steady load instead of faults.
 scenario generate_chaos(scenario base, const chaos_settings& settings, std::uint64_t seed);
 
 /// Turns a scenario of the course into one that is checked for linearizability and progress. If it has no
-/// workload, it gets one with the same number and mix of requests, in which each client has its own keys.
+/// workload, it gets one with the same mix of requests (twice as many for Maelstrom), in which each client
+/// has its own keys.
 scenario with_linearizability_checks(scenario config, std::uint64_t seed);
 
 } // namespace troupe::course
