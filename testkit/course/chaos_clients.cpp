@@ -19,6 +19,7 @@ constexpr duration reply_timeout = std::chrono::seconds(1);
 constexpr duration retry_pause = std::chrono::milliseconds(50);
 constexpr duration redirect_pause = std::chrono::milliseconds(1);
 constexpr duration final_get_spacing = std::chrono::milliseconds(5);
+/// From this attempt on, a rejection is final.
 constexpr std::uint64_t max_attempts = 6;
 /// Beyond this many open requests, a timeout is final, so that retries do not overload a slow cluster.
 constexpr std::size_t max_open_requests = 64;
@@ -70,7 +71,7 @@ std::optional<outgoing_request> chaos_clients::send_due(const std::vector<replic
   if (request.awaits_reply)
     hints_[plan.client] = no_replica; // the last attempt has timed out
   const bool gives_up =
-      request.attempts == max_attempts || (request.awaits_reply && timers_.size() > max_open_requests);
+      request.awaits_reply ? timers_.size() > max_open_requests : request.attempts >= max_attempts;
   if (alive.empty() || (gives_up && !request.is_final)) {
     schedule(index, never);
     return std::nullopt;

@@ -188,6 +188,12 @@ class shrinker {
                std::erase_if(*config.workload, [&](const auto& request) { return is_of_other_key(request); });
              }),
              2 * seeds_);
+    if (best_.failure.kind == failure_kind::stall) // retries keep up the load of the first second
+      try_step(changed([](scenario& config) {
+                 std::erase_if(*config.workload,
+                               [](const auto& request) { return request.time >= std::chrono::seconds(1); });
+               }),
+               seeds_);
     try_step(changed([](scenario& config) { config.events.clear(); }), seeds_);
     try_step(changed([](scenario& config) { config.drops = 0; }), seeds_ + 1);
     try_step(with_course_faults_only(best_.scenario), seeds_ + 1);
