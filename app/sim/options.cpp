@@ -9,7 +9,9 @@
 #include <filesystem>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
+#include <fstream>
 #include <sched.h>
+#include <sstream>
 #include <unistd.h>
 
 namespace troupe::sim {
@@ -27,12 +29,35 @@ fs::path default_replica() {
   return fs::read_symlink("/proc/self/exe", ignored).parent_path() / "troupe-replica";
 }
 
+/// The system's own errors for these mistakes are misleading, such as "No such file or directory".
+void check_first_line(const fs::path& path) {
+  std::string start(256, '\0');
+  std::ifstream file(path, std::ios::binary);
+  start.resize(static_cast<std::size_t>(file.read(start.data(), std::ssize(start)).gcount()));
+  const auto reject = [&](std::string_view reason) {
+    throw usage_error(fmt::format("{}: {}", path.string(), reason));
+  };
+  if (!file.is_open() || start.find('\0') != start.npos) // a binary
+    return;
+  if (!start.starts_with("#!"))
+    reject("a script must begin with a line such as #!/usr/bin/env python3");
+  const auto line = start.substr(2, start.find('\n') - 2);
+  if (line.ends_with('\r') && line.find(" -S") == line.npos) // `env -S` ignores it
+    reject("the script has Windows line endings (CRLF); save it with Unix line endings (LF)");
+  std::string interpreter;
+  std::istringstream(line) >> interpreter;
+  if (access(interpreter.c_str(), X_OK) != 0)
+    reject(
+        fmt::format("its first line names the interpreter {}, which is not installed", quote(interpreter)));
+}
+
 std::string check_executable(const fs::path& path) {
   std::error_code error;
   if (!fs::exists(path, error))
     throw usage_error(fmt::format("{}: no such replica executable (set one with --replica)", path.string()));
   if (fs::is_directory(path, error) || access(path.c_str(), X_OK) != 0)
     throw usage_error(fmt::format("{}: the replica is not executable", path.string()));
+  check_first_line(path);
   return fs::absolute(path).string();
 }
 

@@ -45,7 +45,7 @@ class process_run final : process_listener {
  public:
   process_run(const run_plan& plan, const process_settings& settings, run_observer& observer)
       : plan_(plan), settings_(settings), observer_(observer), scenario_(scenario_of(plan)),
-        data_(plan.durable ? std::make_unique<scratch_directory>() : nullptr),
+        data_(plan.durable ? std::make_unique<scratch_directory>(settings.guard) : nullptr),
         start_{std::chrono::steady_clock::now().time_since_epoch()}, cluster_(start_cluster()),
         simulation_(
             scenario_, plan.seed, start_,

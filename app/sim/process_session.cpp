@@ -52,7 +52,7 @@ process_session::process_session(const options& opts, const watchdog& guard, int
   if (opts.mode == run_mode::real && !opts.trace.empty())
     settings_.replica_traces = opts.trace;
   else if (opts.mode == run_mode::real && !opts.html.empty())
-    settings_.replica_traces = (scratch_.emplace().path() / "trace").string();
+    settings_.replica_traces = (scratch_.emplace(guard).path() / "trace").string();
 }
 
 /// The shrunk run has a report too.
@@ -108,13 +108,17 @@ void process_session::on_failure(const process_outcome& outcome, std::size_t ind
   auto text =
       fmt::format("\n{} at {:.3f} s: {}\n{}", heading, in_seconds(failure.at - outcome.recording.start()),
                   to_string(failure), report(outcome, options_, scenario_argument(index)));
-  if (outcome.result.stats.valid_messages == 0 && !needs_real_time_)
+  if (outcome.result.stats.valid_messages == 0) {
+    if (failure.kind == course::failure_kind::died)
+      cannot_start_ = true;
+    const std::lock_guard lock(socket_mutex_);
     if (const auto other = find_transport(plan, settings_); !other.empty()) {
       is_transport_wrong_ = true;
       text += fmt::format(
           "The replica sent no valid message with --transport {}, but it does with --transport {}.\n",
           options_.transport, other);
     }
+  }
   if (!is_transport_wrong_)
     text += advice(outcome, options_, scenario_argument(index));
   const std::lock_guard lock(mutex_);
@@ -158,7 +162,9 @@ std::string process_session::advice(const process_outcome& outcome, const option
     text += fmt::format("  A second run with this seed was not possible, because {}.\n", reason.what());
   }
   if (outcome.replay.checks == course::check_set::course)
-    return text + "  The course's simulator fails such a run too.\n";
+    return outcome.result.stats.first_failure->kind == course::failure_kind::hang
+               ? text
+               : text + "  The course's simulator fails such a run too.\n";
   process_trials trials(plan, settings_, 1, experiment_time);
   for (const auto& sentence : course::find_preconditions(outcome.as_failed_run(), trials))
     text += fmt::format("  {}\n", sentence);
@@ -221,8 +227,10 @@ std::string process_session::shrink_first_failure() {
   });
   console_.end_progress();
   if (!best)
-    return "The run has missed one of the course's rates, but the cluster recovers once the faults end. "
-           "A rate cannot be shrunk to a few requests.\n";
+    return fmt::format(
+        "The run has missed one of the course's rates, which cannot be shrunk to a few requests. {}\n",
+        trials->is_out_of_time() ? "There was no time to look for a stall; see --shrink-time."
+                                 : "A stall could be, but a second run showed none.");
   return fmt::format("\nShrunk from {} to {} in {}{}:\n{}", size_of(original.scenario),
                      size_of(best->scenario), app::pluralize(trials->count(), "run"),
                      trials->is_out_of_time() ? " (stopped early; see --shrink-time)" : "",

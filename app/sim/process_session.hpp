@@ -20,8 +20,11 @@ class process_session {
   /// Runs the plan with this index; on real time if the replica cannot run on virtual time. Returns nullopt
   /// if it is interrupted. Thread-safe.
   std::optional<run_result> run(run_plan plan, std::size_t index);
-  /// Whether further runs would be useless: the transport is wrong, or --max-failures is reached.
-  bool has_seen_enough() const { return is_transport_wrong_ || failures_ >= options_.max_failures; }
+  /// Whether further runs would be useless: the replica cannot start, its transport is wrong, or
+  /// --max-failures is reached.
+  bool has_seen_enough() const {
+    return cannot_start_ || is_transport_wrong_ || failures_ >= options_.max_failures;
+  }
 
   /// The explanations of the first failed runs, in the order of their plans.
   std::string reports() const;
@@ -45,6 +48,7 @@ class process_session {
   std::optional<scratch_directory> scratch_; ///< for the replicas' own traces, with --html alone
   process_settings settings_;
   std::atomic<bool> needs_real_time_ = false;
+  std::atomic<bool> cannot_start_ = false;
   std::atomic<bool> is_transport_wrong_ = false;
   std::atomic<std::size_t> failures_ = 0;
   std::mutex socket_mutex_; ///< real runs share the Unix sockets in the working directory

@@ -72,17 +72,30 @@ process_trials::first_failing(const std::vector<course::scenario>& candidates, c
 }
 
 std::string find_transport(const run_plan& plan, const process_settings& settings) {
-  const process_trials trials(plan, settings, 1, std::chrono::seconds(30));
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(30);
+  const process_settings limited{settings.replica, settings.guard, settings.stop_fd, {}, [&](duration) {
+                                   return std::chrono::steady_clock::now() >= deadline;
+                                 }};
+  const auto run = [&](const course::scenario& probe) {
+    run_plan trial{std::make_shared<const course::scenario>(probe), run_mode::virtual_processes, 1,
+                   plan.durable};
+    run_observer silent;
+    try {
+      return run_processes(trial, limited, silent);
+    } catch (const needs_real_time&) {
+      trial.mode = run_mode::real;
+      return run_processes(trial, limited, silent);
+    }
+  };
   for (const auto name : transport_names) {
     if (name == transport_name(*plan.scenario))
       continue;
     course::scenario probe;
     set_transport(probe, name);
-    probe.seed = 1;
     probe.replicas = plan.scenario->replicas;
     probe.requests = 3;
     probe.lifetime = probe.end_wait = std::chrono::milliseconds(500);
-    const auto outcome = trials.run(probe, [&](duration) { return trials.is_out_of_time(); });
+    const auto outcome = run(probe);
     if (outcome && outcome->result.stats.valid_messages > 0)
       return std::string(name);
   }

@@ -36,7 +36,7 @@ class process_trials : public course::trial_runner {
 };
 
 /// The name of another transport with which the replica starts and sends valid messages; empty if there is
-/// none.
+/// none. It may run the replica on real time, with Unix sockets in the working directory.
 std::string find_transport(const run_plan& plan, const process_settings& settings);
 
 } // namespace troupe::sim

@@ -1,9 +1,11 @@
 #pragma once
 // Prevents orphaned replicas. A helper process reads from a pipe that the kernel closes when the simulator
-// exits, even by SIGKILL. On EOF, it kills all registered process groups.
+// exits, even by SIGKILL. On EOF, it kills all registered process groups, and deletes the registered
+// directories.
 
 #include "app/sim/file_descriptor.hpp"
 
+#include <string>
 #include <sys/types.h>
 
 namespace troupe::sim {
@@ -21,6 +23,10 @@ class watchdog {
   void add(pid_t group) const;
   /// Unregisters a group after its processes have exited.
   void remove(pid_t group) const;
+  /// Registers a temporary directory.
+  void add(const std::string& directory) const;
+  /// Unregisters a directory.
+  void remove(const std::string& directory) const;
 
  private:
   file_descriptor pipe_;

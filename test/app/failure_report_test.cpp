@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <csignal>
 #include <doctest/doctest.h>
 #include <filesystem>
 
@@ -117,19 +118,71 @@ TEST_CASE("a flood passes as in the course, with a warning, and fails a chaos ru
   CHECK(contains(course.out, "warning: stopped at max_packets"));
   CHECK(contains(course.out, "no fault was tested"));
   CHECK(contains(course.out, "0000 message storm"));
-  const auto chaos = simulator(dir, {"chaos", "--replica", replica, "--seed", "1", "--runs", "1", "--faults",
-                                     "delay", "--for", "30"})
-                         .finish();
+  const auto chaos = simulate(dir, {"--replica", replica, "--seed", "1", dir.write("checked.json", R"({
+    "lifetime": 3, "replicas": 5, "requests": 300, "checks": "linearizability"})")});
   CHECK(chaos.status == 1);
   CHECK(contains(chaos.out, "0000: message storm"));
+}
+
+TEST_CASE("a replica that blocks, or floods the simulator itself, is named") {
+  const temp_directory dir;
+  const auto scenario = dir.write("long.json", R"({"lifetime": 10, "replicas": 3, "requests": 400})");
+  const auto run = [&](const std::string& defect) {
+    return simulate(dir, {"--replica", link(dir, "minimal.py", defect), "--seed", "1", scenario}).out;
+  };
+  CHECK(contains(run("blocks"), "warning: 0000 may hang: it sent nothing after "));
+  CHECK(contains(run("greets"), "0000 message storm"));
+  CHECK_FALSE(contains(run("correct"), "warning"));
+}
+
+TEST_CASE("a replica that never answers is shrunk as a stall, and one that never starts ends the search") {
+  const temp_directory dir;
+  const auto mute = simulate(dir, {"--replica", link(dir, "minimal.py", "mute"), "simple-1", "--seed", "1",
+                                   "--shrink", "--shrink-time", "500"});
+  CHECK_MESSAGE(contains(mute.out, "no progress: no put was acknowledged"), mute.out);
+  CHECK(
+      contains(simulate(dir, {"--replica", "/bin/false", "--jobs", "1"}).out, "stopped after 1 of 17 runs"));
+}
+
+TEST_CASE("a script that cannot start is rejected with the reason") {
+  const temp_directory dir;
+  const std::vector<std::array<std::string, 2>> cases{
+      {"#!/usr/bin/env python3\r\n", "Windows line endings"},
+      {"import sys\n", "must begin with a line such as #!"},
+      {"#!/no/python\n", "/no/python\", which is not installed"}};
+  for (const auto& [text, reason] : cases) {
+    const auto script = dir.write("script", text);
+    std::filesystem::permissions(script, std::filesystem::perms::owner_all);
+    const auto result = simulator(dir, {"--replica", script}).finish();
+    CHECK(result.status == 2);
+    CHECK_MESSAGE(contains(result.err, reason), result.err);
+  }
+}
+
+TEST_CASE("a simulator that gets SIGKILL leaves no temporary directory") {
+  const temp_directory dir;
+  const temp_directory temporary;
+  process sim({"/usr/bin/env", "TMPDIR=" + temporary.path(), TROUPE_SIM, "--real", "--durable", "simple-1"},
+              dir.path());
+  const auto is_clean = [&] { return std::filesystem::is_empty(temporary.path()); };
+  // A replica's directory shows that the simulator has finished creating the one around it.
+  REQUIRE(eventually([&] {
+    return !is_clean() && !std::filesystem::is_empty(*std::filesystem::directory_iterator(temporary.path()));
+  }));
+  sim.signal(SIGKILL);
+  CHECK(eventually(is_clean));
 }
 
 TEST_CASE("a wrong transport suggests the right one, and ends the search") {
   const temp_directory dir;
   const auto datagram = link(dir, "minimal.py", "correct");
   const auto node = link(dir, "maelstrom_node.py", "node");
-  const std::vector<std::array<std::string, 3>> cases{
-      {datagram, "stream", "datagram"}, {datagram, "maelstrom", "datagram"}, {node, "datagram", "maelstrom"}};
+  const auto real_only = dir.write("wrapper", "#!/bin/sh\nunset LD_PRELOAD\nexec " + datagram + " \"$@\"\n");
+  std::filesystem::permissions(real_only, std::filesystem::perms::owner_all);
+  const std::vector<std::array<std::string, 3>> cases{{real_only, "stream", "datagram"},
+                                                      {datagram, "stream", "datagram"},
+                                                      {datagram, "maelstrom", "datagram"},
+                                                      {node, "datagram", "maelstrom"}};
   for (const auto& [replica, given, right] : cases) {
     const auto result = simulate(dir, {"--replica", replica, "--transport", given, "--jobs", "1"});
     CAPTURE(result.out);

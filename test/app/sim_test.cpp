@@ -296,9 +296,12 @@ TEST_CASE("bad input is rejected with a one-line error") {
   const auto unknown =
       dir.write("unknown.json", R"({"lifetime": 1, "replicas": 5, "requests": 1, "colour": 1})");
   expect_rejected(dir, {"--replica", replica, unknown}, unknown + ": colour is not a field of a scenario");
+  const auto shared = dir.write("shared.json", R"({"lifetime": 1, "replicas": 5, "workload": [
+    {"time": 0, "client": 0, "type": "put", "key": "k", "value": "v"}, {"time": 1, "client": 1, "type": "get", "key": "k"}]})");
+  expect_rejected(dir, {"--replica", replica, shared}, "shares the key k between clients");
   const auto text = dir.write("text", "no program\n");
   std::filesystem::permissions(text, std::filesystem::perms::owner_all);
-  expect_rejected(dir, {"--replica", text, good}, text + ": Exec format error");
+  expect_rejected(dir, {"--replica", text, good}, text + ": a script must begin with a line such as #!");
 }
 
 TEST_CASE("runs use virtual time by default and are deterministic per seed") {

@@ -170,6 +170,7 @@ void chaos_clients::on_answered(std::size_t index, const history::operation& ope
     seconds_without_put_.clear();
   if (std::exchange(requests_[index].is_answered, true))
     return;
+  last_answer_ = now;
   ++(is_get ? log_.stats.gets_ok : log_.stats.puts_ok);
   schedule(index, never);
   if (!requests_[index].is_final || is_get)
@@ -253,6 +254,12 @@ void chaos_clients::check_linearizability() {
 void chaos_clients::check_progress(instant now) {
   if (is_done())
     return;
+  // A correct cluster that replicates one entry with each heartbeat can need minutes for its backlog.
+  if (last_answer_ && healed_at_ != never && now - *last_answer_ < std::chrono::seconds(max_stall_seconds))
+    return log_.stats.warnings.push_back(
+        fmt::format("the cluster is slow: {:.0f} s after the faults ended, it was still working through its "
+                    "requests, so the final gets were not all checked",
+                    in_seconds(now - healed_at_)));
   const auto open = std::ranges::find_if(
       requests_, [](const request_state& request) { return request.is_final && !request.is_answered; });
   log_.report_violation(

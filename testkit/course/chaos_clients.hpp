@@ -83,6 +83,7 @@ class chaos_clients : public client_pool {
   history::operations history_;
   std::set<std::pair<instant, std::size_t>> timers_; ///< one for each open request
   instant healed_at_ = never;
+  std::optional<instant> last_answer_;         ///< to a request that had none before
   std::set<std::int64_t> seconds_without_put_; ///< in which puts were sent since the last acknowledged one
 };
 

@@ -13,8 +13,9 @@ using history::operation_kind;
 using std::chrono::milliseconds;
 
 constexpr std::uint64_t generator_stream = 4;
-/// Five times the course's limit, for runs that are usually shorter.
+/// Five times the course's limit. A longer run gets enough for a heartbeat every millisecond.
 constexpr std::uint64_t storm_packets = 100'000;
+constexpr std::uint64_t storm_packets_per_replica_second = 2'000;
 /// Generous, because a correct replica may need a heartbeat for each entry that it repairs. A run ends as
 /// soon as its final requests are answered.
 constexpr duration recovery_limit = std::chrono::seconds(60);
@@ -180,7 +181,10 @@ scenario with_linearizability_checks(scenario config, std::uint64_t seed) {
   config.requests = config.workload->size();
   config.checks = check_set::linearizability;
   config.end_wait = recovery_limit;
-  config.max_packets = std::max(config.max_packets, storm_packets);
+  const auto seconds = std::chrono::ceil<std::chrono::seconds>(config.start_wait + config.lifetime).count();
+  const auto steady =
+      static_cast<std::uint64_t>(seconds) * config.replicas * storm_packets_per_replica_second;
+  config.max_packets = std::clamp(steady, std::max(config.max_packets, storm_packets), max_packets_limit);
   config.benchmarks.reset();
   std::erase_if(config.events, [&](const event& item) { return item.time > config.lifetime; });
   return config;

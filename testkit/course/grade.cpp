@@ -40,9 +40,12 @@ std::vector<std::string> failed_checks(const scenario& scenario, const run_stats
     failed.push_back(fmt::format("{} incorrect: {}", stats.incorrect, stats.incorrect_reasons.front()));
   for (const auto& death : stats.deaths)
     failed.push_back("died: " + death);
-  for (const auto& hang : stats.hangs)
-    failed.push_back((scenario.checks == check_set::course ? "the course simulator would hang: " : "hang: ") +
-                     hang);
+  for (const auto& hang : stats.hangs) {
+    // Only virtual time needs a replica to wait. The course's simulator goes on without it.
+    const bool blocks_course =
+        scenario.checks == check_set::course && hang.find(to_string(replica_error::not_waiting)) == hang.npos;
+    failed.push_back((blocks_course ? "the course simulator would hang: " : "hang: ") + hang);
+  }
   if (scenario.workload) // the remaining checks assume the course's steady workload
     return failed;
   if (stats.puts_ok == 0)

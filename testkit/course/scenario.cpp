@@ -13,6 +13,7 @@
 #include <fmt/ranges.h>
 #include <fstream>
 #include <limits>
+#include <map>
 #include <rapidjson/error/en.h>
 #include <span>
 
@@ -122,6 +123,15 @@ void read_workload(const scenario_fields& root, const std::string& origin, scena
       root.reject(name, "cannot be combined with workload");
   result.workload = read_list(root, "workload", origin, result, read_request);
   result.requests = result.workload->size();
+  // The course expects a client's own last value, so it would blame a correct replica for another's.
+  std::map<std::string, std::size_t> owners;
+  for (const auto& request : *result.workload)
+    if (result.checks == check_set::course &&
+        owners.try_emplace(request.key, request.client).first->second != request.client)
+      root.reject(
+          "workload",
+          fmt::format(R"(shares the key {} between clients, which requires "checks": "linearizability")",
+                      request.key));
 }
 
 /// The older seqpacket simulator has a shorter default start_wait, and its lifetime includes both waits. A
@@ -243,7 +253,7 @@ scenario parse_scenario(std::string_view text, const std::string& name, const st
   result.mix = root.number("mix", 0, 1, result.mix);
   result.drops = root.number("drops", 0, 1, result.drops);
   if (root.has("max_packets"))
-    result.max_packets = root.count("max_packets", 1, 1'000'000'000);
+    result.max_packets = root.count("max_packets", 1, max_packets_limit);
   if (root.has("events"))
     result.events = read_list(root, "events", origin, result, read_event);
   if (root.has("tests"))

@@ -17,6 +17,7 @@
 namespace troupe::course {
 
 inline constexpr std::size_t client_count = 8;
+inline constexpr std::uint64_t max_packets_limit = 1'000'000'000;
 
 /// Fault events. The first five come from the course. A crash is a kill without a graceful shutdown
 /// (SIGKILL). A pause silently suspends a replica until `resume` (SIGSTOP, SIGCONT).

@@ -277,6 +277,8 @@ std::optional<failed_run> shrink(failed_run original, trial_runner& trials,
     for (auto& request : *config.workload)
       request.value.clear();
     auto hit = trials.first_failing({config}, failure_kind::no_progress);
+    if (!hit) // a stall before the first fault ends a run early, as a failure of its own kind
+      hit = trials.first_failing({config}, failure_kind::stall);
     if (!hit)
       return std::nullopt;
     original = std::move(hit->run);

@@ -112,6 +112,9 @@ void simulation::send(std::optional<outgoing_request> request, instant now, acti
     for (auto& peer : peers_)
       if (!peer.is_started && is_alive(peer.id))
         report_absent(peer, now);
+  ++attempts_sent_;
+  if (auto* to = find(request->to); to && !to->paused)
+    to->first_ignored = std::min(to->first_ignored, now);
   deliver message{request->to, std::move(request->bytes), request->from, now};
   if (!options_.slows_redirect_loops || request->retries <= clients::redirect_loop_retries)
     return deliver_now(std::move(message), now, actions);
@@ -146,9 +149,13 @@ void simulation::receive(replica_id from, std::string_view bytes, instant now, a
   auto& sender = *find(from);
   if (!is_alive(from))
     return; // ignore late messages from a killed replica
+  sender.last_sent = now;
+  sender.first_ignored = never;
   const auto message = parse(sender, bytes, now);
   if (!message || is_greeting(sender, *message, now, actions))
-    return;
+    return count_other_message(sender, now);
+  if (message->dst != no_replica && !find(message->dst))
+    count_other_message(sender, now);
   sender.has_sent = true;
   check_ids(sender, *message, now);
   update_leader(*message, now);
@@ -347,6 +354,30 @@ void simulation::check_max_packets(instant now) {
     log_.report_violation({failure_kind::failed_check, top_sender->id, "message storm: " + detail, now});
 }
 
+/// `max_packets` counts only messages between replicas. On virtual time, a flood of others would take hours.
+void simulation::count_other_message(peer_info& sender, instant now) {
+  constexpr std::uint64_t max_unrequested = 50'000;
+  if (++sender.other_messages < attempts_sent_ + max_unrequested)
+    return;
+  finished_ = true;
+  const auto detail = fmt::format("{} replies, hellos or malformed messages for {} requests",
+                                  sender.other_messages, attempts_sent_);
+  log_.report_error(sender.id, replica_error::message_storm, detail, now);
+  if (!is_course())
+    return log_.report_violation({failure_kind::failed_check, sender.id, "message storm: " + detail, now});
+  log_.stats.warnings.push_back(fmt::format("stopped after {:.1f} s, because {} had sent {}",
+                                            in_seconds(now - start_), to_string(sender.id), detail));
+}
+
+/// A replica that is blocked for good looks like a killed one, so the others can hide it.
+void simulation::warn_of_silence(const peer_info& peer, instant now) {
+  constexpr duration min_silence = std::chrono::seconds(3);
+  if (!peer.paused && peer.first_ignored != never && now - peer.first_ignored >= min_silence)
+    log_.stats.warnings.push_back(fmt::format(
+        "{} may hang: it sent nothing after {:.3f} s, although a client asked it at {:.3f} s",
+        to_string(peer.id), in_seconds(peer.last_sent - start_), in_seconds(peer.first_ignored - start_)));
+}
+
 void simulation::finish(instant now) {
   finished_ = true;
   log_.stats.elapsed = now - start_;
@@ -357,6 +388,8 @@ void simulation::finish(instant now) {
   for (const auto& peer : peers_)
     if (peer.state == peer_state::alive && !peer.has_sent)
       log_.report_error(peer.id, replica_error::silent, "sent no messages after hello", now);
+    else if (peer.state == peer_state::alive)
+      warn_of_silence(peer, now);
 }
 
 course::scenario simulation::as_replayed() const {

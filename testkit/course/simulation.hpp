@@ -141,6 +141,9 @@ class simulation {
     bool is_started = false; ///< has said hello, connected or answered `init` at least once
     instant killed_at = never;
     std::vector<deliver> held = {}; ///< while it is paused
+    instant last_sent = {};
+    instant first_ignored = never;    ///< the first request since `last_sent`
+    std::uint64_t other_messages = 0; ///< sent to clients, to the simulator, or malformed
   };
   bool is_course() const { return scenario_.checks == check_set::course; }
 
@@ -183,6 +186,8 @@ class simulation {
 
   void mark_dead(peer_info& peer, replica_error kind, const std::string& detail, instant now);
   void check_max_packets(instant now);
+  void count_other_message(peer_info& sender, instant now);
+  void warn_of_silence(const peer_info& peer, instant now);
   void annotate_unanswered();
   client_pool& make_clients();
   cluster_view view() const;
@@ -206,6 +211,7 @@ class simulation {
   replica_id leader_ = no_replica;
   replica_id last_known_leader_ = no_replica;
   std::size_t requests_sent_ = 0;
+  std::uint64_t attempts_sent_ = 0; ///< requests, with their retries
   std::size_t events_done_ = 0;
   instant last_wakeup_;
   bool is_healed_ = false;

@@ -36,7 +36,7 @@ class virtual_cluster final : public process_cluster {
       : config_(std::move(config)), listener_(listener), arguments_(id_arguments(config_)),
         process_rng_(config_.seed, process_stream), latency_rng_(config_.seed, latency_stream),
         unix_epoch_offset_(first_unix_time + random_duration(process_rng_, unix_time_range)),
-        replicas_(config_.replicas) {
+        overlay_(config_.guard), replicas_(config_.replicas) {
     require_interceptable(config_.program);
     for (std::size_t i = 0; i < replicas_.size(); ++i)
       restart({static_cast<std::uint16_t>(i)});

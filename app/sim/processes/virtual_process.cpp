@@ -238,7 +238,8 @@ std::optional<virtual_process::outcome> virtual_process::await_turn() {
       return std::nullopt;
     }
     auto& stretch = current_stretch();
-    const int allowance = has_started_ ? 1 : start_up_allowance;
+    // The first message is still in the outbox if the replica has never waited.
+    const int allowance = has_started_ || state_->sends > 0 ? 1 : start_up_allowance;
     const bool is_asleep =
         (status.state == 'S' || status.state == 'T') && (state_->is_running || state_->is_loading);
     if (is_asleep && ++stretch.times_asleep > max_times_asleep * allowance) {

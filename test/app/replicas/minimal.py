@@ -5,6 +5,7 @@ import json
 import os
 import socket
 import sys
+import threading
 
 defect = os.path.basename(sys.argv[0])
 port, me, peers = int(sys.argv[1]), sys.argv[2], sys.argv[3:]
@@ -23,6 +24,8 @@ send("FFFF", "hello")
 while True:
     m = json.loads(sock.recv(65535))
     messages += 1
+    if defect == "mute":
+        continue
     if defect == "forgets" and messages % 60 == 0:
         values.clear()
     if defect == "raises" and me == leader:
@@ -33,6 +36,10 @@ while True:
     if defect == "floods" and messages == 150:
         while True:
             send("FFFF", "copy", key="", value="")
+    if defect == "blocks" and messages == 100 and me == leader:
+        threading.Event().wait()
+    while defect == "greets" and messages == 100 and me == leader:
+        send("FFFF", "hello")
     if m["type"] == "copy":
         values[m["key"]] = m["value"]
     elif leader != me:

@@ -252,10 +252,10 @@ TEST_CASE("explanation: elections never end") {
   run.put(1, "P", "newvalue");
   run.reply(1, "P", "redirect");
   run.fail("no progress: x");
-  check_explanation(run,
-                    {"From 0.007000 s", R"(1 request: 1 got "redirect")", "No replica claimed to lead",
-                     "from 2 to 9", "8 vote_request messages; 0002, 0003 and 0004 sent none",
-                     "the last of 8 lines like this: timeout in term 9", "guess: Probably no candidate"});
+  check_explanation(run, {"From 0.007000 s", R"(1 request: 1 got "redirect")", "No replica claimed to lead",
+                          "from 2 to 9", "8 vote_request messages; 0002, 0003 and 0004 sent none",
+                          "the last of 8 or more lines like this: timeout in term 9",
+                          "guess: Probably no candidate"});
 }
 
 TEST_CASE("explanation: a leader replicates a value, but never answers") {

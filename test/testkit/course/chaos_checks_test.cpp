@@ -6,6 +6,7 @@
 #include "testkit/course/simulation.hpp"
 
 #include <algorithm>
+#include <deque>
 #include <doctest/doctest.h>
 #include <functional>
 #include <map>
@@ -211,6 +212,26 @@ TEST_CASE("a cluster must serve again after its faults, but may take a minute") 
   };
   CHECK(recover_after(58s) == "none");
   CHECK(recover_after(61s) == "no progress");
+}
+
+TEST_CASE("a cluster that is still working through a backlog gets a warning, but does not fail") {
+  std::vector<planned_request> workload;
+  for (int i = 0; i < 100; ++i)
+    workload.push_back(put(i * 1ms, 0));
+  scripted_cluster cluster(checked(workload));
+  std::deque<deliver> backlog;
+  auto next_reply = origin;
+  const auto& stats = cluster.run([&](const deliver& delivery) {
+    backlog.push_back(delivery);
+    if (cluster.now < next_reply)
+      return;
+    next_reply = cluster.now + 1s;
+    cluster.serve_correctly(backlog.front());
+    backlog.pop_front();
+  });
+  CHECK(failure_of(stats) == "none");
+  CHECK(std::ranges::any_of(stats.warnings,
+                            [](const auto& text) { return text.starts_with("the cluster is slow"); }));
 }
 
 TEST_CASE("a stall under load fails a run without faults, even if the cluster would recover") {

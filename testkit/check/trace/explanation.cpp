@@ -142,7 +142,8 @@ std::optional<finding> notable_output(const observed_run& run, const std::string
     return std::nullopt;
   const auto text = abbreviated(printable(line->text, line->text.npos), max_quoted_bytes);
   return finding{fmt::format("At {}, {} printed{}: {}", time_phrase(run, line->begin), line->replica,
-                             count > 1 ? fmt::format(" the last of {} lines like this", count) : "", text),
+                             count > 1 ? fmt::format(" the last of {} or more lines like this", count) : "",
+                             text),
                  line->id};
 }
 
