@@ -94,7 +94,7 @@ std::optional<outgoing_request> chaos_clients::send_due(const std::vector<replic
   log_.stats.retries += request.attempts > 0 ? 1 : 0;
   attempts_[operation.id] = {index, ++request.attempts, history_.size() - 1};
   request.awaits_reply = true;
-  if (plan.kind == operation_kind::put && !request.is_final)
+  if (plan.kind != operation_kind::get && !request.is_final)
     check_for_stall(now);
   schedule(index, now + reply_timeout);
   return outgoing_request{to, encode(operation, client_id(plan.client), to), client_id(plan.client)};
