@@ -27,6 +27,7 @@ std::string entry_json(const cluster::operation& op) {
 
 trace::trace_record make_record(std::string type, std::string content) {
   trace::trace_record record;
+  record.kind = trace::event_kind::message;
   record.type = std::move(type);
   record.content = std::move(content);
   return record;
