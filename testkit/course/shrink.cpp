@@ -99,8 +99,9 @@ scenario with_shorter_gaps(scenario config, duration longest) {
 /// Removes what came after the failure, which cannot have caused it.
 failed_run truncated(failed_run run) {
   auto& config = run.scenario;
-  const duration end =
-      std::chrono::ceil<milliseconds>(run.failed_after - config.start_wait) + milliseconds(1);
+  // A stall is noticed at a write, and a smaller workload may send that one a little later.
+  const duration margin = milliseconds(run.failure.kind == failure_kind::stall ? 2000 : 1);
+  const duration end = std::chrono::ceil<milliseconds>(run.failed_after - config.start_wait) + margin;
   config.lifetime =
       std::clamp<duration>(end, milliseconds(1), std::max<duration>(config.lifetime, milliseconds(1)));
   std::erase_if(config.events, [&](const event& item) { return item.time > end; });
