@@ -20,9 +20,12 @@ const std::string lenient_thresholds = R"("tests": {"maximum_get_generation_fail
 const std::string short_run = scenario_prefix + R"("lifetime": 0.5, "requests": 60, )" + lenient_thresholds;
 
 /// Runs a short scenario against replicas with the given fault.
-sim_result run_short_scenario(const std::string& fault, const std::string& scenario = short_run) {
+/// @param clock  --virtual if requests must be answered before an event. On real time, a busy
+///               machine can make them all due at once
+sim_result run_short_scenario(const std::string& fault, const std::string& scenario = short_run,
+                              const std::string& clock = "--real") {
   const temp_directory dir;
-  return simulate(dir, {"--real", "--seed", "1", "--replica", faulty_replica(dir, fault),
+  return simulate(dir, {clock, "--seed", "1", "--replica", faulty_replica(dir, fault),
                         dir.write("short.json", scenario)});
 }
 
@@ -101,9 +104,12 @@ TEST_CASE("scheduled kills do not count as deaths, and partitions drop messages"
 }
 
 TEST_CASE("detects: a write acknowledged before commit and lost with the leader") {
-  const auto result = run_short_scenario("no-replication", scenario_prefix +
-                                                               R"("lifetime": 2, "requests": 100,
-    "events": [{"type": "kill_leader", "time": 0.5}], )" + lenient_thresholds);
+  const auto result = run_short_scenario("no-replication",
+                                         scenario_prefix +
+                                             R"("lifetime": 2, "requests": 100,
+    "events": [{"type": "kill_leader", "time": 0.5}], )" +
+                                             lenient_thresholds,
+                                         "--virtual");
   CHECK(result.status == 1);
   CHECK(result.failed("incorrect"));
   CHECK(std::string(result.run()["events"][0]["replicas"][0].GetString()) == "0000");
