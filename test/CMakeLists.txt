@@ -99,7 +99,7 @@ troupe_test_layer(troupe_protocol actors/messages.hpp)
 troupe_test_layer(troupe_actors testkit/cluster/members.hpp)
 if(TROUPE_BUILD_SERVER)
   foreach(target troupe_actors troupe_testkit troupe-sim test_units)
-    troupe_test_layer(${target} server/store/ascii.hpp)
+    troupe_test_layer(${target} server/store/text/ascii.hpp)
   endforeach()
 endif()
 

@@ -36,4 +36,4 @@ troupe_library(troupe_server_actors INSTALL PRECOMPILE caf
     router/timekeeper.cpp
     router/trace_coordinator.cpp
     router/write_forwarder.cpp
-  PUBLIC troupe_node troupe_redis)
+  PUBLIC troupe_node troupe_resp)

@@ -12,22 +12,22 @@ constexpr duration stats_interval = std::chrono::seconds(1);
 constexpr duration min_drain_time = std::chrono::seconds(5);
 constexpr duration max_drain_time = std::chrono::seconds(30);
 
-redis::monotonic_micros to_micros(instant time) {
-  return std::chrono::duration_cast<redis::monotonic_micros>(time.since_start);
+resp::monotonic_micros to_micros(instant time) {
+  return std::chrono::duration_cast<resp::monotonic_micros>(time.since_start);
 }
 
 } // namespace
 
 client_network::client_network(caf::actor_config& config, handles_ptr<server_handles> actors,
-                               redis::client_sockets* sockets, const redis::settings& settings,
+                               resp::client_sockets* sockets, const resp::settings& settings,
                                std::string session, std::shared_ptr<running_script> script,
                                server_hooks hooks, host node_host)
     : actor_base(config, actor_kind::network, std::move(actors), std::move(node_host)),
       session_(std::move(session)), hooks_(std::move(hooks)),
       frontend_(
-          settings, *sockets, [this](redis::request_batch batch) { send_requests(std::move(batch)); },
+          settings, *sockets, [this](resp::request_batch batch) { send_requests(std::move(batch)); },
           to_micros(now()), std::chrono::milliseconds(host_.wall_clock().ms), std::move(script)) {
-  if (!redis::is_redis_cluster(settings.topology))
+  if (!resp::is_redis_cluster(settings.topology))
     frontend_.server().peers().enable(host_.self, cluster::initial_request_id(session_));
   if (hooks_.load_users)
     frontend_.server().node().users().restore(hooks_.load_users());
@@ -41,7 +41,7 @@ client_network::behavior_type client_network::make_behavior() {
           frontend_.on_socket_event(event);
         end_event();
       },
-      [this](redis::response_batch& batch) {
+      [this](resp::response_batch& batch) {
         if (hooks_.on_responses)
           hooks_.on_responses(batch);
         begin_event();
@@ -107,7 +107,7 @@ void client_network::end_event() {
   send_to_peers();
   for (const auto& [limit, text] :
        frontend_.server().node().disconnections().take_lines(frontend_.server().now()))
-    host_.log(limit == redis::client_limit::idle_time ? log_level::info : log_level::warning, text);
+    host_.log(limit == resp::client_limit::idle_time ? log_level::info : log_level::warning, text);
   if (drain_deadline_ && (frontend_.is_idle() || now() >= *drain_deadline_)) {
     drain_deadline_.reset();
     if (hooks_.on_drained)
@@ -120,7 +120,7 @@ void client_network::end_event() {
     send_at(deadline, tick{deadline});
 }
 
-void client_network::send_requests(redis::request_batch batch) {
+void client_network::send_requests(resp::request_batch batch) {
   batch.session = session_;
   if (hooks_.on_requests)
     hooks_.on_requests(batch);

@@ -12,22 +12,22 @@ namespace troupe::actors {
 /// connection or this node, and sends the others to the router.
 class client_network : public actor_base<client_network_actor, server_handles> {
  public:
-  client_network(caf::actor_config& config, handles_ptr<server_handles> actors,
-                 redis::client_sockets* sockets, const redis::settings& settings, std::string session,
-                 std::shared_ptr<running_script> script, server_hooks hooks, host node_host);
+  client_network(caf::actor_config& config, handles_ptr<server_handles> actors, resp::client_sockets* sockets,
+                 const resp::settings& settings, std::string session, std::shared_ptr<running_script> script,
+                 server_hooks hooks, host node_host);
   const char* name() const override { return "network"; }
   behavior_type make_behavior() override;
 
  private:
   void begin_event();
   void end_event();
-  void send_requests(redis::request_batch batch);
+  void send_requests(resp::request_batch batch);
   void send_to_peers();
   void send_stats();
 
   std::string session_;
   server_hooks hooks_;
-  redis::frontend frontend_;
+  resp::frontend frontend_;
   deadline_timers timers_;
   instant next_stats_at_;
   store::user_table_ptr reported_users_;  ///< to `on_users_changed`

@@ -96,7 +96,7 @@ server::server(server_systems systems, server_setup& setup, std::shared_ptr<serv
   caf::anon_send(handles_->router, actors::start{});
 }
 
-void server::receive(std::vector<redis::socket_event> events) {
+void server::receive(std::vector<resp::socket_event> events) {
   send_from_transport(handles_->clients, socket_events{std::move(events)});
 }
 

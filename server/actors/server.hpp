@@ -23,13 +23,13 @@ struct server_setup {
   std::vector<replica_id> initial_members; ///< sorted
   std::string session; ///< unique to this incarnation, and short, because every log entry contains it
   // These three must outlive the actors.
-  redis::client_sockets* sockets = nullptr;
+  resp::client_sockets* sockets = nullptr;
   cluster::cluster_link* link = nullptr;
   storage* disk = nullptr;
   actors::host host;
   server_hooks hooks = {};
   std::shared_ptr<running_script> script = std::make_shared<running_script>();
-  redis::settings clients = {};
+  resp::settings clients = {};
   std::uint16_t sentinel_port = 0; ///< reported to peers; 0: disabled
   std::uint16_t http_port = 0;     ///< likewise
   std::string cluster_name = {};
@@ -55,10 +55,10 @@ class server : public node {
       : server(systems, setup, std::make_shared<server_handles>()) {}
 
   /// Passes events to the client network actor.
-  void receive(std::vector<redis::socket_event> events);
+  void receive(std::vector<resp::socket_event> events);
   /// Passes events to the peer network actor.
   void receive(std::vector<cluster::link_event> events);
-  /// Replaces `redis::settings::password`.
+  /// Replaces `resp::settings::password`.
   void set_password(std::string password);
   /// Begins a graceful shutdown: transfers leadership, and see `drain_clients`.
   void drain();

@@ -8,10 +8,10 @@
 #include <functional>
 #include <map>
 
-namespace troupe::redis {
+namespace troupe::resp {
 class server_state;
 class user_directory;
-} // namespace troupe::redis
+} // namespace troupe::resp
 
 namespace troupe::actors {
 
@@ -20,16 +20,16 @@ struct server_hooks {
   // ---- called by the client network actor
 
   /// Once per second, with the current status in `server.node()`.
-  std::function<void(redis::server_state& server)> on_status = nullptr;
+  std::function<void(resp::server_state& server)> on_status = nullptr;
   /// At startup; see `user_directory::restore`. If null, the node is new.
   std::function<store::user_table_ptr()> load_users = nullptr;
   /// At startup and after each change, before any client learns of it.
-  std::function<void(const redis::user_directory& users)> on_users_changed = nullptr;
+  std::function<void(const resp::user_directory& users)> on_users_changed = nullptr;
   /// See `drain_clients`.
   std::function<void()> on_drained = nullptr;
   /// For checkers: each batch just before it is sent to the router, or before it is processed.
-  std::function<void(const redis::request_batch&)> on_requests = nullptr;
-  std::function<void(const redis::response_batch&)> on_responses = nullptr;
+  std::function<void(const resp::request_batch&)> on_requests = nullptr;
+  std::function<void(const resp::response_batch&)> on_responses = nullptr;
 
   // ---- called by the peer network actor
 
@@ -51,7 +51,7 @@ struct server_hooks {
   /// for the router. Returns false if the process is stopping, which aborts the script.
   std::function<bool()> run_other_actors = nullptr;
   /// Fills in the version, the operating system, its memory figures and the CPU times.
-  std::function<void(redis::node_stats&)> read_process_stats = nullptr;
+  std::function<void(resp::node_stats&)> read_process_stats = nullptr;
   /// Traces this node's actors for `length`, and then calls `on_done` once, on any thread.
   using recording_callback = std::function<void(std::string path, std::string error)>;
   std::function<void(duration length, std::map<replica_id, std::string> member_names,

@@ -8,7 +8,7 @@ namespace troupe::actors {
 
 /// Owns the client connections, and translates between RESP and typed requests.
 using client_network_actor =
-    actor_interface<socket_events, redis::response_batch, status_update, cluster::from_peer,
+    actor_interface<socket_events, resp::response_batch, status_update, cluster::from_peer,
                     cluster::peer_disconnected, tick, password_changed, drain_clients, start>;
 
 /// Owns the link to the peers, and passes their messages to the other actors.
@@ -18,7 +18,7 @@ using peer_network_actor =
 
 /// Orders, forwards and deduplicates requests, and owns the state machine.
 using server_router_actor =
-    router_interface<redis::request_batch, cluster::from_peer, tick, snapshot_tick, response_credit,
+    router_interface<resp::request_batch, cluster::from_peer, tick, snapshot_tick, response_credit,
                      client_stats, peer_stats, cluster::notice_received, cluster::peer_disconnected,
                      cluster::rejoin_requested, cluster::bootstrap_requested, cluster::from_shard,
                      cluster::shard_unreachable, start>;

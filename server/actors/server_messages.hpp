@@ -5,8 +5,8 @@
 //
 //   from             to               messages
 //   client sockets   client network   socket_events
-//   client network   router           redis::request_batch, response_credit, client_stats
-//   router           client network   redis::response_batch, status_update
+//   client network   router           resp::request_batch, response_credit, client_stats
+//   router           client network   resp::response_batch, status_update
 //   client network   peer network     to_peers
 //   peer network     client network   cluster::from_peer, cluster::peer_disconnected
 //   peer link        peer network     link_events
@@ -33,13 +33,13 @@ namespace troupe::actors {
 
 /// What happened on the client sockets in one iteration of their event loop.
 struct socket_events {
-  std::vector<redis::socket_event> events;
+  std::vector<resp::socket_event> events;
   TROUPE_FIELDS("socket_events", events);
 };
 
 /// Sent once per second.
 struct status_update {
-  std::shared_ptr<const redis::node_status> status;
+  std::shared_ptr<const resp::node_status> status;
   TROUPE_FIELDS("status_update");
 };
 

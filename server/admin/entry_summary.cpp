@@ -2,7 +2,7 @@
 
 #include "protocol/overloaded.hpp"
 #include "protocol/raft/entry.hpp"
-#include "server/store/commands.hpp"
+#include "server/store/dispatch/commands.hpp"
 
 #include <fmt/chrono.h>
 #include <fmt/format.h>

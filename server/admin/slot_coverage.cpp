@@ -1,8 +1,8 @@
 #include "server/admin/slot_coverage.hpp"
 
 #include "server/resp/monitoring/shard_summary.hpp"
-#include "server/store/ascii.hpp"
-#include "server/store/numbers.hpp"
+#include "server/store/text/ascii.hpp"
+#include "server/store/text/numbers.hpp"
 
 #include <fmt/format.h>
 
@@ -43,7 +43,7 @@ std::string describe_slots(const slot_list& ranges) {
   constexpr std::size_t max_ranges = 8;
   if (ranges.empty())
     return "no slots";
-  const auto count = redis::count_slots(ranges);
+  const auto count = resp::count_slots(ranges);
   const auto shown = std::span(ranges).first(std::min(ranges.size(), max_ranges));
   return fmt::format("{} {}{}", count == 1 ? "slot" : "slots", cluster::to_string(shown),
                      shown.size() < ranges.size() ? fmt::format(" ... ({} in all)", count) : "");

@@ -6,8 +6,8 @@
 #include "server/admin/login_options.hpp"
 #include "server/admin/slot_coverage.hpp"
 #include "server/resp/monitoring/problems.hpp"
-#include "server/store/ascii.hpp"
-#include "server/store/numbers.hpp"
+#include "server/store/text/ascii.hpp"
+#include "server/store/text/numbers.hpp"
 
 #include <fmt/format.h>
 
@@ -19,7 +19,7 @@ namespace troupe::app {
 
 namespace {
 
-using verdict = redis::health;
+using verdict = resp::health;
 
 struct member_status {
   std::string name, address, role, state, disk, checksum;
@@ -145,7 +145,7 @@ void examine(const migration::endpoint& node, cluster_report& report) {
   report.applied_index = fields.number("raft_applied_index");
   for (const auto& line : fields.list("raft_member"))
     report.members.push_back(parse_member(line));
-  const bool is_unavailable = fields["raft_health"] == redis::health_name(verdict::unavailable);
+  const bool is_unavailable = fields["raft_health"] == resp::health_name(verdict::unavailable);
   for (const auto& text : fields.list("raft_problem"))
     report.add_problem(is_unavailable ? verdict::unavailable : verdict::degraded, text);
   for (const auto& line : fields.list("shard"))
@@ -241,7 +241,7 @@ void print_members(const cluster_report& report) {
 }
 
 void print_verdict(const cluster_report& report, const std::string& details) {
-  fmt::print("{}{}\n", redis::health_name(report.health), details);
+  fmt::print("{}{}\n", resp::health_name(report.health), details);
   for (const auto& problem : report.problems)
     fmt::print("  {}\n", problem);
 }
@@ -263,7 +263,7 @@ void print_text(const cluster_report& total, const std::vector<shard_report>& sh
   std::int64_t keys = 0;
   for (const auto& [listed, group] : shards) {
     keys += listed.keys;
-    fmt::print("shard {}: {}, {}, {}, {}\n", listed.name, redis::health_name(group.health),
+    fmt::print("shard {}: {}, {}, {}, {}\n", listed.name, resp::health_name(group.health),
                describe_slots(listed.slots), pluralize(static_cast<std::uint64_t>(listed.keys), "key"),
                migration::format_megabytes(static_cast<std::uint64_t>(listed.used_memory)));
     print_move("to", listed.move_out);
@@ -275,7 +275,7 @@ void print_text(const cluster_report& total, const std::vector<shard_report>& sh
 }
 
 void write_group(json::json_writer& out, const cluster_report& report) {
-  out.member("health", redis::health_name(report.health));
+  out.member("health", resp::health_name(report.health));
   out.member("problems", report.problems);
   out.member("cluster", report.cluster);
   out.member("leader", report.leader.empty() ? std::nullopt : std::optional(report.leader));

@@ -7,7 +7,7 @@
 #include "server/app/resources.hpp"
 #include "server/cluster/bootstrap.hpp"
 #include "server/common/passwords.hpp"
-#include "server/store/ascii.hpp"
+#include "server/store/text/ascii.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -24,7 +24,7 @@ namespace {
 
 using namespace std::chrono_literals;
 using actors::log_level;
-using redis::topology;
+using resp::topology;
 
 // ---- the types of values
 
@@ -119,7 +119,7 @@ option_type list(const std::string& item, List& target, List (*parse)(const std:
 template <class Size>
 option_type size(Size& target) {
   return {"SIZE", [&target](const CLI::Option& option) {
-            const auto bytes = redis::parse_memory(text_of(option));
+            const auto bytes = resp::parse_memory(text_of(option));
             if (!bytes)
               throw CLI::ValidationError(text_of(option) + " is not a size such as 500mb or 4gb");
             target = *bytes;
@@ -315,7 +315,7 @@ void show_companions(CLI::App& app) {
 /// Other options reject an empty value, but `--save ""` is valid. It passes that check in this form.
 constexpr std::string_view empty_value = "\"\"";
 
-std::string help_group(const redis::parameter& parameter) {
+std::string help_group(const resp::parameter& parameter) {
   if (!parameter.is_tunable())
     return ""; // hidden
   return parameter.is_replicated() ? "Parameters of CONFIG SET for the cluster, unless it has them already"
@@ -325,10 +325,10 @@ std::string help_group(const redis::parameter& parameter) {
 /// Adds an option for each parameter that CONFIG SET accepts, unless there is one. Returns the new options.
 std::vector<const CLI::Option*> add_parameter_options(CLI::App& app) {
   std::vector<const CLI::Option*> options;
-  for (const auto& parameter : redis::all_parameters()) {
+  for (const auto& parameter : resp::all_parameters()) {
     const auto name = fmt::format("--{}", parameter.name);
-    if (parameter.kind == redis::parameter_kind::immutable ||
-        parameter.kind == redis::parameter_kind::password || app.get_option_no_throw(name) != nullptr)
+    if (parameter.kind == resp::parameter_kind::immutable ||
+        parameter.kind == resp::parameter_kind::password || app.get_option_no_throw(name) != nullptr)
       continue;
     const auto rule =
         parameter.default_rule.empty() ? "" : fmt::format(" (default: {})", parameter.default_rule);
@@ -352,18 +352,18 @@ std::vector<const CLI::Option*> add_parameter_options(CLI::App& app) {
 }
 
 /// Throws an option_error with the remedy if the value is invalid, or asks for durability without --data.
-redis::config_changes parse_parameter(const CLI::Option& option, const redis::settings& config) {
+resp::config_changes parse_parameter(const CLI::Option& option, const resp::settings& config) {
   const auto name = name_of(option);
   const auto value = text_of(option) == empty_value ? "" : text_of(option);
-  const auto& parameter = *redis::find_parameter(option.get_lnames().front());
+  const auto& parameter = *resp::find_parameter(option.get_lnames().front());
   const auto refusal = [&](const std::string& reason) {
     return option_error(name, fmt::format("{} {}: {}", name, value, reason));
   };
   const std::string needs_data = "add --data DIR, and every write is on disk before it is acknowledged";
-  redis::config_changes changes;
+  resp::config_changes changes;
   try {
     changes.add(config, parameter, value);
-  } catch (const redis::invalid_value& error) {
+  } catch (const resp::invalid_value& error) {
     if (name != "--appendonly")
       throw refusal(fmt::format("{}{}", error.what(), parameter.remedy));
     throw refusal(config.is_durable ? "a node with --data always keeps a log: remove one of the two"
@@ -380,7 +380,7 @@ void apply_parameters(const std::vector<const CLI::Option*>& options, server_arg
     if (option->count() == 0)
       continue;
     const auto changes = parse_parameter(*option, args.clients);
-    redis::apply_changes(args.clients, changes.local);
+    resp::apply_changes(args.clients, changes.local);
     for (const auto& change : changes.replicated) {
       if (const auto name = name_of(*option);
           std::ranges::count(args.initial_settings, change.name, &cluster::setting::name) > 0)

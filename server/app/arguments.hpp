@@ -22,7 +22,7 @@ struct option_error : usage_error {
 };
 
 struct server_arguments {
-  redis::settings clients;
+  resp::settings clients;
   actors::server_timeouts timeouts;
   std::vector<std::string> bind; ///< addresses to listen on
   std::optional<tls_files> tls;
@@ -44,7 +44,7 @@ struct server_arguments {
 
   /// A lone node has no peer port, unless it is a shard, which needs one for the other shards.
   bool has_peer_port() const {
-    return !initial_cluster.empty() || clients.topology == redis::topology::sharded;
+    return !initial_cluster.empty() || clients.topology == resp::topology::sharded;
   }
 };
 

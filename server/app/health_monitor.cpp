@@ -25,7 +25,7 @@ constexpr auto min_logged_failure = 2s;
 void health_monitor::set_waiting(std::string reason) {
   const std::lock_guard lock(mutex_);
   unready_reason_ = std::move(reason);
-  set_unavailable(unready_reason_, redis::write_failure::not_serving);
+  set_unavailable(unready_reason_, resp::write_failure::not_serving);
   history_ = {};
   status_at_.reset();
   node_metrics_.clear();
@@ -39,16 +39,16 @@ void health_monitor::set_draining() {
   publish();
 }
 
-void health_monitor::on_status(redis::server_state& clients) {
+void health_monitor::on_status(resp::server_state& clients) {
   const auto& node = clients.node();
   const auto skew = std::chrono::milliseconds(host_.wall_clock().ms) - clients.unix_time();
-  auto text = http_ ? redis::metrics(clients) : std::string();
-  auto problems = redis::find_problems(clients);
+  auto text = http_ ? resp::metrics(clients) : std::string();
+  auto problems = resp::find_problems(clients);
   const std::lock_guard lock(mutex_);
   metrics_.problems = std::move(problems);
   if (http_)
     history_.record(clients, metrics_.problems, host_.wall_clock());
-  unready_reason_ = redis::unready_reason(clients);
+  unready_reason_ = resp::unready_reason(clients);
   status_at_ = clock::now();
   node_metrics_ = std::move(text);
   metrics_.clock_skew_seconds = std::chrono::duration<double>(skew).count();
@@ -64,7 +64,7 @@ void health_monitor::check_environment(const credentials& files) {
   const auto space = std::filesystem::space(data_dir_, error); // may block, so without the lock
   const std::lock_guard lock(mutex_);
   if (!error && space.capacity > 0) {
-    metrics_.disk = redis::health_metrics::disk_space{space.available, space.capacity};
+    metrics_.disk = resp::health_metrics::disk_space{space.available, space.capacity};
     check_disk_space();
   }
   metrics_.is_reload_successful = !files.has_failed();
@@ -75,7 +75,7 @@ void health_monitor::check_environment(const credentials& files) {
   const auto status_age = status_at_ ? clock::now() - *status_at_ : clock::duration::zero();
   if (status_age > max_healthy_status_age)
     set_unavailable(fmt::format("the node has been busy for {} s", status_age / 1s),
-                    redis::write_failure::busy);
+                    resp::write_failure::busy);
   if (status_age > max_status_age)
     unready_reason_ = fmt::format("the node has been busy for more than {} s", max_status_age.count());
   check_writes();
@@ -88,15 +88,15 @@ void health_monitor::publish() {
   const auto reason = is_draining_ ? "the node is shutting down" : unready_reason_;
   metrics_.is_ready = reason.empty();
   if (is_draining_)
-    set_unavailable(reason, redis::write_failure::not_serving);
+    set_unavailable(reason, resp::write_failure::not_serving);
   http_->publish("/live.json", "application/json", history_.json(metrics_));
   http_->publish("/metrics", "text/plain; version=0.0.4; charset=utf-8",
-                 node_metrics_ + redis::metrics(metrics_));
+                 node_metrics_ + resp::metrics(metrics_));
   http_->publish_probe("/readyz", reason);
 }
 
-void health_monitor::set_unavailable(const std::string& reason, redis::write_failure failure) {
-  metrics_.problems = {{reason, failure, redis::health::unavailable}};
+void health_monitor::set_unavailable(const std::string& reason, resp::write_failure failure) {
+  metrics_.problems = {{reason, failure, resp::health::unavailable}};
 }
 
 void health_monitor::check_writes() {
@@ -108,7 +108,7 @@ void health_monitor::check_writes() {
     return;
   }
   // A node that starts, loads or stops logs its own progress.
-  if (is_draining_ || problems.front().failure == redis::write_failure::not_serving) {
+  if (is_draining_ || problems.front().failure == resp::write_failure::not_serving) {
     failing_since_.reset();
     return;
   }
@@ -127,12 +127,12 @@ void health_monitor::check_writes() {
   }
 }
 
-void health_monitor::check_replication(const redis::cluster_status& status) {
-  if (const auto total = redis::slow_syncs(status); std::exchange(slow_syncs_, total) < total)
+void health_monitor::check_replication(const resp::cluster_status& status) {
+  if (const auto total = resp::slow_syncs(status); std::exchange(slow_syncs_, total) < total)
     warn("sync", 1min,
          fmt::format("slow disk: a sync of the log took more than a second ({} since the start)", total));
   for (const auto& member : status.members)
-    if (const auto text = redis::lag_warning(status, member); !text.empty())
+    if (const auto text = resp::lag_warning(status, member); !text.empty())
       warn("lag of " + member.id, 1min, text);
   for (const auto& [from, to] : status.broken_links) {
     const auto text = fmt::format("broken link: {1} receives nothing from {0}, although both are running. "
@@ -142,8 +142,8 @@ void health_monitor::check_replication(const redis::cluster_status& status) {
   }
 }
 
-void health_monitor::check_agreement(const redis::cluster_status& status) {
-  const auto own_topology = redis::topology_name(status.topology);
+void health_monitor::check_agreement(const resp::cluster_status& status) {
+  const auto own_topology = resp::topology_name(status.topology);
   for (const auto& member : status.members) {
     if (!member.checksum_matches.value_or(true))
       warn("checksum of " + member.id, 10min,

@@ -26,7 +26,7 @@ class health_monitor {
   /// The node will not be ready again.
   void set_draining();
   /// See `server_hooks::on_status`.
-  void on_status(redis::server_state& clients);
+  void on_status(resp::server_state& clients);
   /// Checks the disk, the certificates and the age of the status. Call once per second, on the thread of
   /// `files`.
   void check_environment(const credentials& files);
@@ -36,10 +36,10 @@ class health_monitor {
 
   // These need `mutex_`.
   void publish();
-  void set_unavailable(const std::string& reason, redis::write_failure failure);
+  void set_unavailable(const std::string& reason, resp::write_failure failure);
   void check_writes();
-  void check_replication(const redis::cluster_status& status);
-  void check_agreement(const redis::cluster_status& status);
+  void check_replication(const resp::cluster_status& status);
+  void check_agreement(const resp::cluster_status& status);
   void check_disk_space();
   void check_expiry(const std::string& role, validity_period validity);
   /// Logs at most one warning per topic and interval.
@@ -53,7 +53,7 @@ class health_monitor {
   bool is_draining_ = false;
   std::optional<clock::time_point> status_at_; ///< nullopt while the node has no actors
   std::string node_metrics_;                   ///< as of then
-  redis::health_metrics metrics_;
+  resp::health_metrics metrics_;
   status_history history_;
   std::optional<clock::time_point> failing_since_; ///< nullopt while writes succeed
   bool has_logged_failure_ = false;

@@ -6,7 +6,7 @@
 #include "server/app/shutdown_latch.hpp"
 #include "server/app/waiting_node.hpp"
 #include "server/peer/exchange.hpp"
-#include "server/store/command_info.hpp"
+#include "server/store/dispatch/command_info.hpp"
 
 #include <fmt/format.h>
 

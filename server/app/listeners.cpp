@@ -48,8 +48,8 @@ std::uint16_t listen_on(const std::vector<std::string>& addresses, std::uint16_t
 }
 
 std::uint16_t listen_for_clients(network::tcp_sockets& sockets, const server_arguments& arguments,
-                                 redis::service service, asio::ssl::context* tls) {
-  const auto port = service == redis::service::sentinel ? *arguments.sentinel_port : arguments.clients.port;
+                                 resp::service service, asio::ssl::context* tls) {
+  const auto port = service == resp::service::sentinel ? *arguments.sentinel_port : arguments.clients.port;
   return listen_on(arguments.bind, port, [&](const std::string& address, std::uint16_t bind_port) {
     return sockets.listen(address, bind_port, service, tls);
   });

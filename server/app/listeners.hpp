@@ -22,7 +22,7 @@ std::uint16_t listen_on(const std::vector<std::string>& addresses, std::uint16_t
 /// Returns the bound port.
 /// @param tls  null for plaintext
 std::uint16_t listen_for_clients(network::tcp_sockets& sockets, const server_arguments& arguments,
-                                 redis::service service, asio::ssl::context* tls);
+                                 resp::service service, asio::ssl::context* tls);
 
 /// The time after which an unresponsive peer connection is dropped.
 std::chrono::seconds peer_timeout(const server_arguments& arguments);

@@ -3,7 +3,7 @@
 #include "server/app/addresses.hpp"
 #include "server/app/admin_commands.hpp"
 #include "server/common/option_advice.hpp"
-#include "server/store/ascii.hpp"
+#include "server/store/text/ascii.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -113,12 +113,12 @@ std::string translate(const CLI::App& app, const std::string& name, const std::s
     return store::equals_ignore_case(value, "yes") ? "topology = cluster" : "";
   if (app.get_option_no_throw("--" + name) == nullptr)
     return "";
-  const auto* const parameter = redis::find_parameter(name);
+  const auto* const parameter = resp::find_parameter(name);
   if (parameter == nullptr || name == "port" || name == "loglevel")
     return fmt::format("{} = {}", name, value);
   try {
-    redis::config_changes().add({.is_durable = true}, *parameter, value);
-  } catch (const redis::invalid_value& error) {
+    resp::config_changes().add({.is_durable = true}, *parameter, value);
+  } catch (const resp::invalid_value& error) {
     return fmt::format("# {} {}: {}", name, value, error.what());
   }
   return parameter->is_tunable() && !value.empty() ? fmt::format("{} = {}", name, value) : "";

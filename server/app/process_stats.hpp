@@ -16,7 +16,7 @@ extern "C" [[gnu::weak]] int mallctl(const char* name, void* old_value, std::siz
 
 namespace troupe::app {
 
-inline redis::node_stats::allocator_stats read_allocator_stats() {
+inline resp::node_stats::allocator_stats read_allocator_stats() {
   if (mallctl == nullptr)
     return {};
   std::uint64_t epoch = 1;
@@ -30,7 +30,7 @@ inline redis::node_stats::allocator_stats read_allocator_stats() {
 }
 
 /// Fills in the version, the process id, the operating system, its memory figures and the CPU times.
-inline void read_process_stats(redis::node_stats& stats) {
+inline void read_process_stats(resp::node_stats& stats) {
   stats.version = version;
   stats.process_id = ::getpid();
   stats.dropped_log_lines = dropped_log_lines();

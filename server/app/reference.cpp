@@ -3,7 +3,7 @@
 #include "server/common/reference_page.hpp"
 #include "server/resp/connection/dispatch_table.hpp"
 #include "server/resp/settings.hpp"
-#include "server/store/commands.hpp"
+#include "server/store/dispatch/commands.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -23,7 +23,7 @@ namespace {
 std::string server_options(const CLI::App& app) {
   std::string text, group;
   for (const auto* option : listed_options(app)) {
-    if (const auto* const parameter = redis::find_parameter(option->get_lnames().front());
+    if (const auto* const parameter = resp::find_parameter(option->get_lnames().front());
         parameter != nullptr && parameter->is_tunable())
       continue; // it is listed with the settings of CONFIG
     if (option->get_group() != group) {
@@ -40,20 +40,20 @@ std::string server_options(const CLI::App& app) {
 
 // ---- the settings of CONFIG
 
-std::vector<redis::parameter> parameters_of(std::initializer_list<redis::parameter_kind> kinds) {
-  std::vector<redis::parameter> rows;
-  for (const auto& row : redis::all_parameters())
+std::vector<resp::parameter> parameters_of(std::initializer_list<resp::parameter_kind> kinds) {
+  std::vector<resp::parameter> rows;
+  for (const auto& row : resp::all_parameters())
     if (std::ranges::count(kinds, row.kind) > 0)
       rows.push_back(row);
-  std::ranges::sort(rows, {}, &redis::parameter::name);
+  std::ranges::sort(rows, {}, &resp::parameter::name);
   return rows;
 }
 
-std::string default_of(const redis::parameter& row) {
+std::string default_of(const resp::parameter& row) {
   return row.default_rule.empty() ? code(row.default_value()) : std::string(row.default_rule);
 }
 
-template <redis::parameter_kind... kinds>
+template <resp::parameter_kind... kinds>
 std::string changeable_settings(const CLI::App& app) {
   auto text = '\n' + table_head({"setting", "default", "variable", "description"});
   for (const auto& row : parameters_of({kinds...})) {
@@ -65,7 +65,7 @@ std::string changeable_settings(const CLI::App& app) {
   return text;
 }
 
-template <redis::parameter_kind... kinds>
+template <resp::parameter_kind... kinds>
 std::string compatibility_settings(const CLI::App&) {
   auto text = '\n' + table_head({"setting", "value", "notes"});
   for (const auto& row : parameters_of({kinds...}))
@@ -88,7 +88,7 @@ command_kind classify(const command_info& command) {
 
 /// The commands of the client port, sorted by name.
 std::vector<const command_info*> commands_of(command_kind kind) {
-  const redis::dispatch_table table(redis::service::data, store::all_commands());
+  const resp::dispatch_table table(resp::service::data, store::all_commands());
   std::vector<const command_info*> rows;
   for (const auto* command : table.all()) // Only the rows of containers can belong to the table.
     if (!command->info().has(command_flag::container) && classify(command->info()) == kind)
@@ -155,7 +155,7 @@ std::string troupe_commands(const CLI::App&) {
 
 std::string sentinel_commands(const CLI::App&) {
   auto text = '\n' + table_head({"command", "description"});
-  for (const auto& command : redis::sentinel_commands())
+  for (const auto& command : resp::sentinel_commands())
     text += table_row({syntax(command), std::string(command.summary)});
   return text;
 }
@@ -170,7 +170,7 @@ std::string refused_commands(const CLI::App&) {
 // ---- pages
 
 std::string generate(const CLI::App& app, const std::string& name) {
-  using redis::parameter_kind;
+  using resp::parameter_kind;
   const std::map<std::string, std::string (*)(const CLI::App&)> generators{
       {"server options", server_options},
       {"cluster-wide settings", changeable_settings<parameter_kind::cluster_wide, parameter_kind::password>},

@@ -5,7 +5,7 @@
 #ifdef TROUPE_HAS_JEMALLOC
 #include <jemalloc/jemalloc.h>
 #else
-#include "server/store/counted_heap.hpp"
+#include "server/store/limits/counted_heap.hpp"
 #endif
 
 #include <pthread.h>

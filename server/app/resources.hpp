@@ -2,7 +2,7 @@
 
 // How much memory this process may use, and how it measures what it uses.
 
-#include "server/store/meter.hpp"
+#include "server/store/limits/meter.hpp"
 
 #include <cstdint>
 #include <filesystem>

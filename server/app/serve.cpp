@@ -86,7 +86,7 @@ actors::server_router_options router_options(const server_arguments& arguments,
           .request_timeout = timeouts.request,
           .retransmit_timeout =
               std::max<duration>(actors::server_router_options{}.retransmit_timeout, timeouts.election),
-          .max_client_reply_batch_bytes = redis::output_hard_limit,
+          .max_client_reply_batch_bytes = resp::output_hard_limit,
           .max_reply_batch_bytes = client_memory > 0 ? client_memory : default_client_memory(memory_limit),
           .initial_settings = arguments.initial_settings,
           .gate = gate,
@@ -96,7 +96,7 @@ actors::server_router_options router_options(const server_arguments& arguments,
           .max_staleness = timeouts.election};
 }
 
-bool is_sharded(const server_arguments& args) { return args.clients.topology == redis::topology::sharded; }
+bool is_sharded(const server_arguments& args) { return args.clients.topology == resp::topology::sharded; }
 
 /// Raises the open file limit, often 1,024 by default, and lowers maxclients if it still does not fit.
 void adjust_open_files_limit(server_arguments& args, const actors::host& host) {
@@ -166,14 +166,14 @@ class running_server {
   bool refuse_new_member(const cluster::link_event& event);
   void record_trace(duration length, const recording::member_names& names,
                     const recording::done_callback& on_done);
-  void on_status(redis::server_state& clients);
+  void on_status(resp::server_state& clients);
   void on_members_changed(const std::vector<cluster::peer_info>& members);
   void on_data_loss(replica_id member, const std::string& evidence);
   void on_removed();
   void on_script_stall();
-  void on_users_changed(const redis::user_directory& users);
+  void on_users_changed(const resp::user_directory& users);
   void log_startup();
-  void log_leader(const redis::cluster_status& status);
+  void log_leader(const resp::cluster_status& status);
   void warn_without_password(const store::user_table& users);
   void run_loops();
   void drain_clients(stop_reason reason);
@@ -334,7 +334,7 @@ void running_server::on_data_loss(replica_id member, const std::string& evidence
   loop_.stop();
 }
 
-void running_server::on_users_changed(const redis::user_directory& users) {
+void running_server::on_users_changed(const resp::user_directory& users) {
   warn_without_password(*users.table());
   if (http_)
     http_->set_users(users.table());
@@ -362,7 +362,7 @@ void running_server::record_trace(duration length, const recording::member_names
                        .command = fmt::format("TROUPE TRACE {}", length / std::chrono::seconds(1)),
                        .replica = to_string(identity_.self)};
   // The members of different shards have the same ids.
-  const auto shard = arguments_.clients.topology == redis::topology::sharded ? identity_.cluster_name : "";
+  const auto shard = arguments_.clients.topology == resp::topology::sharded ? identity_.cluster_name : "";
   header.command += shard.empty() ? "" : " at shard " + shard;
   const auto file_name = fmt::format("trace-{}{}.jsonl", shard.empty() ? "" : shard + '-', header.replica);
   asio::post(loop_.io(), [=, this] { recording_.start(length, header, names, file_name, on_done); });
@@ -370,10 +370,10 @@ void running_server::record_trace(duration length, const recording::member_names
 
 void running_server::listen_for_clients() {
   arguments_.clients.port =
-      app::listen_for_clients(sockets_, arguments_, redis::service::data, services_.client_tls());
+      app::listen_for_clients(sockets_, arguments_, resp::service::data, services_.client_tls());
   if (arguments_.sentinel_port)
     sentinel_port_ =
-        app::listen_for_clients(sockets_, arguments_, redis::service::sentinel, services_.client_tls());
+        app::listen_for_clients(sockets_, arguments_, resp::service::sentinel, services_.client_tls());
 }
 
 void running_server::log_startup() {
@@ -391,8 +391,8 @@ void running_server::log_startup() {
 }
 
 /// Raft knows only ids, and a new member may learn the leader's name long after the election.
-void running_server::log_leader(const redis::cluster_status& status) {
-  const auto leader = std::ranges::find_if(status.members, &redis::cluster_status::member::is_leader);
+void running_server::log_leader(const resp::cluster_status& status) {
+  const auto leader = std::ranges::find_if(status.members, &resp::cluster_status::member::is_leader);
   if (leader == status.members.end() || leader->name.empty() || status.members.size() == 1)
     return;
   const auto line = fmt::format("term {}: the leader is {} (id {})", status.term, leader->name, leader->id);
@@ -412,7 +412,7 @@ void running_server::warn_without_password(const store::user_table& users) {
               "send CONFIG SET requirepass from inside");
 }
 
-void running_server::on_status(redis::server_state& clients) {
+void running_server::on_status(resp::server_state& clients) {
   services_.health().on_status(clients);
   const auto& status = clients.node().get_cluster_status();
   log_leader(status);

@@ -14,7 +14,7 @@ namespace troupe::app {
 
 namespace {
 
-using member = redis::cluster_status::member;
+using member = resp::cluster_status::member;
 
 constexpr std::size_t max_samples = 180;
 constexpr std::size_t max_events = 40;
@@ -45,7 +45,7 @@ void add_numbers(json::json_writer& json, std::string_view name, const List& lis
   json.end_array();
 }
 
-void add_member(json::json_writer& json, const member& node, const redis::cluster_status& status) {
+void add_member(json::json_writer& json, const member& node, const resp::cluster_status& status) {
   json.member("id", node.id);
   json.member("name", node.name);
   json.member("address", node.address);
@@ -77,11 +77,11 @@ void add_moves(json::json_writer& json, const cluster::shard_state& state) {
   if (const auto& move = state.outgoing)
     add("outgoing", move->slot, move->target, to_string(move->phase));
   if (const auto& move = state.incoming)
-    add("incoming", move->slot, move->source, redis::incoming_phase_name(move->is_complete));
+    add("incoming", move->slot, move->source, resp::incoming_phase_name(move->is_complete));
   json.member("completed_moves", state.completed_moves);
 }
 
-void add_shard_view(json::json_writer& json, const redis::shard_view::shard& shard,
+void add_shard_view(json::json_writer& json, const resp::shard_view::shard& shard,
                     const cluster::slot_table& table) {
   json.member("name", shard.name);
   json.member("is_reachable", shard.is_reachable);
@@ -107,7 +107,7 @@ void add_shard_view(json::json_writer& json, const redis::shard_view::shard& sha
 
 } // namespace
 
-void status_history::record(redis::server_state& server, std::span<const redis::problem> problems,
+void status_history::record(resp::server_state& server, std::span<const resp::problem> problems,
                             wall_time time) {
   const auto& current = server.node().get_cluster_status();
   time_ = time;
@@ -130,7 +130,7 @@ void status_history::record(redis::server_state& server, std::span<const redis::
   latest_ = current;
 }
 
-void status_history::add_local_sample(redis::server_state& server) {
+void status_history::add_local_sample(resp::server_state& server) {
   constexpr double p99 = 0.99;
   const auto syncs = server.node().get_cluster_status().sync_latency.since(latest_.sync_latency);
   const auto errors = server.statistics().errors;
@@ -138,16 +138,16 @@ void status_history::add_local_sample(redis::server_state& server) {
   local_samples_.push_back({errors - earlier_errors, syncs.quantile(0.5), syncs.quantile(p99)});
   keep_latest(local_samples_, max_samples);
   errors_ = errors;
-  error_counts_ = redis::error_counts(server);
+  error_counts_ = resp::error_counts(server);
   stats_ = server.node().get_stats();
   shards_ = server.node().shards();
 }
 
-void status_history::detect_write_failure(std::span<const redis::problem> problems) {
+void status_history::detect_write_failure(std::span<const resp::problem> problems) {
   const auto failure = problems.empty() ? std::nullopt : problems.front().failure;
   // A start is no incident, and elections have events of their own.
-  if (failure == failure_ || failure == redis::write_failure::not_serving ||
-      failure == redis::write_failure::no_leader)
+  if (failure == failure_ || failure == resp::write_failure::not_serving ||
+      failure == resp::write_failure::no_leader)
     return;
   failure_ = failure;
   if (failure)
@@ -170,8 +170,8 @@ void status_history::add_sample(member_history& history, const member& current) 
   keep_latest(history.reports, max_samples);
 }
 
-void status_history::detect_events(const redis::cluster_status& current) {
-  const auto leader = redis::leader_name(current), earlier = redis::leader_name(latest_);
+void status_history::detect_events(const resp::cluster_status& current) {
+  const auto leader = resp::leader_name(current), earlier = resp::leader_name(latest_);
   if (leader.empty() && !earlier.empty())
     add_event("warning", "no leader");
   else if (!leader.empty() && (leader != earlier || current.term != latest_.term))
@@ -202,7 +202,7 @@ void status_history::detect_events(member_history& before, const member& current
   }
 }
 
-void status_history::write_local(json::json_writer& json, const redis::health_metrics& health) const {
+void status_history::write_local(json::json_writer& json, const resp::health_metrics& health) const {
   std::uint64_t keys = 0;
   for (const auto& database : stats_.keyspace)
     keys += database.keys;
@@ -226,13 +226,13 @@ void status_history::write_local(json::json_writer& json, const redis::health_me
               [](const auto& sample) { return to_microseconds(sample.sync_p99); });
 }
 
-std::string status_history::json(const redis::health_metrics& health) const {
+std::string status_history::json(const resp::health_metrics& health) const {
   std::string text;
   json::json_writer json(text);
   json.start_object();
   json.member("cluster", latest_.name);
-  json.member("health", redis::health_name(redis::overall_health(health.problems)));
-  json.member("problems", health.problems, [&](const redis::problem& found) {
+  json.member("health", resp::health_name(resp::overall_health(health.problems)));
+  json.member("problems", health.problems, [&](const resp::problem& found) {
     json.member("text", found.text);
     json.member("affects_writes", found.failure.has_value());
   });

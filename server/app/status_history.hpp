@@ -16,14 +16,14 @@ namespace troupe::app {
 class status_history {
  public:
   /// Adds a sample. Call once per second.
-  void record(redis::server_state& server, std::span<const redis::problem> problems, wall_time time);
+  void record(resp::server_state& server, std::span<const resp::problem> problems, wall_time time);
   /// The body of /live.json, which app/web/src/live reads. Before the first sample, the member list is empty.
-  std::string json(const redis::health_metrics& health) const;
+  std::string json(const resp::health_metrics& health) const;
 
  private:
   /// One member's samples, one per second.
   struct member_history {
-    redis::cluster_status::member latest{};
+    resp::cluster_status::member latest{};
     bool became_unreachable = false; ///< was reachable, and no longer is
     std::string roles{};             ///< one letter per sample
     std::deque<cluster::status_report> reports{};
@@ -40,21 +40,21 @@ class status_history {
     std::string text;
   };
 
-  void add_local_sample(redis::server_state& server);
-  void detect_write_failure(std::span<const redis::problem> problems);
-  void write_local(json::json_writer& json, const redis::health_metrics& health) const;
-  void detect_events(const redis::cluster_status& current);
-  void detect_events(member_history& before, const redis::cluster_status::member& current);
-  void add_sample(member_history& history, const redis::cluster_status::member& current) const;
+  void add_local_sample(resp::server_state& server);
+  void detect_write_failure(std::span<const resp::problem> problems);
+  void write_local(json::json_writer& json, const resp::health_metrics& health) const;
+  void detect_events(const resp::cluster_status& current);
+  void detect_events(member_history& before, const resp::cluster_status::member& current);
+  void add_sample(member_history& history, const resp::cluster_status::member& current) const;
   void add_event(std::string kind, std::string text);
 
   wall_time time_;
-  redis::cluster_status latest_;
-  redis::node_stats stats_;
-  redis::shard_view_ptr shards_;                      ///< null unless the topology is sharded
+  resp::cluster_status latest_;
+  resp::node_stats stats_;
+  resp::shard_view_ptr shards_;                       ///< null unless the topology is sharded
   std::map<std::string, std::uint64_t> error_counts_; ///< by code
   std::uint64_t errors_ = 0;                          ///< their sum
-  std::optional<redis::write_failure> failure_;       ///< of the last event about writes
+  std::optional<resp::write_failure> failure_;        ///< of the last event about writes
   std::deque<local_sample> local_samples_;
   std::deque<std::uint64_t> terms_;     ///< one per sample
   std::vector<member_history> members_; ///< in member order

@@ -10,8 +10,8 @@ namespace {
 
 using actors::log_level;
 
-redis::monotonic_micros monotonic_now() {
-  return std::chrono::duration_cast<redis::monotonic_micros>(
+resp::monotonic_micros monotonic_now() {
+  return std::chrono::duration_cast<resp::monotonic_micros>(
       std::chrono::steady_clock::now().time_since_epoch());
 }
 
@@ -60,10 +60,10 @@ void waiting_node::run() {
 }
 
 /// Returns the client settings, with the ports that the system chose.
-const redis::settings& waiting_node::listen(server_arguments& arguments) {
+const resp::settings& waiting_node::listen(server_arguments& arguments) {
   listen_for_peers(transport_, arguments);
   arguments.clients.port =
-      listen_for_clients(sockets_, arguments, redis::service::data, services_.client_tls());
+      listen_for_clients(sockets_, arguments, resp::service::data, services_.client_tls());
   arguments.peer_port = arguments.clients.peer_port = transport_.port();
   host_.log(log_level::info, fmt::format("listening for peers on port {}", transport_.port()));
   host_.log(log_level::info,
@@ -79,7 +79,7 @@ void waiting_node::begin_drain() {
 /// Returns when to call it again.
 instant waiting_node::serve_clients() {
   const auto now = monotonic_now();
-  const bool is_draining = drain_deadline_ != redis::monotonic_micros::max();
+  const bool is_draining = drain_deadline_ != resp::monotonic_micros::max();
   clients_.update_time(now);
   for (auto& event : sockets_.poll())
     clients_.on_socket_event(event);
@@ -97,21 +97,21 @@ instant waiting_node::serve_clients() {
   return {std::min({clients_.next_deadline(), drain_deadline_, now + std::chrono::seconds(1)})};
 }
 
-void waiting_node::on_requests(const redis::request_batch& batch) {
+void waiting_node::on_requests(const resp::request_batch& batch) {
   auto& responses = responses_.responses;
   for (const auto& request : batch.requests)
-    if (const auto* const status = std::get_if<redis::status_request>(&request))
-      responses.emplace_back(redis::status_ready{status->client});
+    if (const auto* const status = std::get_if<resp::status_request>(&request))
+      responses.emplace_back(resp::status_ready{status->client});
     else if (const auto* const command = std::get_if<cluster::store_request>(&request))
-      responses.emplace_back(redis::store_reply{command->key, error_.bytes, error_.outcome});
-    else if (std::holds_alternative<redis::read_barrier_request>(request))
-      responses.emplace_back(redis::read_barrier_ended{false});
-    else if (const auto* const trace = std::get_if<redis::trace_request>(&request))
-      responses.emplace_back(redis::store_reply{trace->key, error_.bytes, error_.outcome});
+      responses.emplace_back(resp::store_reply{command->key, error_.bytes, error_.outcome});
+    else if (std::holds_alternative<resp::read_barrier_request>(request))
+      responses.emplace_back(resp::read_barrier_ended{false});
+    else if (const auto* const trace = std::get_if<resp::trace_request>(&request))
+      responses.emplace_back(resp::store_reply{trace->key, error_.bytes, error_.outcome});
 }
 
-std::shared_ptr<const redis::node_status> waiting_node::make_status() const {
-  auto status = std::make_shared<redis::node_status>();
+std::shared_ptr<const resp::node_status> waiting_node::make_status() const {
+  auto status = std::make_shared<resp::node_status>();
   read_process_stats(status->stats);
   status->cluster.name = identity_.cluster_name;
   auto& self = status->cluster.members.emplace_back();

@@ -32,23 +32,23 @@ class waiting_node {
   void begin_drain();
 
  private:
-  const redis::settings& listen(server_arguments& arguments);
+  const resp::settings& listen(server_arguments& arguments);
   void set_password(const std::string& password);
   instant serve_clients();
-  void on_requests(const redis::request_batch& batch);
-  std::shared_ptr<const redis::node_status> make_status() const;
+  void on_requests(const resp::request_batch& batch);
+  std::shared_ptr<const resp::node_status> make_status() const;
 
   process_services& services_;
   const actors::host& host_ = services_.host();
   disk::log_identity identity_;
   cluster::typed_reply error_;
-  redis::monotonic_micros drain_deadline_ = redis::monotonic_micros::max();
+  resp::monotonic_micros drain_deadline_ = resp::monotonic_micros::max();
   actors::loop_system actors_{actors::time_source::real};
   network::event_loop loop_{actors_.scheduler()};
   network::tcp_sockets sockets_;
   network::tcp_transport transport_;
-  redis::frontend clients_;
-  redis::response_batch responses_;
+  resp::frontend clients_;
+  resp::response_batch responses_;
   asio::signal_set signals_{loop_.io(), SIGTERM, SIGINT};
 };
 

@@ -1,6 +1,6 @@
 #include "server/common/option_advice.hpp"
 
-#include "server/store/ascii.hpp"
+#include "server/store/text/ascii.hpp"
 
 #include <fmt/format.h>
 

@@ -2,7 +2,7 @@
 troupe_library(troupe_network INSTALL PRECOMPILE caf
   SOURCES http_server.cpp listener.cpp loop_deputy.cpp paced_executor.cpp pending_handshakes.cpp stream.cpp
     tcp_sockets.cpp
-  PUBLIC troupe_node troupe_redis OpenSSL::SSL)
+  PUBLIC troupe_node troupe_resp OpenSSL::SSL)
 
 # The client of the tools.
 troupe_library(troupe_resp_client INSTALL

@@ -3,7 +3,7 @@
 #include "server/net/thread_priority.hpp"
 #include "server/resp/server_state.hpp"
 #include "server/store/acl/password.hpp"
-#include "server/store/ascii.hpp"
+#include "server/store/text/ascii.hpp"
 
 #include <boost/asio/post.hpp>
 #include <boost/asio/steady_timer.hpp>
@@ -55,7 +55,7 @@ std::string_view view(boost::beast::string_view text) { return {text.data(), tex
 
 /// Checks the Host header to prevent DNS rebinding, where a web page points its own domain at 127.0.0.1.
 bool is_local_host(std::string_view host) {
-  return host.substr(0, host.find(':')) == "localhost" || redis::is_loopback(host);
+  return host.substr(0, host.find(':')) == "localhost" || resp::is_loopback(host);
 }
 
 } // namespace
@@ -65,7 +65,7 @@ class http_server::http_connection : public std::enable_shared_from_this<http_co
   http_connection(http_server& server, std::unique_ptr<stream> accepted)
       : server_(server), stream_(std::move(accepted)), deadline_timer_(server.io_) {
     boost::system::error_code error;
-    is_loopback_ = redis::is_loopback(format_endpoint(stream_->socket().remote_endpoint(error)));
+    is_loopback_ = resp::is_loopback(format_endpoint(stream_->socket().remote_endpoint(error)));
   }
 
   void start_request() {

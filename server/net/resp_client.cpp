@@ -94,7 +94,7 @@ void resp_client::connect(asio::ssl::context* tls) {
 
 void resp_client::call(const std::vector<arg_list>& commands, std::function<void(reply_list)> on_done) {
   for (const auto& command : commands)
-    redis::append_command(unsent_, command);
+    resp::append_command(unsent_, command);
   pending_.push_back({commands.size(), std::move(on_done), {}});
   write();
   read();
@@ -115,7 +115,7 @@ void resp_client::wait() {
 }
 
 void resp_client::send(const arg_list& command) {
-  redis::append_command(unsent_, command);
+  resp::append_command(unsent_, command);
   write();
 }
 

@@ -29,9 +29,9 @@ std::string address_of(const asio::ip::tcp::socket& socket, bool is_local) {
 /// Pending I/O handlers keep it alive.
 struct tcp_sockets::open_socket {
   std::unique_ptr<network::stream> stream;
-  redis::service service;
+  resp::service service;
   std::string input = std::string(small_buffer_bytes, '\0');
-  redis::output_chunk output{}; ///< being written
+  resp::output_chunk output{}; ///< being written
 };
 
 tcp_sockets::~tcp_sockets() {
@@ -44,7 +44,7 @@ tcp_sockets::~tcp_sockets() {
   }
 }
 
-std::uint16_t tcp_sockets::listen(const std::string& address, std::uint16_t port, redis::service service,
+std::uint16_t tcp_sockets::listen(const std::string& address, std::uint16_t port, resp::service service,
                                   asio::ssl::context* tls) {
   listeners_.push_back(std::make_unique<listener>(
       io_, address, port,
@@ -56,7 +56,7 @@ std::uint16_t tcp_sockets::listen(const std::string& address, std::uint16_t port
   return listeners_.back()->port();
 }
 
-void tcp_sockets::on_accept(asio::ip::tcp::socket socket, redis::service service, asio::ssl::context* tls) {
+void tcp_sockets::on_accept(asio::ip::tcp::socket socket, resp::service service, asio::ssl::context* tls) {
   if (count_of(service) > max_clients_ + max_excess_clients)
     return;
   enable_keepalive(socket, keepalive_timeout);
@@ -68,17 +68,17 @@ void tcp_sockets::on_accept(asio::ip::tcp::socket socket, redis::service service
                     [this, service](std::unique_ptr<stream> accepted) { add(std::move(accepted), service); });
 }
 
-void tcp_sockets::add(std::unique_ptr<stream> accepted, redis::service service) {
+void tcp_sockets::add(std::unique_ptr<stream> accepted, resp::service service) {
   const auto now = std::chrono::system_clock::now().time_since_epoch();
   const auto id = ids_.next(std::chrono::duration_cast<std::chrono::microseconds>(now));
-  events_.emplace_back(redis::socket_opened{id, address_of(accepted->socket(), false),
-                                            address_of(accepted->socket(), true), service,
-                                            accepted->peer_common_name().has_value()});
+  events_.emplace_back(resp::socket_opened{id, address_of(accepted->socket(), false),
+                                           address_of(accepted->socket(), true), service,
+                                           accepted->peer_common_name().has_value()});
   sockets_.emplace(id, std::make_shared<open_socket>(open_socket{std::move(accepted), service}));
   ++count_of(service);
 }
 
-std::vector<redis::socket_event> tcp_sockets::poll() {
+std::vector<resp::socket_event> tcp_sockets::poll() {
   if (events_.empty()) { // otherwise the actors have more work first
     for (const auto client : requested_reads_)
       start_read(client);
@@ -87,7 +87,7 @@ std::vector<redis::socket_event> tcp_sockets::poll() {
   return std::exchange(events_, {});
 }
 
-void tcp_sockets::start_read(redis::client_id client) {
+void tcp_sockets::start_read(resp::client_id client) {
   const auto found = sockets_.find(client);
   if (found == sockets_.end())
     return;
@@ -95,13 +95,13 @@ void tcp_sockets::start_read(redis::client_id client) {
   socket->stream->read_some(
       asio::buffer(socket->input),
       [this, client, socket](boost::system::error_code error, std::size_t bytes) {
-        events_.emplace_back(redis::socket_read{client, socket->input.substr(0, bytes), error.failed()});
+        events_.emplace_back(resp::socket_read{client, socket->input.substr(0, bytes), error.failed()});
         if (bytes == socket->input.size() && bytes < large_buffer_bytes)
           socket->input.resize(large_buffer_bytes);
       });
 }
 
-bool tcp_sockets::write(redis::client_id client, redis::output_chunk& chunk) {
+bool tcp_sockets::write(resp::client_id client, resp::output_chunk& chunk) {
   const auto& socket = sockets_.at(client);
   const auto written = socket->stream->try_write(asio::buffer(chunk.bytes()));
   if (written == chunk.bytes().size())
@@ -111,17 +111,17 @@ bool tcp_sockets::write(redis::client_id client, redis::output_chunk& chunk) {
                             [this, client, socket](boost::system::error_code error, std::size_t) {
                               std::string().swap(socket->output.owned);
                               socket->output.shared.reset();
-                              events_.emplace_back(redis::socket_written{client, error.failed()});
+                              events_.emplace_back(resp::socket_written{client, error.failed()});
                             });
   return false;
 }
 
-void tcp_sockets::half_close(redis::client_id client) {
+void tcp_sockets::half_close(resp::client_id client) {
   boost::system::error_code ignored; // the next read reports it
   sockets_.at(client)->stream->socket().shutdown(asio::ip::tcp::socket::shutdown_send, ignored);
 }
 
-void tcp_sockets::close(redis::client_id client) {
+void tcp_sockets::close(resp::client_id client) {
   const auto socket = std::move(sockets_.extract(client).mapped());
   socket->stream->close();
   --count_of(socket->service);

@@ -14,7 +14,7 @@
 namespace troupe::network {
 
 /// Runs entirely on the thread of its io_context. Its handlers only record events.
-class tcp_sockets : public redis::client_sockets {
+class tcp_sockets : public resp::client_sockets {
  public:
   tcp_sockets(asio::io_context& io, replica_id node, std::size_t max_clients,
               std::function<void(const std::string&)> warn)
@@ -24,27 +24,27 @@ class tcp_sockets : public redis::client_sockets {
   /// Starts accepting clients, and returns the bound port.
   /// @param tls  null for plaintext; must outlive this object
   /// @throws boost::system::system_error if the address cannot be bound
-  std::uint16_t listen(const std::string& address, std::uint16_t port, redis::service service,
+  std::uint16_t listen(const std::string& address, std::uint16_t port, resp::service service,
                        asio::ssl::context* tls);
   void stop_listening() { listeners_.clear(); }
 
   /// Starts the requested reads, and returns the events since the last call. Call when the actors are idle:
   /// reading late saves system calls, because a client that has its reply may have sent more by then.
-  std::vector<redis::socket_event> poll();
+  std::vector<resp::socket_event> poll();
 
-  void read(redis::client_id client) override { requested_reads_.push_back(client); }
-  bool write(redis::client_id client, redis::output_chunk& chunk) override;
-  void half_close(redis::client_id client) override;
-  void close(redis::client_id client) override;
+  void read(resp::client_id client) override { requested_reads_.push_back(client); }
+  bool write(resp::client_id client, resp::output_chunk& chunk) override;
+  void half_close(resp::client_id client) override;
+  void close(resp::client_id client) override;
   void set_max_clients(std::size_t count) override { max_clients_ = count; }
 
  private:
   struct open_socket;
 
-  void on_accept(asio::ip::tcp::socket socket, redis::service service, asio::ssl::context* tls);
-  void add(std::unique_ptr<stream> accepted, redis::service service);
-  void start_read(redis::client_id client);
-  std::size_t& count_of(redis::service service) { return counts_[static_cast<std::size_t>(service)]; }
+  void on_accept(asio::ip::tcp::socket socket, resp::service service, asio::ssl::context* tls);
+  void add(std::unique_ptr<stream> accepted, resp::service service);
+  void start_read(resp::client_id client);
+  std::size_t& count_of(resp::service service) { return counts_[static_cast<std::size_t>(service)]; }
 
   asio::io_context& io_;
   std::size_t max_clients_; ///< per service
@@ -52,11 +52,11 @@ class tcp_sockets : public redis::client_sockets {
   bool has_logged_accept_error_ = false;
   std::vector<std::unique_ptr<listener>> listeners_;
   pending_handshakes handshakes_;
-  std::unordered_map<redis::client_id, std::shared_ptr<open_socket>> sockets_;
+  std::unordered_map<resp::client_id, std::shared_ptr<open_socket>> sockets_;
   std::array<std::size_t, 2> counts_{}; ///< open sockets, by service
-  redis::client_id_generator ids_;
-  std::vector<redis::client_id> requested_reads_;
-  std::vector<redis::socket_event> events_;
+  resp::client_id_generator ids_;
+  std::vector<resp::client_id> requested_reads_;
+  std::vector<resp::socket_event> events_;
 };
 
 } // namespace troupe::network

@@ -1,5 +1,5 @@
 # The Redis protocol: parser, reply encoder and connection state. No socket, thread or clock, and no CAF.
-troupe_library(troupe_redis INSTALL
+troupe_library(troupe_resp INSTALL
   SOURCES
     backend.cpp
     frontend.cpp

@@ -1,6 +1,6 @@
 #include "server/resp/backend.hpp"
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 backend::backend(std::chrono::microseconds unix_origin, std::shared_ptr<actors::running_script> script)
     : status_(std::make_shared<node_status>()), unix_origin_(unix_origin), script_(std::move(script)) {}
@@ -32,4 +32,4 @@ void backend::set_status(std::shared_ptr<const node_status> status) {
     shards_ = status_->shards;
 }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

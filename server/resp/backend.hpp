@@ -13,7 +13,7 @@
 #include <utility>
 #include <vector>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 /// A reading of the node's monotonic clock.
 using monotonic_micros = std::chrono::microseconds;
@@ -84,4 +84,4 @@ class backend {
   bool is_out_of_memory_ = false;
 };
 
-} // namespace troupe::redis
+} // namespace troupe::resp

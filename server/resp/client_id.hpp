@@ -7,7 +7,7 @@
 #include <chrono>
 #include <cstdint>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 /// A connection's CLIENT ID: a sequence number in the high bits, and its node's id in the low bits. It is
 /// below 2^53, because JavaScript and Lua clients parse it as a double.
@@ -42,4 +42,4 @@ class client_id_generator {
   std::int64_t sequence_ = 0;
 };
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -10,14 +10,14 @@
 #include <string>
 #include <variant>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 /// A client has connected, and has completed its TLS handshake if there is one.
 struct socket_opened {
   client_id client = 0;      ///< assigned by the sockets, and never reused
   std::string address;       ///< such as `127.0.0.1:50123`
   std::string local_address; ///< the address that it connected to
-  redis::service service = service::data;
+  resp::service service = service::data;
   bool has_certificate = false; ///< it presented a trusted certificate
   TROUPE_CODED_FIELDS("socket_opened", 1, client, address);
 };
@@ -64,4 +64,4 @@ class client_sockets {
   virtual void set_max_clients(std::size_t /*count*/) {}
 };
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -1,12 +1,12 @@
 #include "server/resp/frontend.hpp"
 
-#include "server/store/commands.hpp"
+#include "server/store/dispatch/commands.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 namespace {
 
@@ -254,4 +254,4 @@ bool frontend::is_idle() const {
   });
 }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -10,7 +10,7 @@
 #include <unordered_map>
 #include <vector>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 /// For each event, call `update_time`, one of the `on_` functions, and `flush`.
 class frontend {
@@ -48,7 +48,7 @@ class frontend {
  private:
   struct client {
     client(server_state& server, const socket_opened& socket) : connection(server, socket) {}
-    redis::connection connection;
+    resp::connection connection;
     output_chunk chunk; ///< reused for each write
     bool is_reading = false;
     bool is_writing = false;
@@ -91,4 +91,4 @@ class frontend {
   bool is_draining_ = false;
 };
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -4,7 +4,7 @@
 #include <chrono>
 #include <cstddef>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 inline constexpr std::size_t kibibyte = 1'024;
 inline constexpr std::size_t mebibyte = 1'024 * kibibyte;
@@ -49,4 +49,4 @@ inline constexpr std::size_t max_tracking_prefix_bytes = mebibyte;
 /// Buffers up to this capacity are kept for reuse.
 inline constexpr std::size_t retained_buffer_bytes = 16 * kibibyte;
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -16,7 +16,7 @@
 #include <string_view>
 #include <vector>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 inline constexpr std::size_t database_count = 16;
 
@@ -98,7 +98,7 @@ struct cluster_status {
 
   /// This node, and then the peers that have sent it a report. Available during a load, unlike `members`.
   std::vector<node_endpoint> endpoints{};
-  redis::topology topology = topology::standalone;
+  resp::topology topology = topology::standalone;
   cluster::disk_level disk = cluster::disk_level::ok; ///< of a majority, which decides what is refused
   bool is_out_of_memory = false;                      ///< the data exceeds `maxmemory`
   bool has_caught_up = false; ///< this node has applied all entries that were committed before it started
@@ -134,4 +134,4 @@ struct node_status {
   shard_view_ptr shards = nullptr;                      ///< null unless the topology is `sharded`
 };
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -2,7 +2,7 @@
 
 #include "server/resp/connection/connection.hpp"
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 bool read_barriers::start(std::chrono::microseconds now) {
   if (!is_requested_ || !has_ended(last_sent_) || deadline_ != no_deadline)
@@ -61,4 +61,4 @@ void barrier_waiters::release() {
       client->dispatcher().on_read_barrier();
 }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

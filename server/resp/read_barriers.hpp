@@ -7,7 +7,7 @@
 #include <chrono>
 #include <deque>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 /// Numbers the read barriers in the order in which they begin and end, from 1.
 using barrier_id = std::uint64_t;
@@ -101,4 +101,4 @@ class barrier_waiters {
   std::int64_t ticks_ = 0;
 };
 
-} // namespace troupe::redis
+} // namespace troupe::resp

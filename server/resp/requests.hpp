@@ -15,7 +15,7 @@
 #include <variant>
 #include <vector>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 // ---- to the router
 
@@ -225,4 +225,4 @@ std::vector<Item> take_batch(std::vector<Item>& items) {
   return batch;
 }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

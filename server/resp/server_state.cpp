@@ -6,9 +6,9 @@
 
 #include <algorithm>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
-server_state::server_state(redis::settings config, std::span<const store::command_info* const> store_commands,
+server_state::server_state(resp::settings config, std::span<const store::command_info* const> store_commands,
                            backend& node_backend, monotonic_micros now)
     : settings_(std::move(config)), backend_(node_backend), commands_(settings_.service, store_commands),
       now_(now), started_(now), started_unix_(node_backend.unix_time(now)), sampled_at_(now) {
@@ -145,4 +145,4 @@ bool is_loopback(std::string_view address) {
   return address.starts_with("127.") && address.find_first_not_of("0123456789.:") == std::string_view::npos;
 }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

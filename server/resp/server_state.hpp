@@ -21,12 +21,12 @@
 #include <string>
 #include <string_view>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 class server_state {
  public:
   /// @param store_commands  the store's command table
-  server_state(redis::settings config, std::span<const store::command_info* const> store_commands,
+  server_state(resp::settings config, std::span<const store::command_info* const> store_commands,
                backend& node_backend, monotonic_micros now);
   ~server_state();
   server_state(const server_state&) = delete;
@@ -53,12 +53,12 @@ class server_state {
   /// Unix time at startup, by this node's clock.
   unix_micros started() const { return started_unix_; }
 
-  redis::settings& settings() { return settings_; }
-  const redis::settings& settings() const { return settings_; }
-  redis::router_settings router_settings() const;
+  resp::settings& settings() { return settings_; }
+  const resp::settings& settings() const { return settings_; }
+  resp::router_settings router_settings() const;
   backend& node() { return backend_; }
   dispatch_table& commands() { return commands_; }
-  redis::barrier_waiters& barrier_waiters() { return barrier_waiters_; }
+  resp::barrier_waiters& barrier_waiters() { return barrier_waiters_; }
   server_statistics& statistics() { return recorder_.counters(); }
   statistics_recorder& recorder() { return recorder_; }
   monitor_feed& monitors() { return monitors_; }
@@ -66,7 +66,7 @@ class server_state {
 
   // ---- access control
 
-  redis::acl_log& acl_log() { return acl_log_; }
+  resp::acl_log& acl_log() { return acl_log_; }
   /// Call when `node().users().table()` may have changed.
   void on_users_changed();
 
@@ -82,7 +82,7 @@ class server_state {
   message_pool& messages() { return messages_; }
 
   peer_clients& peers() { return peers_; }
-  redis::pubsub& channels() { return channels_; }
+  resp::pubsub& channels() { return channels_; }
   /// Publishes a keyspace notification, if its class is enabled.
   void notify(const store::notification& event);
 
@@ -101,15 +101,15 @@ class server_state {
   /// The kind of script that this node or the leader has been running for longer than `busy-reply-threshold`,
   /// if any.
   std::optional<cluster::script_kind> busy_script() const;
-  bool is_paused(bool is_write) const { return redis::is_paused(pause_, is_write); }
+  bool is_paused(bool is_write) const { return resp::is_paused(pause_, is_write); }
 
  private:
   void confirm_logins();
 
-  redis::settings settings_;
+  resp::settings settings_;
   backend& backend_;
   dispatch_table commands_;
-  redis::acl_log acl_log_;
+  resp::acl_log acl_log_;
   store::user_table_ptr checked_users_; ///< that the logins were last checked against
   monotonic_micros now_;
   monotonic_micros started_;
@@ -122,9 +122,9 @@ class server_state {
   client_limits limits_{*this};
   statistics_recorder recorder_{*this};
   monitor_feed monitors_{*this};
-  redis::barrier_waiters barrier_waiters_{*this};
+  resp::barrier_waiters barrier_waiters_{*this};
   peer_clients peers_{*this};
-  redis::pubsub channels_{*this};
+  resp::pubsub channels_{*this};
   client_tracking tracking_{*this};
   slot_router slots_{*this};
 
@@ -138,4 +138,4 @@ class server_state {
 /// Whether `address`, with or without a port, is a loopback address.
 bool is_loopback(std::string_view address);
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -3,9 +3,9 @@
 #include "server/cluster/script_effects.hpp"
 #include "server/resp/text.hpp"
 #include "server/store/acl/password.hpp"
-#include "server/store/ascii.hpp"
-#include "server/store/numbers.hpp"
 #include "server/store/replicated_settings.hpp"
+#include "server/store/text/ascii.hpp"
+#include "server/store/text/numbers.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -13,7 +13,7 @@
 #include <array>
 #include <set>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 namespace parameter_table {
 namespace {
@@ -544,4 +544,4 @@ void apply_changes(settings& config, std::span<const cluster::setting> changes) 
   }
 }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -7,7 +7,7 @@
 #include "server/resp/limits.hpp"
 #include "server/resp/topology/topology.hpp"
 #include "server/resp/wire/parser.hpp"
-#include "server/store/meter.hpp"
+#include "server/store/limits/meter.hpp"
 #include "server/store/rdb/format.hpp"
 #include "server/store/read_consistency.hpp"
 #include "server/store/reply.hpp"
@@ -24,7 +24,7 @@
 #include <utility>
 #include <vector>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 /// One class of `client-output-buffer-limit`. A size of 0 is no limit.
 struct output_limit {
@@ -34,8 +34,8 @@ struct output_limit {
 };
 
 struct settings {
-  redis::service service = service::data;
-  redis::topology topology = topology::standalone;
+  resp::service service = service::data;
+  resp::topology topology = topology::standalone;
   std::string password{};      ///< see `user_directory::set_node_password`
   std::string name{};          ///< the node name
   std::uint16_t port = 6379;   ///< the client port
@@ -163,4 +163,4 @@ config_changes parse_changes(const settings& config, arg_span args);
 /// Skips unknown parameters and invalid values, which a newer node may have replicated.
 void apply_changes(settings& config, std::span<const cluster::setting> changes);
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -1,8 +1,8 @@
 #include "server/resp/text.hpp"
 
-#include "server/store/glob.hpp"
+#include "server/store/text/glob.hpp"
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 bool matches_ignore_case(std::string_view pattern, std::string_view name) {
   constexpr std::size_t max_pattern_bytes = 1'024; // the caller repeats this for hundreds of names
@@ -13,4 +13,4 @@ bool matches_ignore_case(std::string_view pattern, std::string_view name) {
   return store::glob_matcher().matches(lowercase, name).value_or(false);
 }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

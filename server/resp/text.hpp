@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 constexpr char to_lower(char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c; }
 
@@ -25,4 +25,4 @@ constexpr bool is_valid_name(std::string_view text) {
 inline constexpr std::string_view invalid_name_error =
     "ERR Client names cannot contain spaces, newlines or special characters.";
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -2,10 +2,10 @@
 
 #include <string_view>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 /// The Redis version that Troupe is compatible with. Clients use it for feature detection. Valkey reports the
 /// same.
 inline constexpr std::string_view redis_version = "7.2.4";
 
-} // namespace troupe::redis
+} // namespace troupe::resp

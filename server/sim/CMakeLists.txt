@@ -11,7 +11,7 @@ troupe_library(troupe_server_sim INSTALL PRECOMPILE caf
     random_requests.cpp
     read_operation.cpp
     redis_client.cpp
-    resp.cpp
+    wire.cpp
     revocation_workload.cpp
     script_workloads.cpp
     server_cluster.cpp

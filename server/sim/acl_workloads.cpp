@@ -1,7 +1,7 @@
 // The workload for ACL users. Each conversation has its own user, so it knows that user's permissions.
 
 #include "server/sim/workloads.hpp"
-#include "server/store/commands.hpp"
+#include "server/store/dispatch/commands.hpp"
 
 #include <fmt/format.h>
 

@@ -1,7 +1,7 @@
 #include "server/sim/amplifying_requests.hpp"
 
 #include "server/sim/command_generator.hpp"
-#include "server/store/commands.hpp"
+#include "server/store/dispatch/commands.hpp"
 
 #include <algorithm>
 #include <map>

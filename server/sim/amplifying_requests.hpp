@@ -2,7 +2,7 @@
 // Generates requests that try to use far more memory or time than their size suggests.
 
 #include "protocol/random_source.hpp"
-#include "server/store/command_info.hpp"
+#include "server/store/dispatch/command_info.hpp"
 
 #include <optional>
 #include <span>

@@ -36,7 +36,7 @@ std::vector<command> random_cache_write(random_source& rng, std::string_view key
 void send_pipeline(redis_client& client, const std::vector<command>& commands) {
   std::string bytes;
   for (const auto& next : commands)
-    bytes += resp::encode(next);
+    bytes += wire::encode(next);
   client.send_bytes(bytes);
 }
 
@@ -110,7 +110,7 @@ task run_cache(conversation self) {
     }
     if (reply.find('-') != reply.npos) // an error, possibly inside the reply to EXEC
       continue;
-    const std::string value(reply.ends_with("_\r\n") ? "" : resp::last_bulk(reply));
+    const std::string value(reply.ends_with("_\r\n") ? "" : wire::last_bulk(reply));
     // As in Redis, the reply of a script can precede the invalidation of a key that it found expired.
     if (cached && *cached != value && !is_redirected && !value.empty())
       co_return cluster.add_violation(

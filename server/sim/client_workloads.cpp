@@ -29,7 +29,7 @@ task run_pipeline(conversation self) {
     client.send(next);
   client.send({"ECHO", "end"});
   const auto replies = co_await client.replies();
-  if (!replies.back().empty() && replies.back() != resp::bulk("end") && !is_busy(replies.back()))
+  if (!replies.back().empty() && replies.back() != wire::bulk("end") && !is_busy(replies.back()))
     cluster.add_violation(fmt::format("every command gets one reply: the last reply of r{} is {}",
                                       self.request.number, to_string(command{replies.back()})));
 }
@@ -77,12 +77,12 @@ task run_local_commands(conversation self) {
   std::string bytes;
   for (const auto& next : workload_of(self.request).pipeline) {
     self.context.may_unblock |= next.size() > 1 && next[1] == "UNBLOCK";
-    bytes += resp::encode(next);
+    bytes += wire::encode(next);
   }
-  client.send_bytes(bytes + resp::encode({"RESET"}) + resp::encode({"ECHO", "end"}));
+  client.send_bytes(bytes + wire::encode({"RESET"}) + wire::encode({"ECHO", "end"}));
   for (;;) {
     const auto replies = co_await client.replies();
-    if (replies.back().empty() || replies.back() == resp::bulk("end"))
+    if (replies.back().empty() || replies.back() == wire::bulk("end"))
       break;
     client.send_bytes({});
   }
@@ -92,7 +92,7 @@ task run_disconnect(conversation self) {
   redis_client client(self.context.cluster, self.node);
   std::string bytes;
   for (const auto& next : workload_of(self.request).pipeline)
-    bytes += resp::encode(next);
+    bytes += wire::encode(next);
   if (self.rng.bernoulli(0.5))
     bytes.resize(1 + self.rng.below(bytes.size()));
   client.send_bytes(bytes);
@@ -104,7 +104,7 @@ task run_disconnect(conversation self) {
 /// The server must reject the command by its length header, because the body is never sent.
 task run_oversized(conversation self) {
   redis_client client(self.context.cluster, self.node);
-  client.send_bytes(fmt::format("*2\r\n$3\r\nGET\r\n${}\r\n", redis::max_command_bytes));
+  client.send_bytes(fmt::format("*2\r\n$3\r\nGET\r\n${}\r\n", resp::max_command_bytes));
   client.send_bytes({});
   const auto replies = co_await client.replies();
   if (!replies[0].empty() && (!replies[0].starts_with("-ERR Protocol error") || !replies[1].empty()))
@@ -125,10 +125,10 @@ task run_slow_reader(conversation self) {
   constexpr std::string_view field = " omem=";
   const auto position = listed[0].find(field);
   const auto bytes =
-      position == std::string::npos ? -1 : resp::leading_number(listed[0].substr(position + field.size()));
+      position == std::string::npos ? -1 : wire::leading_number(listed[0].substr(position + field.size()));
   // The last reply may exceed the limit.
   if (listed[0].find("id=") != std::string::npos &&
-      (bytes < 0 || bytes > 2 * std::int64_t{redis::output_soft_limit}))
+      (bytes < 0 || bytes > 2 * std::int64_t{resp::output_soft_limit}))
     cluster.add_violation(fmt::format("client output buffers are bounded: a client has {} bytes", bytes));
   if (self.rng.bernoulli(0.2))
     co_await client.replies();

@@ -1,6 +1,6 @@
 #include "server/sim/command_generator.hpp"
 
-#include "server/store/commands.hpp"
+#include "server/store/dispatch/commands.hpp"
 #include "server/store/rdb/payload.hpp"
 
 #include <algorithm>

@@ -2,7 +2,7 @@
 // Generates random commands from the syntax in the command table.
 
 #include "protocol/random_source.hpp"
-#include "server/store/command_info.hpp"
+#include "server/store/dispatch/command_info.hpp"
 
 #include <functional>
 #include <optional>

@@ -20,7 +20,7 @@ const command increment_by_script{
     "EVAL", "local n = (redis.call('get', KEYS[1]) or 0) + 1 redis.call('set', KEYS[1], n) return n", "1",
     "increments"};
 
-std::int64_t bulk_number(std::string_view reply) { return resp::leading_number(resp::last_bulk(reply)); }
+std::int64_t bulk_number(std::string_view reply) { return wire::leading_number(wire::last_bulk(reply)); }
 
 /// Settles an increment that was counted as indeterminate when it was sent.
 void settle(counter_bounds& bounds, std::string_view reply, bool has_succeeded) {
@@ -228,7 +228,7 @@ task run_read_write(conversation self) {
         !is_unavailable(replies[position]) &&
         values.substr(0, values.size() / 2) != values.substr(values.size() / 2))
       cluster.add_violation("transactions are atomic");
-  if (replies[before] == resp::bulk(value))
+  if (replies[before] == wire::bulk(value))
     cluster.add_violation("a read does not see a later pipelined write");
   if (is_unavailable(replies[write]))
     co_return;
@@ -236,7 +236,7 @@ task run_read_write(conversation self) {
   if (is_unavailable(replies[after]) || cluster.now() >= sent + shortest(ttl) ||
       self.context.epoch() != epoch)
     co_return;
-  if ((replies[after] == resp::bulk(value)) != is_written)
+  if ((replies[after] == wire::bulk(value)) != is_written)
     cluster.add_violation("a client reads its own successful writes, and no rejected ones");
   if (!is_written || replies[watch] != ok_reply)
     co_return;
@@ -251,7 +251,7 @@ task run_read_write(conversation self) {
   const auto outcome = co_await client.replies();
   if (!outcome.back().starts_with("*2"))
     co_return;
-  if (outcome.back().find(resp::bulk(value)) == std::string::npos)
+  if (outcome.back().find(wire::bulk(value)) == std::string::npos)
     cluster.add_violation("a successful transaction sees its watched key unchanged");
 }
 
@@ -321,9 +321,9 @@ task probe_service(workload_context& context, std::set<replica_id> faulty, rando
     if (replies[write].starts_with(':') && std::ranges::none_of(replies, is_unavailable)) {
       const auto slack_s = tolerance_s + cluster.true_wall_time().ms / 1000 - sent_s;
       const auto seconds = replies[time].substr(replies[time].find('\n', replies[time].find('$')) + 1);
-      const auto time_error_s = resp::leading_number(seconds) - sent_s;
+      const auto time_error_s = wire::leading_number(seconds) - sent_s;
       const auto ttl_error_s =
-          replies[set] == ok_reply ? resp::leading_number(replies[ttl].substr(1)) - ttl_s : 0;
+          replies[set] == ok_reply ? wire::leading_number(replies[ttl].substr(1)) - ttl_s : 0;
       if (std::abs(time_error_s) <= slack_s && std::abs(ttl_error_s) <= slack_s)
         co_return;
       deadline = std::min(deadline, cluster.now() + max_correction_time);

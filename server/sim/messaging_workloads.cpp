@@ -90,7 +90,7 @@ task run_consume(conversation self) {
     const auto created = co_await client.replies();
     if (!has_data(created.back()) && !created.back().starts_with("-BUSYGROUP"))
       co_return;
-    last_id = resp::last_bulk(created.back());
+    last_id = wire::last_bulk(created.back());
   }
   const auto request = blocking_command(kind, timeout, last_id);
   for (auto rounds = 1 + self.rng.below(3); rounds > 0 && client.is_connected(); --rounds) {
@@ -176,7 +176,7 @@ task run_subscribe(conversation self) {
     const auto replies = co_await client.replies();
     record.is_connected = !replies.back().empty();
     if (record.is_connected)
-      record.messages.emplace_back(resp::last_bulk(replies.back()));
+      record.messages.emplace_back(wire::last_bulk(replies.back()));
   }
 }
 
@@ -184,7 +184,7 @@ task check_subscriber_counts(workload_context& context) {
   auto& cluster = context.cluster;
   const auto expected = [&] {
     const auto is_counted = [](const subscriber& one) { return one.is_connected && one.is_by_name; };
-    return fmt::format("*2\r\n{}:{}\r\n", resp::bulk(channel),
+    return fmt::format("*2\r\n{}:{}\r\n", wire::bulk(channel),
                        std::ranges::count_if(context.subscribers, is_counted));
   };
   const auto nodes = cluster.ids();

@@ -4,8 +4,8 @@
 #include "server/resp/connection/dispatch_table.hpp"
 #include "server/sim/command_generator.hpp"
 #include "server/sim/server_chaos.hpp"
-#include "server/store/commands.hpp"
 #include "server/store/commands/blocking.hpp"
+#include "server/store/dispatch/commands.hpp"
 #include "server/store/rdb/payload.hpp"
 #include "testkit/cluster/chaos/random_values.hpp"
 
@@ -104,7 +104,7 @@ struct command_table {
         (is_local(info) ? local : in_store).push_back(&info);
   }
 
-  redis::dispatch_table rows{redis::service::data, store::all_commands()};
+  resp::dispatch_table rows{resp::service::data, store::all_commands()};
   command_list in_store, local;
 };
 

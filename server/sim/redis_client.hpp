@@ -9,8 +9,8 @@
 //
 // GCC 12 mishandles braced lists inside a `co_await` expression, so sending and waiting are separate calls.
 
-#include "server/sim/resp.hpp"
 #include "server/sim/server_cluster.hpp"
+#include "server/sim/wire.hpp"
 
 #include <coroutine>
 #include <utility>
@@ -80,7 +80,7 @@ class redis_client {
   redis_client& operator=(const redis_client&) = delete;
 
   /// Buffers a command, and returns the position of its reply in the next `replies`.
-  std::size_t send(const command& request) { return send_bytes(resp::encode(request)); }
+  std::size_t send(const command& request) { return send_bytes(wire::encode(request)); }
   /// The same for raw bytes. Empty bytes make the client expect one more message.
   std::size_t send_bytes(std::string_view bytes);
   void flush();

@@ -93,7 +93,7 @@ task disturb_script(workload_context& context, std::string key, random_source rn
       context.cluster.add_violation("only SCRIPT KILL kills a script: a refused one did");
   }
   const auto read = co_await reader.replies();
-  if (read[1] == resp::bulk("1"))
+  if (read[1] == wire::bulk("1"))
     context.cluster.add_violation(fmt::format("no client sees a script half done: {} is 1", key));
 }
 
@@ -127,7 +127,7 @@ task run_slow_script(conversation self) {
     co_return;
   const bool has_succeeded = reply == ":2\r\n";
   const bool may_have_run = !is_endless && (has_succeeded || is_indeterminate(reply));
-  const bool is_valid = read[1] == resp::bulk("2") ? may_have_run : read[1] == "$-1\r\n" && !has_succeeded;
+  const bool is_valid = read[1] == wire::bulk("2") ? may_have_run : read[1] == "$-1\r\n" && !has_succeeded;
   if (!is_valid || (reply.starts_with(':') && !has_succeeded))
     context.cluster.add_violation(
         fmt::format("a slow script takes effect as its reply says: r{} got {}, and left {}",

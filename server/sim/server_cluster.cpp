@@ -3,8 +3,8 @@
 #include "actors/disk/metadata_file.hpp"
 #include "server/actors/router/server_router.hpp"
 #include "server/disk/backup_manifest.hpp"
-#include "server/sim/resp.hpp"
 #include "server/sim/server_process.hpp"
+#include "server/sim/wire.hpp"
 #include "testkit/cluster/checkers/agreement_checker.hpp"
 
 #include <fmt/format.h>
@@ -195,7 +195,7 @@ std::optional<std::string> server_cluster::execute(const command& request, repli
     node = leader().value_or(found == ids().end() ? ids().front() : *found);
   }
   const auto client = sockets_.connect(node);
-  sockets_.send(client, resp::encode(request));
+  sockets_.send(client, wire::encode(request));
   std::string input;
   const auto has_reply = [&] {
     std::string_view received = input += sockets_.receive(client);
@@ -208,7 +208,7 @@ std::optional<std::string> server_cluster::execute(const command& request, repli
 
 std::optional<std::string> server_cluster::get(const std::string& key) {
   const auto reply = execute({"GET", key});
-  return reply && reply->starts_with('$') ? std::optional(std::string(resp::last_bulk(*reply)))
+  return reply && reply->starts_with('$') ? std::optional(std::string(wire::last_bulk(*reply)))
                                           : std::nullopt;
 }
 

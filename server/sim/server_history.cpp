@@ -1,7 +1,7 @@
 #include "server/sim/server_history.hpp"
 
-#include "server/store/commands.hpp"
-#include "server/store/oom.hpp"
+#include "server/store/dispatch/commands.hpp"
+#include "server/store/limits/oom.hpp"
 #include "server/store/operations.hpp"
 #include "server/store/replicated_store.hpp"
 
@@ -245,7 +245,7 @@ class reference_store final : public replay::model {
 
 } // namespace
 
-void server_history::on_requests(const std::string& session, const redis::request_batch& batch, instant now,
+void server_history::on_requests(const std::string& session, const resp::request_batch& batch, instant now,
                                  duration max_staleness) {
   clock_readings_.try_emplace(now, logical_clock_);
   for (const auto& any : batch.requests)
@@ -265,14 +265,14 @@ void server_history::on_requests(const std::string& session, const redis::reques
         observations_.back().stale_call_time =
             later == clock_readings_.begin() ? 0 : std::prev(later)->second;
       }
-    } else if (const auto* const cancel = std::get_if<redis::cancel_request>(&any)) {
+    } else if (const auto* const cancel = std::get_if<resp::cancel_request>(&any)) {
       by_key_.erase(cancel->key); // the client has gone, and a late reply is meaningless
     }
 }
 
-std::string server_history::on_responses(const std::string& session, const redis::response_batch& batch) {
+std::string server_history::on_responses(const std::string& session, const resp::response_batch& batch) {
   for (const auto& any : batch.responses) {
-    const auto* const reply = std::get_if<redis::store_reply>(&any);
+    const auto* const reply = std::get_if<resp::store_reply>(&any);
     if (reply && !is_misdirected(reply->outcome) &&
         reply->bytes.starts_with('-') != (cluster::failure_of(reply->outcome) != nullptr))
       return fmt::format("typed outcomes: that of {} of {}/{} contradicts its reply", reply->key.ticket,
@@ -286,7 +286,7 @@ std::string server_history::on_responses(const std::string& session, const redis
     auto& op = observations_[found->second.index];
     const auto& bytes = reply->bytes;
     const bool has_given_up = as_blocking(request_of(op).operation) &&
-                              (bytes == redis::block_timeout_reply || bytes.starts_with("-UNBLOCKED client"));
+                              (bytes == resp::block_timeout_reply || bytes.starts_with("-UNBLOCKED client"));
     op.has_no_effect = has_given_up || is_misdirected(reply->outcome) || bytes.starts_with("-CLUSTERDOWN") ||
                        bytes.starts_with("-MASTERDOWN") || bytes.starts_with("-NOSPACE");
     if (op.has_no_effect || bytes.starts_with("-TIMEOUT"))

@@ -28,10 +28,10 @@ class server_history {
 
   /// @param session  names the incarnation of the client's node
   /// @param max_staleness  in true time
-  void on_requests(const std::string& session, const redis::request_batch& batch, instant now,
+  void on_requests(const std::string& session, const resp::request_batch& batch, instant now,
                    duration max_staleness);
   /// Returns a violation, or an empty string.
-  std::string on_responses(const std::string& session, const redis::response_batch& batch);
+  std::string on_responses(const std::string& session, const resp::response_batch& batch);
   void on_checksum(log_index applied, checksum_sample sample) { checksums_.emplace(applied, sample); }
 
   /// Checks the replies, their order in real time and the checksums.

@@ -2,7 +2,7 @@
 
 #include "server/actors/router/server_state_machine.hpp"
 #include "server/resp/access/user_directory.hpp"
-#include "server/store/counted_heap.hpp"
+#include "server/store/limits/counted_heap.hpp"
 
 #include <fmt/format.h>
 
@@ -59,8 +59,8 @@ void server_process::serve() {
 actors::server_setup server_process::make_setup() {
   const auto& identity = serving_->identity();
   const auto& settings = cluster_.settings_;
-  const auto on_socket_event = [this](redis::socket_event event) {
-    server_->receive(std::vector<redis::socket_event>{std::move(event)});
+  const auto on_socket_event = [this](resp::socket_event event) {
+    server_->receive(std::vector<resp::socket_event>{std::move(event)});
   };
   actors::server_setup setup{
       .self = {identity.self, machine_.name, {}},
@@ -122,13 +122,13 @@ actors::server_setup server_process::make_setup() {
 
 actors::server_hooks server_process::make_hooks() {
   actors::server_hooks hooks;
-  hooks.on_requests = [this](const redis::request_batch& batch) {
+  hooks.on_requests = [this](const resp::request_batch& batch) {
     ++router_inputs_;
     const auto max_staleness = cluster_.settings_.timeouts.election * 9 / 8; // the node's clock may be slow
     if (node_.is_alive)
       cluster_.history_.on_requests(session_, batch, cluster_.now(), max_staleness);
   };
-  hooks.on_responses = [this](const redis::response_batch& batch) {
+  hooks.on_responses = [this](const resp::response_batch& batch) {
     if (!node_.is_alive)
       return;
     if (auto violation = cluster_.history_.on_responses(session_, batch); !violation.empty())
@@ -136,7 +136,7 @@ actors::server_hooks server_process::make_hooks() {
   };
   if (node_.incarnation > 1 && !serving_->is_new())
     hooks.load_users = [this] { return machine_.saved_users; };
-  hooks.on_users_changed = [this](const redis::user_directory& users) {
+  hooks.on_users_changed = [this](const resp::user_directory& users) {
     if (node_.is_alive)
       machine_.saved_users = users.replicated();
   };

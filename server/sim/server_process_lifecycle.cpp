@@ -124,7 +124,7 @@ void server_process::add_lifecycle_hooks(actors::server_hooks& hooks) {
   hooks.on_members_changed = [this, record](const std::vector<cluster::peer_info>& members) {
     record([&] { serving_->on_members_changed(disk(), members); });
   };
-  hooks.on_status = [this, record](redis::server_state& clients) {
+  hooks.on_status = [this, record](resp::server_state& clients) {
     const auto status = clients.node().get_cluster_status();
     if (serving_->must_record_open_gate(status.has_caught_up, status.is_forming))
       record([&] { serving_->record_open_gate(disk()); });

@@ -2,7 +2,7 @@
 
 #include "server/actors/server_timeouts.hpp"
 #include "server/resp/settings.hpp"
-#include "server/store/command_info.hpp"
+#include "server/store/dispatch/command_info.hpp"
 #include "server/store/read_consistency.hpp"
 
 #include <cstddef>
@@ -40,7 +40,7 @@ struct server_settings {
   /// These two lower the server's limits of the same names in raft::options.
   std::size_t max_chunk_bytes = SIZE_MAX;
   std::size_t max_append_bytes = SIZE_MAX;
-  redis::topology topology = redis::topology::standalone;
+  resp::topology topology = resp::topology::standalone;
   bool allows_stale_reads = false; ///< `--stale-reads`
   duration checksum_interval{0};   ///< 0: never
   /// `--initial-cluster` lists the first so many nodes; 0: all. A cluster of one node has no list.
@@ -50,7 +50,7 @@ struct server_settings {
   /// runs in an instant.
   bool scripts_take_time = false;
   std::uint64_t max_script_time_ms = 0; ///< 0: the default
-  std::uint64_t busy_threshold_ms = redis::settings{}.busy_threshold_ms;
+  std::uint64_t busy_threshold_ms = resp::settings{}.busy_threshold_ms;
   store::read_consistency read_consistency = store::read_consistency::quorum; ///< at first
   std::size_t slot_chunk_bytes = 256 << 10;                                   ///< see server_router_options
   std::chrono::milliseconds wall_clock_offset{0}; ///< of all nodes, in addition to the skew of each

@@ -20,7 +20,7 @@ constexpr std::string_view count_key = "count", brief_key = "count: brief";
 std::optional<std::int64_t> count_in(std::string_view reply) {
   if (reply.empty() || reply.starts_with('-') || reply.starts_with("*-1") || reply.find("\n-") != reply.npos)
     return std::nullopt;
-  return resp::leading_number(reply.starts_with(':') ? reply.substr(1) : resp::last_bulk(reply));
+  return wire::leading_number(reply.starts_with(':') ? reply.substr(1) : wire::last_bulk(reply));
 }
 
 /// Increments the count through any node, and sets a key whose expiry delays reads.

@@ -17,15 +17,15 @@ constexpr std::size_t socket_buffer_bytes = 4 << 10;
 
 client_id virtual_sockets::connect(replica_id node, const std::string& host) {
   const auto sequence = sockets_.size() + 1;
-  const auto client = redis::make_client_id(sequence, cluster_.member_of(node));
+  const auto client = resp::make_client_id(sequence, cluster_.member_of(node));
   auto& connection =
       sockets_.emplace(client, socket{{first_client, node}, {node, first_client}}).first->second;
   if (const auto listener = listeners_.find(node); listener != listeners_.end()) {
     connection.is_open = connection.is_connected = true;
-    listener->second(redis::socket_opened{.client = client,
-                                          .address = fmt::format("{}:{}", host, 10'000 + sequence % 50'000),
-                                          .local_address = site_.client_address(node),
-                                          .has_certificate = true}); // remote clients need that or a password
+    listener->second(resp::socket_opened{.client = client,
+                                         .address = fmt::format("{}:{}", host, 10'000 + sequence % 50'000),
+                                         .local_address = site_.client_address(node),
+                                         .has_certificate = true}); // remote clients need that or a password
   }
   return client;
 }
@@ -86,7 +86,7 @@ void virtual_sockets::reset(client_id client) {
 
 // ---- the server's side
 
-redis::client_sockets& virtual_sockets::listen(replica_id node, event_handler handler) {
+resp::client_sockets& virtual_sockets::listen(replica_id node, event_handler handler) {
   listeners_[node] = std::move(handler);
   return *this;
 }
@@ -103,7 +103,7 @@ void virtual_sockets::read(client_id client) {
   complete_operations(client);
 }
 
-bool virtual_sockets::write(client_id client, redis::output_chunk& chunk) {
+bool virtual_sockets::write(client_id client, resp::output_chunk& chunk) {
   auto& connection = sockets_.at(client);
   if (!connection.is_open || !cluster_.is_alive(connection.to_server.to))
     return false;
@@ -142,14 +142,14 @@ void virtual_sockets::complete_operations(client_id client) {
   if (connection.is_writing &&
       (connection.has_input_ended || connection.unread_bytes <= socket_buffer_bytes)) {
     connection.is_writing = false;
-    report(redis::socket_written{client, connection.has_input_ended});
+    report(resp::socket_written{client, connection.has_input_ended});
   }
   auto& input = connection.input;
   if (!connection.is_reading || (input.empty() && !connection.has_input_ended))
     return;
   connection.is_reading = false;
   const auto size = !input.empty() && rng_.bernoulli(0.2) ? 1 + rng_.below(input.size()) : input.size();
-  redis::socket_read event{client, input.substr(0, size), input.empty()};
+  resp::socket_read event{client, input.substr(0, size), input.empty()};
   input.erase(0, size);
   report(std::move(event));
 }

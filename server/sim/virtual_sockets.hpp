@@ -10,11 +10,11 @@
 
 namespace troupe::testkit {
 
-using redis::client_id;
+using resp::client_id;
 
-class virtual_sockets final : private redis::client_sockets {
+class virtual_sockets final : private resp::client_sockets {
  public:
-  using event_handler = std::function<void(redis::socket_event)>;
+  using event_handler = std::function<void(resp::socket_event)>;
 
   virtual_sockets(virtual_cluster& cluster, stream_network& network, random_source rng, site place)
       : cluster_(cluster), network_(network), rng_(std::move(rng)), site_(place) {}
@@ -36,7 +36,7 @@ class virtual_sockets final : private redis::client_sockets {
   // ---- the server's side
 
   /// The result stays valid as long as this object.
-  redis::client_sockets& listen(replica_id node, event_handler handler);
+  resp::client_sockets& listen(replica_id node, event_handler handler);
   /// Closes all connections of the node. What it has already written still arrives.
   void stop_listening(replica_id node);
 
@@ -57,7 +57,7 @@ class virtual_sockets final : private redis::client_sockets {
   };
 
   void read(client_id client) override;
-  bool write(client_id client, redis::output_chunk& chunk) override;
+  bool write(client_id client, resp::output_chunk& chunk) override;
   void half_close(client_id client) override;
   void close(client_id client) override;
 

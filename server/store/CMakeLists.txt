@@ -19,23 +19,23 @@ troupe_library(troupe_store INSTALL
     rdb/stream_writer.cpp
     rdb/value_reader.cpp
     rdb/value_writer.cpp
-    limits.cpp
-    meter.cpp
-    keyspace_view.cpp
-    write_class.cpp
-    command_context.cpp
+    limits/limits.cpp
+    limits/meter.cpp
+    databases/keyspace_view.cpp
+    dispatch/write_class.cpp
+    dispatch/command_context.cpp
     commands/set_operations.cpp
-    commands.cpp
-    command_info.cpp
-    command_registry.cpp
-    key_spec.cpp
-    database.cpp
-    event_collector.cpp
-    keyspace_events.cpp
+    dispatch/commands.cpp
+    dispatch/command_info.cpp
+    dispatch/command_registry.cpp
+    dispatch/key_spec.cpp
+    databases/database.cpp
+    events/event_collector.cpp
+    events/keyspace_events.cpp
     commands/expire.cpp
-    function_libraries.cpp
-    lazy_free.cpp
-    glob.cpp
+    scripts/function_libraries.cpp
+    databases/lazy_free.cpp
+    text/glob.cpp
     commands/geo.cpp
     geo/geohash.cpp
     geo/search.cpp
@@ -43,27 +43,27 @@ troupe_library(troupe_store INSTALL
     commands/hashes.cpp
     commands/hash_expire.cpp
     commands/hyperloglogs.cpp
-    hash_expiry_index.cpp
-    item.cpp
-    item_table.cpp
+    databases/hash_expiry_index.cpp
+    databases/item.cpp
+    databases/item_table.cpp
     commands/keys.cpp
     keyspace.cpp
-    savepoint.cpp
-    script_cache.cpp
-    script_effects.cpp
+    databases/savepoint.cpp
+    scripts/script_cache.cpp
+    scripts/script_effects.cpp
     commands/lists.cpp
-    snapshot_loader.cpp
-    long_double.cpp
+    snapshots/snapshot_loader.cpp
+    text/long_double.cpp
     commands/lcs.cpp
-    numbers.cpp
-    oom.cpp
+    text/numbers.cpp
+    limits/oom.cpp
     precondition.cpp
     operations.cpp
     commands/pubsub.cpp
     replicated_settings.cpp
     replicated_store.cpp
     reply.cpp
-    snapshot_serializer.cpp
+    snapshots/snapshot_serializer.cpp
     commands/scan.cpp
     commands/sets.cpp
     commands/zset_range.cpp
@@ -85,10 +85,10 @@ troupe_library(troupe_store INSTALL
     types/sorted_set.cpp
     types/stream_entries.cpp
     commands/blocking.cpp
-    watch_table.cpp
+    databases/watch_table.cpp
     commands/functions.cpp
     commands/scripting.cpp
-    digest.cpp
+    text/digest.cpp
     lua/base_library.cpp
     lua/bit_library.cpp
     lua/code_cache.cpp
@@ -107,12 +107,12 @@ troupe_library(troupe_store INSTALL
     lua/table_library.cpp
     lua/values.cpp
     lua/vm.cpp
-    script_session.cpp
+    scripts/script_session.cpp
     slots/ownership.cpp
     slots/shard_operations.cpp
     slots/slot_exporter.cpp
     slots/staging.cpp
-    value_format.cpp
+    snapshots/value_format.cpp
   PUBLIC troupe_cluster
   PRIVATE $<BUILD_INTERFACE:troupe_xxhash> ${ISAL_LIBRARY} ${LZF_LIBRARY} ${LUA_LIBRARY} ${OPENSSL_CRYPTO_LIBRARY})
 target_include_directories(troupe_store SYSTEM
@@ -126,7 +126,7 @@ target_compile_options(troupe_rdb_reader PRIVATE -fsigned-char)
 
 # Replaces operator new in the programs that link it.
 troupe_library(troupe_counted_heap INSTALL
-  SOURCES counted_heap.cpp
+  SOURCES limits/counted_heap.cpp
   PUBLIC troupe_store)
 if(TROUPE_SANITIZE MATCHES "address|thread")
   target_compile_definitions(troupe_counted_heap PRIVATE TROUPE_SANITIZER_OWNS_HEAP)

@@ -1,10 +1,10 @@
 #include "server/store/keyspace.hpp"
 
 #include "protocol/overloaded.hpp"
-#include "server/store/oom.hpp"
+#include "server/store/limits/oom.hpp"
 #include "server/store/operations.hpp"
-#include "server/store/snapshot_loader.hpp"
-#include "server/store/snapshot_serializer.hpp"
+#include "server/store/snapshots/snapshot_loader.hpp"
+#include "server/store/snapshots/snapshot_serializer.hpp"
 
 #include <algorithm>
 #include <utility>

@@ -3,12 +3,12 @@
 
 #include "protocol/state_machine.hpp"
 #include "server/cluster/log_payload.hpp"
+#include "server/store/databases/keyspace_view.hpp"
+#include "server/store/databases/savepoint.hpp"
+#include "server/store/dispatch/write_class.hpp"
 #include "server/store/keyspace_state.hpp"
-#include "server/store/keyspace_view.hpp"
 #include "server/store/result.hpp"
-#include "server/store/savepoint.hpp"
 #include "server/store/slots/slot_exporter.hpp"
-#include "server/store/write_class.hpp"
 
 #include <algorithm>
 #include <cstdint>

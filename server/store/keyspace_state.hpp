@@ -6,14 +6,14 @@
 #include "server/cluster/blocking_phase.hpp"
 #include "server/cluster/shards/shard_state.hpp"
 #include "server/store/acl/user_table.hpp"
-#include "server/store/command_info.hpp"
-#include "server/store/database.hpp"
-#include "server/store/function_libraries.hpp"
+#include "server/store/databases/database.hpp"
+#include "server/store/dispatch/command_info.hpp"
+#include "server/store/limits/meter.hpp"
 #include "server/store/lua/engine.hpp"
-#include "server/store/meter.hpp"
 #include "server/store/replicated_settings.hpp"
-#include "server/store/script_cache.hpp"
-#include "server/store/script_host.hpp"
+#include "server/store/scripts/function_libraries.hpp"
+#include "server/store/scripts/script_cache.hpp"
+#include "server/store/scripts/script_host.hpp"
 
 #include <optional>
 #include <vector>

@@ -1,11 +1,11 @@
 #include "server/store/operations.hpp"
 
 #include "server/store/acl/authorization.hpp"
-#include "server/store/commands.hpp"
+#include "server/store/databases/savepoint.hpp"
+#include "server/store/dispatch/commands.hpp"
 #include "server/store/keyspace_state.hpp"
-#include "server/store/oom.hpp"
-#include "server/store/savepoint.hpp"
-#include "server/store/script_effects.hpp"
+#include "server/store/limits/oom.hpp"
+#include "server/store/scripts/script_effects.hpp"
 #include "server/store/slots/ownership.hpp"
 #include "server/store/slots/shard_operations.hpp"
 

@@ -1,7 +1,7 @@
 #pragma once
 // The setting `read-consistency`. See docs/decisions/0042-read-consistency.md.
 
-#include "server/store/ascii.hpp"
+#include "server/store/text/ascii.hpp"
 
 #include <cstdint>
 #include <optional>

@@ -1,7 +1,7 @@
 #include "server/store/replicated_settings.hpp"
 
-#include "server/store/ascii.hpp"
-#include "server/store/numbers.hpp"
+#include "server/store/text/ascii.hpp"
+#include "server/store/text/numbers.hpp"
 
 #include <algorithm>
 #include <utility>

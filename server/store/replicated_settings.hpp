@@ -1,7 +1,7 @@
 #pragma once
 // The cluster-wide settings. See docs/decisions/0026-topologies-and-settings.md.
 
-#include "server/store/meter.hpp"
+#include "server/store/limits/meter.hpp"
 #include "server/store/read_consistency.hpp"
 #include "server/store/result.hpp"
 

@@ -2,9 +2,9 @@
 
 #include "server/store/acl/authorization.hpp"
 #include "server/store/operations.hpp"
-#include "server/store/script_effects.hpp"
-#include "server/store/snapshot_loader.hpp"
-#include "server/store/snapshot_serializer.hpp"
+#include "server/store/scripts/script_effects.hpp"
+#include "server/store/snapshots/snapshot_loader.hpp"
+#include "server/store/snapshots/snapshot_serializer.hpp"
 
 #include <utility>
 

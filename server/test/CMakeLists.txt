@@ -21,7 +21,7 @@ troupe_test_sources(test_server_sim all PRECOMPILE caf sim/*.cpp fuzz/*_fuzz.cpp
 
 # End-to-end tests of the programs.
 troupe_test(test_server_programs IO_BOUND
-  LIBRARIES troupe_child_process troupe_redis troupe_frames troupe_live OpenSSL::SSL
+  LIBRARIES troupe_child_process troupe_resp troupe_frames troupe_live OpenSSL::SSL
   RUNS troupe-admin troupe-check troupe-server troupe-server-tools troupe-sim troupe-trace crashing_apply sync_logger)
 troupe_test_sources(test_server_programs all app/*_test.cpp store/real_redis.cpp)
 troupe_test_helper(crashing_apply app/crashing_apply.cpp troupe_crash_report)
@@ -40,11 +40,11 @@ add_subdirectory(bench)
 
 troupe_fuzz(keyspace troupe_store)
 troupe_fuzz(rdb troupe_rdb_reader)
-troupe_fuzz(redis troupe_redis)
+troupe_fuzz(redis troupe_resp)
 troupe_fuzz(heap troupe_workload troupe_counted_heap)
 
 troupe_test_layer(troupe_store server/resp/wire/parser.hpp)
-troupe_test_layer(troupe_redis actors/runtime/caf.hpp)
+troupe_test_layer(troupe_resp actors/runtime/caf.hpp)
 troupe_test_layer(troupe_server_actors server/net/stream.hpp)
 troupe_test_layer(troupe-server server/sim/settings.hpp)
 troupe_test_layer(troupe-server server/admin/backup.hpp)

@@ -44,7 +44,7 @@ class redis_client {
     }
     return true;
   }
-  bool send_command(const std::vector<std::string>& args) { return send(redis::encode_command(args)); }
+  bool send_command(const std::vector<std::string>& args) { return send(resp::encode_command(args)); }
   /// Reads a line and strips the CRLF. Returns an empty string if the connection is closed.
   std::string read_line() {
     while (input_.find("\r\n") == input_.npos)

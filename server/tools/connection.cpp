@@ -1,6 +1,6 @@
 #include "server/tools/connection.hpp"
 
-#include "server/store/numbers.hpp"
+#include "server/store/text/numbers.hpp"
 
 #include <fmt/format.h>
 

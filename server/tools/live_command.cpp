@@ -1,7 +1,7 @@
 // troupe-server-tools live: a Jepsen-style test of a running cluster under fault injection.
 
 #include "server/tools/live_command.hpp"
-#include "server/store/numbers.hpp"
+#include "server/store/text/numbers.hpp"
 #include "server/tools/background_load.hpp"
 #include "server/tools/lists.hpp"
 #include "server/tools/live_transactions.hpp"

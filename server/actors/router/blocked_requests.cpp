@@ -1,8 +1,8 @@
 #include "server/actors/router/blocked_requests.hpp"
 
 #include "server/resp/topology/slot_router.hpp"
-#include "server/store/commands.hpp"
 #include "server/store/commands/blocking.hpp"
+#include "server/store/dispatch/commands.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -22,7 +22,7 @@ constexpr std::size_t max_claim = UINT32_MAX;
 
 store::result result_without_data(bool is_error) {
   return is_error ? store::result::error("UNBLOCKED client unblocked via CLIENT UNBLOCK")
-                  : store::result{std::string(redis::block_timeout_reply)};
+                  : store::result{std::string(resp::block_timeout_reply)};
 }
 
 } // namespace
@@ -156,11 +156,11 @@ void blocked_requests::handle_timeouts(instant now) {
 /// The store itself refuses the requests that have an attempt in flight.
 void blocked_requests::on_shard_changed(instant now) {
   const auto before = std::exchange(shard_, keyspace_.state().shard);
-  if (deadlines_.empty() || !shard_ || !redis::has_lost_slots(before.get(), shard_.get()))
+  if (deadlines_.empty() || !shard_ || !resp::has_lost_slots(before.get(), shard_.get()))
     return;
   for (auto next = deadlines_.begin(); next != deadlines_.end();) {
     auto& request = *(next++)->second;
-    if (const auto slot = cluster::slot_of(request.keys.front()); !redis::keeps_slot(*shard_, slot)) {
+    if (const auto slot = cluster::slot_of(request.keys.front()); !resp::keeps_slot(*shard_, slot)) {
       withheld_.add(request.key, slot, now);
       remove(request);
     }
@@ -189,7 +189,7 @@ void blocked_requests::signal_all_keys_ready() {
       signal_key_ready(static_cast<cluster::database_index>(database), awaited.first);
 }
 
-void blocked_requests::set_pause(redis::pause_mode mode) {
+void blocked_requests::set_pause(resp::pause_mode mode) {
   if (std::exchange(pause_, mode) > mode)
     signal_all_keys_ready();
 }
@@ -197,8 +197,7 @@ void blocked_requests::set_pause(redis::pause_mode mode) {
 void blocked_requests::serve(cluster::database_index database, const std::string& key) {
   // A retry leaves a claim behind, so no queue of this key is removed meanwhile.
   for (auto& [awaited, line] : keys_[database].at(key).queues)
-    if (!line.waiters.empty() &&
-        !redis::is_paused(pause_, changes_state(*line.waiters.begin()->second->info)))
+    if (!line.waiters.empty() && !resp::is_paused(pause_, changes_state(*line.waiters.begin()->second->info)))
       serve(database, key, awaited, line);
 }
 

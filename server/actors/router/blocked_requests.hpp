@@ -42,7 +42,7 @@ class blocked_requests {
   void unblock(cluster::request_key key, bool with_error);
   void cancel(cluster::request_key key);
   /// CLIENT PAUSE holds back retries.
-  void set_pause(redis::pause_mode mode);
+  void set_pause(resp::pause_mode mode);
   void handle_timeouts(instant now);
   instant next_deadline() const { return deadlines_.empty() ? never : deadlines_.begin()->first.first; }
 
@@ -102,12 +102,12 @@ class blocked_requests {
   withheld_replies& withheld_;
   cluster::shard_state_ptr shard_; ///< as of `on_shard_changed`
   std::map<cluster::request_key, waiter> waiters_;
-  std::array<awaited_keys, redis::database_count> keys_;
+  std::array<awaited_keys, resp::database_count> keys_;
   std::deque<std::pair<cluster::database_index, std::string>> ready_keys_; ///< in the order of their changes
   std::map<std::pair<instant, std::uint64_t>, waiter*> deadlines_;         ///< of queued requests only
   std::vector<cluster::pending_request> attempts_;
   std::uint64_t last_sequence_ = 0;
-  redis::pause_mode pause_ = redis::pause_mode::none;
+  resp::pause_mode pause_ = resp::pause_mode::none;
 };
 
 } // namespace troupe::actors

@@ -49,9 +49,9 @@ client_service::client_service(const router_context& context, server_state_machi
       responses_(context.setup.options), blocked_(context.state.keyspace(), responses_, withheld_),
       writes_(context), reads_(cluster::initial_request_id(context.setup.session)) {}
 
-void client_service::configure(const redis::router_settings& settings) {
+void client_service::configure(const resp::router_settings& settings) {
   const bool ends_pause =
-      settings_.pause != redis::pause_mode::none && settings.pause == redis::pause_mode::none;
+      settings_.pause != resp::pause_mode::none && settings.pause == resp::pause_mode::none;
   settings_ = settings;
   blocked_.set_pause(settings.pause);
   if (!ends_pause || state_.loading())
@@ -63,7 +63,7 @@ void client_service::configure(const redis::router_settings& settings) {
 
 store::output_options client_service::output_options(bool needs_reply) const {
   return {needs_reply, !blocked_.is_empty(), state_.keyspace().state().settings->notifications(),
-          settings_.wants_modified_keys, settings_.pause != redis::pause_mode::none};
+          settings_.wants_modified_keys, settings_.pause != resp::pause_mode::none};
 }
 
 void client_service::submit(cluster::store_request request, instant now) {

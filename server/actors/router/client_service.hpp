@@ -41,7 +41,7 @@ class client_service {
   /// False while the front end cannot take the replies and events of further entries.
   bool has_room() const { return responses_.has_room(); }
 
-  void configure(const redis::router_settings& settings);
+  void configure(const resp::router_settings& settings);
   void submit(cluster::store_request request, instant now);
   /// Begins a read or a write that does not block.
   void start(cluster::pending_request request, instant now);
@@ -98,7 +98,7 @@ class client_service {
   const timekeeper& time_;
   const disk_monitor& disk_;
   const busy_meter& busy_;
-  redis::router_settings settings_;
+  resp::router_settings settings_;
   response_builder responses_;
   withheld_replies withheld_{state_.keyspace(), responses_};
   blocked_requests blocked_;

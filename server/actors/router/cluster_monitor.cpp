@@ -1,7 +1,7 @@
 #include "server/actors/router/cluster_monitor.hpp"
 
 #include "server/resp/monitoring/readiness.hpp"
-#include "server/store/numbers.hpp"
+#include "server/store/text/numbers.hpp"
 
 #include <fmt/format.h>
 
@@ -26,28 +26,28 @@ cluster_monitor::cluster_monitor(const router_context& context) : context_(conte
   local_report_.client_port = advertised.clients.port;
   local_report_.sentinel_port = advertised.sentinel_port;
   local_report_.http_port = advertised.http_port;
-  local_report_.topology.value = redis::topology_name(context.setup.topology);
+  local_report_.topology.value = resp::topology_name(context.setup.topology);
 }
 
 // ---- status
 
-redis::node_status cluster_monitor::status() {
+resp::node_status cluster_monitor::status() {
   peak_memory_ = std::max<std::uint64_t>(peak_memory_, context_.state.keyspace().used_bytes());
   auto current = current_status();
   has_been_ready_ =
-      has_been_ready_ || redis::unready_reason(current.cluster, local_report_.is_loading).empty();
+      has_been_ready_ || resp::unready_reason(current.cluster, local_report_.is_loading).empty();
   return current;
 }
 
-redis::node_status cluster_monitor::current_status() const {
+resp::node_status cluster_monitor::current_status() const {
   const auto& state = context_.state;
-  redis::cluster_status cluster{.name = context_.setup.cluster_name,
-                                .id = to_string(context_.self()),
-                                .members = members(),
-                                .term = context_.soft_state.term.value,
-                                .applied_index = state.applied().value,
-                                .checksum_index = state.last_checksum().index.value,
-                                .sync_latency = sync_latency_};
+  resp::cluster_status cluster{.name = context_.setup.cluster_name,
+                               .id = to_string(context_.self()),
+                               .members = members(),
+                               .term = context_.soft_state.term.value,
+                               .applied_index = state.applied().value,
+                               .checksum_index = state.last_checksum().index.value,
+                               .sync_latency = sync_latency_};
   cluster.endpoints = endpoints();
   cluster.has_caught_up = context_.has_session();
   cluster.is_forming = context_.is_forming();
@@ -57,14 +57,14 @@ redis::node_status cluster_monitor::current_status() const {
   return {node_stats(), std::move(cluster), context_.request_timeout()};
 }
 
-std::vector<redis::cluster_status::member> cluster_monitor::members() const {
-  std::vector<redis::cluster_status::member> described;
+std::vector<resp::cluster_status::member> cluster_monitor::members() const {
+  std::vector<resp::cluster_status::member> described;
   for (const auto& node : context_.state.cluster().members())
     described.push_back(describe(node));
   return described;
 }
 
-void cluster_monitor::describe_links(redis::cluster_status& status) const {
+void cluster_monitor::describe_links(resp::cluster_status& status) const {
   status.is_awaiting_links = !has_been_ready_ && !cluster::is_linked_like_leader(
                                                      reception(), context_.self(), context_.soft_state.leader,
                                                      context_.state.configuration().voters);
@@ -94,22 +94,22 @@ cluster::reception_map cluster_monitor::reception() const {
 }
 
 /// Built from the reports, because the members are unknown until the data is loaded.
-std::vector<redis::node_endpoint> cluster_monitor::endpoints() const {
+std::vector<resp::node_endpoint> cluster_monitor::endpoints() const {
   const auto endpoint = [this](replica_id id, std::string_view address,
                                const cluster::status_report& report) {
     const auto stall = stalls_.find(id);
-    return redis::node_endpoint{.id = to_string(id),
-                                .host = client_host(report, address),
-                                .port = report.client_port,
-                                .sentinel_port = report.sentinel_port,
-                                .peer_port = parse_host_port(address).value_or(host_port{}).port,
-                                .applied_index = report.applied.value,
-                                .is_leader = id == context_.soft_state.leader,
-                                .was_leader = id == last_leader_,
-                                .is_online = (id == context_.self() || is_reachable(id)) &&
-                                             (stall == stalls_.end() || !stall->second.is_stalled()),
-                                .is_loading = report.is_loading,
-                                .is_advertised = !report.client_host.empty()};
+    return resp::node_endpoint{.id = to_string(id),
+                               .host = client_host(report, address),
+                               .port = report.client_port,
+                               .sentinel_port = report.sentinel_port,
+                               .peer_port = parse_host_port(address).value_or(host_port{}).port,
+                               .applied_index = report.applied.value,
+                               .is_leader = id == context_.soft_state.leader,
+                               .was_leader = id == last_leader_,
+                               .is_online = (id == context_.self() || is_reachable(id)) &&
+                                            (stall == stalls_.end() || !stall->second.is_stalled()),
+                               .is_loading = report.is_loading,
+                               .is_advertised = !report.client_host.empty()};
   };
   const auto* const self = context_.state.cluster().find(context_.self());
   std::vector nodes{endpoint(context_.self(), self ? self->address : std::string(), current_report())};
@@ -120,11 +120,11 @@ std::vector<redis::node_endpoint> cluster_monitor::endpoints() const {
   return nodes;
 }
 
-redis::node_stats cluster_monitor::node_stats() const {
+resp::node_stats cluster_monitor::node_stats() const {
   const auto& keyspace = context_.state.keyspace();
-  redis::node_stats stats;
+  resp::node_stats stats;
   // A shard stages incoming keys in another database, which clients must not see.
-  const auto databases = keyspace.state().shard ? 1 : redis::database_count;
+  const auto databases = keyspace.state().shard ? 1 : resp::database_count;
   for (std::size_t n = 0; n < databases; ++n) {
     const auto& database = keyspace.state().databases[n];
     stats.keyspace[n] = {database.size(), database.expires_count(),
@@ -152,9 +152,9 @@ redis::node_stats cluster_monitor::node_stats() const {
   return stats;
 }
 
-redis::cluster_status::member cluster_monitor::describe(const cluster::member& node) const {
+resp::cluster_status::member cluster_monitor::describe(const cluster::member& node) const {
   const auto& configuration = context_.state.configuration();
-  redis::cluster_status::member status;
+  resp::cluster_status::member status;
   status.id = to_string(node.id);
   status.name = node.name;
   status.address = node.address;
@@ -177,7 +177,7 @@ redis::cluster_status::member cluster_monitor::describe(const cluster::member& n
   return status;
 }
 
-void cluster_monitor::describe_self(redis::cluster_status::member& status) const {
+void cluster_monitor::describe_self(resp::cluster_status::member& status) const {
   status.is_reachable = true;
   status.name = context_.setup.self.name; // the replicated name lags until this node's session is open
   if (context_.state.cluster().members().size() == 1)
@@ -189,7 +189,7 @@ void cluster_monitor::describe_self(redis::cluster_status::member& status) const
   status.last_report = current_report();
 }
 
-void cluster_monitor::describe_peer(const peer_status& peer, redis::cluster_status::member& status) const {
+void cluster_monitor::describe_peer(const peer_status& peer, resp::cluster_status::member& status) const {
   const auto applied = context_.state.applied();
   status.is_reachable = is_reachable(peer);
   status.host = client_host(peer.report, peer.address);

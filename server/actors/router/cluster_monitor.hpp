@@ -14,12 +14,12 @@ class cluster_monitor {
   explicit cluster_monitor(const router_context& context);
 
   /// The caller fills in the write and apply latencies.
-  redis::node_status status();
+  resp::node_status status();
   /// Like `status`, but records neither a memory peak nor readiness. A script may call it on speculative
   /// state.
-  redis::node_status current_status() const;
+  resp::node_status current_status() const;
   /// The `members` of the status.
-  std::vector<redis::cluster_status::member> members() const;
+  std::vector<resp::cluster_status::member> members() const;
   /// Reports to all peers, and checks their addresses and checksums. Call once per second.
   void check();
   /// Tells the reachable peers of a change that cannot wait for the periodic report.
@@ -57,11 +57,11 @@ class cluster_monitor {
   };
 
   bool is_reachable(const peer_status& peer) const { return context_.now() < peer.reachable_until; }
-  redis::node_stats node_stats() const;
-  redis::cluster_status::member describe(const cluster::member& node) const;
-  void describe_self(redis::cluster_status::member& status) const;
-  void describe_peer(const peer_status& peer, redis::cluster_status::member& status) const;
-  std::vector<redis::node_endpoint> endpoints() const;
+  resp::node_stats node_stats() const;
+  resp::cluster_status::member describe(const cluster::member& node) const;
+  void describe_self(resp::cluster_status::member& status) const;
+  void describe_peer(const peer_status& peer, resp::cluster_status::member& status) const;
+  std::vector<resp::node_endpoint> endpoints() const;
   /// The last report, with the current term, applied index and heard peers.
   cluster::status_report current_report() const;
   void introduce_to(replica_id peer);
@@ -71,7 +71,7 @@ class cluster_monitor {
   void detect_stalls();
   std::vector<replica_id> heard_peers() const;
   cluster::reception_map reception() const;
-  void describe_links(redis::cluster_status& status) const;
+  void describe_links(resp::cluster_status& status) const;
   std::int64_t local_lag() const;
 
   const router_context& context_;

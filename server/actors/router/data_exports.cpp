@@ -14,7 +14,7 @@ namespace {
 /// The reply to SYNC or PSYNC.
 class rdb_reply final : public snapshot_writer {
  public:
-  rdb_reply(const router_context& context, server_state_machine& state, const redis::export_request& request)
+  rdb_reply(const router_context& context, server_state_machine& state, const resp::export_request& request)
       : file_(state.keyspace().state(), request.dialect,
               request.is_functions_only ? store::rdb::file_contents::libraries
                                         : store::rdb::file_contents::all,
@@ -80,7 +80,7 @@ class backup_reply final : public snapshot_writer {
 
 } // namespace
 
-std::optional<cluster::pending_request> data_exports::add(const redis::export_request& request) {
+std::optional<cluster::pending_request> data_exports::add(const resp::export_request& request) {
   if (exports_.size() >= max_count) {
     responses_.add_error(
         request.key,

@@ -23,7 +23,7 @@ class data_exports {
       : context_(context), state_(state), responses_(responses) {}
 
   /// Returns the read to submit, or nullopt if the request has been refused.
-  std::optional<cluster::pending_request> add(const redis::export_request& request);
+  std::optional<cluster::pending_request> add(const resp::export_request& request);
   /// Does nothing if the export has been cancelled meanwhile.
   void on_read(cluster::request_key key, store::result result);
   void resume(cluster::request_key key);
@@ -38,7 +38,7 @@ class data_exports {
 
  private:
   struct transfer {
-    redis::export_request request;
+    resp::export_request request;
     std::unique_ptr<snapshot_writer> reply{}; ///< null until the read is served
     bool has_begun = false;                   ///< the first chunk has been sent
     std::optional<instant> waiting_since{};   ///< for `continue_export`

@@ -17,7 +17,7 @@ class kill_forwarder {
       : context_(context), responses_(responses),
         last_id_(cluster::initial_request_id(context.setup.session)) {}
 
-  void submit(const redis::kill_request& request);
+  void submit(const resp::kill_request& request);
 
   void on_response(const cluster::kill_response& response);
 
@@ -28,7 +28,7 @@ class kill_forwarder {
 
  private:
   struct pending_kill {
-    redis::kill_request request;
+    resp::kill_request request;
     instant deadline;
   };
 

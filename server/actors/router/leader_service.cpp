@@ -1,5 +1,5 @@
 #include "server/actors/router/leader_service.hpp"
-#include "server/store/script_effects.hpp"
+#include "server/store/scripts/script_effects.hpp"
 
 namespace troupe::actors {
 

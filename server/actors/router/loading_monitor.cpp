@@ -45,7 +45,7 @@ bool loading_monitor::update() {
   return std::exchange(was_loading_, load_.has_value()) != load_.has_value();
 }
 
-std::optional<redis::loading_status> loading_monitor::status() const {
+std::optional<resp::loading_status> loading_monitor::status() const {
   if (!load_)
     return std::nullopt;
   const auto applied = context_.state.applied();
@@ -53,9 +53,9 @@ std::optional<redis::loading_status> loading_monitor::status() const {
   const auto loaded_bytes = progress                           ? progress->bytes
                             : applied >= load_->snapshot_index ? load_->snapshot_bytes
                                                                : 0;
-  return redis::loading_status{loaded_bytes, load_->snapshot_bytes,
-                               load_->last_index -
-                                   std::clamp(applied, load_->snapshot_index, load_->last_index)};
+  return resp::loading_status{loaded_bytes, load_->snapshot_bytes,
+                              load_->last_index -
+                                  std::clamp(applied, load_->snapshot_index, load_->last_index)};
 }
 
 void loading_monitor::log_progress() const {

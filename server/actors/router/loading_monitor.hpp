@@ -17,7 +17,7 @@ class loading_monitor {
   /// call.
   bool update();
   /// Returns nullopt unless a long load is in progress.
-  std::optional<redis::loading_status> status() const;
+  std::optional<resp::loading_status> status() const;
 
  private:
   struct long_load {

@@ -23,7 +23,7 @@ std::size_t activity_bytes(const store::event& event) {
 
 } // namespace
 
-void response_builder::add(redis::response&& response, std::size_t bytes) {
+void response_builder::add(resp::response&& response, std::size_t bytes) {
   bytes_ += sizeof response + bytes;
   responses_.push_back(std::move(response));
 }
@@ -33,12 +33,12 @@ void response_builder::add_result(cluster::request_key key, store::result&& resu
   add_events(result.events, key, is_admitted);
   for (auto& denial : result.denials) {
     const auto denial_bytes = denial.object.size() + denial.user.size();
-    add(redis::request_denied{key, std::move(denial)}, denial_bytes);
+    add(resp::request_denied{key, std::move(denial)}, denial_bytes);
   }
   if (!is_admitted)
     result = store::result::error(reply_dropped_error);
   const auto bytes = result.reply.size();
-  add(redis::store_reply{key, std::move(result.reply), std::move(result.outcome)}, bytes);
+  add(resp::store_reply{key, std::move(result.reply), std::move(result.outcome)}, bytes);
 }
 
 /// `has_room` does not hold back the reads that must be served before a write of their client. A few
@@ -61,7 +61,7 @@ void response_builder::add_events(std::vector<store::event>& events,
                                   const std::optional<cluster::request_key>& key, bool has_reply) {
   if (events.empty())
     return;
-  redis::keyspace_activity activity{key, {}};
+  resp::keyspace_activity activity{key, {}};
   const auto is_publication = [](const auto& event) {
     return std::holds_alternative<store::publication>(event);
   };
@@ -91,12 +91,12 @@ void response_builder::add_events(std::vector<store::event>& events,
 
 void response_builder::add_status_ready(std::uint64_t client) {
   request_status();
-  add(redis::status_ready{client}, 0);
+  add(resp::status_ready{client}, 0);
 }
 
 void response_builder::add_settings(const store::settings_ptr& current) {
   settings_ = current;
-  redis::settings_changed changed;
+  resp::settings_changed changed;
   std::size_t bytes = 0;
   for (const auto& [name, value] : current->effective_values()) {
     changed.settings.push_back({name, value});
@@ -106,9 +106,9 @@ void response_builder::add_settings(const store::settings_ptr& current) {
     add(std::move(changed), bytes);
 }
 
-redis::response_batch response_builder::take() {
-  redis::response_batch batch;
-  batch.responses = redis::take_batch(responses_);
+resp::response_batch response_builder::take() {
+  resp::response_batch batch;
+  batch.responses = resp::take_batch(responses_);
   batch.returns_credit = window_.spend(sizeof batch + std::exchange(bytes_, 0));
   needs_status_ = false;
   large_reply_bytes_.clear();
@@ -116,7 +116,7 @@ redis::response_batch response_builder::take() {
   return batch;
 }
 
-void response_builder::add_events_skipped() { add(redis::events_skipped{}, 0); }
+void response_builder::add_events_skipped() { add(resp::events_skipped{}, 0); }
 
 void response_builder::add_reply(cluster::request_key key, cluster::typed_reply reply) {
   add_result(key, store::result::of(std::move(reply)));
@@ -126,21 +126,21 @@ void response_builder::add_error(cluster::request_key key, std::string_view mess
   add_result(key, store::result::error(message));
 }
 
-void response_builder::add_barrier_ended(bool is_passed) { add(redis::read_barrier_ended{is_passed}, 0); }
+void response_builder::add_barrier_ended(bool is_passed) { add(resp::read_barrier_ended{is_passed}, 0); }
 
-void response_builder::add_blocked(cluster::request_key key) { add(redis::request_blocked{key}, 0); }
+void response_builder::add_blocked(cluster::request_key key) { add(resp::request_blocked{key}, 0); }
 
-void response_builder::add_remote_script(const redis::remote_script& script) { add(script, 0); }
+void response_builder::add_remote_script(const resp::remote_script& script) { add(script, 0); }
 
-void response_builder::add_chunk(redis::export_chunk chunk) {
+void response_builder::add_chunk(resp::export_chunk chunk) {
   const auto bytes = chunk.bytes.size();
   add(std::move(chunk), bytes);
 }
 
-void response_builder::add_abort(redis::export_aborted failure) { add(failure, 0); }
+void response_builder::add_abort(resp::export_aborted failure) { add(failure, 0); }
 
-void response_builder::add_shards(const redis::shard_view_ptr& view) {
-  add(redis::shards_changed{view}, view->shards.size() * sizeof(cluster::shard_status));
+void response_builder::add_shards(const resp::shard_view_ptr& view) {
+  add(resp::shards_changed{view}, view->shards.size() * sizeof(cluster::shard_status));
 }
 
 } // namespace troupe::actors

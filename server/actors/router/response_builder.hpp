@@ -32,9 +32,9 @@ class response_builder {
   void add_error(cluster::request_key key, std::string_view message);
   void add_barrier_ended(bool is_passed);
   void add_blocked(cluster::request_key key);
-  void add_remote_script(const redis::remote_script& script);
-  void add_chunk(redis::export_chunk chunk);
-  void add_abort(redis::export_aborted failure);
+  void add_remote_script(const resp::remote_script& script);
+  void add_chunk(resp::export_chunk chunk);
+  void add_abort(resp::export_aborted failure);
   void add_status_ready(std::uint64_t client);
   /// Adds the settings if they have changed since the last call.
   void update_settings(const store::settings_ptr& current) {
@@ -44,20 +44,20 @@ class response_builder {
   /// Adds the users if they have changed since the last call.
   void update_users(const store::user_table_ptr& current) {
     if (current != users_)
-      add(redis::users_changed{users_ = current},
+      add(resp::users_changed{users_ = current},
           current->entries().size() * sizeof(store::user_table::entry));
   }
-  void add_shards(const redis::shard_view_ptr& view);
+  void add_shards(const resp::shard_view_ptr& view);
   /// Makes the batch include the node's status.
   void request_status() { needs_status_ = true; }
 
   bool is_empty() const { return responses_.empty() && !needs_status_; }
   bool needs_status() const { return needs_status_; }
   /// The caller fills in the node's state.
-  redis::response_batch take();
+  resp::response_batch take();
 
  private:
-  void add(redis::response&& response, std::size_t bytes);
+  void add(resp::response&& response, std::size_t bytes);
   void add_events(std::vector<store::event>& events, const std::optional<cluster::request_key>& key,
                   bool has_reply);
   void add_settings(const store::settings_ptr& current);
@@ -65,7 +65,7 @@ class response_builder {
 
   const server_router_options& options_;
   credit_window window_;
-  std::vector<redis::response> responses_;
+  std::vector<resp::response> responses_;
   std::size_t bytes_ = 0;
   bool needs_status_ = false;
   store::user_table_ptr users_;                            ///< known to the client network actor

@@ -28,7 +28,7 @@ struct router_setup {
   server_hooks hooks;
   std::shared_ptr<running_script> script;
   startup_work startup = {};
-  redis::topology topology = redis::topology::standalone;
+  resp::topology topology = resp::topology::standalone;
 };
 
 /// A message for the router of any node. The leader is its own peer, so its clients take the same path.

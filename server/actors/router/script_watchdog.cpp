@@ -92,7 +92,7 @@ void script_watchdog::log(store::lua::log_level level, std::string_view message)
 }
 
 std::string script_watchdog::info(store::lua::arg_span sections) {
-  return redis::format_script_info(monitor_.current_status(), sections);
+  return resp::format_script_info(monitor_.current_status(), sections);
 }
 
 } // namespace troupe::actors

@@ -3,7 +3,7 @@
 
 #include "server/actors/router/busy_meter.hpp"
 #include "server/actors/router/cluster_monitor.hpp"
-#include "server/store/script_host.hpp"
+#include "server/store/scripts/script_host.hpp"
 
 namespace troupe::actors {
 

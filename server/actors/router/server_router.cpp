@@ -1,7 +1,7 @@
 #include "server/actors/router/server_router.hpp"
 
 #include "protocol/overloaded.hpp"
-#include "server/store/oom.hpp"
+#include "server/store/limits/oom.hpp"
 
 #include <concepts>
 
@@ -29,7 +29,7 @@ server_router::server_router(caf::actor_config& config, handles_ptr<server_handl
 
 server_router::behavior_type server_router::make_behavior() {
   return {
-      handler<redis::request_batch>(),
+      handler<resp::request_batch>(),
       handler<committed>(),
       handler<cluster::from_peer>(),
       handler<proposal_outcomes>(),
@@ -61,31 +61,31 @@ server_router::behavior_type server_router::make_behavior() {
 
 // ---- from the client network
 
-void server_router::on_message(redis::request_batch& batch) {
+void server_router::on_message(resp::request_batch& batch) {
   background_.on_requests();
   clients_.configure(batch.settings);
   const auto arrived_at = now();
   const overloaded dispatch{
       [&](cluster::store_request& request) { clients_.submit(std::move(request), arrived_at); },
-      [&](const redis::status_request& request) { clients_.responses().add_status_ready(request.client); },
-      [&](const redis::read_barrier_request&) {
+      [&](const resp::status_request& request) { clients_.responses().add_status_ready(request.client); },
+      [&](const resp::read_barrier_request&) {
         clients_.start({cluster::requesters::barrier{}, 0, cluster::read_barrier{}}, arrived_at);
       },
-      [&](const redis::trace_request& request) { tracer_.start(request, monitor_.status().cluster); },
-      [&](redis::unblock_request& request) { clients_.blocked().unblock(request.key, request.with_error); },
-      [&](const redis::cancel_request& request) {
+      [&](const resp::trace_request& request) { tracer_.start(request, monitor_.status().cluster); },
+      [&](resp::unblock_request& request) { clients_.blocked().unblock(request.key, request.with_error); },
+      [&](const resp::cancel_request& request) {
         clients_.blocked().cancel(request.key);
         clients_.exports().cancel(request.key);
         clients_.withheld().cancel(request.key.client);
       },
-      [&](const redis::export_request& request) {
+      [&](const resp::export_request& request) {
         if (auto read = clients_.exports().add(request))
           clients_.start(std::move(*read), arrived_at);
       },
-      [&](const redis::continue_export& request) { clients_.exports().resume(request.key); },
-      [&](const redis::kill_request& request) { kills_.submit(request); },
-      [&](const redis::snapshot_request&) { snapshots_.request(); },
-      [&](redis::shard_request& request) { shards_.submit(std::move(request)); },
+      [&](const resp::continue_export& request) { clients_.exports().resume(request.key); },
+      [&](const resp::kill_request& request) { kills_.submit(request); },
+      [&](const resp::snapshot_request&) { snapshots_.request(); },
+      [&](resp::shard_request& request) { shards_.submit(std::move(request)); },
   };
   for (auto& request : batch.requests)
     std::visit(dispatch, request);
@@ -422,8 +422,8 @@ void server_router::send_to_peers() {
     send(actors_->peers, std::exchange(to_peers_, {}));
 }
 
-std::shared_ptr<const redis::node_status> server_router::make_status() {
-  auto status = std::make_shared<redis::node_status>(monitor_.status());
+std::shared_ptr<const resp::node_status> server_router::make_status() {
+  auto status = std::make_shared<resp::node_status>(monitor_.status());
   status->cluster.write_latency = clients_.write_latency();
   status->cluster.longest_write_wait = clients_.longest_write_wait();
   status->cluster.apply_latency = applier_.latency();

@@ -50,7 +50,7 @@ class server_router : public actor_base<server_router_actor, server_handles> {
   }
 
   // from the client network
-  void on_message(redis::request_batch& batch);
+  void on_message(resp::request_batch& batch);
   void on_message(response_credit) { clients_.responses().return_credit(); }
   // from raft
   void on_message(committed& commit);
@@ -96,7 +96,7 @@ class server_router : public actor_base<server_router_actor, server_handles> {
   void send_to_consensus();
   void send_to_peers();
   void send_responses();
-  std::shared_ptr<const redis::node_status> make_status();
+  std::shared_ptr<const resp::node_status> make_status();
   void flush_watchdog();
   trace_coordinator::result_sender trace_result_sender();
 

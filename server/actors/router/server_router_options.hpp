@@ -4,8 +4,8 @@
 #include "server/actors/server_timeouts.hpp"
 #include "server/cluster/forming_gate.hpp"
 #include "server/cluster/outbox.hpp"
-#include "server/store/command_info.hpp"
-#include "server/store/meter.hpp"
+#include "server/store/dispatch/command_info.hpp"
+#include "server/store/limits/meter.hpp"
 
 namespace troupe::actors {
 

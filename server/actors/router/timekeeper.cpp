@@ -1,6 +1,6 @@
 #include "server/actors/router/timekeeper.hpp"
 
-#include "server/store/relative_ttl.hpp"
+#include "server/store/dispatch/relative_ttl.hpp"
 
 #include <fmt/format.h>
 

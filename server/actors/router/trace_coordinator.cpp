@@ -20,7 +20,7 @@ trace_coordinator::trace_coordinator(const router_context& context, response_bui
     : context_(context), responses_(responses), send_result_(std::move(send_result)),
       trace_id_(cluster::initial_request_id(context.setup.session)) {}
 
-void trace_coordinator::start(const redis::trace_request& request, const redis::cluster_status& cluster) {
+void trace_coordinator::start(const resp::trace_request& request, const resp::cluster_status& cluster) {
   if (client_)
     return responses_.add_error(request.key, "ERR a trace is already in progress");
   client_ = request.key;

@@ -15,7 +15,7 @@ class trace_coordinator {
   trace_coordinator(const router_context& context, response_builder& responses, result_sender send_result);
 
   /// Starts a cluster-wide trace for a client.
-  void start(const redis::trace_request& request, const redis::cluster_status& cluster);
+  void start(const resp::trace_request& request, const resp::cluster_status& cluster);
   /// Starts a local recording at the request of a node.
   void on_notice(replica_id from, const cluster::record_request& request);
   /// Collects the result from a peer or from this node.

@@ -1,7 +1,7 @@
 #include "server/admin/import/command_keys.hpp"
 
-#include "server/store/ascii.hpp"
-#include "server/store/commands.hpp"
+#include "server/store/dispatch/commands.hpp"
+#include "server/store/text/ascii.hpp"
 
 #include <algorithm>
 

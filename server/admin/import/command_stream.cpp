@@ -1,7 +1,7 @@
 #include "server/admin/import/command_stream.hpp"
 
-#include "server/store/ascii.hpp"
-#include "server/store/numbers.hpp"
+#include "server/store/text/ascii.hpp"
+#include "server/store/text/numbers.hpp"
 
 #include <fmt/format.h>
 

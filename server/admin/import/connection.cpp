@@ -2,7 +2,7 @@
 
 #include "protocol/quote.hpp"
 #include "server/resp/text.hpp"
-#include "server/store/numbers.hpp"
+#include "server/store/text/numbers.hpp"
 
 #include <fmt/format.h>
 

@@ -183,7 +183,7 @@ void follower::enqueue(const replicated_command& command) {
     auto keys = keys_of(chunk);
     const bool uses_database = !keys || !keys->written.empty() || chunk.args[0] == "FLUSHDB";
     const bool is_sent =
-        keys && leaves != staleness::value && (!uses_database || chunk.database < redis::database_count);
+        keys && leaves != staleness::value && (!uses_database || chunk.database < resp::database_count);
     const auto position = is_sent ? std::optional(unsent_.size()) : std::nullopt;
     if (is_sent)
       unsent_.push_back({uses_database ? chunk.database : 0, chunk.args});
@@ -289,7 +289,7 @@ void follower::copy_value(const key_reading& reading) {
   }
   if (copied && !problem)
     write_key(*copied, [&](arg_list command) { parts_.target.send(name.database, std::move(command)); });
-  else if (name.database < redis::database_count)
+  else if (name.database < resp::database_count)
     parts_.target.send(name.database, {"DEL", name.key});
   parts_.target.then([this, name, copied, problem](const auto& errors) {
     if (problem || !errors.empty())

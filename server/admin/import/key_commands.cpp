@@ -13,10 +13,10 @@ namespace troupe::app::migration {
 
 namespace {
 
-constexpr std::size_t max_chunk_bytes = redis::mebibyte;
+constexpr std::size_t max_chunk_bytes = resp::mebibyte;
 constexpr std::size_t max_chunk_args = 10'000;
 /// A larger value is not encoded at all. RESTORE charges this size to `max-request-memory`.
-constexpr std::size_t max_restored_value_bytes = 32 * redis::mebibyte;
+constexpr std::size_t max_restored_value_bytes = 32 * resp::mebibyte;
 
 void write_field_expiries(const std::string& key, const store::hash& fields, const command_sink& sink) {
   if (!fields.has_expiries())
@@ -142,7 +142,7 @@ std::size_t size_of(const arg_list& command) {
 }
 
 bool fits_in_request(const arg_list& command) {
-  return command.size() <= redis::max_args && size_of(command) <= redis::max_command_bytes;
+  return command.size() <= resp::max_args && size_of(command) <= resp::max_command_bytes;
 }
 
 void write_key(const key_record& record, const command_sink& sink) {
@@ -160,8 +160,8 @@ void write_key(const key_record& record, const command_sink& sink) {
 }
 
 void check_storable(const key_record& record) {
-  if (record.database >= redis::database_count)
-    throw std::runtime_error(fmt::format("Troupe has only the databases 0 to {}", redis::database_count - 1));
+  if (record.database >= resp::database_count)
+    throw std::runtime_error(fmt::format("Troupe has only the databases 0 to {}", resp::database_count - 1));
   if (record.key.size() + store::value_bytes(record.value) > max_chunk_bytes)
     write_key(record, [](const arg_list&) {});
 }

@@ -2,7 +2,7 @@
 
 #include "server/admin/import/progress.hpp"
 #include "server/resp/limits.hpp"
-#include "server/store/ascii.hpp"
+#include "server/store/text/ascii.hpp"
 
 namespace troupe::app::migration {
 
@@ -91,7 +91,7 @@ std::string replica_connection::read_line() {
       input_.erase(0, end + 2);
       return line;
     }
-    if (input_.size() > redis::max_line_bytes)
+    if (input_.size() > resp::max_line_bytes)
       master_.fail("protocol error: the reply is too long");
     waiting.report([&] { return fmt::format("Waiting for {} to start a snapshot", master_.address()); });
   }

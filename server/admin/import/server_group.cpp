@@ -2,7 +2,7 @@
 
 #include "protocol/host_port.hpp"
 #include "server/admin/import/progress.hpp"
-#include "server/store/ascii.hpp"
+#include "server/store/text/ascii.hpp"
 
 #include <algorithm>
 #include <thread>

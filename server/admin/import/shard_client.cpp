@@ -3,7 +3,7 @@
 #include "server/admin/import/command_keys.hpp"
 #include "server/admin/import/key_commands.hpp"
 #include "server/admin/import/progress.hpp"
-#include "server/store/ascii.hpp"
+#include "server/store/text/ascii.hpp"
 
 #include <algorithm>
 #include <thread>

@@ -1,6 +1,6 @@
 #include "server/admin/import/source_reader.hpp"
 
-#include "server/store/numbers.hpp"
+#include "server/store/text/numbers.hpp"
 
 #include <fmt/format.h>
 

@@ -13,7 +13,7 @@ namespace troupe::app::migration {
 namespace {
 
 constexpr std::size_t max_batch_commands = 1'000;
-constexpr std::size_t max_batch_bytes = redis::mebibyte;
+constexpr std::size_t max_batch_bytes = resp::mebibyte;
 constexpr std::size_t max_batches_in_flight = 4;
 
 /// An upper bound on what a command, and a SELECT before it, count towards the size limit of a transaction.
@@ -55,7 +55,7 @@ bool target_writer::send_transaction(std::vector<replicated_command> commands) {
   std::size_t bytes = 0;
   for (const auto& command : commands)
     bytes += queued_size(command.args);
-  if (commands.size() <= 1 || shards_ || bytes > redis::max_command_bytes) {
+  if (commands.size() <= 1 || shards_ || bytes > resp::max_command_bytes) {
     for (auto& command : commands)
       send(command.database, std::move(command.args));
     return commands.size() <= 1 || is_sharded();

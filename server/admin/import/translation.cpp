@@ -1,8 +1,8 @@
 #include "server/admin/import/translation.hpp"
 
 #include "server/admin/import/command_keys.hpp"
-#include "server/store/numbers.hpp"
 #include "server/store/rdb/payload.hpp"
+#include "server/store/text/numbers.hpp"
 
 #include <algorithm>
 

@@ -4,8 +4,8 @@
 #include "server/resp/connection/connection.hpp"
 #include "server/resp/text.hpp"
 #include "server/store/acl/rules.hpp"
-#include "server/store/commands.hpp"
-#include "server/store/numbers.hpp"
+#include "server/store/dispatch/commands.hpp"
+#include "server/store/text/numbers.hpp"
 
 #include <fmt/format.h>
 #include <unistd.h>
@@ -13,7 +13,7 @@
 #include <algorithm>
 #include <array>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 namespace acl_handlers {
 namespace {
@@ -224,4 +224,4 @@ constexpr store::command_info table[] = {
 
 std::span<const store::command_info> acl_commands() { return acl_handlers::table; }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 bool acl_log::push(cluster::acl_log_entry entry) {
   constexpr std::ptrdiff_t max_compared_entries = 10;
@@ -38,4 +38,4 @@ std::deque<cluster::acl_log_entry> acl_log::merge(std::vector<cluster::acl_log_e
   return std::move(merged.entries_);
 }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -5,7 +5,7 @@
 
 #include <deque>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 class acl_log {
  public:
@@ -29,4 +29,4 @@ class acl_log {
   std::uint64_t next_id_ = 0;
 };
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -3,11 +3,11 @@
 #include "server/resp/clients/client_operations.hpp"
 #include "server/resp/connection/connection.hpp"
 #include "server/resp/text.hpp"
-#include "server/store/commands.hpp"
+#include "server/store/dispatch/commands.hpp"
 
 #include <algorithm>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 namespace {
 
@@ -228,4 +228,4 @@ void client_access::on_users_changed() {
   client_.close_after_reply(); // the client may have deleted its own user
 }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

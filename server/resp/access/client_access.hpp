@@ -7,13 +7,13 @@
 
 #include <utility>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 class client_access {
  public:
   client_access(connection& client, server_state& server, const socket_opened& socket);
 
-  const redis::login& login() const { return login_; }
+  const resp::login& login() const { return login_; }
 
   // ---- before a command
 
@@ -71,10 +71,10 @@ class client_access {
 
   connection& client_;
   server_state& server_;
-  redis::login login_;
+  resp::login login_;
   std::uint64_t first_ticket_of_login_ = 0;
   barrier_id barrier_ = 0; ///< one that began after the current command had arrived; 0: none
   bool has_new_input_ = false;
 };
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -3,7 +3,7 @@
 #include "server/resp/server_state.hpp"
 #include "server/store/acl/password.hpp"
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 login::login(const user_directory& users, const read_barriers& barriers, const socket_opened& socket)
     : users_(users), barriers_(barriers), is_local_(is_loopback(socket.address)),
@@ -50,4 +50,4 @@ bool login::refresh() {
   return is_authenticated_;
 }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

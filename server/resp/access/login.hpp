@@ -5,7 +5,7 @@
 #include "server/resp/client_sockets.hpp"
 #include "server/resp/read_barriers.hpp"
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 /// A login is checked against this node's copy of the users, which may lag. It is therefore provisional until
 /// it is known to have been valid when it was made. From then on it survives password changes, as in Redis.
@@ -46,4 +46,4 @@ class login {
   bool has_certificate_;
 };
 
-} // namespace troupe::redis
+} // namespace troupe::resp

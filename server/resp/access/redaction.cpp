@@ -4,14 +4,14 @@
 #include "server/resp/text.hpp"
 #include "server/store/acl/password.hpp"
 #include "server/store/acl/rules.hpp"
-#include "server/store/ascii.hpp"
-#include "server/store/commands.hpp"
+#include "server/store/dispatch/commands.hpp"
+#include "server/store/text/ascii.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 namespace {
 
@@ -90,4 +90,4 @@ hashed_setuser hash_passwords(server_state& server, arg_span args) {
   return {.command = troupe::command(hashed)};
 }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

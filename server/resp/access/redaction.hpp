@@ -4,7 +4,7 @@
 #include "protocol/command.hpp"
 #include "server/resp/connection/dispatch_table.hpp"
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 /// The arguments for MONITOR and SLOWLOG, with `(redacted)` in place of user names and passwords. Needed for
 /// the commands with the flag `sensitive`.
@@ -19,4 +19,4 @@ struct hashed_setuser {
 /// Rejects invalid rules, which might be mistyped passwords, and commands that this node does not know.
 hashed_setuser hash_passwords(server_state& server, arg_span args);
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -4,7 +4,7 @@
 
 #include <utility>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 void user_directory::set_node_password(std::string_view password) {
   node_password_ = password.empty() ? "" : store::hash_password(password);
@@ -47,4 +47,4 @@ void user_directory::adopt_applied() {
   update_table();
 }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

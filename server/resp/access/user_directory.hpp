@@ -4,7 +4,7 @@
 
 #include "server/store/acl/user_table.hpp"
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 class user_directory {
  public:
@@ -41,4 +41,4 @@ class user_directory {
   bool is_restored_ = false;
 };
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -3,13 +3,13 @@
 #include "server/resp/clients/client_operations.hpp"
 #include "server/resp/connection/connection.hpp"
 #include "server/resp/text.hpp"
-#include "server/store/numbers.hpp"
+#include "server/store/text/numbers.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 namespace client_admin_handlers {
 namespace {
@@ -175,4 +175,4 @@ constexpr store::command_info table[] = {
 
 std::span<const store::command_info> client_admin_commands() { return client_admin_handlers::table; }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

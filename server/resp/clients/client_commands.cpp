@@ -3,12 +3,12 @@
 #include "server/resp/clients/client_operations.hpp"
 #include "server/resp/connection/connection.hpp"
 #include "server/resp/text.hpp"
-#include "server/store/commands.hpp"
-#include "server/store/numbers.hpp"
+#include "server/store/dispatch/commands.hpp"
+#include "server/store/text/numbers.hpp"
 
 #include <fmt/format.h>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 namespace client_handlers {
 namespace {
@@ -160,4 +160,4 @@ std::string describe_client(const server_state& server, const connection& client
 
 std::span<const store::command_info> client_commands() { return client_handlers::table; }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

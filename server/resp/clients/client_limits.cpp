@@ -2,7 +2,7 @@
 
 #include "server/resp/connection/connection.hpp"
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 void client_limits::close_idle() {
   const std::chrono::seconds timeout(server_.settings().idle_timeout_s);
@@ -75,4 +75,4 @@ bool client_limits::evict_largest_client(bool must_share) {
   return true;
 }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

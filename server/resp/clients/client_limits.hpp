@@ -5,7 +5,7 @@
 #include <optional>
 #include <string_view>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 class connection;
 class server_state;
@@ -32,4 +32,4 @@ class client_limits {
   std::size_t own_memory_ = 0; ///< without shared messages
 };
 
-} // namespace troupe::redis
+} // namespace troupe::resp

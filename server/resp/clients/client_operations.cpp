@@ -5,7 +5,7 @@
 
 #include <algorithm>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 namespace {
 
@@ -115,4 +115,4 @@ void run_on_all_nodes(local_context& ctx, cluster::client_operation operation, r
   ctx.server.peers().query(ctx.client.id(), std::move(operation));
 }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

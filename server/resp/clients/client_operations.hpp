@@ -4,7 +4,7 @@
 #include "server/resp/connection/dispatch_table.hpp"
 #include "server/resp/connection/partial_reply.hpp"
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 /// The longest CLIENT PAUSE, which keeps its deadline from overflowing.
 inline constexpr std::int64_t max_pause_ms = std::int64_t{1} << 50;
@@ -22,4 +22,4 @@ void run_on_all_nodes(local_context& ctx, cluster::client_operation operation, r
 /// The line of CLIENT LIST and CLIENT INFO.
 std::string describe_client(const server_state& server, const connection& client);
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -6,7 +6,7 @@
 
 #include <utility>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 void disconnect(server_state& server, connection& client, client_limit limit) {
   if (client.is_closed())
@@ -45,4 +45,4 @@ std::vector<disconnection_log::line> disconnection_log::take_lines(std::chrono::
   return lines;
 }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -8,7 +8,7 @@
 #include <string_view>
 #include <vector>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 class connection;
 class server_state;
@@ -79,4 +79,4 @@ class disconnection_log {
   std::uint64_t total_count_ = 0; ///< of all backlogs
 };
 
-} // namespace troupe::redis
+} // namespace troupe::resp

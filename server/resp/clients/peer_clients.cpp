@@ -5,7 +5,7 @@
 
 #include <algorithm>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 // ---- peers
 
@@ -286,4 +286,4 @@ void peer_clients::on_message(replica_id, const cluster::invalidation_ack& ack) 
   server_.tracking().on_message(ack);
 }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -11,7 +11,7 @@
 #include <optional>
 #include <set>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 class connection;
 class server_state;
@@ -121,4 +121,4 @@ class peer_clients {
   std::deque<pending_query> queries_;               ///< completed in order
 };
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -1,13 +1,13 @@
 // The TROUPE subcommands for cluster administration.
 
 #include "server/resp/connection/connection.hpp"
-#include "server/store/numbers.hpp"
+#include "server/store/text/numbers.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 namespace admin_handlers {
 namespace {
@@ -96,4 +96,4 @@ constexpr store::command_info table[] = {
 
 std::span<const store::command_info> admin_commands() { return admin_handlers::table; }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -4,13 +4,13 @@
 #include "server/resp/connection/connection.hpp"
 #include "server/resp/limits.hpp"
 #include "server/resp/text.hpp"
-#include "server/store/commands.hpp"
+#include "server/store/dispatch/commands.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 namespace command_handlers {
 namespace {
@@ -216,4 +216,4 @@ constexpr store::command_info table[] = {
 
 std::span<const store::command_info> command_commands() { return command_handlers::table; }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -1,12 +1,12 @@
 #include "server/resp/commands/command_description.hpp"
 
-#include "server/store/ascii.hpp"
-#include "server/store/commands.hpp"
+#include "server/store/dispatch/commands.hpp"
+#include "server/store/text/ascii.hpp"
 
 #include <algorithm>
 #include <utility>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 namespace {
 
@@ -135,4 +135,4 @@ void describe_command(store::reply& out, const store::command_info& command,
 
 void describe_key_flags(store::reply& out, store::key_flag flags) { add_names(out, flags, key_flag_names); }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -11,7 +11,7 @@
 
 #include <algorithm>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 namespace config_handlers {
 namespace {
@@ -163,4 +163,4 @@ std::vector<cluster::setting> replicated_changes(const settings& config, const t
 
 std::span<const store::command_info> config_commands() { return config_handlers::table; }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

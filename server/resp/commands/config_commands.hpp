@@ -3,7 +3,7 @@
 
 #include "server/resp/connection/transaction.hpp"
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 /// Whether a queued command gets or sets parameters. The transaction must then go through the log.
 bool uses_settings(const transaction& txn);
@@ -11,4 +11,4 @@ bool uses_settings(const transaction& txn);
 /// The cluster-wide changes of the valid CONFIG SETs, in order.
 std::vector<cluster::setting> replicated_changes(const settings& config, const transaction& txn);
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -3,11 +3,11 @@
 #include "server/resp/connection/connection.hpp"
 #include "server/resp/text.hpp"
 #include "server/resp/version.hpp"
-#include "server/store/numbers.hpp"
+#include "server/store/text/numbers.hpp"
 
 #include <fmt/format.h>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 namespace connection_handlers {
 namespace {
@@ -99,7 +99,7 @@ void hello(local_context& ctx) {
       return ctx.reply.error("ERR Protocol version is not an integer or out of range");
     if (*version != 2 && *version != 3)
       return ctx.reply.error("NOPROTO unsupported protocol version");
-    protocol = static_cast<redis::protocol>(*version);
+    protocol = static_cast<resp::protocol>(*version);
   }
   std::optional<std::string_view> name;
   arg_span credentials;
@@ -182,4 +182,4 @@ std::optional<int> parse_database(std::string_view index) {
 
 std::span<const store::command_info> connection_commands() { return connection_handlers::table; }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -2,11 +2,11 @@
 
 #include "server/resp/connection/connection.hpp"
 #include "server/resp/text.hpp"
-#include "server/store/numbers.hpp"
+#include "server/store/text/numbers.hpp"
 
 #include <fmt/format.h>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 namespace export_handlers {
 namespace {
@@ -75,4 +75,4 @@ constexpr store::command_info table[] = {
 
 std::span<const store::command_info> export_commands() { return export_handlers::table; }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -6,7 +6,7 @@
 
 #include <fmt/format.h>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 using cluster::kill_result;
 using cluster::script_kind;
@@ -89,4 +89,4 @@ constexpr store::command_info table[] = {
 
 std::span<const store::command_info> script_commands() { return script_handlers::table; }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -6,7 +6,7 @@
 
 #include <string>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 /// The error for commands that arrive while a script has exceeded `busy-reply-threshold`.
 std::string busy_error(cluster::script_kind running);
@@ -14,4 +14,4 @@ std::string busy_error(cluster::script_kind running);
 /// The reply to SCRIPT KILL or FUNCTION KILL.
 cluster::typed_reply kill_reply(cluster::script_kind requested, cluster::kill_result result);
 
-} // namespace troupe::redis
+} // namespace troupe::resp

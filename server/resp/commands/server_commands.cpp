@@ -4,14 +4,14 @@
 #include "server/resp/monitoring/info.hpp"
 #include "server/resp/monitoring/readiness.hpp"
 #include "server/resp/text.hpp"
-#include "server/store/commands.hpp"
-#include "server/store/numbers.hpp"
+#include "server/store/dispatch/commands.hpp"
+#include "server/store/text/numbers.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 namespace server_handlers {
 namespace {
@@ -285,4 +285,4 @@ constexpr store::command_info table[] = {
 
 std::span<const store::command_info> server_commands() { return server_handlers::table; }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -3,7 +3,7 @@
 #include "server/resp/commands/config_commands.hpp"
 #include "server/resp/connection/connection.hpp"
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 namespace transaction_handlers {
 namespace {
@@ -158,4 +158,4 @@ constexpr store::command_info table[] = {
 
 std::span<const store::command_info> transaction_commands() { return transaction_handlers::table; }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -2,7 +2,7 @@
 
 #include "server/resp/connection/connection.hpp"
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 namespace unsupported_handlers {
 namespace {
@@ -52,4 +52,4 @@ constexpr store::command_info table[] = {
 
 std::span<const store::command_info> unsupported_commands() { return unsupported_handlers::table; }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <utility>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 void client_output::release() {
   buffer_.set_held(false);
@@ -132,4 +132,4 @@ void client_output::push_after_executed(const message_ptr& message) {
   client_.report_memory();
 }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

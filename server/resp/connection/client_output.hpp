@@ -4,7 +4,7 @@
 #include "server/resp/connection/output_buffer.hpp"
 #include "server/resp/connection/reply_queue.hpp"
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 class connection;
 class server_state;
@@ -88,4 +88,4 @@ class client_output {
   std::optional<monotonic_micros> above_soft_limit_since_;
 };
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -5,9 +5,9 @@
 #include <algorithm>
 #include <utility>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
-connection::connection(redis::server_state& server, const socket_opened& socket)
+connection::connection(resp::server_state& server, const socket_opened& socket)
     : server_(server), socket_(socket), usage_{server.now(), server.now()} {
   server_.add(*this);
 }
@@ -127,4 +127,4 @@ void connection::close() {
   server_.node().wake(id());
 }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

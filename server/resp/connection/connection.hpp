@@ -15,7 +15,7 @@
 #include <string>
 #include <string_view>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 /// What a client has done since it connected.
 struct client_usage {
@@ -31,7 +31,7 @@ struct client_usage {
 /// too many commands are pending or too much output is unread.
 class connection {
  public:
-  connection(redis::server_state& server, const socket_opened& socket);
+  connection(resp::server_state& server, const socket_opened& socket);
   ~connection();
   connection(const connection&) = delete;
   connection& operator=(const connection&) = delete;
@@ -68,16 +68,16 @@ class connection {
 
   // ---- the parts
 
-  redis::session& session() { return session_; }
-  const redis::session& session() const { return session_; }
-  redis::transaction& transaction() { return transaction_; }
-  const redis::transaction& transaction() const { return transaction_; }
-  redis::subscriptions& subscriptions() { return subscriptions_; }
-  const redis::subscriptions& subscriptions() const { return subscriptions_; }
+  resp::session& session() { return session_; }
+  const resp::session& session() const { return session_; }
+  resp::transaction& transaction() { return transaction_; }
+  const resp::transaction& transaction() const { return transaction_; }
+  resp::subscriptions& subscriptions() { return subscriptions_; }
+  const resp::subscriptions& subscriptions() const { return subscriptions_; }
   client_access& access() { return access_; }
   const client_access& access() const { return access_; }
-  redis::dispatcher& dispatcher() { return dispatcher_; }
-  const redis::dispatcher& dispatcher() const { return dispatcher_; }
+  resp::dispatcher& dispatcher() { return dispatcher_; }
+  const resp::dispatcher& dispatcher() const { return dispatcher_; }
   pending_requests& requests() { return requests_; }
   const pending_requests& requests() const { return requests_; }
   client_output& output() { return output_; }
@@ -109,7 +109,7 @@ class connection {
   bool can_process_input() const;
   void process_input();
 
-  redis::server_state& server_;
+  resp::server_state& server_;
   socket_opened socket_;
   lifecycle lifecycle_ = lifecycle::open;
   parser parser_;
@@ -117,13 +117,13 @@ class connection {
   std::size_t reported_bytes_ = 0; ///< the part of `memory_usage` that is not shared, as the server knows it
 
   client_usage usage_;
-  redis::session session_;
-  redis::transaction transaction_;
-  redis::subscriptions subscriptions_;
+  resp::session session_;
+  resp::transaction transaction_;
+  resp::subscriptions subscriptions_;
   client_output output_{*this, server_};
   client_access access_{*this, server_, socket_};
   pending_requests requests_{*this, server_, output_};
-  redis::dispatcher dispatcher_{*this, server_};
+  resp::dispatcher dispatcher_{*this, server_};
 };
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -2,13 +2,13 @@
 
 #include "server/resp/connection/connection.hpp"
 #include "server/resp/text.hpp"
-#include "server/store/commands.hpp"
+#include "server/store/dispatch/commands.hpp"
 
 #include <fmt/format.h>
 
 #include <initializer_list>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 namespace {
 
@@ -88,4 +88,4 @@ registered_command* dispatch_table::find(arg_span args, std::string& error) {
   return nullptr;
 }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -5,7 +5,7 @@
 #include "protocol/histogram.hpp"
 #include "server/resp/settings.hpp"
 #include "server/resp/wire/parser.hpp"
-#include "server/store/command_registry.hpp"
+#include "server/store/dispatch/command_registry.hpp"
 #include "server/store/reply.hpp"
 
 #include <chrono>
@@ -16,7 +16,7 @@
 #include <string_view>
 #include <vector>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 class connection;
 class server_state;
@@ -24,7 +24,7 @@ class server_state;
 /// The execution context of a local command.
 struct local_context {
   connection& client;
-  redis::server_state& server;
+  resp::server_state& server;
   const store::command_info& command;
   arg_span args; ///< including the command name
   store::reply& reply;
@@ -99,4 +99,4 @@ class dispatch_table {
   std::vector<registered_command*> all_;
 };
 
-} // namespace troupe::redis
+} // namespace troupe::resp

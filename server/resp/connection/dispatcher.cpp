@@ -8,7 +8,7 @@
 #include <algorithm>
 #include <utility>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 verdict dispatcher::dispatch(arg_span args) {
   if (!std::exchange(is_repeated_, false))
@@ -138,4 +138,4 @@ void dispatcher::on_read_barrier() {
   server_.resume_later(client_);
 }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

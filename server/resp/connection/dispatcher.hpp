@@ -3,7 +3,7 @@
 
 #include "server/resp/connection/gates.hpp"
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 class dispatcher {
  public:
@@ -53,4 +53,4 @@ class dispatcher {
   store::reply scratch_; ///< the reply under construction
 };
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -3,12 +3,12 @@
 #include "server/resp/access/redaction.hpp"
 #include "server/resp/commands/script_commands.hpp"
 #include "server/resp/connection/connection.hpp"
-#include "server/store/commands.hpp"
-#include "server/store/oom.hpp"
+#include "server/store/dispatch/commands.hpp"
+#include "server/store/limits/oom.hpp"
 
 #include <fmt/format.h>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 namespace gates {
 namespace {
@@ -195,4 +195,4 @@ constexpr auto to_run = in_order<common, client_pause, earlier_replies, subscrib
 verdict pass_gates_to_run(command_attempt& attempt) { return gates::to_run(attempt); }
 verdict pass_gates_to_queue(command_attempt& attempt) { return gates::to_queue(attempt); }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

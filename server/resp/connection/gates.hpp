@@ -7,7 +7,7 @@
 #include <optional>
 #include <string>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 /// What a gate decides.
 enum class verdict : unsigned char {
@@ -68,4 +68,4 @@ verdict pass_gates_to_run(command_attempt& attempt);
 /// The gates of a command that is to be queued until EXEC.
 verdict pass_gates_to_queue(command_attempt& attempt);
 
-} // namespace troupe::redis
+} // namespace troupe::resp

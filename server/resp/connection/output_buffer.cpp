@@ -2,7 +2,7 @@
 
 #include <utility>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 void output_buffer::seal_tail() {
   if (tail_.empty())
@@ -70,4 +70,4 @@ void output_buffer::discard() {
   sealed_bytes_ = shared_bytes_ = 0;
 }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

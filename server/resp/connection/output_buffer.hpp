@@ -9,7 +9,7 @@
 #include <list>
 #include <string>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 /// The encoded output of one connection that the socket has not sent yet.
 class output_buffer {
@@ -53,4 +53,4 @@ class output_buffer {
   bool is_held_ = false;
 };
 
-} // namespace troupe::redis
+} // namespace troupe::resp

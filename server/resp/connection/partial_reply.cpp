@@ -4,7 +4,7 @@
 #include <iterator>
 #include <utility>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 namespace {
 
@@ -61,4 +61,4 @@ cluster::typed_reply partial_reply::take() {
   return {std::move(done.complete_.append(done.incomplete_, done.copied_)), std::move(done.outcome_)};
 }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

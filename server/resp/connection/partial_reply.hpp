@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 /// Writes a command's reply from the sum of all nodes' results.
 using result_formatter = std::function<void(store::reply& out, const cluster::client_result& result)>;
@@ -51,4 +51,4 @@ class partial_reply {
   std::size_t bytes_ = 0;
 };
 
-} // namespace troupe::redis
+} // namespace troupe::resp

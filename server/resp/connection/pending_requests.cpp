@@ -8,7 +8,7 @@
 #include <algorithm>
 #include <utility>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 // ---- requests to the store
 
@@ -257,4 +257,4 @@ void pending_requests::on_peer_result(cluster::client_result result) {
   server_.node().wake(client_.id());
 }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

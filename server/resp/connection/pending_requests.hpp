@@ -5,7 +5,7 @@
 #include "server/resp/connection/dispatch_table.hpp"
 #include "server/resp/connection/partial_reply.hpp"
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 /// Any number of plain requests can be pending. One that affects the commands after it pauses the input.
 class pending_requests {
@@ -102,4 +102,4 @@ class pending_requests {
   std::vector<store::command_executed> script_calls_;
 };
 
-} // namespace troupe::redis
+} // namespace troupe::resp

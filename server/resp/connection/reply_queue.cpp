@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 pending_reply& reply_queue::push(std::size_t request_size) {
   auto& pending = slots_.emplace_back();
@@ -62,4 +62,4 @@ void reply_queue::compact() {
   }
 }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 struct registered_command;
 
@@ -27,7 +27,7 @@ struct pending_reply {
   std::size_t request_bytes = 0;
   troupe::command args;                 ///< set if `command` is
   std::vector<message_ptr> followed_by; ///< push messages that must not overtake this reply
-  redis::protocol protocol = protocol::resp2;
+  resp::protocol protocol = protocol::resp2;
   bool is_ready = false;
   bool is_suppressed = false; ///< by CLIENT REPLY
   bool tracks_reads = false;  ///< for CLIENT TRACKING
@@ -93,4 +93,4 @@ class reply_queue {
   std::size_t estimated_reply_bytes_ = initial_reply_estimate; ///< a decaying maximum of recent reply sizes
 };
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -6,7 +6,7 @@
 
 #include <string>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 /// What REPLCONF has set, for SYNC.
 struct export_options {
@@ -18,7 +18,7 @@ struct export_options {
 
 /// Per-client settings. RESET restores most of them.
 struct session {
-  redis::protocol protocol = protocol::resp2;
+  resp::protocol protocol = protocol::resp2;
   int database = 0;
   bool reply_off = false;   ///< CLIENT REPLY OFF
   bool no_evict = false;    ///< CLIENT NO-EVICT
@@ -35,4 +35,4 @@ struct session {
   }
 };
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -5,7 +5,7 @@
 #include <string>
 #include <utility>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 class shared_message;
 using message_ptr = std::shared_ptr<const shared_message>;
@@ -52,4 +52,4 @@ class message_pool {
   std::size_t bytes_ = 0;
 };
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <cstdint>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 namespace {
 
@@ -67,4 +67,4 @@ cluster::run_transaction transaction::make_operation(int database) const {
   return operation;
 }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -11,7 +11,7 @@
 #include <utility>
 #include <vector>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 class transaction {
  public:
@@ -59,4 +59,4 @@ class transaction {
   std::size_t watched_bytes_ = 0;
 };
 
-} // namespace troupe::redis
+} // namespace troupe::resp

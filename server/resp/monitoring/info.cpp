@@ -1,5 +1,5 @@
 #include "server/resp/monitoring/info.hpp"
-#include "server/store/commands.hpp"
+#include "server/store/dispatch/commands.hpp"
 
 #include "protocol/host_port.hpp"
 #include "server/resp/connection/connection.hpp"
@@ -16,7 +16,7 @@
 #include <climits>
 #include <iterator>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 namespace {
 
@@ -42,8 +42,8 @@ struct info_source {
   const node_stats& stats;
   const cluster_status& cluster;
   server_state* server; ///< null in a script, which runs in the router
-  redis::service service = server ? server->settings().service : service::data;
-  redis::topology topology = server ? server->settings().topology : cluster.topology;
+  resp::service service = server ? server->settings().service : service::data;
+  resp::topology topology = server ? server->settings().topology : cluster.topology;
   topology_view view{topology, cluster};
 };
 
@@ -427,4 +427,4 @@ std::string human_bytes(std::uint64_t bytes) {
   return fmt::format("{:.2f}{}", value, units[unit]);
 }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

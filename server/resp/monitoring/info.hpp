@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 class server_state;
 struct node_status;
@@ -21,4 +21,4 @@ std::string format_script_info(const node_status& status, std::span<const std::s
 /// Formats a size such as `1.91M`.
 std::string human_bytes(std::uint64_t bytes);
 
-} // namespace troupe::redis
+} // namespace troupe::resp

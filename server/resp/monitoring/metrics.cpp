@@ -3,7 +3,7 @@
 #include "server/resp/connection/connection.hpp"
 #include "server/resp/monitoring/readiness.hpp"
 #include "server/resp/monitoring/shard_summary.hpp"
-#include "server/store/commands.hpp"
+#include "server/store/dispatch/commands.hpp"
 
 #include <fmt/format.h>
 
@@ -11,7 +11,7 @@
 #include <iterator>
 #include <string_view>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 namespace {
 
@@ -288,4 +288,4 @@ std::string metrics(const health_metrics& health) {
   return std::move(out.text);
 }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

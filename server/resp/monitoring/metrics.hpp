@@ -8,7 +8,7 @@
 #include <optional>
 #include <string>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 /// Formats the node's metrics in the Prometheus text exposition format 0.0.4.
 std::string metrics(server_state& server);
@@ -34,4 +34,4 @@ struct health_metrics {
 /// In the same format. Available also while the node has no actors.
 std::string metrics(const health_metrics& health);
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -8,7 +8,7 @@
 
 #include <algorithm>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 void monitor_feed::add(connection& client) { monitors_.emplace(client.id(), &client); }
 bool monitor_feed::contains(const connection& client) const { return monitors_.contains(client.id()); }
@@ -41,4 +41,4 @@ void monitor_feed::push(int database, std::string_view source, arg_span args) {
     monitor->output().push(message);
 }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

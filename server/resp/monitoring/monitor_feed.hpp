@@ -6,7 +6,7 @@
 
 #include <map>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 class monitor_feed {
  public:
@@ -29,4 +29,4 @@ class monitor_feed {
   std::map<client_id, connection*> monitors_;
 };
 
-} // namespace troupe::redis
+} // namespace troupe::resp

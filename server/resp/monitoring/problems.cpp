@@ -8,7 +8,7 @@
 
 #include <algorithm>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 namespace {
 
@@ -147,4 +147,4 @@ health overall_health(std::span<const problem> problems) {
   return worst;
 }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -6,7 +6,7 @@
 
 #include <span>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 class server_state;
 
@@ -47,4 +47,4 @@ std::string unready_reason(server_state& server);
 
 health overall_health(std::span<const problem> problems);
 
-} // namespace troupe::redis
+} // namespace troupe::resp

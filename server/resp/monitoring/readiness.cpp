@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 namespace {
 
@@ -86,4 +86,4 @@ std::string write_limit_reason(const cluster_status& status) {
   return status.is_out_of_memory ? "the data exceeds maxmemory: writes that add data are refused" : "";
 }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -3,7 +3,7 @@
 
 #include "server/resp/node_status.hpp"
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 /// A node that trails the most advanced one by more entries is lagging.
 inline constexpr std::uint64_t max_healthy_lag = 10'000;
@@ -29,4 +29,4 @@ inline std::uint64_t slow_syncs(const cluster_status& status) {
 /// Why the cluster refuses some writes although it is ready; empty if it does not.
 std::string write_limit_reason(const cluster_status& status);
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -1,6 +1,6 @@
 #include "server/resp/monitoring/shard_summary.hpp"
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 namespace {
 
@@ -35,4 +35,4 @@ std::size_t count_slots(std::span<const cluster::slot_range> ranges) {
   return count;
 }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -3,7 +3,7 @@
 
 #include "server/resp/topology/shard_view.hpp"
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 /// Refers to the view that it was made from.
 struct shard_summary {
@@ -27,4 +27,4 @@ constexpr std::string_view incoming_phase_name(bool is_complete) {
   return is_complete ? "complete" : "copying";
 }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 std::vector<std::string> abbreviate_command(std::span<const std::string_view> args) {
   constexpr std::size_t max_count = 32;
@@ -18,4 +18,4 @@ std::vector<std::string> abbreviate_command(std::span<const std::string_view> ar
   return result;
 }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

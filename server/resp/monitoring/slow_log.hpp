@@ -9,7 +9,7 @@
 #include <string_view>
 #include <vector>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 /// Shortens a command as Redis does: to 32 arguments of 128 bytes, with notes on what is missing.
 std::vector<std::string> abbreviate_command(std::span<const std::string_view> args);
@@ -36,4 +36,4 @@ struct slow_log {
   }
 };
 
-} // namespace troupe::redis
+} // namespace troupe::resp

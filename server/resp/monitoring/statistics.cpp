@@ -5,7 +5,7 @@
 
 #include <algorithm>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 void statistics_recorder::rate::sample(std::uint64_t total, double elapsed_seconds) {
   per_second = static_cast<std::uint64_t>(static_cast<double>(total - std::exchange(last_total, total)) /
@@ -100,4 +100,4 @@ std::optional<monotonic_micros> statistics_recorder::last_error_time(std::string
   return found == last_error_times_.end() ? std::nullopt : std::optional(found->second);
 }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

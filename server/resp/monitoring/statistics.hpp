@@ -9,7 +9,7 @@
 #include <map>
 #include <optional>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 struct server_statistics {
   std::uint64_t connections = 0; ///< total accepted
@@ -44,7 +44,7 @@ class statistics_recorder {
   /// When a reply last had this error code; nullopt if none had since CONFIG RESETSTAT. CLUSTER commands are
   /// ignored, because they also fail when only another shard has a problem.
   std::optional<monotonic_micros> last_error_time(std::string_view code) const;
-  redis::slow_log& slow_log() { return slow_log_; }
+  resp::slow_log& slow_log() { return slow_log_; }
 
  private:
   /// The growth of a counter between its last two samples.
@@ -62,9 +62,9 @@ class statistics_recorder {
   server_state& server_;
   server_statistics statistics_;
   std::map<std::string, monotonic_micros, std::less<>> last_error_times_; ///< by code
-  redis::slow_log slow_log_;
+  resp::slow_log slow_log_;
   rate command_rate_, input_rate_, output_rate_;
   histogram latency_;
 };
 
-} // namespace troupe::redis
+} // namespace troupe::resp

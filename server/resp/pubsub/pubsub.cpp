@@ -1,7 +1,7 @@
 #include "server/resp/pubsub/pubsub.hpp"
 
 #include "server/resp/connection/connection.hpp"
-#include "server/store/glob.hpp"
+#include "server/store/text/glob.hpp"
 
 #include <fmt/format.h>
 
@@ -9,7 +9,7 @@
 #include <initializer_list>
 #include <iterator>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 namespace {
 
@@ -261,4 +261,4 @@ std::vector<std::string_view> pubsub::names(subscription_kind kind) const {
   return result;
 }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

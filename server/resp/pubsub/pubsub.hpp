@@ -16,7 +16,7 @@
 #include <string_view>
 #include <vector>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 class connection;
 class server_state;
@@ -104,4 +104,4 @@ void append_bulk(std::string& out, std::string_view text);
 std::string format_confirmation(const connection& client, std::string_view event,
                                 std::optional<std::string_view> name, subscription_kind kind);
 
-} // namespace troupe::redis
+} // namespace troupe::resp

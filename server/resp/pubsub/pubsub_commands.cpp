@@ -2,11 +2,11 @@
 
 #include "server/resp/connection/connection.hpp"
 #include "server/resp/limits.hpp"
-#include "server/store/glob.hpp"
+#include "server/store/text/glob.hpp"
 
 #include <algorithm>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 namespace pubsub_handlers {
 namespace {
@@ -120,4 +120,4 @@ constexpr store::command_info table[] = {
 
 std::span<const store::command_info> pubsub_commands() { return pubsub_handlers::table; }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -1,6 +1,6 @@
 #include "server/resp/pubsub/receiver_counts.hpp"
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 std::string reply_with_counts(std::string_view store_reply, std::span<const receiver_count> counts) {
   store::reply out;
@@ -18,4 +18,4 @@ std::string reply_with_counts(std::string_view store_reply, std::span<const rece
   return out.take();
 }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

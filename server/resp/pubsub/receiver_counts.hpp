@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 struct receiver_count {
   store::reply_position command;
@@ -20,4 +20,4 @@ struct receiver_count {
 /// @param counts  at least one, in the order of the commands
 std::string reply_with_counts(std::string_view store_reply, std::span<const receiver_count> counts);
 
-} // namespace troupe::redis
+} // namespace troupe::resp

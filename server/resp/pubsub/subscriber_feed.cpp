@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <utility>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 void subscriber_feed::start(std::vector<cluster::subscriber_count> counts, std::uint64_t last_change) {
   stop();
@@ -43,4 +43,4 @@ void subscriber_feed::on_accepted() {
   acknowledged_change_ = sent_change_;
 }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

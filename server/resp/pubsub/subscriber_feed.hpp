@@ -7,7 +7,7 @@
 #include <optional>
 #include <vector>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 /// Has one update in flight, which batches the changes that follow it. The caller numbers the changes in
 /// ascending order.
@@ -57,4 +57,4 @@ class subscriber_feed {
   std::uint64_t acknowledged_change_ = 0;
 };
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 namespace {
 
@@ -101,4 +101,4 @@ const cluster::node_condition* preferred_node(const shard_view::shard& shard) {
   return best == shard.nodes.end() || rank(*best) == 0 ? nullptr : &*best;
 }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -4,7 +4,7 @@
 
 #include "server/resp/node_status.hpp"
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 struct listed_node {
   std::string id;
@@ -43,4 +43,4 @@ std::optional<listed_node> find_master(std::string_view shard, const cluster_sta
 /// accepts writes. Returns null if no address is known.
 const cluster::node_condition* preferred_node(const shard_view::shard& shard);
 
-} // namespace troupe::redis
+} // namespace troupe::resp

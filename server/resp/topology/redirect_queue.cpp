@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 void redirect_queue::add(replica_id node, client_id target, arg_span keys) {
   auto& next = streams_.try_emplace(target, stream{node}).first->second;
@@ -57,4 +57,4 @@ monotonic_micros redirect_queue::next_deadline() const {
   return deadline;
 }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

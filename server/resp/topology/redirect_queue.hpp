@@ -6,7 +6,7 @@
 
 #include <map>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 /// One message for each target is in flight. Meanwhile further keys are collected for the next.
 class redirect_queue {
@@ -39,4 +39,4 @@ class redirect_queue {
   std::uint64_t last_id_ = 0;
 };
 
-} // namespace troupe::redis
+} // namespace troupe::resp

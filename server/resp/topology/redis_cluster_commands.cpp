@@ -9,7 +9,7 @@
 
 #include <algorithm>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 namespace redis_cluster_handlers {
 namespace {
@@ -220,4 +220,4 @@ constexpr store::command_info table[] = {
 
 std::span<const store::command_info> redis_cluster_commands() { return redis_cluster_handlers::table; }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

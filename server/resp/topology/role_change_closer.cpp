@@ -4,7 +4,7 @@
 
 #include <utility>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 void role_change_closer::on_status() {
   if (server_.settings().topology != topology::sentinel)
@@ -66,4 +66,4 @@ void role_change_closer::on_late_input(const socket_read& input) {
   sockets_.close(input.client);
 }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

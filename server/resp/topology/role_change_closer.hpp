@@ -8,7 +8,7 @@
 #include <map>
 #include <optional>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 class connection;
 class server_state;
@@ -55,4 +55,4 @@ class role_change_closer {
   monotonic_micros next_check_at_ = monotonic_micros::max();
 };
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -8,7 +8,7 @@
 
 #include <algorithm>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 namespace sentinel_handlers {
 namespace {
@@ -235,4 +235,4 @@ constexpr store::command_info sentinel_table[] = {
 std::span<const store::command_info> role_commands() { return sentinel_handlers::data_table; }
 std::span<const store::command_info> sentinel_commands() { return sentinel_handlers::sentinel_table; }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -3,14 +3,14 @@
 #include "protocol/host_port.hpp"
 #include "server/resp/connection/connection.hpp"
 #include "server/resp/text.hpp"
-#include "server/store/numbers.hpp"
+#include "server/store/text/numbers.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <bitset>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 namespace shard_handlers {
 namespace {
@@ -223,4 +223,4 @@ constexpr store::command_info table[] = {
 
 std::span<const store::command_info> shard_admin_commands() { return shard_handlers::table; }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

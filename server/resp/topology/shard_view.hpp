@@ -4,7 +4,7 @@
 #include "server/cluster/request.hpp"
 #include "server/cluster/shards/shard_messages.hpp"
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 /// Immutable once the router has sent it.
 struct shard_view {
@@ -78,4 +78,4 @@ struct shards_changed {
   TROUPE_CODED_FIELDS("shards_changed", 50);
 };
 
-} // namespace troupe::redis
+} // namespace troupe::resp

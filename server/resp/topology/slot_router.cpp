@@ -2,13 +2,13 @@
 
 #include "server/resp/connection/connection.hpp"
 #include "server/resp/topology/cluster_layout.hpp"
-#include "server/store/commands.hpp"
+#include "server/store/dispatch/commands.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 namespace {
 
@@ -121,4 +121,4 @@ monotonic_micros slot_router::time_released() const {
   return released_move(state_.get()) ? server_.now() - released_at_ : monotonic_micros(0);
 }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -5,7 +5,7 @@
 #include "server/resp/backend.hpp"
 #include "server/resp/connection/gates.hpp"
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 /// Whether the shard serves the slot, or will again if a move is cancelled.
 bool keeps_slot(const cluster::shard_state& state, cluster::hash_slot slot);
@@ -40,4 +40,4 @@ class slot_router {
   monotonic_micros released_at_{0};
 };
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 topology_view::topology_view(topology shape, const cluster_status& status, std::string_view local_address)
     : topology_(shape), cluster_name_(status.name), nodes_(status.endpoints) {
@@ -48,4 +48,4 @@ std::string cluster_node_id(std::string_view cluster_name, std::string_view node
   return fmt::format("{:0<24}{:0>16}", cluster_name, node.empty() ? "ffffffffffffffff" : node);
 }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -8,7 +8,7 @@
 #include <string_view>
 #include <vector>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 struct cluster_status;
 
@@ -102,4 +102,4 @@ class topology_view {
   std::optional<std::size_t> primary_; ///< an index into `nodes_`
 };
 
-} // namespace troupe::redis
+} // namespace troupe::resp

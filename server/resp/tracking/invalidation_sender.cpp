@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 std::optional<key_list> permitted_keys(const connection& client, arg_span keys, store::key_flag access) {
   constexpr std::uint64_t steps_per_byte = 256;
@@ -53,4 +53,4 @@ void invalidation_sender::push(connection& receiver, std::string header, const k
   receiver.output().push_after_executed(pool_.make(std::move(header), body));
 }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -3,14 +3,14 @@
 
 #include "server/resp/connection/shared_message.hpp"
 #include "server/resp/wire/parser.hpp"
-#include "server/store/key_spec.hpp"
+#include "server/store/dispatch/key_spec.hpp"
 
 #include <map>
 #include <optional>
 #include <string_view>
 #include <vector>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 class connection;
 
@@ -36,4 +36,4 @@ class invalidation_sender {
   std::map<key_list, message_ptr> encoded_keys_;
 };
 
-} // namespace troupe::redis
+} // namespace troupe::resp

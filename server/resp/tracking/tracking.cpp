@@ -1,13 +1,13 @@
 #include "server/resp/tracking/tracking.hpp"
 
 #include "server/resp/connection/connection.hpp"
-#include "server/store/commands.hpp"
+#include "server/store/dispatch/commands.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 namespace {
 
@@ -252,4 +252,4 @@ void client_tracking::evict_keys() {
     invalidate_readers(table_.next_victim(), nullptr);
 }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

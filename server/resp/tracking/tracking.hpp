@@ -7,7 +7,7 @@
 #include "server/resp/tracking/tracking_options.hpp"
 #include "server/resp/tracking/tracking_table.hpp"
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 class connection;
 class server_state;
@@ -87,4 +87,4 @@ class client_tracking {
   monotonic_micros current_as_of_{0};
 };
 
-} // namespace troupe::redis
+} // namespace troupe::resp

@@ -3,11 +3,11 @@
 #include "server/resp/clients/client_operations.hpp"
 #include "server/resp/connection/connection.hpp"
 #include "server/resp/text.hpp"
-#include "server/store/numbers.hpp"
+#include "server/store/text/numbers.hpp"
 
 #include <fmt/format.h>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 namespace tracking_handlers {
 namespace {
@@ -215,4 +215,4 @@ constexpr store::command_info table[] = {
 
 std::span<const store::command_info> tracking_commands() { return tracking_handlers::table; }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

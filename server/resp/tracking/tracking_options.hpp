@@ -9,7 +9,7 @@
 #include <string>
 #include <string_view>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 /// The prefixes of BCAST mode. None starts with another, except that the empty prefix can always be added.
 class prefix_set {
@@ -68,4 +68,4 @@ struct tracking_options {
   }
 };
 
-} // namespace troupe::redis
+} // namespace troupe::resp

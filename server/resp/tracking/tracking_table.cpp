@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 std::size_t tracking_table::bytes() const {
   constexpr std::size_t key_overhead_bytes = 112;
@@ -41,4 +41,4 @@ std::string tracking_table::next_victim() {
   return last_victim_ = (next == keys_.end() ? keys_.begin() : next)->first;
 }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

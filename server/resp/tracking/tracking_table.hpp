@@ -9,7 +9,7 @@
 #include <string_view>
 #include <vector>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 class tracking_table {
  public:
@@ -35,4 +35,4 @@ class tracking_table {
   std::size_t item_count_ = 0;
 };
 
-} // namespace troupe::redis
+} // namespace troupe::resp

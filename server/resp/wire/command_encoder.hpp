@@ -3,7 +3,7 @@
 
 #include <string>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 /// Appends a command as an array of bulk strings.
 /// @param args  a range of strings or string views
@@ -19,4 +19,4 @@ std::string encode_command(const auto& args) {
   return out;
 }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

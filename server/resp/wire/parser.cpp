@@ -1,12 +1,12 @@
 #include "server/resp/wire/parser.hpp"
 
 #include "server/resp/limits.hpp"
-#include "server/store/numbers.hpp"
+#include "server/store/text/numbers.hpp"
 
 #include <algorithm>
 #include <cstring>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 namespace {
 
@@ -248,4 +248,4 @@ void parser::rebase_args(const char* from, const char* to) {
     arg = {to + (arg.data() - from), arg.size()};
 }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

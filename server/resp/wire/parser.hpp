@@ -10,7 +10,7 @@
 #include <string_view>
 #include <vector>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 /// A command's arguments, starting with its name. Valid until the next call to the parser.
 using arg_span = std::span<const std::string_view>;
@@ -82,4 +82,4 @@ class parser {
   bool is_over_limit_ = false;
 };
 
-} // namespace troupe::redis
+} // namespace troupe::resp

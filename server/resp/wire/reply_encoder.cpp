@@ -6,7 +6,7 @@
 
 #include <charconv>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 namespace {
 
@@ -173,4 +173,4 @@ void encode_reply(std::string&& reply, protocol version, std::string& out) {
   out += "-ERR The command was executed, but its reply is malformed. Please report this bug.\r\n";
 }
 
-} // namespace troupe::redis
+} // namespace troupe::resp

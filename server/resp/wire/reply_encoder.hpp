@@ -3,7 +3,7 @@
 
 #include <string>
 
-namespace troupe::redis {
+namespace troupe::resp {
 
 enum class protocol : unsigned char { resp2 = 2, resp3 = 3 };
 
@@ -11,4 +11,4 @@ enum class protocol : unsigned char { resp2 = 2, resp3 = 3 };
 /// it would desynchronize the client's parser.
 void encode_reply(std::string&& reply, protocol version, std::string& out);
 
-} // namespace troupe::redis
+} // namespace troupe::resp

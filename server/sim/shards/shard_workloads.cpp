@@ -122,7 +122,7 @@ void record_reply(const shard_conversation& self, std::size_t first, std::size_t
       continue;
     const auto value = store::next_reply(reply);
     if (op.kind == operation_kind::get)
-      op.result = resp::last_bulk(value);
+      op.result = wire::last_bulk(value);
     op.applied = value != ":0\r\n";
   }
 }
@@ -163,7 +163,7 @@ task run_watched_write(shard_conversation self) {
   connection.send({"SET", key, value});
   connection.send({"EXEC"});
   const auto position = record_call(
-      self, {register_operation(operation_kind::cas, key, value, std::string(resp::last_bulk(read[0])))});
+      self, {register_operation(operation_kind::cas, key, value, std::string(wire::last_bulk(read[0])))});
   const auto outcome = co_await connection.replies();
   record_reply(self, position, 1, outcome.back());
 }
@@ -213,7 +213,7 @@ task run_ttl(shard_conversation self) {
   const auto reply = co_await client.reply();
   if (!reply.starts_with("*2\r\n:") || clock_changes(shards) != changes)
     co_return;
-  const duration remaining = std::chrono::milliseconds(resp::leading_number(reply.substr(5)));
+  const duration remaining = std::chrono::milliseconds(wire::leading_number(reply.substr(5)));
   const auto slack = (shards.now() - set_from) / 50 + 5ms; // log time may drift by 1 %
   const auto least = ttl - (shards.now() - set_from) - slack;
   const auto most =
@@ -291,7 +291,7 @@ task run_publisher(shard_conversation self) {
   std::string_view rest = received;
   std::int64_t last = 0;
   for (auto message = store::next_reply(rest); !message.empty(); message = store::next_reply(rest)) {
-    const auto number = resp::leading_number(resp::last_bulk(message));
+    const auto number = wire::leading_number(wire::last_bulk(message));
     if (number <= std::exchange(last, number))
       self.context.fail(fmt::format("messages arrive once and in order: {} got {}", self.name,
                                     to_string(command{received})));
@@ -312,7 +312,7 @@ task move_between(shard_conversation self, std::size_t source, std::size_t targe
   const auto moves = committed.history(self.slot()).moves;
   const bool is_due = committed.holder(self.slot()) == source && source != target;
   redis_client client(shards.shard(source), shards.pick_node(source, self.rng).node);
-  client.send({"CLUSTER", "SETSLOT", std::to_string(self.slot()), "MIGRATING", resp::last_bulk(id[0])});
+  client.send({"CLUSTER", "SETSLOT", std::to_string(self.slot()), "MIGRATING", wire::last_bulk(id[0])});
   const auto replies = co_await client.replies();
   self.context.log(fmt::format("{}: moving slot {} from shard {} to {}: {}", self.name, self.slot(), source,
                                target, to_string(command{replies[0]})));

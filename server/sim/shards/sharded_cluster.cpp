@@ -33,8 +33,8 @@ std::size_t sharded_cluster::add_shard(server_cluster_options options) {
                                         cluster::to_shard envelope) {
     network_.send({index, node}, std::move(sender), std::move(envelope));
   };
-  if (options.server.topology != redis::topology::cluster)
-    options.server.topology = redis::topology::sharded;
+  if (options.server.topology != resp::topology::cluster)
+    options.server.topology = resp::topology::sharded;
   shards_.push_back(std::make_unique<server_cluster>(options));
   shards_.back()->run_until(now_);
   handovers_.catch_up();

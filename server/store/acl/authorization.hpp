@@ -4,7 +4,7 @@
 
 #include "server/cluster/log_payload.hpp"
 #include "server/store/acl/user_table.hpp"
-#include "server/store/command_context.hpp"
+#include "server/store/dispatch/command_context.hpp"
 
 namespace troupe::store {
 

@@ -1,6 +1,6 @@
 #include "server/store/acl/password.hpp"
 
-#include "server/store/digest.hpp"
+#include "server/store/text/digest.hpp"
 
 namespace troupe::store {
 

@@ -1,7 +1,7 @@
 #include "server/store/acl/rules.hpp"
 
 #include "server/store/acl/password.hpp"
-#include "server/store/ascii.hpp"
+#include "server/store/text/ascii.hpp"
 
 #include <fmt/format.h>
 

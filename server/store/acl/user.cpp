@@ -1,9 +1,9 @@
 #include "server/store/acl/user.hpp"
 
 #include "server/store/acl/password.hpp"
-#include "server/store/ascii.hpp"
-#include "server/store/commands.hpp"
-#include "server/store/glob.hpp"
+#include "server/store/dispatch/commands.hpp"
+#include "server/store/text/ascii.hpp"
+#include "server/store/text/glob.hpp"
 
 #include <fmt/format.h>
 

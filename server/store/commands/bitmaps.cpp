@@ -1,9 +1,9 @@
 // Bitmap commands. Bit 0 is the most significant bit of the first byte.
 
-#include "server/store/commands.hpp"
 #include "server/store/commands/arguments.hpp"
 #include "server/store/commands/strings.hpp"
-#include "server/store/numbers.hpp"
+#include "server/store/dispatch/commands.hpp"
+#include "server/store/text/numbers.hpp"
 
 #include <bit>
 

@@ -1,8 +1,8 @@
 #include "server/store/commands/blocking.hpp"
 
-#include "server/store/ascii.hpp"
-#include "server/store/commands.hpp"
-#include "server/store/numbers.hpp"
+#include "server/store/dispatch/commands.hpp"
+#include "server/store/text/ascii.hpp"
+#include "server/store/text/numbers.hpp"
 
 #include <algorithm>
 #include <cmath>

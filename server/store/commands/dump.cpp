@@ -2,8 +2,8 @@
 
 #include "server/store/commands/dump.hpp"
 
-#include "server/store/commands.hpp"
 #include "server/store/commands/expire.hpp"
+#include "server/store/dispatch/commands.hpp"
 #include "server/store/keyspace_state.hpp"
 
 namespace troupe::store {

@@ -2,7 +2,7 @@
 
 #include "server/store/commands/expire.hpp"
 
-#include "server/store/commands.hpp"
+#include "server/store/dispatch/commands.hpp"
 
 #include <fmt/format.h>
 

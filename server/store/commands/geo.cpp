@@ -1,9 +1,9 @@
 // Geospatial commands. They operate on sorted sets whose scores are geohashes.
 
-#include "server/store/commands.hpp"
 #include "server/store/commands/arguments.hpp"
+#include "server/store/dispatch/commands.hpp"
 #include "server/store/geo/search.hpp"
-#include "server/store/numbers.hpp"
+#include "server/store/text/numbers.hpp"
 
 #include <fmt/format.h>
 

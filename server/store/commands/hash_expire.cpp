@@ -1,9 +1,9 @@
 // Hash commands with a FIELDS argument: HEXPIRE and its family, HGETEX, HSETEX and HGETDEL. Replies and
 // errors are those of Valkey 9. As in Redis 8, options may also follow the fields.
 
-#include "server/store/commands.hpp"
 #include "server/store/commands/arguments.hpp"
 #include "server/store/commands/expire.hpp"
+#include "server/store/dispatch/commands.hpp"
 
 #include <algorithm>
 

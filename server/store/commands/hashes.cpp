@@ -1,10 +1,10 @@
 // Hash commands. Those for field TTLs are in hash_expire.cpp.
 
-#include "server/store/commands.hpp"
 #include "server/store/commands/sampling.hpp"
 #include "server/store/commands/scan.hpp"
-#include "server/store/long_double.hpp"
-#include "server/store/numbers.hpp"
+#include "server/store/dispatch/commands.hpp"
+#include "server/store/text/long_double.hpp"
+#include "server/store/text/numbers.hpp"
 
 namespace troupe::store::hashes {
 

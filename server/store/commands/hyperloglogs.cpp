@@ -6,9 +6,9 @@
 
 #include "server/store/commands/hyperloglogs.hpp"
 
-#include "server/store/command_context.hpp"
-#include "server/store/commands.hpp"
-#include "server/store/portable_numbers.hpp"
+#include "server/store/dispatch/command_context.hpp"
+#include "server/store/dispatch/commands.hpp"
+#include "server/store/text/portable_numbers.hpp"
 
 #include <algorithm>
 #include <array>

@@ -1,9 +1,9 @@
 // Generic commands for keys of any type.
 
-#include "server/store/commands.hpp"
 #include "server/store/commands/scan.hpp"
+#include "server/store/dispatch/commands.hpp"
 #include "server/store/keyspace_state.hpp"
-#include "server/store/numbers.hpp"
+#include "server/store/text/numbers.hpp"
 
 namespace troupe::store::keys {
 

@@ -1,9 +1,9 @@
 // List commands.
 
-#include "server/store/commands.hpp"
 #include "server/store/commands/arguments.hpp"
 #include "server/store/commands/blocking.hpp"
 #include "server/store/commands/sampling.hpp"
+#include "server/store/dispatch/commands.hpp"
 
 namespace troupe::store::lists {
 

@@ -1,11 +1,11 @@
 // Scripting commands: EVAL, EVALSHA and SCRIPT.
 
-#include "server/store/command_context.hpp"
-#include "server/store/commands.hpp"
-#include "server/store/digest.hpp"
+#include "server/store/dispatch/command_context.hpp"
+#include "server/store/dispatch/commands.hpp"
 #include "server/store/keyspace_state.hpp"
-#include "server/store/numbers.hpp"
-#include "server/store/script_session.hpp"
+#include "server/store/scripts/script_session.hpp"
+#include "server/store/text/digest.hpp"
+#include "server/store/text/numbers.hpp"
 
 #include <fmt/format.h>
 

@@ -1,8 +1,8 @@
 // Union, intersection and difference of sorted sets. Plain sets are accepted as inputs, with a score of 1.
 
-#include "server/store/commands.hpp"
 #include "server/store/commands/arguments.hpp"
-#include "server/store/numbers.hpp"
+#include "server/store/dispatch/commands.hpp"
+#include "server/store/text/numbers.hpp"
 
 #include <fmt/format.h>
 

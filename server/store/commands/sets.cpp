@@ -1,9 +1,9 @@
 // Set commands.
 
-#include "server/store/commands.hpp"
 #include "server/store/commands/arguments.hpp"
 #include "server/store/commands/sampling.hpp"
 #include "server/store/commands/scan.hpp"
+#include "server/store/dispatch/commands.hpp"
 
 namespace troupe::store::sets {
 

@@ -1,10 +1,10 @@
 // SORT and SORT_RO: sort a collection numerically, lexicographically, or by the values of other keys.
 
 #include "server/store/acl/user.hpp"
-#include "server/store/commands.hpp"
 #include "server/store/commands/arguments.hpp"
+#include "server/store/dispatch/commands.hpp"
 #include "server/store/keyspace_state.hpp"
-#include "server/store/numbers.hpp"
+#include "server/store/text/numbers.hpp"
 
 #include <bit>
 #include <cmath>

@@ -1,11 +1,11 @@
 // Sorted set commands. Union, intersection and difference are in set_operations.cpp.
 
-#include "server/store/commands.hpp"
 #include "server/store/commands/arguments.hpp"
 #include "server/store/commands/blocking.hpp"
 #include "server/store/commands/sampling.hpp"
 #include "server/store/commands/scan.hpp"
 #include "server/store/commands/zset_range.hpp"
+#include "server/store/dispatch/commands.hpp"
 
 #include <cmath>
 #include <deque>

@@ -1,8 +1,8 @@
 // Consumer group commands. XREADGROUP is in stream_reads.cpp.
 
-#include "server/store/commands.hpp"
 #include "server/store/commands/stream_arguments.hpp"
-#include "server/store/numbers.hpp"
+#include "server/store/dispatch/commands.hpp"
+#include "server/store/text/numbers.hpp"
 
 #include <fmt/format.h>
 

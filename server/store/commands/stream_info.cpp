@@ -1,7 +1,7 @@
 // XINFO: introspection of streams, consumer groups and consumers.
 
-#include "server/store/commands.hpp"
 #include "server/store/commands/stream_arguments.hpp"
+#include "server/store/dispatch/commands.hpp"
 
 #include <fmt/format.h>
 

@@ -1,10 +1,10 @@
 // XREAD and XREADGROUP.
 
-#include "server/store/commands.hpp"
 #include "server/store/commands/blocking.hpp"
 #include "server/store/commands/stream_arguments.hpp"
+#include "server/store/dispatch/commands.hpp"
 #include "server/store/keyspace_state.hpp"
-#include "server/store/numbers.hpp"
+#include "server/store/text/numbers.hpp"
 
 #include <fmt/format.h>
 

@@ -1,7 +1,7 @@
 // Stream commands that add, query and delete entries.
 
-#include "server/store/commands.hpp"
 #include "server/store/commands/stream_arguments.hpp"
+#include "server/store/dispatch/commands.hpp"
 
 #include <fmt/format.h>
 

@@ -1,11 +1,11 @@
 // String and counter commands.
 
 #include "server/store/commands/strings.hpp"
-#include "server/store/commands.hpp"
 #include "server/store/commands/arguments.hpp"
 #include "server/store/commands/expire.hpp"
-#include "server/store/long_double.hpp"
-#include "server/store/numbers.hpp"
+#include "server/store/dispatch/commands.hpp"
+#include "server/store/text/long_double.hpp"
+#include "server/store/text/numbers.hpp"
 
 namespace troupe::store {
 

@@ -1,7 +1,7 @@
 #pragma once
 // Declarations shared by the string, bitmap and LCS commands.
 
-#include "server/store/command_context.hpp"
+#include "server/store/dispatch/command_context.hpp"
 
 namespace troupe::store {
 

@@ -2,7 +2,7 @@
 
 #include "server/store/acl/authorization.hpp"
 #include "server/store/acl/rules.hpp"
-#include "server/store/commands.hpp"
+#include "server/store/dispatch/commands.hpp"
 #include "server/store/keyspace_state.hpp"
 
 namespace troupe::store::user_commands {

@@ -1,6 +1,6 @@
 #include "server/store/commands/zset_range.hpp"
 
-#include "server/store/numbers.hpp"
+#include "server/store/text/numbers.hpp"
 
 namespace troupe::store {
 

@@ -1,6 +1,6 @@
 #include "server/store/geo/geohash.hpp"
 
-#include "server/store/portable_numbers.hpp"
+#include "server/store/text/portable_numbers.hpp"
 
 #include <algorithm>
 #include <string_view>

@@ -3,7 +3,7 @@
 // sphere that Redis uses. Results are identical on all platforms.
 
 #include "server/store/geo/geohash.hpp"
-#include "server/store/meter.hpp"
+#include "server/store/limits/meter.hpp"
 #include "server/store/types/sorted_set.hpp"
 
 #include <vector>

@@ -1,9 +1,9 @@
 // The `redis` library: redis.call and the rest of the scripting API.
 
-#include "server/store/commands.hpp"
-#include "server/store/digest.hpp"
+#include "server/store/dispatch/commands.hpp"
 #include "server/store/lua/script_context.hpp"
 #include "server/store/lua/values.hpp"
+#include "server/store/text/digest.hpp"
 
 #include <fmt/format.h>
 

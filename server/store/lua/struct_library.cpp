@@ -1,7 +1,7 @@
 // The `struct` library: packs and unpacks binary data.
 
 #include "server/store/lua/script_context.hpp"
-#include "server/store/portable_numbers.hpp"
+#include "server/store/text/portable_numbers.hpp"
 
 #include <bit>
 #include <climits>

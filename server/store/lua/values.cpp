@@ -1,7 +1,7 @@
 #include "server/store/lua/values.hpp"
 
 #include "server/store/lua/script_context.hpp"
-#include "server/store/portable_numbers.hpp"
+#include "server/store/text/portable_numbers.hpp"
 
 #include <fmt/format.h>
 

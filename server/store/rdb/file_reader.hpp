@@ -1,7 +1,7 @@
 #pragma once
 // Reads a dump file of Redis 2.6 to 8 or Valkey 7 to 9, one key at a time.
 
-#include "server/store/item.hpp"
+#include "server/store/databases/item.hpp"
 #include "server/store/rdb/format.hpp"
 
 #include <functional>

@@ -1,10 +1,10 @@
 #pragma once
 // Writes a dump file incrementally while writes continue.
 
-#include "server/store/function_libraries.hpp"
-#include "server/store/item_table.hpp"
-#include "server/store/keyspace_view.hpp"
+#include "server/store/databases/item_table.hpp"
+#include "server/store/databases/keyspace_view.hpp"
 #include "server/store/rdb/value_writer.hpp"
+#include "server/store/scripts/function_libraries.hpp"
 
 #include <vector>
 

@@ -1,5 +1,5 @@
-#include "server/store/ascii.hpp"
 #include "server/store/rdb/codes.hpp"
+#include "server/store/text/ascii.hpp"
 
 #include <fmt/format.h>
 #include <isa-l/crc64.h>

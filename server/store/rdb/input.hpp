@@ -1,7 +1,7 @@
 #pragma once
 // Reads the primitives of the RDB format from a payload or a file.
 
-#include "server/store/meter.hpp"
+#include "server/store/limits/meter.hpp"
 #include "server/store/rdb/codes.hpp"
 
 #include <functional>

@@ -1,8 +1,8 @@
 #include "server/store/rdb/packed.hpp"
 
-#include "server/store/numbers.hpp"
 #include "server/store/rdb/bytes.hpp"
 #include "server/store/rdb/input.hpp"
+#include "server/store/text/numbers.hpp"
 
 #include <algorithm>
 #include <charconv>

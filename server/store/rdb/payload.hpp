@@ -1,10 +1,10 @@
 #pragma once
 // The payloads of DUMP and FUNCTION DUMP: a value or libraries, the RDB version, and a CRC-64.
 
-#include "server/store/item.hpp"
-#include "server/store/meter.hpp"
+#include "server/store/databases/item.hpp"
+#include "server/store/databases/unix_offset.hpp"
+#include "server/store/limits/meter.hpp"
 #include "server/store/rdb/format.hpp"
-#include "server/store/unix_offset.hpp"
 
 #include <span>
 #include <string>

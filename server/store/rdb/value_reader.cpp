@@ -1,7 +1,7 @@
 #include "server/store/rdb/value_reader.hpp"
 
-#include "server/store/numbers.hpp"
 #include "server/store/rdb/skipped_key.hpp"
+#include "server/store/text/numbers.hpp"
 
 #include <fmt/format.h>
 

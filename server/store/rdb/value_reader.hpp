@@ -1,10 +1,10 @@
 #pragma once
 // Decodes one value, in any encoding that Redis or Valkey has written.
 
-#include "server/store/item.hpp"
+#include "server/store/databases/item.hpp"
+#include "server/store/databases/unix_offset.hpp"
 #include "server/store/rdb/input.hpp"
 #include "server/store/rdb/packed.hpp"
-#include "server/store/unix_offset.hpp"
 
 namespace troupe::store::rdb {
 

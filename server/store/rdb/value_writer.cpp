@@ -1,7 +1,7 @@
 #include "server/store/rdb/value_writer.hpp"
 
-#include "server/store/numbers.hpp"
 #include "server/store/rdb/bytes.hpp"
+#include "server/store/text/numbers.hpp"
 
 #include <bit>
 

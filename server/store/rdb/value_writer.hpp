@@ -2,9 +2,9 @@
 // Encodes one value, in the plain encodings, which every version loads. Nothing is compressed, so the output
 // depends only on the value.
 
-#include "server/store/item.hpp"
+#include "server/store/databases/item.hpp"
+#include "server/store/databases/unix_offset.hpp"
 #include "server/store/rdb/codes.hpp"
-#include "server/store/unix_offset.hpp"
 
 #include <memory>
 #include <string>

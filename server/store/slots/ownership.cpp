@@ -1,6 +1,6 @@
 #include "server/store/slots/ownership.hpp"
 
-#include "server/store/commands.hpp"
+#include "server/store/dispatch/commands.hpp"
 
 namespace troupe::store {
 

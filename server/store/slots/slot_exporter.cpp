@@ -2,10 +2,10 @@
 
 #include "protocol/stable_hasher.hpp"
 #include "server/store/acl/rules.hpp"
+#include "server/store/databases/keyspace_view.hpp"
 #include "server/store/keyspace_state.hpp"
-#include "server/store/keyspace_view.hpp"
 #include "server/store/slots/chunk_format.hpp"
-#include "server/store/value_format.hpp"
+#include "server/store/snapshots/value_format.hpp"
 
 #include <algorithm>
 #include <tuple>

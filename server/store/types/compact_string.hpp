@@ -1,8 +1,8 @@
 #pragma once
 // A 16-byte string for keys and elements, of which a keyspace holds millions.
 
+#include "server/store/databases/prefetch.hpp"
 #include "server/store/precondition.hpp"
-#include "server/store/prefetch.hpp"
 #include "server/store/types/allocation.hpp"
 
 #include <algorithm>

@@ -1,7 +1,7 @@
 #pragma once
 // A small copy-on-write array, used for tree nodes.
 
-#include "server/store/prefetch.hpp"
+#include "server/store/databases/prefetch.hpp"
 #include "server/store/types/allocation.hpp"
 
 #include <algorithm>

@@ -7,7 +7,7 @@ namespace troupe::test::scripts {
 
 namespace {
 
-std::string encode(const std::vector<std::string_view>& args) { return redis::encode_command(args); }
+std::string encode(const std::vector<std::string_view>& args) { return resp::encode_command(args); }
 
 /// Returns the first line of the reply.
 std::string call(const server_process& node, const std::vector<std::string_view>& args) {

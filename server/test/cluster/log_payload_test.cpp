@@ -3,7 +3,7 @@
 #include "protocol/raft/entry.hpp"
 #include "protocol/request_entry.hpp"
 #include "server/cluster/log_payload.hpp"
-#include "server/store/relative_ttl.hpp"
+#include "server/store/dispatch/relative_ttl.hpp"
 
 #include <doctest/doctest.h>
 

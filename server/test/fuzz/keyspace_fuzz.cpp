@@ -2,11 +2,11 @@
 // bytes, and loading or verifying it in chunks must give the same result. Also stages the bytes as the
 // chunk of a slot, and as one record, which must leave a state that a snapshot can hold.
 
-#include "server/store/command_error.hpp"
+#include "server/store/dispatch/command_error.hpp"
 #include "server/store/keyspace.hpp"
 #include "server/store/slots/staging.hpp"
-#include "server/store/snapshot_loader.hpp"
-#include "server/store/snapshot_serializer.hpp"
+#include "server/store/snapshots/snapshot_loader.hpp"
+#include "server/store/snapshots/snapshot_serializer.hpp"
 #include "test/fuzz/fuzz.hpp"
 #include "test/support/snapshot_chunks.hpp"
 

@@ -3,8 +3,8 @@
 
 #include "protocol/overloaded.hpp"
 #include "server/resp/connection/connection.hpp"
-#include "server/store/ascii.hpp"
-#include "server/store/commands.hpp"
+#include "server/store/dispatch/commands.hpp"
+#include "server/store/text/ascii.hpp"
 #include "test/fuzz/fuzz.hpp"
 
 #include <algorithm>
@@ -17,7 +17,7 @@ namespace {
 const store::command_info* const commands[] = {store::find_command("GET"), store::find_command("SET")};
 
 /// Replies to each command with its last argument as raw RESP.
-void respond(redis::backend& backend, redis::connection& client) {
+void respond(resp::backend& backend, resp::connection& client) {
   const overloaded handle{[&](const cluster::store_request& request) {
                             const auto* const run = std::get_if<cluster::run_command>(&request.operation);
                             client.requests().on_reply(
@@ -25,9 +25,9 @@ void respond(redis::backend& backend, redis::connection& client) {
                                 run ? cluster::typed_reply{std::string(run->command.args().back()) + "\r\n"}
                                     : cluster::typed_reply::error("ERR not a command"));
                           },
-                          [&](const redis::read_barrier_request&) { backend.barriers().finish(true, {}); },
-                          [&](const redis::status_request&) { client.dispatcher().on_status(); },
-                          [&](const redis::trace_request& request) {
+                          [&](const resp::read_barrier_request&) { backend.barriers().finish(true, {}); },
+                          [&](const resp::status_request&) { client.dispatcher().on_status(); },
+                          [&](const resp::trace_request& request) {
                             client.requests().on_reply(request.key.ticket, cluster::typed_reply::ok());
                           },
                           [](const auto&) {}};
@@ -36,11 +36,11 @@ void respond(redis::backend& backend, redis::connection& client) {
 }
 
 std::string output_for(std::string_view input, std::size_t chunk_size) {
-  redis::backend backend({});
-  redis::server_state server({}, commands, backend, {});
-  redis::connection client(server, {1, "127.0.0.1:1", "127.0.0.1:2"});
+  resp::backend backend({});
+  resp::server_state server({}, commands, backend, {});
+  resp::connection client(server, {1, "127.0.0.1:1", "127.0.0.1:2"});
   std::string output;
-  redis::output_chunk chunk;
+  resp::output_chunk chunk;
   for (; !input.empty(); input.remove_prefix(std::min(chunk_size, input.size()))) {
     const auto copy = std::make_unique<std::string>(input.substr(0, chunk_size));
     client.receive(*copy);

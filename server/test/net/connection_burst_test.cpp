@@ -50,13 +50,13 @@ TEST_CASE("an established client does not wait for a burst of TLS handshakes") {
     socket.set_option(asio::ip::tcp::no_delay(true));
     return socket;
   };
-  auto established = connect(sockets.listen("127.0.0.1", 0, redis::service::data, nullptr));
+  auto established = connect(sockets.listen("127.0.0.1", 0, resp::service::data, nullptr));
   loop.io().run_one();
-  const auto client = std::get<redis::socket_opened>(sockets.poll().at(0)).client;
+  const auto client = std::get<resp::socket_opened>(sockets.poll().at(0)).client;
   sockets.read(client);
   sockets.poll();
 
-  const auto tls_port = sockets.listen("127.0.0.1", 0, redis::service::data, &tls);
+  const auto tls_port = sockets.listen("127.0.0.1", 0, resp::service::data, &tls);
   std::vector<asio::ip::tcp::socket> newcomers;
   newcomers.reserve(burst);
   for (int n = 0; n < burst; ++n)

@@ -4,7 +4,7 @@
 #include "server/sim/command_generator.hpp"
 #include "server/store/acl/password.hpp"
 #include "server/store/acl/rules.hpp"
-#include "server/store/commands.hpp"
+#include "server/store/dispatch/commands.hpp"
 #include "server/test/resp/node_fixture.hpp"
 
 #include <fmt/format.h>
@@ -291,13 +291,13 @@ TEST_CASE_FIXTURE(acl_fixture, "the node's password stands in for nopass, and ad
 }
 
 TEST_CASE("MONITOR and SLOWLOG get no passwords") {
-  redis::dispatch_table table(redis::service::data, store::all_commands());
+  resp::dispatch_table table(resp::service::data, store::all_commands());
   for (const auto* const line : {"auth u hunter2", "HELLO 3 auth u hunter2 SETNAME n",
                                  "ACL SETUSER u >hunter2", "CONFIG SET timeout 0 REQUIREPASS hunter2"}) {
     const auto command = test::to_command(line);
     std::string error;
     const auto& info = table.find(command.args(), error)->info();
-    CHECK_FALSE(has(to_string(redis::redact(info, command.args())), "hunter2"));
+    CHECK_FALSE(has(to_string(resp::redact(info, command.args())), "hunter2"));
   }
 }
 

@@ -106,7 +106,7 @@ TEST_CASE_FIXTURE(limits_fixture, "each class of clients has its own hard output
   send(first, "CONFIG SET client-output-buffer-limit 'pubsub 0 0 0'");
   const auto unlimited = stalled_client("SUBSCRIBE c");
   for (int n = 0; n < 33; ++n)
-    server().channels().publish(redis::subscription_kind::channel, "c", std::string(1 << 20, 'x'));
+    server().channels().publish(resp::subscription_kind::channel, "c", std::string(1 << 20, 'x'));
   CHECK_FALSE(connection(unlimited).is_closed());
 }
 
@@ -170,9 +170,9 @@ TEST_CASE_FIXTURE(limits_fixture,
   overflow();
   overflow();
   CHECK(take_log() == "");
-  advance(redis::disconnection_log::interval);
+  advance(resp::disconnection_log::interval);
   CHECK(take_log().ends_with(" and 1 more: unread output exceeded client-output-buffer-limit\n"));
-  advance(redis::disconnection_log::interval);
+  advance(resp::disconnection_log::interval);
   CHECK(take_log() == "");
 }
 

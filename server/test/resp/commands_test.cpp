@@ -114,7 +114,7 @@ TEST_CASE_FIXTURE(redis_fixture, "TIME returns the server's cached time") {
 // ---- other clients
 
 TEST_CASE_FIXTURE(redis_fixture, "CLIENT LIST has a line for each client") {
-  const redis::connection other(server, socket());
+  const resp::connection other(server, socket());
   advance(std::chrono::seconds(5));
   const auto list = send("CLIENT SETNAME me\r\nSELECT 4\r\nCLIENT LIST\r\n");
   CHECK(list.find(
@@ -128,7 +128,7 @@ TEST_CASE_FIXTURE(redis_fixture, "CLIENT LIST has a line for each client") {
 
 TEST_CASE_FIXTURE(redis_fixture,
                   "CLIENT KILL closes other clients immediately, and the caller after the reply") {
-  redis::connection other(server, socket());
+  resp::connection other(server, socket());
   CHECK(send("CLIENT KILL TYPE normal\r\n") == ":1\r\n");
   CHECK(other.is_finished());
   CHECK(was_woken(other));
@@ -138,7 +138,7 @@ TEST_CASE_FIXTURE(redis_fixture,
 }
 
 TEST_CASE_FIXTURE(redis_fixture, "MONITOR shows the commands of other clients, but no passwords") {
-  redis::connection other(server, socket());
+  resp::connection other(server, socket());
   CHECK(send("MONITOR\r\n") == "+OK\r\n");
   send(other, "SELECT 3\r\nset a \"b \\x01\\n\"\r\nAUTH x y\r\nHELLO 2 AUTH default x\r\n");
   CHECK(was_woken(client));
@@ -151,7 +151,7 @@ TEST_CASE_FIXTURE(redis_fixture, "MONITOR shows the commands of other clients, b
 }
 
 TEST_CASE_FIXTURE(redis_fixture, "CLIENT PAUSE delays data commands and preserves their order") {
-  redis::connection other(server, socket());
+  resp::connection other(server, socket());
   send("CLIENT PAUSE 100 WRITE\r\n");
   CHECK(send(other, "GET a\r\nSET a 1\r\nPING\r\n") == "");
   CHECK(submitted() == "GET a\n");
@@ -236,7 +236,7 @@ TEST_CASE_FIXTURE(redis_fixture, "SLOWLOG records the arguments, shortened as in
         "$5\r\nvalue\r\n$3\r\nkey\r\n$5\r\nvalue\r\n$15\r\n127.0.0.1:50001\r\n$0\r\n\r\n");
   CHECK(send("SLOWLOG RESET\r\nSLOWLOG GET\r\n") == "+OK\r\n*0\r\n");
   const std::string long_argument(129, 'x');
-  const auto shown = redis::abbreviate_command(std::vector<std::string_view>(33, long_argument));
+  const auto shown = resp::abbreviate_command(std::vector<std::string_view>(33, long_argument));
   CHECK(shown.size() == 32);
   CHECK(shown.front() == std::string(128, 'x') + "... (1 more bytes)");
   CHECK(shown.back() == "... (2 more arguments)");

@@ -1,8 +1,8 @@
 // Compares command metadata and connection-level rules with a real Redis, 7.0 or later.
 
 #include "server/sim/command_generator.hpp"
-#include "server/store/commands.hpp"
-#include "server/store/digest.hpp"
+#include "server/store/dispatch/commands.hpp"
+#include "server/store/text/digest.hpp"
 #include "server/test/resp/node_fixture.hpp"
 #include "server/test/store/real_redis.hpp"
 
@@ -22,7 +22,7 @@ struct server_pair {
   server_pair() { ours({"HELLO", "3"}); }
 
   std::string ours(const arguments& args) {
-    node.receive(node.first, redis::encode_command(args));
+    node.receive(node.first, resp::encode_command(args));
     return node.read_bytes(node.first);
   }
   void check_same_reply(const arguments& args) {

@@ -120,13 +120,13 @@ TEST_CASE_FIXTURE(redis_fixture, "large replies reduce the number of requests in
 TEST_CASE_FIXTURE(redis_fixture, "input is paused while too many commands are pending") {
   warm_up_with_small_replies(*this);
   std::string pipeline;
-  for (std::size_t n = 0; n < redis::max_pending_commands + 2; ++n)
+  for (std::size_t n = 0; n < resp::max_pending_commands + 2; ++n)
     pipeline += "GET a\r\n";
   send(pipeline);
-  CHECK(pending_count() == redis::max_pending_commands);
+  CHECK(pending_count() == resp::max_pending_commands);
   CHECK_FALSE(client.wants_input());
   reply(":1\r\n");
-  CHECK(pending_count() == redis::max_pending_commands);
+  CHECK(pending_count() == resp::max_pending_commands);
   while (pending_count() > 1)
     reply(":1\r\n");
   CHECK(client.wants_input());
@@ -134,7 +134,7 @@ TEST_CASE_FIXTURE(redis_fixture, "input is paused while too many commands are pe
 }
 
 TEST_CASE_FIXTURE(redis_fixture, "input is paused while the pending commands are too large") {
-  const std::string value(redis::max_command_bytes - 100, 'x');
+  const std::string value(resp::max_command_bytes - 100, 'x');
   for (int n = 0; n < 3; ++n)
     send("*3\r\n$3\r\nSET\r\n$1\r\na\r\n$" + std::to_string(value.size()) + "\r\n" + value + "\r\n");
   CHECK(pending_count() == 3);
@@ -144,14 +144,14 @@ TEST_CASE_FIXTURE(redis_fixture, "input is paused while the pending commands are
 }
 
 TEST_CASE_FIXTURE(redis_fixture, "input is paused above the soft output limit") {
-  const auto large_reply = "$" + std::to_string(redis::output_soft_limit) + "\r\n" +
-                           std::string(redis::output_soft_limit, 'x') + "\r\n";
+  const auto large_reply = "$" + std::to_string(resp::output_soft_limit) + "\r\n" +
+                           std::string(resp::output_soft_limit, 'x') + "\r\n";
   client.receive("GET a\r\nGET a\r\n");
   client.requests().on_reply(1, {large_reply});
   client.receive("GET b\r\n");
   CHECK(pending_count() == 2); // only the first two requests
   CHECK_FALSE(client.wants_input());
-  redis::output_chunk buffer;
+  resp::output_chunk buffer;
   client.next_output(buffer);
   CHECK_FALSE(client.wants_input()); // it is being sent
   client.next_output(buffer);
@@ -160,9 +160,9 @@ TEST_CASE_FIXTURE(redis_fixture, "input is paused above the soft output limit") 
 }
 
 TEST_CASE_FIXTURE(redis_fixture, "a client is disconnected above the hard output limit") {
-  const std::string large_reply = "$" + std::to_string(redis::max_command_bytes) + "\r\n" +
-                                  std::string(redis::max_command_bytes, 'x') + "\r\n";
-  const auto limit = redis::output_hard_limit / redis::max_command_bytes + 1;
+  const std::string large_reply = "$" + std::to_string(resp::max_command_bytes) + "\r\n" +
+                                  std::string(resp::max_command_bytes, 'x') + "\r\n";
+  const auto limit = resp::output_hard_limit / resp::max_command_bytes + 1;
   const auto first = warm_up_with_small_replies(*this);
   for (std::size_t n = 0; n < 2 * limit; ++n)
     client.receive("GET a\r\n");
@@ -177,10 +177,10 @@ TEST_CASE_FIXTURE(redis_fixture, "a client is disconnected above the hard output
 
 TEST_CASE("the largest client is evicted above maxmemory-clients") {
   redis_fixture fixture({.max_client_memory = 1'000'000});
-  redis::connection largest(fixture.server, fixture.socket("127.0.0.1:2"));
-  redis::connection exempt(fixture.server, fixture.socket("127.0.0.1:3"));
+  resp::connection largest(fixture.server, fixture.socket("127.0.0.1:2"));
+  resp::connection exempt(fixture.server, fixture.socket("127.0.0.1:3"));
   fixture.send(exempt, "CLIENT NO-EVICT on\r\n");
-  const auto send_partial = [&](redis::connection& connection, std::size_t bytes) {
+  const auto send_partial = [&](resp::connection& connection, std::size_t bytes) {
     fixture.send(connection, "*1\r\n$10000000\r\n" + std::string(bytes, 'x'));
   };
   send_partial(exempt, 500'000);
@@ -212,7 +212,7 @@ TEST_CASE("commands require authentication when a password is set") {
 
 TEST_CASE("a client with a certificate needs no password, even after RESET") {
   redis_fixture fixture({.password = "secret"});
-  redis::connection client(fixture.server, fixture.socket("10.0.0.1:5", true));
+  resp::connection client(fixture.server, fixture.socket("10.0.0.1:5", true));
   CHECK(fixture.send(client, "PING\r\nRESET\r\nPING\r\n") == "+PONG\r\n+RESET\r\n+PONG\r\n");
 }
 
@@ -221,7 +221,7 @@ namespace {
 /// The error for a new client from `address`; nullopt if it is accepted.
 std::optional<std::string_view> admission_error(redis_fixture& fixture, const std::string& address,
                                                 bool has_certificate = false) {
-  const redis::connection client(fixture.server, fixture.socket(address, has_certificate));
+  const resp::connection client(fixture.server, fixture.socket(address, has_certificate));
   return fixture.server.limits().check_admission(client);
 }
 
@@ -247,10 +247,10 @@ TEST_CASE("at maxclients, a connection that never sent a command is evicted firs
   redis_fixture fixture({.max_clients = 2});
   fixture.send("PING\r\n");
   CHECK_FALSE(admission_error(fixture, "127.0.0.1:5"));
-  redis::connection idle(fixture.server, fixture.socket("127.0.0.1:5"));
+  resp::connection idle(fixture.server, fixture.socket("127.0.0.1:5"));
   CHECK_FALSE(admission_error(fixture, "127.0.0.1:6"));
   CHECK(idle.is_finished());
-  redis::connection busy(fixture.server, fixture.socket("127.0.0.1:7"));
+  resp::connection busy(fixture.server, fixture.socket("127.0.0.1:7"));
   fixture.send(busy, "PING\r\n");
   CHECK(admission_error(fixture, "127.0.0.1:8") == "ERR max number of clients reached");
   CHECK_FALSE(busy.is_finished());

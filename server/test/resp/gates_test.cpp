@@ -1,7 +1,7 @@
 // The flags that the gates act on, and the read barriers that they wait for.
 
 #include "server/resp/read_barriers.hpp"
-#include "server/store/commands.hpp"
+#include "server/store/dispatch/commands.hpp"
 #include "server/test/resp/redis_fixture.hpp"
 
 #include <doctest/doctest.h>
@@ -15,7 +15,7 @@ using store::command_flag;
 TEST_SUITE_BEGIN("redis: gates");
 
 TEST_CASE("every subcommand of TROUPE and CLIENT has the flags of its family") {
-  const redis::dispatch_table table(redis::service::data, store::all_commands());
+  const resp::dispatch_table table(resp::service::data, store::all_commands());
   for (const auto* const command : table.all()) {
     const auto& info = command->info();
     CAPTURE(info.name);
@@ -27,7 +27,7 @@ TEST_CASE("every subcommand of TROUPE and CLIENT has the flags of its family") {
 }
 
 TEST_CASE("a barrier in flight does not serve those who ask after it has begun") {
-  redis::read_barriers barriers;
+  resp::read_barriers barriers;
   CHECK_FALSE(barriers.start(0s));
   const auto first = barriers.request();
   REQUIRE(barriers.start(1s));
@@ -45,7 +45,7 @@ TEST_CASE("a barrier in flight does not serve those who ask after it has begun")
 }
 
 TEST_CASE("a failed barrier is repeated after a delay, until one passes") {
-  redis::read_barriers barriers;
+  resp::read_barriers barriers;
   const auto wanted = barriers.request();
   REQUIRE(barriers.start(1s));
   barriers.finish(false, 2s);
@@ -62,11 +62,11 @@ TEST_CASE("a failed barrier is repeated after a delay, until one passes") {
 }
 
 TEST_CASE("a node whose barrier is overdue counts as cut off until the barrier passes") {
-  redis::read_barriers barriers;
+  resp::read_barriers barriers;
   barriers.request();
   REQUIRE(barriers.start(0s));
   CHECK_FALSE(barriers.has_outcome());
-  barriers.update_time(redis::read_barriers::timeout);
+  barriers.update_time(resp::read_barriers::timeout);
   CHECK(barriers.has_outcome());
   CHECK_FALSE(barriers.has_quorum());
   barriers.finish(true, 5s);

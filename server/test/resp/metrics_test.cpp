@@ -20,11 +20,11 @@ std::string value_of(const std::string& text, const std::string& name) {
 } // namespace
 
 TEST_CASE("a node is ready only if it is loaded, a member, led and current") {
-  redis::cluster_status status;
+  resp::cluster_status status;
   status.id = "2";
   status.members.resize(2);
   auto &leader = status.members[0], &self = status.members[1];
-  const auto reason = [&] { return redis::unready_reason(status, false); };
+  const auto reason = [&] { return resp::unready_reason(status, false); };
   CHECK(reason() == "the node is not a member of a cluster");
   self.id = "2";
   self.role = "learner";
@@ -35,11 +35,11 @@ TEST_CASE("a node is ready only if it is loaded, a member, led and current") {
   leader.is_reachable = true;
   CHECK(reason() == "the node has not caught up since its start");
   status.has_caught_up = true;
-  self.lag = redis::max_healthy_lag;
+  self.lag = resp::max_healthy_lag;
   CHECK(reason() == "");
   status.is_awaiting_links = true;
   CHECK(reason().starts_with("the node cannot yet exchange messages with every voter"));
-  CHECK(redis::unready_reason(status, true) == "the node is loading its data");
+  CHECK(resp::unready_reason(status, true) == "the node is loading its data");
   ++self.lag;
   CHECK(reason() == "the node lags by 10001 entries");
   self.is_stalled = true;
@@ -47,27 +47,27 @@ TEST_CASE("a node is ready only if it is loaded, a member, led and current") {
 }
 
 TEST_CASE("the warning about a stalled member tells a missing link from a slow node") {
-  redis::cluster_status status;
+  resp::cluster_status status;
   status.members.resize(2);
   auto &leader = status.members[0], &follower = status.members[1];
   leader.id = to_string(replica_id{1});
   leader.is_leader = leader.is_reachable = follower.is_reachable = true;
   follower.id = to_string(replica_id{2});
   follower.name = "beta";
-  CHECK(redis::lag_warning(status, follower) == "");
+  CHECK(resp::lag_warning(status, follower) == "");
   follower.is_stalled = true;
   leader.last_report.heard_peers.value = {replica_id{2}};
-  CHECK(redis::lag_warning(status, follower) ==
+  CHECK(resp::lag_warning(status, follower) ==
         "replication lag: beta cannot exchange messages with a leader");
   follower.last_report.heard_peers.value = {replica_id{1}};
-  CHECK(redis::lag_warning(status, follower) ==
+  CHECK(resp::lag_warning(status, follower) ==
         "replication lag: beta has stopped storing or applying entries");
   leader.last_report.heard_peers.value.clear();
-  CHECK(redis::lag_warning(status, follower).ends_with("with a leader"));
+  CHECK(resp::lag_warning(status, follower).ends_with("with a leader"));
 }
 
 TEST_CASE("a learner is ready only if it stays a learner") {
-  redis::cluster_status status;
+  resp::cluster_status status;
   status.id = "0";
   status.has_caught_up = true;
   const auto add = [&](const char* role) {
@@ -77,7 +77,7 @@ TEST_CASE("a learner is ready only if it stays a learner") {
     member.is_leader = member.id == "1";
     member.is_reachable = true;
   };
-  const auto reason = [&] { return redis::unready_reason(status, false); };
+  const auto reason = [&] { return resp::unready_reason(status, false); };
   add("learner");
   add("voter");
   CHECK(reason() == "");
@@ -98,7 +98,7 @@ TEST_CASE("metrics: commands are counted and timed by name") {
   fixture.reply("+OK\r\n");
   fixture.reply("-ERR no\r\n");
   fixture.report_status();
-  const auto text = redis::metrics(fixture.server);
+  const auto text = resp::metrics(fixture.server);
   CHECK(value_of(text, "troupe_commands_total{command=\"set\"}") == "1");
   CHECK(value_of(text, "troupe_command_seconds_total{command=\"set\"}") == "0.003");
   CHECK(value_of(text, "troupe_failed_commands_total{command=\"get\"}") == "1");
@@ -115,7 +115,7 @@ TEST_CASE("metrics: errors are counted by code, and a made-up code cannot break 
   fixture.reply("-OOM no room\r\n");
   fixture.reply("-\xff\" made up\r\n");
   fixture.report_status();
-  const auto text = redis::metrics(fixture.server);
+  const auto text = resp::metrics(fixture.server);
   CHECK(value_of(text, R"(troupe_errors_total{code="OOM"})") == "1");
   CHECK(value_of(text, R"(troupe_errors_total{code="TIMEOUT"})") == "0");
   CHECK(value_of(text, R"(troupe_errors_total{code="other"})") == "1");
@@ -133,28 +133,28 @@ TEST_CASE("a refused write is a problem for five seconds, even if the status sho
   fixture.report_status();
   fixture.send("SET a 1\r\nSET a 1\r\n");
   fixture.reply("-ERR the client's fault\r\n");
-  CHECK(redis::find_problems(fixture.server).empty());
+  CHECK(resp::find_problems(fixture.server).empty());
   fixture.reply("-OOM no room\r\n");
-  const auto problems = redis::find_problems(fixture.server);
+  const auto problems = resp::find_problems(fixture.server);
   REQUIRE(problems.size() == 1);
   CHECK(problems.front().text == "commands failed with OOM in the last 5 s");
   fixture.advance(5s);
-  CHECK(redis::find_problems(fixture.server).empty());
+  CHECK(resp::find_problems(fixture.server).empty());
 }
 
 TEST_CASE("metrics: each reason for which writes fail has its label") {
-  redis::cluster_status status;
+  resp::cluster_status status;
   status.id = "1";
   status.has_caught_up = true;
   auto& self = status.members.emplace_back();
   self.id = "1";
   self.role = "voter";
   self.is_leader = self.is_reachable = true;
-  CHECK(redis::find_problems(status, false).empty());
+  CHECK(resp::find_problems(status, false).empty());
   const auto check = [&](const std::string& reason, const char* health, bool is_loading = false) {
     INFO(reason);
     const auto text =
-        redis::metrics(redis::health_metrics{.problems = redis::find_problems(status, is_loading)});
+        resp::metrics(resp::health_metrics{.problems = resp::find_problems(status, is_loading)});
     CHECK(value_of(text, "troupe_writes_failing{reason=\"" + reason + "\"}") == "1");
     CHECK(value_of(text, R"(troupe_writes_failing{reason="paused"})") == "0");
     CHECK(value_of(text, "troupe_health") == std::string(health));
@@ -187,7 +187,7 @@ TEST_CASE("metrics: each node has its own samples, with an escaped label") {
   status.members[1].traffic = {.sent_messages = 5, .round_trip = 2ms};
   status.sync_latency.add(1ms);
   fixture.report_status();
-  const auto text = redis::metrics(fixture.server);
+  const auto text = resp::metrics(fixture.server);
   CHECK(value_of(text, R"(troupe_peer_up{node="b\"\\"})") == "1");
   CHECK(value_of(text, R"(troupe_is_leader{node="alpha"})") == "0");
   CHECK(value_of(text, R"(troupe_lag_entries{node="b\"\\"})") == "8");

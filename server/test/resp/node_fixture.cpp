@@ -1,7 +1,7 @@
 #include "server/test/resp/node_fixture.hpp"
 
 #include "protocol/overloaded.hpp"
-#include "server/store/oom.hpp"
+#include "server/store/limits/oom.hpp"
 #include "server/test/resp/redis_fixture.hpp"
 
 #include <algorithm>
@@ -10,26 +10,26 @@ namespace troupe::test {
 
 namespace {
 
-redis::monotonic_micros to_micros(instant time) {
-  return std::chrono::duration_cast<redis::monotonic_micros>(time.since_start);
+resp::monotonic_micros to_micros(instant time) {
+  return std::chrono::duration_cast<resp::monotonic_micros>(time.since_start);
 }
 
 } // namespace
 
-node_fixture::node_fixture(const redis::settings& config)
+node_fixture::node_fixture(const resp::settings& config)
     : frontend_(config, sockets_, std::bind_front(&node_fixture::on_requests, this), to_micros(now_),
                 std::chrono::seconds(1'700'000'000)) {
   local.options.wants_key_ready = true;
 }
 
 node_fixture::client node_fixture::connect() {
-  redis::socket_event opened = redis::socket_opened{++last_client_, "127.0.0.1:50000", "127.0.0.1:6379"};
+  resp::socket_event opened = resp::socket_opened{++last_client_, "127.0.0.1:50000", "127.0.0.1:6379"};
   frontend_.on_socket_event(opened);
   return last_client_;
 }
 
 void node_fixture::receive(client from, std::string bytes, bool is_at_end) {
-  redis::socket_event input = redis::socket_read{from, std::move(bytes), is_at_end};
+  resp::socket_event input = resp::socket_read{from, std::move(bytes), is_at_end};
   frontend_.on_socket_event(input);
   run_until_idle();
 }
@@ -50,7 +50,7 @@ std::string node_fixture::read(client from) {
 
 void node_fixture::resume_reading(client id) {
   sockets_.stalled.erase(id);
-  redis::socket_event written = redis::socket_written{id};
+  resp::socket_event written = resp::socket_written{id};
   frontend_.on_socket_event(written);
   run_until_idle();
 }
@@ -69,12 +69,12 @@ std::string node_fixture::change_shard(cluster::shard_change change) {
 }
 
 void node_fixture::report_shards() {
-  auto view = std::make_shared<redis::shard_view>();
+  auto view = std::make_shared<resp::shard_view>();
   view->state = local.state.state().shard;
   view->shards.push_back({.name = view->state ? view->state->name : "", .is_reachable = true});
   view->shards.insert(view->shards.end(), other_shards.begin(), other_shards.end());
-  redis::response_batch batch = responses_.take();
-  batch.responses.emplace_back(redis::shards_changed{std::move(view)});
+  resp::response_batch batch = responses_.take();
+  batch.responses.emplace_back(resp::shards_changed{std::move(view)});
   frontend_.on_responses(batch);
 }
 
@@ -90,12 +90,12 @@ void node_fixture::install_snapshot() {
 }
 
 void node_fixture::set_leader(bool is_leader) {
-  auto status = std::make_shared<redis::node_status>();
+  auto status = std::make_shared<resp::node_status>();
   status->request_timeout = request_timeout;
   status->cluster.endpoints = {
       {.id = "1", .is_leader = is_leader, .is_online = true},
       {.id = "2", .is_leader = !is_leader, .was_leader = !is_leader, .is_online = true}};
-  redis::response_batch batch;
+  resp::response_batch batch;
   batch.status = std::move(status);
   frontend_.on_responses(batch);
   run_until_idle();
@@ -131,7 +131,7 @@ std::string node_fixture::in_flight() const {
 
 // ---- in place of the router
 
-void node_fixture::on_requests(redis::request_batch batch) {
+void node_fixture::on_requests(resp::request_batch batch) {
   blocked_.set_pause(batch.settings.pause);
   local.options.wants_modified_keys = batch.settings.wants_modified_keys;
   const overloaded handle{
@@ -142,19 +142,19 @@ void node_fixture::on_requests(redis::request_batch batch) {
           in_flight_.push_back(
               {cluster::requesters::client{request.key}, request.database, std::move(request.operation)});
       },
-      [&](const redis::status_request& request) { responses_.add_status_ready(request.client); },
-      [](const redis::trace_request&) {},
-      [](const redis::snapshot_request&) {},
-      [](const redis::export_request&) {},
-      [](const redis::continue_export&) {},
-      [&](const redis::read_barrier_request&) { responses_.add_barrier_ended(true); },
-      [&](const redis::unblock_request& request) { blocked_.unblock(request.key, request.with_error); },
-      [&](const redis::kill_request& request) { responses_.add_error(request.key, "NOTBUSY"); },
-      [&](const redis::shard_request& request) {
+      [&](const resp::status_request& request) { responses_.add_status_ready(request.client); },
+      [](const resp::trace_request&) {},
+      [](const resp::snapshot_request&) {},
+      [](const resp::export_request&) {},
+      [](const resp::continue_export&) {},
+      [&](const resp::read_barrier_request&) { responses_.add_barrier_ended(true); },
+      [&](const resp::unblock_request& request) { blocked_.unblock(request.key, request.with_error); },
+      [&](const resp::kill_request& request) { responses_.add_error(request.key, "NOTBUSY"); },
+      [&](const resp::shard_request& request) {
         shard_requests.push_back(request);
         responses_.add_reply(request.key, cluster::typed_reply::ok());
       },
-      [&](const redis::cancel_request& request) {
+      [&](const resp::cancel_request& request) {
         blocked_.cancel(request.key);
         withheld_.cancel(request.key.client);
       }};

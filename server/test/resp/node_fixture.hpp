@@ -15,27 +15,27 @@
 namespace troupe::test {
 
 /// Accepts all output at once, but never completes a write to a stalled client.
-struct fake_sockets : redis::client_sockets {
-  void read(redis::client_id) override {}
-  bool write(redis::client_id to, redis::output_chunk& chunk) override {
+struct fake_sockets : resp::client_sockets {
+  void read(resp::client_id) override {}
+  bool write(resp::client_id to, resp::output_chunk& chunk) override {
     output[to] += chunk.bytes();
     return !stalled.contains(to);
   }
-  void half_close(redis::client_id id) override { half_closed.insert(id); }
-  void close(redis::client_id id) override { closed.insert(id); }
+  void half_close(resp::client_id id) override { half_closed.insert(id); }
+  void close(resp::client_id id) override { closed.insert(id); }
 
-  std::map<redis::client_id, std::string> output;
-  std::set<redis::client_id> stalled;
-  std::set<redis::client_id> half_closed;
-  std::set<redis::client_id> closed;
+  std::map<resp::client_id, std::string> output;
+  std::set<resp::client_id> stalled;
+  std::set<resp::client_id> half_closed;
+  std::set<resp::client_id> closed;
 };
 
 /// One node with three clients, and a replica that applies the same writes.
 class node_fixture {
  public:
-  using client = redis::client_id;
+  using client = resp::client_id;
 
-  explicit node_fixture(const redis::settings& config = {});
+  explicit node_fixture(const resp::settings& config = {});
 
   client connect();
   /// Sends inline commands, separated by `;`, in one packet. Returns the replies as `read` does.
@@ -50,8 +50,8 @@ class node_fixture {
   void resume_reading(client id);
   bool is_closed(client id) const { return sockets_.closed.contains(id); }
   bool is_half_closed(client id) const { return sockets_.half_closed.contains(id); }
-  redis::connection& connection(client id) { return *server().connections().at(id); }
-  redis::server_state& server() { return frontend_.server(); }
+  resp::connection& connection(client id) { return *server().connections().at(id); }
+  resp::server_state& server() { return frontend_.server(); }
 
   /// Applies a command from a client of another node.
   void apply_remote(std::string_view command, cluster::database_index database = 0);
@@ -76,12 +76,12 @@ class node_fixture {
 
   keyspace_fixture local;
   keyspace_fixture replica;
-  std::vector<redis::shard_view::shard> other_shards;
-  std::vector<redis::shard_request> shard_requests; ///< each has got OK
+  std::vector<resp::shard_view::shard> other_shards;
+  std::vector<resp::shard_request> shard_requests; ///< each has got OK
   static constexpr std::chrono::seconds request_timeout{5};
 
  private:
-  void on_requests(redis::request_batch batch);
+  void on_requests(resp::request_batch batch);
   store::result execute(const cluster::operation& op, cluster::database_index database);
   void check_shard();
   void execute_request(std::size_t index);
@@ -97,7 +97,7 @@ class node_fixture {
   bool is_holding_ = false;
   fake_sockets sockets_;
   client last_client_ = 0;
-  redis::frontend frontend_;
+  resp::frontend frontend_;
 
  public:
   const client first = connect();

@@ -262,7 +262,7 @@ TEST_CASE_FIXTURE(node_fixture, "notifications of a disabled class do not count 
 
 TEST_CASE_FIXTURE(node_fixture, "a client that MONITOR disconnects does not go on to block") {
   send(first, "MONITOR");
-  const std::string key(redis::pubsub_output_limit / 4, '\x01'); // quoted as four bytes each
+  const std::string key(resp::pubsub_output_limit / 4, '\x01'); // quoted as four bytes each
   receive(first, "*4\r\n$5\r\nBLPOP\r\n$1\r\nq\r\n$" + std::to_string(key.size()) + "\r\n" + key +
                      "\r\n$1\r\n0\r\n");
   CHECK(is_closed(first));

@@ -16,7 +16,7 @@ struct counting_node : test::node_fixture {
       text += (text.empty() ? "" : " ") + code + "=" + std::to_string(count);
     return text;
   }
-  const redis::command_statistics& counters(std::string_view name) {
+  const resp::command_statistics& counters(std::string_view name) {
     return server().commands().find(name)->statistics;
   }
 };

@@ -5,7 +5,7 @@
 
 namespace troupe::test::resp_parser_test {
 
-using redis::parser;
+using resp::parser;
 
 namespace {
 
@@ -53,7 +53,7 @@ TEST_CASE("parsing stops at the first error") {
 }
 
 TEST_CASE("an unterminated line is rejected after 64 KB") {
-  const std::string long_line(redis::max_line_bytes, '1');
+  const std::string long_line(resp::max_line_bytes, '1');
   CHECK(parsed(long_line) == "");
   CHECK(parsed(long_line + "1") == "too big inline request");
   CHECK(parsed("*" + long_line) == "too big mbulk count string");
@@ -61,12 +61,12 @@ TEST_CASE("an unterminated line is rejected after 64 KB") {
 }
 
 TEST_CASE("the arguments of a command are limited to 16 MB in total") {
-  const auto header = "*2\r\n$" + std::to_string(redis::max_command_bytes) + "\r\n";
+  const auto header = "*2\r\n$" + std::to_string(resp::max_command_bytes) + "\r\n";
   CHECK(parsed(header) == "");
-  const std::string text(redis::max_command_bytes, 'x');
+  const std::string text(resp::max_command_bytes, 'x');
   CHECK(parsed(header + text + "\r\n$0\r\n\r\n").size() == text.size() + 3);
   CHECK(parsed(header + text + "\r\n$1\r\n") == "invalid bulk length");
-  CHECK(parsed("*1\r\n$" + std::to_string(redis::max_command_bytes + 1) + "\r\n") == "invalid bulk length");
+  CHECK(parsed("*1\r\n$" + std::to_string(resp::max_command_bytes + 1) + "\r\n") == "invalid bulk length");
 }
 
 TEST_CASE("unauthenticated clients have stricter limits") {
@@ -100,7 +100,7 @@ TEST_CASE("put_back returns the command again, even after the input was buffered
 
 TEST_CASE("a large argument in small chunks is parsed in linear time") {
   // Rescanning the whole input for each chunk would take minutes.
-  const std::string text(redis::max_command_bytes, 'x');
+  const std::string text(resp::max_command_bytes, 'x');
   const auto input = "*1\r\n$" + std::to_string(text.size()) + "\r\n" + text + "\r\n";
   parser reader;
   constexpr std::size_t chunk = 100;

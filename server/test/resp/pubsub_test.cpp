@@ -19,7 +19,7 @@ std::string array(std::initializer_list<std::string> parts) {
 /// A subscriber and a second client.
 class two_clients : public redis_fixture {
  public:
-  redis::connection other{server, socket()};
+  resp::connection other{server, socket()};
 };
 
 } // namespace
@@ -87,7 +87,7 @@ TEST_CASE_FIXTURE(two_clients, "CLIENT REPLY OFF suppresses replies but not mess
 TEST_CASE_FIXTURE(two_clients, "PUBSUB reports the subscriptions on this node") {
   send("SUBSCRIBE ab b\r\nPSUBSCRIBE x* y*\r\nSSUBSCRIBE s\r\n");
   {
-    redis::connection short_lived(server, socket("127.0.0.1:50003"));
+    resp::connection short_lived(server, socket("127.0.0.1:50003"));
     send(short_lived, "SUBSCRIBE b c\r\nPSUBSCRIBE x*\r\n");
     CHECK(send(other, "PUBSUB NUMSUB b\r\n") == array({"b", ":2"}));
   }
@@ -119,15 +119,15 @@ TEST_CASE_FIXTURE(two_clients, "keyspace notifications follow notify-keyspace-ev
 
 TEST_CASE_FIXTURE(two_clients, "a subscriber that does not read is disconnected") {
   send("SUBSCRIBE a\r\n");
-  const std::string message(redis::mebibyte, 'x');
-  for (std::size_t n = 0; n < redis::pubsub_output_limit / redis::mebibyte; ++n)
+  const std::string message(resp::mebibyte, 'x');
+  for (std::size_t n = 0; n < resp::pubsub_output_limit / resp::mebibyte; ++n)
     publish("a", message);
   CHECK(client.is_finished());
   CHECK_FALSE(other.is_finished());
 }
 
 TEST_CASE_FIXTURE(redis_fixture, "a subscription with an oversized name is rejected whole") {
-  const std::string longest(redis::max_subscription_name_bytes, 'c');
+  const std::string longest(resp::max_subscription_name_bytes, 'c');
   for (const std::string command : {"SUBSCRIBE", "PSUBSCRIBE", "SSUBSCRIBE"})
     CHECK(send(array({command, "a", longest + 'c'})).starts_with("-ERR The channel or pattern is too long"));
   CHECK(server.channels().is_empty());

@@ -2,7 +2,7 @@
 
 #include "protocol/overloaded.hpp"
 
-#include "server/store/commands.hpp"
+#include "server/store/dispatch/commands.hpp"
 
 #include <fmt/format.h>
 
@@ -69,19 +69,19 @@ cluster::outcome outcome_of(const cluster::operation& operation, std::string_vie
   return executed;
 }
 
-redis_fixture::redis_fixture(redis::settings config)
+redis_fixture::redis_fixture(resp::settings config)
     : server(std::move(config), fake_store_commands(), backend_, std::chrono::seconds(1'700'000'000)),
       client(server, socket("127.0.0.1:50001")) {}
 
 void redis_fixture::report_status() {
-  redis::response_batch batch;
-  batch.status = std::make_shared<redis::node_status>(redis::node_status{stats, status, {}, loading});
+  resp::response_batch batch;
+  batch.status = std::make_shared<resp::node_status>(resp::node_status{stats, status, {}, loading});
   backend_.update(batch);
 }
 
 bool redis_fixture::answer_settings(const cluster::store_request& request) {
   if (const auto* const change = std::get_if<cluster::change_settings>(&request.operation))
-    redis::apply_changes(server.settings(), change->settings);
+    resp::apply_changes(server.settings(), change->settings);
   else if (!std::holds_alternative<cluster::get_settings>(request.operation))
     return false;
   server.connections()
@@ -99,28 +99,28 @@ void redis_fixture::run() {
         submitted_ += describe(request) + "\n";
         pending_.push_back(request);
       },
-      [&](const redis::status_request& request) {
+      [&](const resp::status_request& request) {
         report_status();
         server.connections().at(request.client)->dispatcher().on_status();
       },
-      [&](const redis::read_barrier_request&) { backend_.barriers().finish(true, server.now()); },
-      [&](const redis::trace_request& request) { traces.push_back(request); },
+      [&](const resp::read_barrier_request&) { backend_.barriers().finish(true, server.now()); },
+      [&](const resp::trace_request& request) { traces.push_back(request); },
       [&](const auto& other) { submitted_ += std::string(other.type_name) + "\n"; }};
   for (server.run_deferred(); backend_.has_requests(); server.run_deferred())
     for (const auto& request : backend_.take_requests())
       std::visit(handle, request);
 }
 
-std::string redis_fixture::send(redis::connection& connection, std::string_view bytes) {
+std::string redis_fixture::send(resp::connection& connection, std::string_view bytes) {
   // A temporary copy lets ASan detect any use of the input after this call.
   const auto copy = std::make_unique<std::string>(bytes);
   connection.receive(*copy);
   return read(connection);
 }
 
-std::string redis_fixture::read(redis::connection& connection) {
+std::string redis_fixture::read(resp::connection& connection) {
   std::string result;
-  redis::output_chunk chunk;
+  resp::output_chunk chunk;
   do {
     run();
     connection.next_output(chunk);
@@ -143,7 +143,7 @@ std::string redis_fixture::reply_nth(std::size_t index, std::string_view text) {
   return read(receiver);
 }
 
-bool redis_fixture::was_woken(const redis::connection& connection) {
+bool redis_fixture::was_woken(const resp::connection& connection) {
   return std::ranges::count(backend_.take_woken(), connection.id()) > 0;
 }
 

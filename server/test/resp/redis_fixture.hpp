@@ -22,18 +22,18 @@ cluster::outcome outcome_of(const cluster::operation& operation, std::string_vie
 
 class redis_fixture {
  public:
-  explicit redis_fixture(redis::settings config = {});
+  explicit redis_fixture(resp::settings config = {});
 
   /// A new socket, with the next client id.
-  redis::socket_opened socket(std::string address = "127.0.0.1:50002", bool has_certificate = false) {
-    return {++last_client_, std::move(address), "127.0.0.1:6379", redis::service::data, has_certificate};
+  resp::socket_opened socket(std::string address = "127.0.0.1:50002", bool has_certificate = false) {
+    return {++last_client_, std::move(address), "127.0.0.1:6379", resp::service::data, has_certificate};
   }
 
   /// Sends input and returns the immediate output.
   std::string send(std::string_view bytes) { return send(client, bytes); }
-  std::string send(redis::connection& connection, std::string_view bytes);
+  std::string send(resp::connection& connection, std::string_view bytes);
   /// Returns the client's pending output.
-  std::string read(redis::connection& connection);
+  std::string read(resp::connection& connection);
   /// Returns the requests submitted since the last call, one per line.
   std::string submitted();
   /// Replies to the oldest pending request, and returns its client's output.
@@ -49,11 +49,10 @@ class redis_fixture {
     run();
   }
   /// Whether the connection was woken since the last call.
-  bool was_woken(const redis::connection& connection);
+  bool was_woken(const resp::connection& connection);
   /// Returns the number of receivers.
   std::size_t publish(std::string_view channel, std::string_view message, bool is_sharded = false) {
-    const auto kind =
-        is_sharded ? redis::subscription_kind::shard_channel : redis::subscription_kind::channel;
+    const auto kind = is_sharded ? resp::subscription_kind::shard_channel : resp::subscription_kind::channel;
     return server.channels().publish(kind, channel, message);
   }
   /// Passes `stats` and `status` to the server.
@@ -63,19 +62,19 @@ class redis_fixture {
   void run();
   bool answer_settings(const cluster::store_request& request);
 
-  redis::client_id last_client_ = 0;
+  resp::client_id last_client_ = 0;
   std::deque<cluster::store_request> pending_;
   std::string submitted_;
-  redis::backend backend_{{}};
+  resp::backend backend_{{}};
 
  public:
-  redis::node_stats stats;
-  redis::cluster_status status;
-  std::optional<redis::loading_status> loading;
+  resp::node_stats stats;
+  resp::cluster_status status;
+  std::optional<resp::loading_status> loading;
   bool answers_settings = true; ///< requests for the cluster-wide settings succeed at once
-  std::vector<redis::trace_request> traces;
-  redis::server_state server;
-  redis::connection client;
+  std::vector<resp::trace_request> traces;
+  resp::server_state server;
+  resp::connection client;
 };
 
 } // namespace troupe::test

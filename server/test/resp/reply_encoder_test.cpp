@@ -6,7 +6,7 @@
 
 namespace troupe::test::reply_encoder_test {
 
-using namespace troupe::redis;
+using namespace troupe::resp;
 
 namespace {
 

@@ -71,7 +71,7 @@ TEST_CASE_FIXTURE(node_fixture, "each class of client-output-buffer-limit is set
   step();
   CHECK(replica.run(cluster::by_node(cluster::get_settings{})).find(R"(pubsub" "268435456 0 0")") !=
         std::string::npos);
-  CHECK(redis::find_parameter("client-output-buffer-limit")->value(server().settings()) ==
+  CHECK(resp::find_parameter("client-output-buffer-limit")->value(server().settings()) ==
         "normal 0 1000 5 slave 1 2 3 pubsub 268435456 0 0");
 }
 

@@ -15,15 +15,15 @@ bool has(const std::string& text, std::string_view part) { return text.find(part
 
 cluster::node_condition node_of(const std::string& shard, const std::string& name, std::uint16_t port,
                                 bool is_leader) {
-  return {.node = {redis::cluster_node_id(shard, std::to_string(port)), name, name + ":17", name, port},
+  return {.node = {resp::cluster_node_id(shard, std::to_string(port)), name, name + ":17", name, port},
           .is_leader = is_leader,
           .is_online = true};
 }
 
 /// The leader of the shard `aa`, on port 1.
 struct new_shard : node_fixture {
-  new_shard() : node_fixture({.topology = redis::topology::sharded}) {
-    auto status = std::make_shared<redis::node_status>();
+  new_shard() : node_fixture({.topology = resp::topology::sharded}) {
+    auto status = std::make_shared<resp::node_status>();
     status->cluster.name = "aa";
     status->cluster.endpoints = {{.id = "1", .port = 1, .is_leader = true, .is_online = true}};
     status->request_timeout = request_timeout;
@@ -33,7 +33,7 @@ struct new_shard : node_fixture {
 
   std::string problems() {
     std::string text;
-    for (const auto& found : redis::find_problems(server()))
+    for (const auto& found : resp::find_problems(server()))
       text += found.text + "\n";
     return text;
   }
@@ -44,7 +44,7 @@ struct two_shards : new_shard {
   static constexpr cluster::hash_slot slot_of_b = 3'300;
   const std::string to_target = "MOVED 3300 x:2";
   const std::string to_source = "MOVED 3300 127.0.0.1:1";
-  const std::string target_id = redis::cluster_node_id("bb", "2");
+  const std::string target_id = resp::cluster_node_id("bb", "2");
 
   two_shards() {
     other_shards = {{"bb", {node_of("bb", "x", 2, true), node_of("bb", "y", 3, false)}, nullptr, true}};
@@ -166,8 +166,8 @@ TEST_CASE_FIXTURE(two_shards, "commands fail after the request timeout if a move
   CHECK(read(first) + read(second) == "");
   CHECK(!has(problems(), "slot 3300"));
   advance(2s);
-  CHECK(read(first) == redis::unfinished_move_error);
-  CHECK(read(second) == redis::unfinished_move_error);
+  CHECK(read(first) == resp::unfinished_move_error);
+  CHECK(read(second) == resp::unfinished_move_error);
   CHECK(has(problems(), "slot 3300 is unavailable until shard bb"));
   finish();
   CHECK(read(first) + read(second) == "");
@@ -252,8 +252,8 @@ TEST_CASE_FIXTURE(two_shards, "CLUSTER lists every shard, also one without slots
                         "{} x:2@17 master - 0 0 0 connected 3300 8192-16383\n"
                         "{} y:3@17 slave {} 0 0 0 connected\n"
                         "{} z:4@17 master - 0 0 0 connected\n",
-                        redis::cluster_node_id("aa", "1"), target_id, redis::cluster_node_id("bb", "3"),
-                        target_id, redis::cluster_node_id("cc", "4"))));
+                        resp::cluster_node_id("aa", "1"), target_id, resp::cluster_node_id("bb", "3"),
+                        target_id, resp::cluster_node_id("cc", "4"))));
   CHECK(has(send(first, "CLUSTER SLOTS"), R"([]]] [3300 3300 ["x" 2 )"));
   CHECK(has(send(first, "CLUSTER SHARDS"), R"(["slots" [3300 3300 8192 16383] "nodes")"));
   CHECK(has(send(first, "CLUSTER REPLICAS " + target_id), "y:3@17 slave"));
@@ -263,12 +263,12 @@ TEST_CASE_FIXTURE(two_shards, "CLUSTER lists every shard, also one without slots
 }
 
 TEST_CASE_FIXTURE(two_shards, "the commands that change shards reach the router") {
-  namespace commands = redis::shard_commands;
+  namespace commands = resp::shard_commands;
   CHECK(send(first, fmt::format("CLUSTER ADDSLOTS 9 3 4;CLUSTER MEET ::1 7000;CLUSTER MEET h 7000 8;"
                                 "CLUSTER SETSLOT 1 IMPORTING {0};CLUSTER SETSLOT 1 STABLE;"
                                 "CLUSTER SETSLOT 1 MIGRATING {0};CLUSTER SETSLOT 1 NODE {1};"
                                 "CLUSTER FORGET bb FORCE",
-                                target_id, redis::cluster_node_id("bb", "3"))) ==
+                                target_id, resp::cluster_node_id("bb", "3"))) ==
         "OK; OK; OK; OK; OK; OK; OK; OK");
   REQUIRE(shard_requests.size() == 6);
   CHECK(cluster::to_string(std::get<commands::add_slots>(shard_requests[0].command).ranges) == "3-4 9");
@@ -306,7 +306,7 @@ TEST_CASE_FIXTURE(two_shards, "INFO and the metrics describe all shards and the 
         "shard1:name=bb,slots=8192,ranges=8192-16383,keys=7,", "reachable=1,leader=x,", "write_refusal=full",
         "shard1_node1:name=y,", "address=y:3,peer_address=y:17,http_address=,role=follower,state=online"})
     CHECK_MESSAGE(has(info, part), std::string(part));
-  const auto metrics = redis::metrics(server());
+  const auto metrics = resp::metrics(server());
   for (const auto* const part :
        {R"(troupe_shard_slots{shard="aa"} 8192)", R"(troupe_shard_keys{shard="bb"} 7)",
         R"(troupe_shard_refuses_writes{shard="bb"} 1)", R"(troupe_shard_outgoing_move{phase="frozen"} 1)",
@@ -316,8 +316,8 @@ TEST_CASE_FIXTURE(two_shards, "INFO and the metrics describe all shards and the 
 
 TEST_CASE_FIXTURE(node_fixture, "a cluster without shards reports none") {
   CHECK(!has(send(first, "INFO all"), "# Shards"));
-  CHECK(!has(redis::metrics(server()), "troupe_shard_"));
-  CHECK(send(first, "CLUSTER MEET h 1") == redis::cluster_disabled_error);
+  CHECK(!has(resp::metrics(server()), "troupe_shard_"));
+  CHECK(send(first, "CLUSTER MEET h 1") == resp::cluster_disabled_error);
 }
 
 // ---- PUBLISH across shards
@@ -330,7 +330,7 @@ bool delivers(actors::publication_relay& relay, const std::string& origin, std::
 }
 
 TEST_CASE("PUBLISH goes to one node of each other shard, but SPUBLISH and notifications do not") {
-  redis::shard_view view;
+  resp::shard_view view;
   view.shards = {{"aa", {node_of("aa", "w", 1, true)}, nullptr, true},
                  {"bb", {node_of("bb", "x", 2, false), node_of("bb", "y", 3, true)}, nullptr, true},
                  {"cc", {node_of("cc", "z", 4, true)}, nullptr, true}};

@@ -8,8 +8,8 @@
 
 namespace troupe::test::topologies {
 
-using redis::service;
-using redis::topology;
+using resp::service;
+using resp::topology;
 
 /// A follower on port 1. The leader has port 2, and the third node is loading.
 struct follower : redis_fixture {
@@ -148,7 +148,7 @@ TEST_CASE_FIXTURE(sentinel_node, "after a change of role, only a blocked client 
   hold();
   send(second, "INCR n");
   set_leader(true);
-  advance(std::chrono::ceil<std::chrono::milliseconds>(redis::role_change_closer::max_busy_time));
+  advance(std::chrono::ceil<std::chrono::milliseconds>(resp::role_change_closer::max_busy_time));
   send(second, "INCR n");
   step();
   CHECK(in_flight() == "");

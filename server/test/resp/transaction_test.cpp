@@ -93,7 +93,7 @@ TEST_CASE_FIXTURE(redis_fixture, "watched keys are limited by their total size")
   }
   send(watch);
   CHECK(reply(versions) == "+OK\r\n");
-  const std::string key(redis::max_command_bytes - count * 30, 'x');
+  const std::string key(resp::max_command_bytes - count * 30, 'x');
   CHECK(send("*2\r\n$5\r\nWATCH\r\n$" + std::to_string(key.size()) + "\r\n" + key + "\r\n")
             .starts_with("-ERR Too many keys are watched"));
 }
@@ -117,7 +117,7 @@ TEST_CASE_FIXTURE(redis_fixture, "a WATCH that failed watches nothing") {
 }
 
 TEST_CASE_FIXTURE(redis_fixture, "a transaction has the same size limit as a command") {
-  const std::string value(redis::max_command_bytes / 2, 'x');
+  const std::string value(resp::max_command_bytes / 2, 'x');
   const auto set = "*3\r\n$3\r\nSET\r\n$1\r\na\r\n$" + std::to_string(value.size()) + "\r\n" + value + "\r\n";
   CHECK(send("MULTI\r\n" + set) == "+OK\r\n+QUEUED\r\n");
   CHECK(send(set).starts_with("-ERR The transaction is too long"));

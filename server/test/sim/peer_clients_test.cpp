@@ -150,7 +150,7 @@ TEST_CASE_FIXTURE(spread_clients, "peers: CLIENT PAUSE and UNPAUSE apply to all 
 }
 
 TEST_CASE("peers: in the cluster topology, each node reports only its own clients") {
-  spread_clients nodes({.topology = redis::topology::cluster});
+  spread_clients nodes({.topology = resp::topology::cluster});
   const auto client = nodes.subscribe(node_a);
   CHECK(nodes.subscribers(node_a) == 1);
   CHECK(nodes.subscribers(node_b) == 0);
@@ -160,7 +160,7 @@ TEST_CASE("peers: in the cluster topology, each node reports only its own client
 }
 
 TEST_CASE("peers: in the sentinel topology, a failover closes connections without doubling an INCR") {
-  spread_clients nodes({.topology = redis::topology::sentinel});
+  spread_clients nodes({.topology = resp::topology::sentinel});
   const auto old_leader = nodes.elect();
   std::map<replica_id, client_id> clients;
   for (const auto node : nodes.followers())
@@ -186,7 +186,7 @@ TEST_CASE("peers: in the sentinel topology, a failover closes connections withou
 
 TEST_CASE("peers: client ids differ between nodes and restarts, and fit in a double") {
   const std::chrono::seconds started(1'800'000'000);
-  redis::client_id_generator first(node_a), other(node_b), restarted(node_a);
+  resp::client_id_generator first(node_a), other(node_b), restarted(node_a);
   std::set<client_id> ids;
   for (int n = 0; n < 1'000; ++n)
     ids.insert({first.next(started), other.next(started), restarted.next(started + 1s)});

@@ -2,8 +2,8 @@
 
 #include "server/resp/connection/dispatch_table.hpp"
 #include "server/sim/command_generator.hpp"
-#include "server/sim/resp.hpp"
-#include "server/store/commands.hpp"
+#include "server/sim/wire.hpp"
+#include "server/store/dispatch/commands.hpp"
 #include "server/test/sim/server_fixture.hpp"
 
 #include <fmt/format.h>
@@ -198,7 +198,7 @@ std::optional<std::string> harmful_argument(const store::command_info& info, std
 }
 
 void attack_whole_table(stale_cluster& cluster, std::uint64_t seed) {
-  redis::dispatch_table table(redis::service::data, store::all_commands());
+  resp::dispatch_table table(resp::service::data, store::all_commands());
   testkit::command_generator generator(seed, harmful_argument);
   for (const auto* const row : table.all()) {
     const auto& info = row->info();
@@ -210,7 +210,7 @@ void attack_whole_table(stale_cluster& cluster, std::uint64_t seed) {
     const bool is_intact = table.find(request.args(), error) == row &&
                            (info.name != "CONFIG GET" || (request.size() == 3 && request[2] == "maxmemory"));
     if (is_intact) // the generator damages some commands
-      cluster.attack(testkit::resp::encode(request), is_answered_locally(info.name) ? 0 : 1);
+      cluster.attack(testkit::wire::encode(request), is_answered_locally(info.name) ? 0 : 1);
   }
 }
 

@@ -10,7 +10,7 @@ namespace {
 
 /// The last integer in a reply.
 std::int64_t last_integer(std::string_view reply) {
-  return testkit::resp::leading_number(reply.substr(reply.rfind(':') + 1));
+  return testkit::wire::leading_number(reply.substr(reply.rfind(':') + 1));
 }
 
 /// The replies to the commands that list or count keys.

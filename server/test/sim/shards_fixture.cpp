@@ -46,7 +46,7 @@ std::size_t shards_fixture::start_shard(std::size_t replicas, testkit::server_se
   settings.snapshot_after_bytes = 16 << 10;
   const auto index =
       add_shard({.replicas = replicas, .server = settings, .client_network = {.delay = {}, .jitter = {}}});
-  await([&] { return settings.topology == redis::topology::cluster || !name(index).empty(); });
+  await([&] { return settings.topology == resp::topology::cluster || !name(index).empty(); });
   return index;
 }
 
@@ -151,7 +151,7 @@ void shards_fixture::fill() {
 void shards_fixture::check_filled() {
   for (std::size_t size = 1; size <= 5; ++size)
     CHECK(call(holder().value(), fmt::format("GET {{b}}{}", size)) ==
-          testkit::resp::bulk(random_value(size * size * 100)));
+          testkit::wire::bulk(random_value(size * size * 100)));
 }
 
 void shards_fixture::replay_all() {

@@ -55,7 +55,7 @@ struct busy_shards : shards_fixture {
     await([this] { return std::ranges::all_of(clients, &testkit::task::is_done); });
   }
   std::string expected(const std::string& key) {
-    return testkit::resp::bulk(std::to_string(acknowledged[key]));
+    return testkit::wire::bulk(std::to_string(acknowledged[key]));
   }
 
   std::list<testkit::task> clients;

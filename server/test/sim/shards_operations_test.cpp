@@ -49,7 +49,7 @@ struct three_shards : operated_shards {
 TEST_CASE_FIXTURE(shards_fixture, "shards: the commands of redis-cli --cluster reshard move a slot") {
   fill();
   const auto id_of = [&](std::size_t index) {
-    return std::string(testkit::resp::last_bulk(call(index, "CLUSTER MYID")));
+    return std::string(testkit::wire::last_bulk(call(index, "CLUSTER MYID")));
   };
   CHECK(call(source, "CONFIG GET cluster-databases") == "*2\r\n$17\r\ncluster-databases\r\n$1\r\n1\r\n");
   CHECK(call(target, "CLUSTER SETSLOT 3300 IMPORTING " + id_of(source)) == ok);
@@ -150,7 +150,7 @@ TEST_CASE_FIXTURE(operated_shards,
 }
 
 TEST_CASE_FIXTURE(operated_shards, "shards: a cluster without --topology sharded cannot be met") {
-  const auto other = start_shard(1, {.topology = redis::topology::cluster});
+  const auto other = start_shard(1, {.topology = resp::topology::cluster});
   REQUIRE(call(other, "SET k v") == ok);
   check_refused([&] { return meet(source, other); });
   CHECK(call(other, "GET k") == "$1\r\nv\r\n");

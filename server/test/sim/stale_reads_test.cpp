@@ -1,6 +1,6 @@
 // READONLY connections, with and without `stale-reads yes`.
 
-#include "server/sim/resp.hpp"
+#include "server/sim/wire.hpp"
 #include "server/test/sim/server_fixture.hpp"
 
 namespace troupe::test::stale_reads {
@@ -8,7 +8,7 @@ namespace troupe::test::stale_reads {
 namespace {
 
 using namespace std::chrono_literals;
-using testkit::resp::bulk;
+using testkit::wire::bulk;
 
 const std::string ok = "+OK\r\n", nil = "$-1\r\n";
 constexpr duration election_timeout = actors::server_timeouts{}.election;
@@ -51,7 +51,7 @@ TEST_SUITE_BEGIN("stale reads");
 
 TEST_CASE("a follower serves a READONLY connection without the leader, in every topology") {
   for (const auto topology :
-       {redis::topology::standalone, redis::topology::sentinel, redis::topology::cluster}) {
+       {resp::topology::standalone, resp::topology::sentinel, resp::topology::cluster}) {
     readonly_fixture cluster({.server = {.topology = topology}});
     cluster.fall_behind();
     CHECK(cluster.ask(cluster.reader, "GET k\r\nDBSIZE") == bulk("old") + ":1\r\n");

@@ -1,7 +1,7 @@
 // Edge cases of each data type. redis_comparison_test.cpp covers all commands and options.
 
-#include "server/store/commands.hpp"
-#include "server/store/relative_ttl.hpp"
+#include "server/store/dispatch/commands.hpp"
+#include "server/store/dispatch/relative_ttl.hpp"
 #include "server/test/store/keyspace_fixture.hpp"
 
 #include <doctest/doctest.h>

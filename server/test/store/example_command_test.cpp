@@ -1,7 +1,7 @@
 // The example of CONTRIBUTING.md: a new command, `REVERSE key`. The server does not have it.
 
-#include "server/store/command_context.hpp"
-#include "server/store/commands.hpp"
+#include "server/store/dispatch/command_context.hpp"
+#include "server/store/dispatch/commands.hpp"
 #include "server/store/keyspace_state.hpp"
 #include "server/test/store/keyspace_fixture.hpp"
 

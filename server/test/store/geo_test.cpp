@@ -1,6 +1,6 @@
 // Geospatial commands. redis_comparison_test.cpp compares their replies with Redis.
 
-#include "server/store/commands.hpp"
+#include "server/store/dispatch/commands.hpp"
 #include "server/store/geo/search.hpp"
 #include "server/store/geo/trigonometry.hpp"
 #include "server/test/store/keyspace_fixture.hpp"

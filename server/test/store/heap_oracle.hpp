@@ -4,9 +4,9 @@
 // comes from the allocator's hooks, so it does not depend on the meter or on where the handlers poll it.
 
 #include "server/sim/amplifying_requests.hpp"
-#include "server/store/commands.hpp"
-#include "server/store/counted_heap.hpp"
+#include "server/store/dispatch/commands.hpp"
 #include "server/store/keyspace.hpp"
+#include "server/store/limits/counted_heap.hpp"
 #include "server/store/operations.hpp"
 
 #include <fmt/format.h>

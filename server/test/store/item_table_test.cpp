@@ -1,4 +1,4 @@
-#include "server/store/item_table.hpp"
+#include "server/store/databases/item_table.hpp"
 
 #include "protocol/random_source.hpp"
 

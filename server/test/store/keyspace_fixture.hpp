@@ -1,8 +1,8 @@
 #pragma once
 // A test fixture that runs commands against a keyspace and checks the replies.
 
-#include "server/store/counted_heap.hpp"
 #include "server/store/keyspace.hpp"
+#include "server/store/limits/counted_heap.hpp"
 
 #include <string>
 #include <string_view>

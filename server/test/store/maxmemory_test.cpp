@@ -1,6 +1,6 @@
 // Memory accounting, and the verdicts that follow from it. undo_test.cpp has the property test.
 
-#include "server/store/oom.hpp"
+#include "server/store/limits/oom.hpp"
 #include "server/test/store/keyspace_fixture.hpp"
 
 #include <doctest/doctest.h>

@@ -1,7 +1,7 @@
 // Model-based tests of the packed containers.
 
 #include "protocol/random_source.hpp"
-#include "server/store/item.hpp"
+#include "server/store/databases/item.hpp"
 
 #include <doctest/doctest.h>
 

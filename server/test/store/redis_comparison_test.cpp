@@ -2,7 +2,7 @@
 // number of sequences, and TROUPE_SEED the first seed.
 
 #include "server/sim/command_generator.hpp"
-#include "server/store/commands.hpp"
+#include "server/store/dispatch/commands.hpp"
 #include "server/test/store/keyspace_fixture.hpp"
 #include "server/test/store/real_redis.hpp"
 #include "server/test/store/redis_dialect.hpp"

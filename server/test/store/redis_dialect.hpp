@@ -1,7 +1,7 @@
 #pragma once
 // Known differences between Valkey 8, whose behaviour Troupe implements, and other servers.
 
-#include "server/store/command_info.hpp"
+#include "server/store/dispatch/command_info.hpp"
 #include "server/test/store/real_redis.hpp"
 
 #include <fmt/format.h>

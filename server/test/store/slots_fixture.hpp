@@ -3,7 +3,7 @@
 
 #include "server/store/replicated_store.hpp"
 #include "server/store/slots/staging.hpp"
-#include "server/store/snapshot_loader.hpp"
+#include "server/store/snapshots/snapshot_loader.hpp"
 #include "server/test/store/keyspace_fixture.hpp"
 #include "test/support/snapshot_chunks.hpp"
 

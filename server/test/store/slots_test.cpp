@@ -2,7 +2,7 @@
 
 #include "protocol/random_source.hpp"
 #include "server/sim/command_generator.hpp"
-#include "server/store/commands.hpp"
+#include "server/store/dispatch/commands.hpp"
 #include "server/test/store/slots_fixture.hpp"
 
 #include <set>

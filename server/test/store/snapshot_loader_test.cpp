@@ -1,6 +1,6 @@
 // Loading and verifying a keyspace's snapshot in chunks.
 
-#include "server/store/snapshot_loader.hpp"
+#include "server/store/snapshots/snapshot_loader.hpp"
 #include "server/test/store/keyspace_fixture.hpp"
 #include "test/support/snapshot_chunks.hpp"
 

@@ -2,10 +2,10 @@
 
 #include "protocol/raft/entry.hpp"
 #include "server/sim/command_generator.hpp"
-#include "server/store/commands.hpp"
-#include "server/store/glob.hpp"
+#include "server/store/dispatch/commands.hpp"
 #include "server/store/operations.hpp"
 #include "server/store/replicated_store.hpp"
+#include "server/store/text/glob.hpp"
 #include "server/test/store/keyspace_fixture.hpp"
 
 #include <doctest/doctest.h>

@@ -1,7 +1,7 @@
 // Savepoints restore the exact state, at a cost that does not depend on its size.
 
 #include "server/sim/command_generator.hpp"
-#include "server/store/commands.hpp"
+#include "server/store/dispatch/commands.hpp"
 #include "server/test/store/keyspace_fixture.hpp"
 
 #include <doctest/doctest.h>

@@ -21,8 +21,8 @@ std::size_t relayed_bytes(const cluster::relay_publication& message) {
 
 /// A script can publish more than a log entry takes.
 bool fits_entry(const cluster::relay_publication& message) {
-  return message.origin.size() <= redis::max_name_bytes &&
-         message.channel.size() + message.message.size() <= redis::max_command_bytes;
+  return message.origin.size() <= resp::max_name_bytes &&
+         message.channel.size() + message.message.size() <= resp::max_command_bytes;
 }
 
 } // namespace
@@ -45,10 +45,10 @@ void publication_relay::on_client_write(const std::vector<store::event>& events)
   }
 }
 
-void publication_relay::send(const redis::shard_view& view) {
+void publication_relay::send(const resp::shard_view& view) {
   const auto messages = std::exchange(unsent_, {});
   for (std::size_t n = 1; n < view.shards.size(); ++n)
-    if (const auto* const receiver = redis::preferred_node(view.shards[n]))
+    if (const auto* const receiver = resp::preferred_node(view.shards[n]))
       for (const auto& message : messages)
         output.push(cluster::to_shard{{view.shards[n].name, receiver->node.name, receiver->node.peer_address},
                                       message});

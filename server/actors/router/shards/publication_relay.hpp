@@ -27,7 +27,7 @@ class publication_relay {
   /// Call with the events of each write of this node's own clients.
   void on_client_write(const std::vector<store::event>& events);
   bool has_unsent() const { return !unsent_.empty(); }
-  void send(const redis::shard_view& view);
+  void send(const resp::shard_view& view);
 
   // ---- at the other shards
 

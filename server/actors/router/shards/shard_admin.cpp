@@ -17,13 +17,13 @@ shard_admin::shard_admin(const router_context& context, const shard_monitor& mon
     : context_{context, monitor, proposer, output}, responses_(responses),
       last_id_(cluster::initial_request_id(context.setup.session)) {}
 
-void shard_admin::submit(redis::shard_request request) {
+void shard_admin::submit(resp::shard_request request) {
   if (!context_.monitor.view())
     return responses_.add_error(request.key, "ERR This node does not run with --topology sharded");
   if (commands_.size() >= max_shard_commands)
     return responses_.add_error(request.key, "ERR Too many CLUSTER commands are waiting on this node");
   // SETSLOT NODE follows every move, and only waits.
-  const bool needs_barrier = !std::holds_alternative<redis::shard_commands::await_owner>(request.command);
+  const bool needs_barrier = !std::holds_alternative<resp::shard_commands::await_owner>(request.command);
   commands_.push_back(
       {std::move(request), context_.node.now(), needs_barrier ? context_.proposer.catch_up() : nullptr});
 }

@@ -12,7 +12,7 @@ class shard_admin {
   shard_admin(const router_context& context, const shard_monitor& monitor, shard_proposer& proposer,
               response_builder& responses);
 
-  void submit(redis::shard_request request);
+  void submit(resp::shard_request request);
   /// Takes the messages of MEET and FORGET, and ignores the others.
   void on_message(const cluster::from_shard& received);
   void on_unreachable(const cluster::shard_unreachable& failure);
@@ -22,7 +22,7 @@ class shard_admin {
 
  private:
   struct pending_command {
-    redis::shard_request request;
+    resp::shard_request request;
     instant arrived_at;
     /// A command is judged only by a state that has everything that was acknowledged before it.
     future_reply barrier;

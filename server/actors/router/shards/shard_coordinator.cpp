@@ -15,7 +15,7 @@ shard_coordinator::shard_coordinator(const router_context& context, server_state
       learner_(context, members, monitor_, proposer_), source_(context, state, time, monitor_, proposer_),
       admin_(context, monitor_, proposer_, responses) {}
 
-void shard_coordinator::submit(redis::shard_request request) {
+void shard_coordinator::submit(resp::shard_request request) {
   admin_.submit(std::move(request));
   has_work_ = monitor_.view() != nullptr;
 }

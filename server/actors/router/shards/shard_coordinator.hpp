@@ -19,7 +19,7 @@ class shard_coordinator {
 
   shard_monitor& monitor() { return monitor_; }
 
-  void submit(redis::shard_request request);
+  void submit(resp::shard_request request);
   void on_message(cluster::from_shard received);
   void on_unreachable(const cluster::shard_unreachable& failure);
   void on_reply(coordinator_reply ended);

@@ -21,7 +21,7 @@ std::string_view shard_learner::mismatch() const {
 bool shard_learner::is_majority_sharded() const {
   const auto members = members_.members();
   const auto sharded = std::ranges::count_if(members, [](const auto& member) {
-    return member.last_report.topology.value == redis::topology_name(redis::topology::sharded);
+    return member.last_report.topology.value == resp::topology_name(resp::topology::sharded);
   });
   return 2 * static_cast<std::size_t>(sharded) > members.size();
 }

@@ -55,8 +55,8 @@ cluster::shard_knowledge knowledge_in(const cluster::shard_status& status) {
 shard_monitor::shard_monitor(const router_context& context, const cluster_monitor& members,
                              const disk_monitor& disk, response_builder& responses)
     : context_(context), members_(members), disk_(disk), responses_(responses) {
-  if (context.setup.topology == redis::topology::sharded)
-    view_ = std::make_shared<redis::shard_view>(redis::shard_view{nullptr, {redis::shard_view::shard{}}});
+  if (context.setup.topology == resp::topology::sharded)
+    view_ = std::make_shared<resp::shard_view>(resp::shard_view{nullptr, {resp::shard_view::shard{}}});
 }
 
 // ---- other shards
@@ -182,7 +182,7 @@ void shard_monitor::update_nodes() {
         member.id == to_string(context_.self()) && port != 0)
       address.port = port;
     nodes_.push_back(
-        {{redis::cluster_node_id(context_.setup.cluster_name, member.id), member.name,
+        {{resp::cluster_node_id(context_.setup.cluster_name, member.id), member.name,
           address.port == 0 ? std::string() : to_string(address), member.host, latest.client_port},
          member.is_leader,
          member.is_reachable && !member.is_stalled && !latest.is_loading,
@@ -207,8 +207,8 @@ void shard_monitor::update_own_status() {
 
 // ---- the view
 
-redis::shard_view::shard shard_monitor::describe(const cluster::shard_entry& entry) const {
-  redis::shard_view::shard described{entry.name};
+resp::shard_view::shard shard_monitor::describe(const cluster::shard_entry& entry) const {
+  resp::shard_view::shard described{entry.name};
   if (status_of(entry.name) == nullptr) {
     for (const auto& node : entry.nodes)
       described.nodes.push_back({node});
@@ -225,7 +225,7 @@ redis::shard_view::shard shard_monitor::describe(const cluster::shard_entry& ent
 }
 
 void shard_monitor::publish_view() {
-  auto next = std::make_shared<redis::shard_view>();
+  auto next = std::make_shared<resp::shard_view>();
   next->shards.push_back(
       {own_status_ ? applied_->name : std::string(), nodes_, own_status_, context_.has_leader()});
   if (own_status_) {
@@ -291,7 +291,7 @@ void shard_monitor::send_statuses() {
     output.push(cluster::to_shard{std::move(leader), *own_status_});
 }
 
-void shard_monitor::send_status(const redis::shard_view::shard& to) {
+void shard_monitor::send_status(const resp::shard_view::shard& to) {
   for (const auto& condition : to.nodes)
     if (const auto& node = condition.node; !node.name.empty())
       output.push(cluster::to_shard{{to.name, node.name, node.peer_address}, *own_status_});

@@ -29,7 +29,7 @@ class shard_monitor {
   /// The applied state. Null until `enable_slots` has given it this cluster's name.
   const cluster::shard_state* state() const { return view_ ? view_->state.get() : nullptr; }
   /// Null unless the topology is `sharded`.
-  const redis::shard_view_ptr& view() const { return view_; }
+  const resp::shard_view_ptr& view() const { return view_; }
   /// Precondition: state() is not null.
   const cluster::shard_status& own_status() const { return *own_status_; }
   /// By name. They include shards that have met this one, but are not in its directory yet.
@@ -73,17 +73,17 @@ class shard_monitor {
   void update_nodes();
   void update_own_status();
   void publish_view();
-  redis::shard_view::shard describe(const cluster::shard_entry& entry) const;
+  resp::shard_view::shard describe(const cluster::shard_entry& entry) const;
   duration silence_of(std::string_view shard) const;
   void send_statuses();
-  void send_status(const redis::shard_view::shard& to);
+  void send_status(const resp::shard_view::shard& to);
 
   const router_context& context_;
   const cluster_monitor& members_;
   const disk_monitor& disk_;
   response_builder& responses_;
   cluster::shard_state_ptr applied_; ///< also if it has the name of the shard that it was restored from
-  redis::shard_view_ptr view_;
+  resp::shard_view_ptr view_;
   bool is_view_stale_ = true;
 
   std::vector<cluster::node_condition> nodes_;

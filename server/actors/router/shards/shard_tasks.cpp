@@ -182,7 +182,7 @@ class leave_task final : public timed_task {
 /// Starts a move, or joins it if it is in progress, and waits for its end. The leaders do the rest.
 class move_task final : public timed_task {
  public:
-  move_task(const shard_task_context& task_context, redis::shard_commands::move_slot command)
+  move_task(const shard_task_context& task_context, resp::shard_commands::move_slot command)
       : timed_task(task_context), slot_(command.slot), target_(std::move(command.target)) {}
 
   maybe_reply advance() override {
@@ -307,7 +307,7 @@ class move_task final : public timed_task {
 
 class await_owner_task final : public timed_task {
  public:
-  await_owner_task(const shard_task_context& task_context, redis::shard_commands::await_owner command)
+  await_owner_task(const shard_task_context& task_context, resp::shard_commands::await_owner command)
       : timed_task(task_context), command_(std::move(command)) {}
 
   maybe_reply advance() override {
@@ -320,14 +320,14 @@ class await_owner_task final : public timed_task {
   }
 
  private:
-  redis::shard_commands::await_owner command_;
+  resp::shard_commands::await_owner command_;
 };
 
 } // namespace
 
 std::unique_ptr<shard_task> make_shard_task(const shard_task_context& context,
-                                            const redis::shard_request& request, std::uint64_t id) {
-  namespace commands = redis::shard_commands;
+                                            const resp::shard_request& request, std::uint64_t id) {
+  namespace commands = resp::shard_commands;
   using task_ptr = std::unique_ptr<shard_task>;
   const auto propose = [&](cluster::shard_change change) -> task_ptr {
     return std::make_unique<entry_task>(context.proposer.propose(std::move(change)));

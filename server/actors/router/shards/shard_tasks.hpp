@@ -27,7 +27,7 @@ class shard_task {
 
 /// @param id  identifies the task's requests to other shards
 std::unique_ptr<shard_task> make_shard_task(const shard_task_context& context,
-                                            const redis::shard_request& request, std::uint64_t id);
+                                            const resp::shard_request& request, std::uint64_t id);
 
 /// Proposes `add_shard` for the sender of a `meet_request` or `meet_response`.
 /// Precondition: the monitor has a state.

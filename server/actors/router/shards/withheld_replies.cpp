@@ -29,7 +29,7 @@ void withheld_replies::release() {
 
 void withheld_replies::time_out(instant cutoff) {
   for (; !replies_.empty() && replies_.front().since < cutoff; replies_.pop_front())
-    responses_.add_error(replies_.front().key, redis::unfinished_move_error);
+    responses_.add_error(replies_.front().key, resp::unfinished_move_error);
 }
 
 void withheld_replies::cancel(std::uint64_t client) {

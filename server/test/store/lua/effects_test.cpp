@@ -1,7 +1,7 @@
 // The log carries the effects of scripts, and applying them runs no Lua.
 
-#include "server/store/digest.hpp"
 #include "server/store/operations.hpp"
+#include "server/store/text/digest.hpp"
 #include "server/test/store/keyspace_fixture.hpp"
 
 #include <doctest/doctest.h>

@@ -1,7 +1,7 @@
 // Differential tests: script replies must match those of a real redis-server byte for byte.
 
 #include "protocol/random_source.hpp"
-#include "server/store/digest.hpp"
+#include "server/store/text/digest.hpp"
 #include "server/test/store/keyspace_fixture.hpp"
 #include "server/test/store/lua/compared_scripts.hpp"
 #include "server/test/store/redis_dialect.hpp"

@@ -1,6 +1,6 @@
 // EVAL, SCRIPT and FUNCTION against the keyspace. See redis_scripts_test.cpp for the comparison with Redis.
 
-#include "server/store/digest.hpp"
+#include "server/store/text/digest.hpp"
 #include "server/test/store/keyspace_fixture.hpp"
 
 #include <doctest/doctest.h>

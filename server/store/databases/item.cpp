@@ -1,0 +1,82 @@
+#include "server/store/databases/item.hpp"
+
+#include <xxhash.h>
+
+#include <algorithm>
+#include <iterator>
+
+namespace troupe::store {
+
+std::uint64_t hash_of(std::string_view bytes) { return XXH3_64bits(bytes.data(), bytes.size()) >> 1; }
+
+namespace {
+
+constexpr std::string_view string_type_name = "string";
+
+/// Applies `callback` to a collection. Returns 0 for a string.
+template <class F>
+std::size_t visit_collection(const value& val, F callback) {
+  return val.visit([&callback](const auto& typed) -> std::size_t {
+    if constexpr (std::is_same_v<decltype(typed), const byte_string&>)
+      return 0;
+    else
+      return callback(typed);
+  });
+}
+
+/// Default-constructs the type among T whose `type_name` matches.
+template <class... T>
+std::optional<value> make_by_type_name(std::string_view type) {
+  std::optional<value> result;
+  static_cast<void>(((type == T::type_name && (result = T(), true)) || ...));
+  return result;
+}
+
+} // namespace
+
+value::value(const value& other) = default;
+value::value(value&& other) noexcept = default;
+value& value::operator=(const value& other) = default;
+value& value::operator=(value&& other) noexcept = default;
+value::~value() = default;
+
+std::string_view type_name(const value& val) {
+  return val.visit([]<class T>(const T&) -> std::string_view {
+    if constexpr (std::is_same_v<T, byte_string>)
+      return string_type_name;
+    else
+      return T::type_name;
+  });
+}
+
+std::optional<value> make_value(std::string_view type) {
+  if (type == string_type_name)
+    return value();
+  return make_by_type_name<list, hash, set, sorted_set, stream>(type);
+}
+
+std::size_t value_bytes(const value& val) {
+  if (const auto* const str = val.as<byte_string>())
+    return str->heap_bytes();
+  return visit_collection(
+      val, []<class T>(const T& collection) { return value::box_bytes<T>() + collection.bytes(); });
+}
+
+bool is_empty(const value& val) {
+  return !val.as<byte_string>() && !val.as<stream>() && element_count(val) == 0;
+}
+
+std::size_t element_count(const value& val) {
+  return visit_collection(val, [](const auto& collection) { return collection.size(); });
+}
+
+std::size_t free_step(value& val) {
+  return val.visit([](auto& typed) -> std::size_t {
+    if constexpr (std::is_same_v<decltype(typed), byte_string&>)
+      return 0;
+    else
+      return typed.free_step();
+  });
+}
+
+} // namespace troupe::store

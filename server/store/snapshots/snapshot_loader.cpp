@@ -1,0 +1,210 @@
+#include "server/store/snapshots/snapshot_loader.hpp"
+
+#include "protocol/encoding.hpp"
+#include "server/store/keyspace_state.hpp"
+#include "server/store/slots/staging.hpp"
+#include "server/store/snapshots/value_format.hpp"
+
+namespace troupe::store {
+
+namespace {
+
+cluster::library_function read_function(snapshot_parser& in) {
+  cluster::library_function function;
+  function.name = in.text();
+  if (in.number(1) == 1)
+    function.description = in.text();
+  for (auto flags = in.number(); flags > 0 && !in.stopped(); --flags)
+    function.flags.emplace_back(in.text());
+  return function;
+}
+
+constexpr auto max_time_ms = static_cast<std::uint64_t>(max_wall_time.ms) - 1;
+
+} // namespace
+
+std::optional<std::string> snapshot_loader::read(std::string_view chunk, bool is_last) {
+  in_.feed(chunk, is_last);
+  bool keep_going = true;
+  while (keep_going && !has_end_) {
+    if (!has_header_)
+      keep_going = in_.try_parse([this] { read_header(); });
+    else if (members_left_ > 0)
+      keep_going = in_.try_parse([this] { read_member(); });
+    else
+      keep_going = in_.try_parse([this] { read_record(); });
+  }
+  if (has_end_ && in_.has_input())
+    in_.fail("trailing data");
+  return in_.error();
+}
+
+void snapshot_loader::read_header() {
+  in_.expect("keyspace 2\n");
+  state_.shared.now.ms = static_cast<std::int64_t>(in_.number(max_time_ms));
+  state_.shared.last_version = in_.number();
+  has_header_ = !in_.stopped();
+}
+
+void snapshot_loader::read_record() {
+  const auto type = in_.text();
+  if (type == "end") {
+    has_end_ = true;
+    return;
+  }
+  if (!state_.settings->values().empty()) // the settings come last
+    return in_.fail("record out of order");
+  if (type == "settings")
+    return read_settings();
+  if (type == "touched")
+    return read_touched_version();
+  if (last_touched_ || (type != "watch" && !state_.shared.watches.markers().empty()))
+    return in_.fail("record out of order");
+  if (type == "watch")
+    return read_watch_marker();
+  if (type == "shard")
+    return read_shard();
+  if (type == "users")
+    return read_users();
+  if (type == "script")
+    return read_script();
+  if (type == "library")
+    return read_library();
+  begin_item(type);
+}
+
+void snapshot_loader::begin_item(std::string_view type) {
+  auto empty_value = make_value(type);
+  if (!empty_value)
+    return in_.fail("unknown record type");
+  item loaded{std::move(*empty_value)};
+  const auto database = in_.number(keyspace_state::db_count - 1, "database index out of range");
+  loaded.version = in_.number(state_.shared.last_version, "key version out of range");
+  if (const auto expires_at = static_cast<std::int64_t>(in_.number(max_time_ms)); expires_at != 0)
+    loaded.expires_at.ms = expires_at;
+  const auto key = state_.databases[database].hashed(in_.text());
+  const auto members = read_value_header(loaded.value, in_);
+  if (loaded.version == 0 || (loaded.expires_at <= state_.shared.now && !has_field_expiries(loaded)))
+    in_.fail("expired or unversioned key");
+  if (database < database_ || (database == database_ && key_ && *key_ >= key))
+    in_.fail("key out of order");
+  if (state_.shard && database != 0 && !may_be_staged(*state_.shard, database, key.bytes, loaded))
+    in_.fail("staged key without its move");
+  if (in_.stopped())
+    return;
+
+  key_ = hashed_key(key);
+  database_ = database;
+  item_ = std::move(loaded);
+  members_left_ = members;
+  if (members_left_ == 0)
+    finish_item();
+}
+
+bool snapshot_loader::has_contents() const {
+  return key_ || !state_.users->is_initial() ||
+         state_.scripts.all().size() + state_.libraries.all().size() > 0;
+}
+
+void snapshot_loader::read_shard() {
+  encoding::reader bytes(in_.text());
+  if (in_.stopped())
+    return;
+  if (state_.shard || has_contents()) // it decides the order of the keys
+    return in_.fail("record out of order");
+  auto shard = std::make_shared<cluster::shard_state>();
+  encoding::serializer<cluster::shard_state>::read(bytes, *shard);
+  if (!bytes.is_at_end() || !shard->is_valid())
+    return in_.fail("invalid shard");
+  state_.shard = std::move(shard);
+  state_.shared.is_sharded = true;
+}
+
+void snapshot_loader::read_users() {
+  const auto bytes = in_.text();
+  if (in_.stopped())
+    return;
+  if (has_contents())
+    return in_.fail("record out of order");
+  if (auto users = user_table::decode(bytes); users && !users->is_initial())
+    state_.users = std::move(users);
+  else
+    in_.fail("invalid users");
+}
+
+void snapshot_loader::read_script() {
+  const auto sequence = in_.number();
+  const auto sha1 = in_.text();
+  const auto body = in_.text();
+  if (!in_.stopped() && !state_.scripts.restore(sha1, {compact_string(body), sequence}))
+    in_.fail("duplicate script");
+}
+
+void snapshot_loader::read_library() {
+  const auto name = in_.text();
+  function_library library;
+  library.sha1 = in_.text();
+  library.code = compact_string(in_.text());
+  for (auto functions = in_.number(); functions > 0 && !in_.stopped(); --functions)
+    library.functions.push_back(read_function(in_));
+  if (in_.stopped())
+    return;
+  if (const auto& loaded = state_.libraries.all();
+      !loaded.empty() && loaded.at(loaded.size() - 1).key.view() >= name)
+    in_.fail("library out of order");
+  else if (!state_.libraries.put(name, std::move(library)))
+    in_.fail("duplicate function");
+}
+
+void snapshot_loader::read_watch_marker() {
+  const auto watched_at = in_.number(state_.shared.last_version);
+  const auto database = in_.number(keyspace_state::db_count - 1, "database index out of range");
+  const auto hash = in_.number((std::uint64_t{1} << hash_bits) - 1);
+  const auto version = in_.number(watched_at);
+  if (!in_.stopped() && !state_.shared.watches.restore(watched_at, {{database, hash}, version}))
+    in_.fail("invalid WATCH marker");
+}
+
+void snapshot_loader::read_touched_version() {
+  const auto database = in_.number(keyspace_state::db_count - 1, "database index out of range");
+  const auto version = in_.number(state_.shared.last_version);
+  if (version == 0 || (last_touched_ && database <= *last_touched_))
+    in_.fail("invalid database version");
+  if (in_.stopped())
+    return;
+  last_touched_ = database;
+  state_.databases[database].restore_touched_version(version);
+}
+
+void snapshot_loader::read_settings() {
+  auto settings = std::make_shared<replicated_settings>();
+  const auto& loaded = settings->values();
+  const auto count = in_.number(replicated_settings::max_count, "too many settings");
+  if (count == 0)
+    in_.fail("empty settings");
+  while (loaded.size() < count && !in_.stopped()) {
+    const auto name = in_.text();
+    const auto text = in_.text();
+    if (!loaded.empty() && loaded.rbegin()->first >= name)
+      in_.fail("setting out of order");
+    else if (!settings->set(name, text))
+      in_.fail("invalid setting");
+  }
+  if (!in_.stopped())
+    state_.use_settings(std::move(settings));
+}
+
+void snapshot_loader::read_member() {
+  const bool is_skipped = mode_ == mode::verify && item_.value.as<byte_string>();
+  members_left_ -=
+      is_skipped ? in_.text_part(members_left_).size() : read_value_members(item_.value, in_, members_left_);
+  if (members_left_ == 0)
+    finish_item();
+}
+
+void snapshot_loader::finish_item() {
+  if (mode_ == mode::load)
+    state_.databases[database_].append(*key_, std::move(item_));
+}
+
+} // namespace troupe::store
