@@ -14,7 +14,7 @@
 #include <system_error>
 #include <utility>
 
-namespace troupe::network {
+namespace troupe::json {
 
 namespace {
 
@@ -220,4 +220,4 @@ bool simulator_socket::receive_stream(const std::function<void(std::string_view)
   return true;
 }
 
-} // namespace troupe::network
+} // namespace troupe::json

@@ -17,12 +17,10 @@
 #include <string>
 #include <vector>
 
-namespace troupe::network {
-
-using json::transport_kind;
+namespace troupe::json {
 
 /// A non-blocking message socket. `send` is thread-safe; all other members must run on the Asio thread.
-class simulator_socket : public json::transport {
+class simulator_socket : public transport {
  public:
   struct counters {
     std::uint64_t wrong_sender = 0; ///< datagrams that did not come from the simulator
@@ -90,4 +88,4 @@ class simulator_socket : public json::transport {
   std::size_t backlog_bytes_ = 0;
 };
 
-} // namespace troupe::network
+} // namespace troupe::json

@@ -2,7 +2,7 @@
 #include "actors/json/simulator_socket.hpp"
 #include "actors/replica.hpp"
 
-namespace troupe::network {
+namespace troupe::json {
 
 /// Feeds messages from the socket to a replica, with backpressure. Actor mailboxes are unbounded, and in
 /// threaded mode any actor can lag. Unread messages stay in the socket buffer.
@@ -32,4 +32,4 @@ class socket_reader {
   actors::replica& replica_;
 };
 
-} // namespace troupe::network
+} // namespace troupe::json

@@ -9,7 +9,7 @@
 #include <cerrno>
 #include <system_error>
 
-namespace troupe::network {
+namespace troupe::actors {
 
 namespace {
 
@@ -29,7 +29,7 @@ int make_eventfd() {
 
 } // namespace
 
-event_loop::event_loop(actors::loop_scheduler& actors, std::size_t max_events)
+event_loop::event_loop(loop_scheduler& actors, std::size_t max_events)
     : actors_(actors), max_events_(max_events), wake_ups_(io_, make_eventfd()) {
   await_wake_up();
   bind_to_this_thread();
@@ -106,4 +106,4 @@ void event_loop::stop() {
   wake();
 }
 
-} // namespace troupe::network
+} // namespace troupe::actors

@@ -10,13 +10,13 @@
 #include <atomic>
 #include <functional>
 
-namespace troupe::network {
+namespace troupe::actors {
 
 class event_loop {
  public:
   /// @param max_events  I/O events to handle before the actors run again; each extra poll costs a system call
   /// @throws std::system_error if the process has no file descriptor left
-  explicit event_loop(actors::loop_scheduler& actors, std::size_t max_events = 1'000);
+  explicit event_loop(loop_scheduler& actors, std::size_t max_events = 1'000);
   /// Clears the wake-up callback, because the actors outlive the loop.
   ~event_loop() {
     actors_.enable_cross_thread_sends([] {});
@@ -50,7 +50,7 @@ class event_loop {
   void wait(instant deadline);
   void await_wake_up();
 
-  actors::loop_scheduler& actors_;
+  loop_scheduler& actors_;
   std::size_t max_events_;
   std::function<instant()> before_sleep_;
   asio::io_context io_{1};
@@ -60,4 +60,4 @@ class event_loop {
   std::atomic<bool> stopped_{false};
 };
 
-} // namespace troupe::network
+} // namespace troupe::actors

@@ -59,18 +59,17 @@ actors::host make_host(const replica_arguments& args, tracing& tracer) {
           nullptr, tracer.recorder(), args.directory.self()};
 }
 
-std::unique_ptr<network::simulator_socket> connect(asio::io_context& io, const replica_arguments& args) {
+std::unique_ptr<json::simulator_socket> connect(asio::io_context& io, const replica_arguments& args) {
   if (const auto* udp = std::get_if<datagram_port>(&args.simulator))
-    return network::simulator_socket::datagram(io, udp->port);
+    return json::simulator_socket::datagram(io, udp->port);
   const auto& socket_path = std::get<unix_path>(args.simulator);
-  return socket_path.kind ? network::simulator_socket::unix_socket(io, socket_path.path, *socket_path.kind)
-                          : network::simulator_socket::unix_socket(io, socket_path.path);
+  return socket_path.kind ? json::simulator_socket::unix_socket(io, socket_path.path, *socket_path.kind)
+                          : json::simulator_socket::unix_socket(io, socket_path.path);
 }
 
 /// The course's JSON protocol on top of the socket.
 struct simulator_transport {
-  simulator_transport(const replica_arguments& args, network::simulator_socket& socket,
-                      const actors::host& host)
+  simulator_transport(const replica_arguments& args, json::simulator_socket& socket, const actors::host& host)
       : limits{json::max_message_bytes(socket.kind())},
         json(json::codec(args.directory, limits), socket,
              [&host](const std::string& text) { host.log(log_level::warning, text); }) {}
@@ -115,7 +114,7 @@ void warm_up_heap() {
 /// Dispatches simulator messages and signals.
 class input_dispatcher {
  public:
-  input_dispatcher(network::event_loop& loop, asio::signal_set& signals, network::simulator_socket& transport,
+  input_dispatcher(actors::event_loop& loop, asio::signal_set& signals, json::simulator_socket& transport,
                    actors::replica& replica, const actors::host& host, tracing& tracer)
       : loop_(loop), signals_(signals), transport_(transport), reader_(transport, replica), host_(host),
         tracing_(tracer) {
@@ -165,10 +164,10 @@ class input_dispatcher {
     return open;
   }
 
-  network::event_loop& loop_;
+  actors::event_loop& loop_;
   asio::signal_set& signals_;
-  network::simulator_socket& transport_;
-  network::socket_reader reader_;
+  json::simulator_socket& transport_;
+  json::socket_reader reader_;
   const actors::host& host_;
   tracing& tracing_;
   bool read_pending_ = false;
@@ -181,7 +180,7 @@ int serve(const replica_arguments& args) {
   tracing tracer(args);
   const auto host = make_host(args, tracer);
   actors::loop_system this_thread(actors::time_source::real);
-  network::event_loop loop(this_thread.scheduler(), 1); // further input stays in the socket buffer
+  actors::event_loop loop(this_thread.scheduler(), 1); // further input stays in the socket buffer
   asio::signal_set signals(loop.io(), SIGTERM, SIGINT, SIGUSR1);
   if (!args.data_dir.empty())
     claim_directory(args.data_dir);

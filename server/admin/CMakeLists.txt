@@ -2,6 +2,7 @@
 add_compile_options($<$<CONFIG:Release>:-O1> $<$<CONFIG:RelWithDebInfo>:-O0>)
 
 add_executable(troupe-admin
+  admin_client.cpp
   backup.cpp
   backup_directory.cpp
   backup_download.cpp
@@ -11,17 +12,14 @@ add_executable(troupe-admin
   login_options.cpp
   main.cpp
   recover.cpp
-  reference.cpp
   slot_coverage.cpp
   status.cpp
   import/command_keys.cpp
   import/command_stream.cpp
   import/comparison.cpp
-  import/connection.cpp
   import/expiry_table.cpp
   import/follower.cpp
   import/import.cpp
-  import/importer.cpp
   import/key_commands.cpp
   import/omissions.cpp
   import/replica_link.cpp

@@ -9,12 +9,13 @@
 #include "server/admin/backup_set.hpp"
 #include "server/admin/entry_summary.hpp"
 #include "server/admin/login_options.hpp"
+#include "server/admin/subcommands.hpp"
 #include "server/common/crash_report.hpp"
 #include "server/disk/rejoin.hpp"
 
 #include <fmt/format.h>
 
-namespace troupe::app {
+namespace troupe::admin {
 
 namespace {
 
@@ -37,10 +38,11 @@ void print_backup(const backup_manifest& manifest, const std::string& directory)
 
 void back_up_node(const backup_arguments& arguments) {
   if (arguments.force)
-    throw usage_error("--force needs a data directory, not HOST:PORT");
+    throw app::usage_error("--force needs a data directory, not HOST:PORT");
   const auto node = arguments.from.server();
   if (backup_download download(node); slots_of_backup(download.header()) == nullptr || node.is_one_shard) {
-    fmt::print(stderr, "Backing up {} from {}\n", pluralize(download.header().keys, "key"), node.address);
+    fmt::print(stderr, "Backing up {} from {}\n", app::pluralize(download.header().keys, "key"),
+               node.address);
     return print_backup(write_backup(download.header(), download, arguments.to), arguments.to);
   }
   print_set(back_up_shards(node, arguments.to));
@@ -152,7 +154,7 @@ void add_restore(CLI::App& app) {
 
 void require_empty_target(const std::string& directory) {
   if (!disk::is_absent_or_empty(directory))
-    throw usage_error(fmt::format("{} already exists and is not empty", directory));
+    throw app::usage_error(fmt::format("{} already exists and is not empty", directory));
 }
 
 /// A backup must not silently lack acknowledged writes.
@@ -162,48 +164,48 @@ raft::stored_state read_intact_log(disk::file_system& files, replica_id self) {
       throw disk::log_damaged("this node has lost data: " + marker->evidence);
     return disk::recover_existing(files, self).state;
   } catch (const disk::log_damaged& damage) {
-    throw usage_error(damage.evidence() +
-                      ". Use another node's directory, or add --force to recover what is readable");
+    throw app::usage_error(damage.evidence() +
+                           ". Use another node's directory, or add --force to recover what is readable");
   }
 }
 
 replayed_state::replayed_state(const std::string& directory, const disk::log_identity& owner,
                                const raft::snapshot_ptr& snapshot)
     : store_(owner.cluster) {
-  install_crash_report(directory);
+  common::install_crash_report(directory);
   if (!snapshot)
     return;
   if (const auto error = actors::replicated_state(store_, {}).load_snapshot({snapshot}))
-    throw usage_error(fmt::format("{}: cannot load snapshot: {}", directory, *error));
+    throw app::usage_error(fmt::format("{}: cannot load snapshot: {}", directory, *error));
   applied_ = disk::last_included(*snapshot);
 }
 
 void replayed_state::apply(const raft::entry& entry, std::size_t max_writes) {
-  set_applying_entry(&entry);
+  common::set_applying_entry(&entry);
   const auto writes = cluster::decode_writes(entry);
   if (writes.empty())
     apply_write(entry, nullptr, 0);
   for (std::size_t offset = 0; offset < std::min(writes.size(), max_writes); ++offset)
     apply_write(entry, &writes[offset], offset);
-  set_applying_entry(nullptr);
+  common::set_applying_entry(nullptr);
   applied_ = {entry.index, entry.term};
 }
 
 void replayed_state::apply_write(const raft::entry& entry, const cluster::log_payload* payload,
                                  std::size_t offset) {
-  set_applying_entry(&entry, offset);
+  common::set_applying_entry(&entry, offset);
   try {
     store_.apply(entry, payload, {.needs_reply = false}, offset);
   } catch (const std::exception& error) {
-    set_applying_entry(nullptr);
-    throw usage_error(fmt::format("cannot apply entry {}: {}. See troupe-admin recover --help",
-                                  format_position({entry.index, offset}), error.what()));
+    common::set_applying_entry(nullptr);
+    throw app::usage_error(fmt::format("cannot apply entry {}: {}. See troupe-admin recover --help",
+                                       format_position({entry.index, offset}), error.what()));
   }
 }
 
 store::backup_view replayed_state::take_backup() {
   if (store_.cluster().version() > store::latest_command_version)
-    throw usage_error("this troupe-admin is older than the cluster version: upgrade it first");
+    throw app::usage_error("this troupe-admin is older than the cluster version: upgrade it first");
   // A snapshot covers at least one entry, even that of a node that has never run.
   return store_.take_backup(std::max(applied_.index, log_index{1}), std::max(applied_.term, term_number{1}));
 }
@@ -226,4 +228,4 @@ void add_backup_commands(CLI::App& app, int& status) {
   add_restore(app);
 }
 
-} // namespace troupe::app
+} // namespace troupe::admin

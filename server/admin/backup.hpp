@@ -1,16 +1,11 @@
 #pragma once
+// The steps of a backup, which `recover` shares. They throw usage_error or disk_error.
 
 #include "actors/disk/recover.hpp"
 #include "app/command_line.hpp"
 #include "server/store/replicated_store.hpp"
 
-namespace troupe::app {
-
-/// Adds the `backup`, `verify` and `restore` subcommands, which run during parsing and store their exit
-/// status in `status`.
-void add_backup_commands(CLI::App& app, int& status);
-
-// ---- the steps of a backup, which `recover` shares. They throw usage_error or disk_error.
+namespace troupe::admin {
 
 void require_empty_target(const std::string& directory);
 
@@ -38,4 +33,4 @@ class replayed_state {
 /// Tells the operator how to start a cluster from the directory.
 void print_start_advice(const std::string& directory, const cluster::backup_header& header);
 
-} // namespace troupe::app
+} // namespace troupe::admin

@@ -13,7 +13,7 @@
 
 #include <mutex>
 
-namespace troupe::app {
+namespace troupe::admin {
 
 namespace {
 
@@ -43,12 +43,12 @@ std::uint64_t write_backup_log(disk::file_system& files, const cluster::backup_h
                      backup_log_options);
   raft::snapshot snapshot{header.index, header.term, {{header.member}, {}}, nullptr, header.time};
   stable_hasher hasher;
-  migration::progress writing;
+  progress writing;
   for (raft::snapshot_part part; !snapshot.data; part.offset += std::exchange(part.data, {}).size()) {
     part.is_last = data.write_chunk(part.data, backup_chunk_bytes);
     hasher.add_chunk(part.data);
     snapshot.data = log.stage_snapshot(part).data;
-    writing.report([&] { return "Copying: " + migration::format_megabytes(part.offset); });
+    writing.report([&] { return "Copying: " + format_megabytes(part.offset); });
   }
   raft::storage_write update;
   update.hard_state = raft::hard_state{header.term, no_replica};
@@ -69,7 +69,7 @@ raft::snapshot_data_ptr verify_backup_log(disk::file_system& files, const backup
   const auto parser = store::replicated_store::make_snapshot_verifier();
   stored_snapshot_writer data(snapshot->data);
   stable_hasher hasher;
-  migration::progress verifying;
+  progress verifying;
   std::uint64_t offset = 0;
   for (bool is_last = false; !is_last;) {
     std::string chunk;
@@ -100,7 +100,7 @@ std::string describe_end(const cluster::backup_header& header) {
 std::string describe_backup(const backup_manifest& manifest) {
   const auto* const slots = slots_of_backup(manifest.header);
   return fmt::format("{}: {}, {}checksum {:016x}", describe_end(manifest.header),
-                     pluralize(manifest.header.keys, "key"),
+                     app::pluralize(manifest.header.keys, "key"),
                      slots != nullptr ? describe_slots(*slots) + ", " : "", manifest.checksum);
 }
 
@@ -132,4 +132,4 @@ verified_backup verify_backup(const std::string& directory) {
   return {*manifest, std::make_unique<stored_snapshot_writer>(std::move(data))};
 }
 
-} // namespace troupe::app
+} // namespace troupe::admin

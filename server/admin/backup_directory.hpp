@@ -10,7 +10,7 @@
 #include <memory>
 #include <string>
 
-namespace troupe::app {
+namespace troupe::admin {
 
 using disk::backup_manifest;
 
@@ -36,4 +36,4 @@ struct verified_backup {
 /// Checks all checksums, and parses the snapshot as a server would, but keeps only one key in memory.
 verified_backup verify_backup(const std::string& directory);
 
-} // namespace troupe::app
+} // namespace troupe::admin

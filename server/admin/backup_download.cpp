@@ -5,9 +5,9 @@
 
 #include <fmt/format.h>
 
-namespace troupe::app {
+namespace troupe::admin {
 
-backup_download::backup_download(const migration::endpoint& node) : node_(node) {
+backup_download::backup_download(const endpoint& node) : node_(node) {
   node_.send({"TROUPE", "BACKUP"});
   const auto first = receive_part();
   const auto* const header = std::get_if<cluster::backup_header>(&first);
@@ -58,4 +58,4 @@ cluster::backup_part backup_download::receive_part() {
   return part;
 }
 
-} // namespace troupe::app
+} // namespace troupe::admin

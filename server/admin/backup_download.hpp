@@ -3,17 +3,17 @@
 
 #include "protocol/stable_hasher.hpp"
 #include "protocol/state_machine.hpp"
-#include "server/admin/import/connection.hpp"
+#include "server/admin/admin_client.hpp"
 #include "server/cluster/backup_stream.hpp"
 
-namespace troupe::app {
+namespace troupe::admin {
 
 /// Reads from the socket only when it is asked for data, so a slow disk slows the node's transfer down. All
 /// errors are std::runtime_errors that name the node.
 class backup_download final : public snapshot_writer {
  public:
   /// Returns once the node has taken its view of the data.
-  explicit backup_download(const migration::endpoint& node);
+  explicit backup_download(const endpoint& node);
 
   const cluster::backup_header& header() const { return header_; }
   /// Throws instead of returning true if the data does not have the node's checksum.
@@ -22,10 +22,10 @@ class backup_download final : public snapshot_writer {
  private:
   cluster::backup_part receive_part();
 
-  migration::connection node_;
+  admin_client node_;
   std::string input_;
   cluster::backup_header header_;
   stable_hasher hasher_;
 };
 
-} // namespace troupe::app
+} // namespace troupe::admin

@@ -12,7 +12,7 @@
 #include <future>
 #include <thread>
 
-namespace troupe::app {
+namespace troupe::admin {
 
 namespace {
 
@@ -54,11 +54,11 @@ std::string find_set_flaw(const std::vector<cluster::backup_header>& headers) {
 
 /// A header arrives as soon as its node has taken a view, so an attempt that a move has spoilt copies no
 /// data.
-download_list open_covering_downloads(const migration::endpoint& node) {
+download_list open_covering_downloads(const endpoint& node) {
   constexpr int max_attempts = 40;
   for (int attempt = 1;; ++attempt) {
-    const migration::server_group shards(node);
-    if (shards.kind != migration::server_kind::troupe_shards)
+    const server_group shards(node);
+    if (shards.kind != server_kind::troupe_shards)
       throw std::runtime_error(node.address +
                                " holds a shard, but INFO does not list the others: check that the user may "
                                "run it, and that the node has --topology sharded");
@@ -113,7 +113,7 @@ std::size_t count_backups(const std::string& directory) {
   std::error_code ignored;
   for (const auto& entry : std::filesystem::directory_iterator(directory, ignored))
     if (const auto name = entry.path().filename().string(); name.starts_with(prefix))
-      if (const auto number = migration::parse_unsigned(name.substr(prefix.size())))
+      if (const auto number = parse_unsigned(name.substr(prefix.size())))
         count = std::max<std::size_t>(count, *number + 1);
   return count;
 }
@@ -135,13 +135,13 @@ std::vector<verified_backup> open_backup_set(const std::string& directory) {
 std::string shard_directory_name(std::size_t number) { return fmt::format("shard-{}", number); }
 
 /// The copies run side by side, because a node gives up on a download that stands still.
-std::vector<backup_manifest> back_up_shards(const migration::endpoint& node, const std::string& directory) {
+std::vector<backup_manifest> back_up_shards(const endpoint& node, const std::string& directory) {
   const auto downloads = open_covering_downloads(node);
   std::uint64_t keys = 0;
   for (const auto& download : downloads)
     keys += download->header().keys;
-  fmt::print(stderr, "Backing up {} from {} of {}\n", pluralize(keys, "key"),
-             pluralize(downloads.size(), "shard"), node.address);
+  fmt::print(stderr, "Backing up {} from {} of {}\n", app::pluralize(keys, "key"),
+             app::pluralize(downloads.size(), "shard"), node.address);
   std::vector<backup_manifest> manifests;
   publish_set(directory, downloads.size(), [&](const std::string& set) {
     manifests = run_concurrently(downloads.size(), [&](std::size_t n) {
@@ -174,4 +174,4 @@ std::vector<backup_manifest> restore_backup_set(const std::string& from, const s
   return manifests;
 }
 
-} // namespace troupe::app
+} // namespace troupe::admin

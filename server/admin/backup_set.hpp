@@ -2,15 +2,15 @@
 // The backups of all shards of a cluster: a directory with one backup for each, named shard-0, shard-1 and so
 // on. It is valid if they cover every slot exactly once. All functions throw a std::runtime_error.
 
+#include "server/admin/admin_client.hpp"
 #include "server/admin/backup_directory.hpp"
-#include "server/admin/import/connection.hpp"
 
-namespace troupe::app {
+namespace troupe::admin {
 
 /// Every slot has all writes that were acknowledged before the call. If that fails, nothing is kept.
 /// @param directory  absent or empty
 /// @return  the manifests, in the order of the backups' numbers
-std::vector<backup_manifest> back_up_shards(const migration::endpoint& node, const std::string& directory);
+std::vector<backup_manifest> back_up_shards(const endpoint& node, const std::string& directory);
 
 /// Whether the directory has the backup of a shard in it, and is not a backup itself.
 bool is_backup_set(const std::string& directory);
@@ -23,4 +23,4 @@ std::vector<backup_manifest> restore_backup_set(const std::string& from, const s
 /// `shard-3`
 std::string shard_directory_name(std::size_t number);
 
-} // namespace troupe::app
+} // namespace troupe::admin

@@ -1,6 +1,5 @@
-#include "server/admin/certificates.hpp"
-
 #include "actors/disk/durable_paths.hpp"
+#include "server/admin/subcommands.hpp"
 #include "server/common/tls_files.hpp"
 
 #include <fmt/format.h>
@@ -14,7 +13,7 @@
 #include <memory>
 #include <vector>
 
-namespace troupe::app {
+namespace troupe::admin {
 
 namespace {
 
@@ -34,13 +33,13 @@ T require(T result, std::string_view action) {
   if (result)
     return result;
   const char* const reason = ERR_reason_error_string(ERR_get_error());
-  throw usage_error(fmt::format("cannot {}: {}", action, reason != nullptr ? reason : "unknown error"));
+  throw app::usage_error(fmt::format("cannot {}: {}", action, reason != nullptr ? reason : "unknown error"));
 }
 
 bio_ptr open(const std::string& path) {
   bio_ptr file(BIO_new_file(path.c_str(), "r"));
   if (!file)
-    throw usage_error(fmt::format("cannot open {}: {}", path, std::strerror(errno)));
+    throw app::usage_error(fmt::format("cannot open {}: {}", path, std::strerror(errno)));
   return file;
 }
 
@@ -111,14 +110,14 @@ void save_pem(const std::string& path, const std::function<int(BIO*)>& encode) {
   disk::write_private_file(path, pem);
 }
 
-void write(const certified_key& pair, const tls_files& to) {
+void write(const certified_key& pair, const common::tls_files& to) {
   save_pem(to.certificate, [&](BIO* out) { return PEM_write_bio_X509(out, pair.certificate.get()); });
   save_pem(to.key, [&](BIO* out) {
     return PEM_write_bio_PrivateKey(out, pair.key.get(), nullptr, nullptr, 0, nullptr, nullptr);
   });
 }
 
-certified_key read(const tls_files& from) {
+certified_key read(const common::tls_files& from) {
   return {certificate_ptr(require(PEM_read_bio_X509(open(from.certificate).get(), nullptr, nullptr, nullptr),
                                   "read " + from.certificate)),
           key_ptr(require(PEM_read_bio_PrivateKey(open(from.key).get(), nullptr, nullptr, nullptr),
@@ -139,7 +138,7 @@ std::string unique_ca_name() {
 
 int make_certificates(const certificates_arguments& arguments) {
   disk::create_private_directories(arguments.directory);
-  const auto files = certificate_files(arguments.directory, "ca");
+  const auto files = common::certificate_files(arguments.directory, "ca");
   // Never replace an existing ca.pem, even if ca.key is missing: the key may be stored elsewhere.
   const bool is_new = !std::filesystem::exists(files.key) && !std::filesystem::exists(files.certificate);
   const auto ca = is_new ? issue_certificate(unique_ca_name(), nullptr) : read(files);
@@ -147,8 +146,8 @@ int make_certificates(const certificates_arguments& arguments) {
     write(ca, files);
   for (const auto& name : arguments.names) {
     if (name == "ca" || name.find_first_of("/,") != name.npos)
-      throw usage_error(fmt::format("invalid node name: {}", name));
-    write(issue_certificate(name, &ca), certificate_files(arguments.directory, name));
+      throw app::usage_error(fmt::format("invalid node name: {}", name));
+    write(issue_certificate(name, &ca), common::certificate_files(arguments.directory, name));
   }
   fmt::print("Copy {0}/ca.pem, NAME.pem and NAME.key to each node, and start it with --peer-certs.\n"
              "For TLS towards clients, give the same files to --tls-cert and --tls-key.\n",
@@ -170,4 +169,4 @@ void add_certificates_command(CLI::App& app, int& status) {
   command->callback([arguments, &status] { status = make_certificates(*arguments); });
 }
 
-} // namespace troupe::app
+} // namespace troupe::admin

@@ -10,7 +10,7 @@
 #include <charconv>
 #include <ctime>
 
-namespace troupe::app {
+namespace troupe::admin {
 
 namespace {
 
@@ -195,4 +195,4 @@ std::vector<write_summary> summarize_entry(const raft::entry& entry, bool is_abr
   return summaries;
 }
 
-} // namespace troupe::app
+} // namespace troupe::admin

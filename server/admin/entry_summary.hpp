@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-namespace troupe::app {
+namespace troupe::admin {
 
 /// A write in the log, or an entry without one.
 struct write_position {
@@ -35,4 +35,4 @@ struct write_summary {
 /// @param is_abridged  show only the first commands and keys, and the start of a long key
 std::vector<write_summary> summarize_entry(const raft::entry& entry, bool is_abridged);
 
-} // namespace troupe::app
+} // namespace troupe::admin

@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-namespace troupe::app {
+namespace troupe::admin {
 
 namespace {
 
@@ -19,17 +19,18 @@ bool location_arguments::is_path() const {
   return name.find(':') == name.npos || name.find('/') != name.npos || std::filesystem::exists(name);
 }
 
-migration::endpoint location_arguments::server() const {
+endpoint location_arguments::server() const {
   if (is_url(name)) // It is not shown, because it may contain a password.
-    throw usage_error(
+    throw app::usage_error(
         fmt::format("expected HOST:PORT instead of a URL. A password belongs in {}", password_variable));
-  auto context = outbound_tls(tls);
-  return {name, user, find_password(password_file, password_variable),
+  auto context = common::outbound_tls(tls);
+  return {name, user, common::find_password(password_file, password_variable),
           context ? std::make_shared<asio::ssl::context>(std::move(*context)) : nullptr, is_one_shard};
 }
 
 std::string local_node_address() {
-  const auto port = environment_value("TROUPE_PORT"); // a service link, such as tcp://..., does not count
+  const auto port =
+      common::environment_value("TROUPE_PORT"); // a service link, such as tcp://..., does not count
   const bool is_number = !port.empty() && port.find_first_not_of("0123456789") == port.npos;
   return "127.0.0.1:" + (is_number ? port : "6379");
 }
@@ -62,4 +63,4 @@ void add_one_shard_option(CLI::App& app, location_arguments& server, const std::
   app.add_flag("--one-shard", server.is_one_shard, description);
 }
 
-} // namespace troupe::app
+} // namespace troupe::admin

@@ -2,24 +2,24 @@
 // The command-line options of subcommands that connect to a server.
 
 #include "app/command_line.hpp"
-#include "server/admin/import/connection.hpp"
+#include "server/admin/admin_client.hpp"
 #include "server/common/tls_files.hpp"
 
-namespace troupe::app {
+namespace troupe::admin {
 
 /// A server or a path, as given on the command line.
 struct location_arguments {
   std::string name;
   std::string user;
   std::string password_file;
-  tls_files tls;
+  common::tls_files tls;
   std::string password_variable; ///< such as TROUPE_PASSWORD; see `find_password`
   bool is_one_shard = false;
 
   /// Whether `name` is not `HOST:PORT`.
   bool is_path() const;
   /// Reads the password and the certificates. Throws usage_error.
-  migration::endpoint server() const;
+  endpoint server() const;
 };
 
 /// The client address of a node on this machine that was started with the same environment.
@@ -33,4 +33,4 @@ void add_login_options(CLI::App& app, location_arguments& server, const std::str
 /// Adds `--one-shard`.
 void add_one_shard_option(CLI::App& app, location_arguments& server, const std::string& description);
 
-} // namespace troupe::app
+} // namespace troupe::admin

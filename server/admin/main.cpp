@@ -1,22 +1,20 @@
 // troupe-admin: the tools that operate a cluster. Each subcommand has its own source file.
 
-#include "server/admin/backup.hpp"
-#include "server/admin/certificates.hpp"
-#include "server/admin/import/import.hpp"
-#include "server/admin/recover.hpp"
-#include "server/admin/reference.hpp"
-#include "server/admin/status.hpp"
+#include "server/admin/subcommands.hpp"
 #include "server/common/option_advice.hpp"
 #include "server/common/process.hpp"
+#include "server/common/reference_page.hpp"
 
 #include <fmt/format.h>
 
-namespace troupe::app {
+#include <algorithm>
+
+namespace troupe::admin {
 
 namespace {
 
 /// The options of redis-cli, for the subcommands that connect to a server.
-constexpr redis_habit client_habits[] = {
+constexpr common::redis_habit client_habits[] = {
     {"p port host u", "give the server's address as HOST:PORT"},
     {"a pass password askpass requirepass", "set TROUPE_PASSWORD, or use {0}password-file"},
     {"from-password", "set TROUPE_FROM_PASSWORD, or use {0}from-password-file"},
@@ -26,11 +24,50 @@ constexpr redis_habit client_habits[] = {
 };
 
 void reject_unknown_arguments(const CLI::App& command) {
-  std::span<const redis_habit> habits;
+  std::span<const common::redis_habit> habits;
   if (command.get_option_no_throw("--password-file") != nullptr)
     habits = client_habits;
-  if (const auto word = find_unknown_word(command, habits))
-    throw unexpected_argument_error(command, *word);
+  if (const auto word = common::find_unknown_word(command, habits))
+    throw common::unexpected_argument_error(command, *word);
+}
+
+std::string usage_line(const CLI::App& command) {
+  const auto options = common::reference::listed_options(command);
+  auto line = "troupe-admin " + command.get_name();
+  if (!std::ranges::all_of(options, &CLI::Option::get_positional))
+    line += " [OPTIONS]";
+  for (const auto* option : options) {
+    const auto name = option->get_name() + (option->get_items_expected_max() > 1 ? "..." : "");
+    if (option->get_positional())
+      line += option->get_required() ? fmt::format(" {}", name) : fmt::format(" [{}]", name);
+  }
+  return line;
+}
+
+std::string describe_subcommands(const CLI::App& app) {
+  using namespace common::reference;
+  std::string text;
+  for (const auto* command : app.get_subcommands({})) {
+    text += fmt::format("\n## {}\n\n{}\n\n    {}\n\n", command->get_name(),
+                        sentence(command->get_description()), usage_line(*command));
+    text += table_head({"argument", "default", "description"});
+    for (const auto* option : listed_options(*command)) {
+      const auto about = describe_option(*option);
+      text += table_row({synopsis(*option), about.default_value, about.description});
+    }
+    if (const auto footer = command->get_footer(); !footer.empty())
+      text += fmt::format("\n{}\n", footer);
+  }
+  return text;
+}
+
+/// Regenerates the part `subcommands` of docs/reference/admin.md. Throws usage_error.
+std::string fill_admin_reference(const CLI::App& app, std::string_view page) {
+  return common::reference::fill_page(page, [&app](const std::string& name) {
+    if (name != "subcommands")
+      throw app::usage_error(fmt::format("nothing generates \"{}\"", name));
+    return describe_subcommands(app);
+  });
 }
 
 int run_admin(int argc, char** argv) {
@@ -44,7 +81,7 @@ int run_admin(int argc, char** argv) {
   add_import_commands(app, status);
   add_certificates_command(app, status);
   if (argc == 3 && std::string_view(argv[1]) == "--fill-reference") { // for scripts/reference
-    fmt::print("{}", fill_admin_reference(app, read_file(argv[2])));
+    fmt::print("{}", fill_admin_reference(app, app::read_file(argv[2])));
     return 0;
   }
   // This callback precedes that of the subcommand.
@@ -52,15 +89,15 @@ int run_admin(int argc, char** argv) {
     reject_unknown_arguments(app);
     reject_unknown_arguments(*app.get_subcommands().front());
   });
-  parse_command_line(app, argc, argv);
+  app::parse_command_line(app, argc, argv);
   return status;
 }
 
 } // namespace
 
-} // namespace troupe::app
+} // namespace troupe::admin
 
 int main(int argc, char** argv) {
-  troupe::app::prepare_process();
-  return troupe::app::run_program("troupe-admin", 2, [&] { return troupe::app::run_admin(argc, argv); });
+  troupe::common::prepare_process();
+  return troupe::app::run_program("troupe-admin", 2, [&] { return troupe::admin::run_admin(argc, argv); });
 }

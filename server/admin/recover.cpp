@@ -1,15 +1,14 @@
-#include "server/admin/recover.hpp"
-
 #include "actors/disk/log_history.hpp"
 #include "server/admin/backup.hpp"
 #include "server/admin/backup_directory.hpp"
 #include "server/admin/entry_summary.hpp"
+#include "server/admin/subcommands.hpp"
 #include "server/disk/rejoin.hpp"
 
 #include <fmt/format.h>
 #include <sys/resource.h>
 
-namespace troupe::app {
+namespace troupe::admin {
 
 namespace {
 
@@ -70,7 +69,7 @@ void list_history(disk::log_history& history) {
 }
 
 [[noreturn]] void reject_position(const recover_arguments& arguments, const std::string& reason) {
-  throw usage_error(
+  throw app::usage_error(
       fmt::format("{}: {}. See --list, or use another node's directory", arguments.from, reason));
 }
 
@@ -78,7 +77,7 @@ void list_history(disk::log_history& history) {
 log_index find_by_time(disk::log_history& history, const recover_arguments& arguments) {
   const auto limit = parse_time(arguments.before_time);
   if (!limit)
-    throw usage_error(
+    throw app::usage_error(
         fmt::format("--before-time {}: expected a time such as \"2026-01-31 12:00:00\" (UTC) or "
                     "2026-01-31T13:00:00.250+01:00",
                     arguments.before_time));
@@ -148,7 +147,7 @@ void print_left_out(disk::log_history& history, write_position before, bool is_a
     });
   fmt::print("Left out: {} to {} ({} {}, {}). Times are UTC.\n{}", format_position(before),
              history.spans().back().last.value, entries, entries == 1 ? "entry" : "entries",
-             pluralize(operations, "keyspace operation"), lines);
+             app::pluralize(operations, "keyspace operation"), lines);
   if (is_abridged && writes > max_listed_writes)
     fmt::print("  and {} more: add --dry-run to list all\n", writes - max_listed_writes);
   fmt::print("Some of these may be uncommitted, and another node's log may be longer.\n");
@@ -169,8 +168,9 @@ cluster::backup_header recover_before(disk::log_history& history, const disk::lo
     write_backup(view.header, *view.data, arguments.to);
   fmt::print("{} the state up to {}{}.\n", arguments.is_dry_run ? "Would recover" : "Recovered",
              describe_end(view.header),
-             splits_entry ? fmt::format(", with only {} of that entry", pluralize(before.offset, "write"))
-                          : "");
+             splits_entry
+                 ? fmt::format(", with only {} of that entry", app::pluralize(before.offset, "write"))
+                 : "");
   // A deposed leader may hold entries that the cluster has replaced.
   if (const auto next = std::max(history.commit(), base) + 1; next <= last && arguments.term == term_number{})
     fmt::print("Warning: the state includes entries {} to {}, which this node does not know to be committed. "
@@ -183,13 +183,13 @@ void validate_recover_arguments(const recover_arguments& arguments) {
   if (arguments.is_listing)
     return;
   if (!arguments.before && arguments.before_time.empty())
-    throw usage_error("--before is required, unless --before-time or --list is given");
+    throw app::usage_error("--before is required, unless --before-time or --list is given");
   if (arguments.before && arguments.before->index.value <= 1)
-    throw usage_error("--before must be at least 2: no state precedes entry 1");
+    throw app::usage_error("--before must be at least 2: no state precedes entry 1");
   if (arguments.is_dry_run)
     return;
   if (arguments.to.empty())
-    throw usage_error("TO is required, unless --dry-run is given");
+    throw app::usage_error("TO is required, unless --dry-run is given");
   require_empty_target(arguments.to);
 }
 
@@ -254,7 +254,7 @@ void add_recover_command(CLI::App& app, int& status) {
       ->add_option("--term", arguments->term.value,
                    "the term of the first entry to leave out; verifies that FROM holds the same entry")
       ->type_name("TERM")
-      ->check(uint64_validator());
+      ->check(app::uint64_validator());
   command
       ->add_flag("--list", arguments->is_listing, "list the writes that can be undone, without their values")
       ->excludes(to)
@@ -269,4 +269,4 @@ void add_recover_command(CLI::App& app, int& status) {
   command->callback([arguments, &status] { status = run_recover(*arguments); });
 }
 
-} // namespace troupe::app
+} // namespace troupe::admin

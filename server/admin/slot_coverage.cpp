@@ -8,7 +8,7 @@
 
 #include <algorithm>
 
-namespace troupe::app {
+namespace troupe::admin {
 
 namespace {
 
@@ -61,4 +61,4 @@ slot_coverage find_coverage(const slot_list& ranges) {
   return coverage;
 }
 
-} // namespace troupe::app
+} // namespace troupe::admin

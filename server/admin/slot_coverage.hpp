@@ -3,7 +3,7 @@
 
 #include "server/cluster/shards/slot_table.hpp"
 
-namespace troupe::app {
+namespace troupe::admin {
 
 using slot_list = std::vector<cluster::slot_range>;
 
@@ -20,4 +20,4 @@ struct slot_coverage {
 /// Ignores slots that are out of range.
 slot_coverage find_coverage(const slot_list& ranges);
 
-} // namespace troupe::app
+} // namespace troupe::admin

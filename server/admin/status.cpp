@@ -1,10 +1,9 @@
-#include "server/admin/status.hpp"
-
 #include "actors/json/writer.hpp"
 #include "protocol/utf8.hpp"
 #include "server/admin/import/progress.hpp"
 #include "server/admin/login_options.hpp"
 #include "server/admin/slot_coverage.hpp"
+#include "server/admin/subcommands.hpp"
 #include "server/resp/monitoring/problems.hpp"
 #include "server/store/text/ascii.hpp"
 #include "server/store/text/numbers.hpp"
@@ -15,7 +14,7 @@
 #include <future>
 #include <map>
 
-namespace troupe::app {
+namespace troupe::admin {
 
 namespace {
 
@@ -129,10 +128,10 @@ listed_shard parse_shard(std::string_view line, const std::vector<std::string>& 
 }
 
 /// Throws std::runtime_error if the node does not reply.
-void examine(const migration::endpoint& node, cluster_report& report) {
+void examine(const endpoint& node, cluster_report& report) {
   using namespace std::chrono_literals;
-  network::resp_client client(node.address, {node.user, node.password, node.tls.get()},
-                              {.connect = 5s, .reply = 10s});
+  net::resp_client client(node.address, {node.user, node.password, node.tls.get()},
+                          {.connect = 5s, .reply = 10s});
   const auto info = client.call({"INFO"});
   if (info.is_error())
     client.fail(info.text);
@@ -158,7 +157,7 @@ void examine(const migration::endpoint& node, cluster_report& report) {
     report.add_problem(verdict::unavailable, "a read failed: " + read.text);
 }
 
-cluster_report report_of(const migration::endpoint& node) {
+cluster_report report_of(const endpoint& node) {
   cluster_report report;
   try {
     examine(node, report);
@@ -169,7 +168,7 @@ cluster_report report_of(const migration::endpoint& node) {
 }
 
 /// Tries the shard's nodes until one of them is available.
-shard_report examine_shard(const listed_shard& listed, const migration::endpoint& login) {
+shard_report examine_shard(const listed_shard& listed, const endpoint& login) {
   std::optional<cluster_report> best;
   for (const auto& address : listed.addresses) {
     auto next = report_of(login.at(address));
@@ -188,7 +187,7 @@ shard_report examine_shard(const listed_shard& listed, const migration::endpoint
   return {listed, std::move(*best)};
 }
 
-std::vector<shard_report> examine_shards(const cluster_report& own, const migration::endpoint& login) {
+std::vector<shard_report> examine_shards(const cluster_report& own, const endpoint& login) {
   std::vector<std::future<shard_report>> others; // so that timeouts do not add up
   for (const auto& listed : std::span(own.shards).subspan(1))
     others.push_back(
@@ -264,14 +263,14 @@ void print_text(const cluster_report& total, const std::vector<shard_report>& sh
   for (const auto& [listed, group] : shards) {
     keys += listed.keys;
     fmt::print("shard {}: {}, {}, {}, {}\n", listed.name, resp::health_name(group.health),
-               describe_slots(listed.slots), pluralize(static_cast<std::uint64_t>(listed.keys), "key"),
-               migration::format_megabytes(static_cast<std::uint64_t>(listed.used_memory)));
+               describe_slots(listed.slots), app::pluralize(static_cast<std::uint64_t>(listed.keys), "key"),
+               format_megabytes(static_cast<std::uint64_t>(listed.used_memory)));
     print_move("to", listed.move_out);
     print_move("from", listed.move_in);
     group.members.empty() ? fmt::print("\n") : print_members(group);
   }
-  print_verdict(total, fmt::format(" ({}, {})", pluralize(shards.size(), "shard"),
-                                   pluralize(static_cast<std::uint64_t>(keys), "key")));
+  print_verdict(total, fmt::format(" ({}, {})", app::pluralize(shards.size(), "shard"),
+                                   app::pluralize(static_cast<std::uint64_t>(keys), "key")));
 }
 
 void write_group(json::json_writer& out, const cluster_report& report) {
@@ -369,4 +368,4 @@ void add_status_command(CLI::App& app, int& status) {
   command->callback([arguments, &status] { status = show_status(*arguments); });
 }
 
-} // namespace troupe::app
+} // namespace troupe::admin

@@ -3,7 +3,7 @@ add_compile_options($<$<CONFIG:Release>:-O1> $<$<CONFIG:RelWithDebInfo>:-O0>)
 
 # A separate target, because a test reads made-up control groups with it.
 troupe_library(troupe_resources
-  SOURCES resources.cpp
+  SOURCES process/resources.cpp
   PUBLIC troupe_store)
 if(TROUPE_SANITIZE) # sanitizers replace the allocator
   target_link_libraries(troupe_resources PRIVATE troupe_counted_heap)
@@ -15,26 +15,24 @@ endif()
 
 # The cluster status page is generated and committed, like the trace viewer: see app/web/CMakeLists.txt.
 troupe_embed_text(${PROJECT_SOURCE_DIR}/app/web/live.html live_page.cpp
-  HEADER server/app/live_page.hpp NAMESPACE troupe::app FUNCTION live_page)
+  HEADER server/app/monitoring/live_page.hpp NAMESPACE troupe::app FUNCTION live_page)
 add_executable(troupe-server
-  addresses.cpp
-  admin_commands.cpp
-  arguments.cpp
   lifecycle_driver.cpp
-  waiting_node.cpp
-  certificate_checks.cpp
-  config_file.cpp
-  credentials.cpp
-  health_monitor.cpp
-  option_hints.cpp
-  process_services.cpp
-  reference.cpp
-  status_history.cpp
   main.cpp
-  recording.cpp
   serve.cpp
-  listeners.cpp
-  saved_users.cpp
+  waiting_node.cpp
+  monitoring/health_monitor.cpp
+  monitoring/recording.cpp
+  monitoring/status_history.cpp
+  options/addresses.cpp
+  options/arguments.cpp
+  options/config_file.cpp
+  options/option_hints.cpp
+  options/reference.cpp
+  process/listeners.cpp
+  process/process_services.cpp
+  security/credentials.cpp
+  security/saved_users.cpp
   ${CMAKE_CURRENT_BINARY_DIR}/live_page.cpp)
 target_link_libraries(troupe-server
   PRIVATE troupe_server_common troupe_server_logging troupe_resources troupe_server_actors troupe_server_disk troupe_peer

@@ -2,8 +2,8 @@
 
 #include "actors/disk/durable_paths.hpp"
 #include "actors/disk/posix_file_system.hpp"
-#include "server/app/saved_users.hpp"
-#include "server/app/shutdown_latch.hpp"
+#include "server/app/process/shutdown_latch.hpp"
+#include "server/app/security/saved_users.hpp"
 #include "server/app/waiting_node.hpp"
 #include "server/peer/exchange.hpp"
 #include "server/store/dispatch/command_info.hpp"
@@ -24,8 +24,8 @@ disk::lifecycle_options make_lifecycle_options(const server_arguments& arguments
   return {.name = arguments.clients.name,
           .list = arguments.initial_cluster,
           .version = store::latest_command_version,
-          .founding_delay = network::tcp_transport::max_reconnect_time(peer_timeout(arguments),
-                                                                       arguments.peer_tls.has_value())};
+          .founding_delay = peer::tcp_transport::max_reconnect_time(peer_timeout(arguments),
+                                                                    arguments.peer_tls.has_value())};
 }
 
 disk::lifecycle::logger make_lifecycle_logger(const actors::host& host) {
@@ -116,9 +116,8 @@ class id_waiter {
     auto greeting = transport.make_hello();
     greeting.receiver_name = request.to.name;
     exchange->start<cluster::bootstrap_response>(
-        network::bootstrap_hello{greeting, request.message},
-        [this,
-         contact = request.contact](network::peer_exchange::result<cluster::bootstrap_response> result) {
+        peer::bootstrap_hello{greeting, request.message},
+        [this, contact = request.contact](peer::peer_exchange::result<cluster::bootstrap_response> result) {
           step([&] {
             if (auto* const response = std::get_if<cluster::bootstrap_response>(&result))
               return lifecycle_.on_response(contact, std::move(*response), lifecycle_time());
@@ -133,7 +132,7 @@ class id_waiter {
   std::exception_ptr failure_;
   waiting_node node_;
   asio::steady_timer timer_{node_.io()};
-  std::map<std::size_t, std::shared_ptr<network::peer_exchange>> exchanges_; ///< the latest, by contact
+  std::map<std::size_t, std::shared_ptr<peer::peer_exchange>> exchanges_; ///< the latest, by contact
 };
 
 } // namespace

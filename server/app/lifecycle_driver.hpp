@@ -1,7 +1,7 @@
 #pragma once
 // Connects `disk::lifecycle` to the data directory, the clock and the sockets.
 
-#include "server/app/arguments.hpp"
+#include "server/app/options/arguments.hpp"
 #include "server/disk/lifecycle.hpp"
 
 namespace troupe::app {

@@ -1,22 +1,73 @@
 #include "app/command_line.hpp"
-#include "server/app/admin_commands.hpp"
-#include "server/app/arguments.hpp"
+#include "server/app/options/arguments.hpp"
+#include "server/app/options/option_hints.hpp"
+#include "server/app/process/resources.hpp"
 #include "server/app/serve.hpp"
+#include "server/common/crash_report.hpp"
 #include "server/common/logging.hpp"
 #include "server/common/process.hpp"
 
 #include <unistd.h>
 
 #include <csignal>
+#include <cstdlib>
+#include <ctime>
+
+namespace troupe::app {
 
 namespace {
+
+using actors::log_level;
+
+actors::host make_host(const server_arguments& args) {
+  actors::host host;
+  host.log = common::make_logger(args.log_level, args.log_format, args.clients.name);
+  host.fatal = [log = host.log](const std::string& reason) {
+    log(log_level::error, "fatal: " + reason);
+    common::flush_log();
+    common::report_crash("fatal error");
+    std::_Exit(70);
+  };
+  host.boot_clock = [] {
+    timespec time{};
+    clock_gettime(CLOCK_BOOTTIME, &time);
+    return instant{std::chrono::seconds(time.tv_sec) + std::chrono::nanoseconds(time.tv_nsec)};
+  };
+  // Round up, so that the TTL after an EXPIREAT never appears longer than the client intended.
+  host.wall_clock = [] {
+    using namespace std::chrono;
+    return wall_time{ceil<milliseconds>(system_clock::now().time_since_epoch()).count()};
+  };
+  return host;
+}
+
+/// Returns the exit status.
+int serve(const server_arguments& args) {
+  use_small_thread_stacks();
+  common::install_crash_report(args.data_dir);
+  const auto host = make_host(args);
+  for (const auto& warning : args.warnings)
+    host.log(log_level::warning, warning);
+  try {
+    run_node(args, host);
+  } catch (const std::exception& error) {
+    if (args.log_format == common::log_format::text) {
+      common::flush_log();
+      common::set_exit_deadline(2); // The caller prints the error.
+      throw;
+    }
+    host.log(log_level::error, error.what());
+    return 2;
+  }
+  return 0;
+}
 
 void set_service_signals() {
   for (const int number : {SIGHUP, SIGUSR1, SIGUSR2}) // `process_services` handles SIGHUP later
     std::signal(number, SIG_IGN);
   // Until the event loop installs its handler, there are no clients to drain.
-  troupe::app::on_termination([](int) {
-    troupe::app::flush_log();
+  common::on_termination([](int) {
+    common::flush_log();
     ::_exit(0);
   });
 }
@@ -29,16 +80,14 @@ std::string raw_value(const CLI::App& app, const std::string& name) {
 
 /// Logs the error if the options ask for JSON, and returns whether they do.
 bool log_as_json(const CLI::App& app, const std::string& error) {
-  using namespace troupe::app;
-  constexpr auto level = troupe::actors::log_level::error;
+  constexpr auto level = log_level::error;
   if (raw_value(app, "--log-format") != "json")
     return false;
-  make_logger(level, log_format::json, raw_value(app, "--name"))(level, error);
+  common::make_logger(level, common::log_format::json, raw_value(app, "--name"))(level, error);
   return true;
 }
 
-int run(int argc, char** argv) {
-  using namespace troupe::app;
+int run_server(int argc, char** argv) {
   forward_admin_command(argc, argv);
   CLI::App app("A Raft-replicated, Redis-compatible key-value store.\n\n"
                "  troupe-server                              keeps all data in memory\n"
@@ -63,9 +112,12 @@ int run(int argc, char** argv) {
 
 } // namespace
 
+} // namespace troupe::app
+
 int main(int argc, char** argv) {
-  troupe::app::prepare_process();
-  const int status = troupe::app::run_program("troupe-server", 2, [&] { return run(argc, argv); });
-  troupe::app::flush_log();
+  troupe::common::prepare_process();
+  const int status =
+      troupe::app::run_program("troupe-server", 2, [&] { return troupe::app::run_server(argc, argv); });
+  troupe::common::flush_log();
   return status;
 }

@@ -5,18 +5,16 @@
 #include "app/command_line.hpp"
 #include "app/version.hpp"
 #include "server/actors/server.hpp"
-#include "server/app/history_pruner.hpp"
 #include "server/app/lifecycle_driver.hpp"
-#include "server/app/listeners.hpp"
-#include "server/app/process_services.hpp"
-#include "server/app/process_stats.hpp"
-#include "server/app/recording.hpp"
-#include "server/app/resources.hpp"
-#include "server/app/saved_users.hpp"
-#include "server/app/script_stall_guard.hpp"
-#include "server/app/shutdown_latch.hpp"
+#include "server/app/monitoring/process_stats.hpp"
+#include "server/app/monitoring/recording.hpp"
+#include "server/app/process/listeners.hpp"
+#include "server/app/process/process_services.hpp"
+#include "server/app/process/resources.hpp"
+#include "server/app/process/shutdown_latch.hpp"
+#include "server/app/process/timer_threads.hpp"
+#include "server/app/security/saved_users.hpp"
 #include "server/common/crash_report.hpp"
-#include "server/common/logging.hpp"
 #include "server/net/actor_thread.hpp"
 #include "server/peer/tcp_transport.hpp"
 #include "server/resp/limits.hpp"
@@ -25,10 +23,7 @@
 #include <boost/asio/post.hpp>
 #include <boost/asio/signal_set.hpp>
 #include <fmt/format.h>
-#include <sys/resource.h>
 
-#include <cstdlib>
-#include <ctime>
 #include <random>
 
 namespace troupe::app {
@@ -38,28 +33,6 @@ namespace {
 using actors::log_level;
 
 constexpr std::size_t mebibyte = 1 << 20;
-
-actors::host make_host(const server_arguments& args) {
-  actors::host host;
-  host.log = make_logger(args.log_level, args.log_format, args.clients.name);
-  host.fatal = [log = host.log](const std::string& reason) {
-    log(log_level::error, "fatal: " + reason);
-    flush_log();
-    report_crash("fatal error");
-    std::_Exit(70);
-  };
-  host.boot_clock = [] {
-    timespec time{};
-    clock_gettime(CLOCK_BOOTTIME, &time);
-    return instant{std::chrono::seconds(time.tv_sec) + std::chrono::nanoseconds(time.tv_nsec)};
-  };
-  // Round up, so that the TTL after an EXPIREAT never appears longer than the client intended.
-  host.wall_clock = [] {
-    using namespace std::chrono;
-    return wall_time{ceil<milliseconds>(system_clock::now().time_since_epoch()).count()};
-  };
-  return host;
-}
 
 /// Returns a session id: unique per incarnation, and short because every log entry contains it.
 std::string new_session() {
@@ -97,26 +70,6 @@ actors::server_router_options router_options(const server_arguments& arguments,
 }
 
 bool is_sharded(const server_arguments& args) { return args.clients.topology == resp::topology::sharded; }
-
-/// Raises the open file limit, often 1,024 by default, and lowers maxclients if it still does not fit.
-void adjust_open_files_limit(server_arguments& args, const actors::host& host) {
-  constexpr rlim_t own_fds = 320; // for log files, peers, HTTP and the event loops
-  const rlim_t reserved_fds = own_fds + (is_sharded(args) ? network::shard_link_limits{}.connections : 0);
-  const rlim_t ports = args.sentinel_port ? 2 : 1; // each accepts up to maxclients
-  auto& settings = args.clients;
-  rlimit files{};
-  ::getrlimit(RLIMIT_NOFILE, &files);
-  files.rlim_cur = files.rlim_max;
-  ::setrlimit(RLIMIT_NOFILE, &files);
-  settings.max_clients_limit = std::clamp<rlim_t>(
-      (std::max(files.rlim_cur, reserved_fds) - reserved_fds) / ports, 1, settings.max_clients_limit);
-  if (settings.max_clients_limit >= settings.max_clients)
-    return;
-  settings.max_clients = settings.max_clients_limit;
-  host.log(log_level::warning,
-           fmt::format("maxclients reduced to {} because the open file limit is {} (ulimit -n)",
-                       settings.max_clients, files.rlim_cur));
-}
 
 /// Whether remote clients have to authenticate.
 bool is_protected(const server_arguments& args) {
@@ -184,27 +137,27 @@ class running_server {
   const actors::host& host_ = services_.host();
   trace::recorder recorder_; ///< active only during TROUPE TRACE; must outlive the actors
   actors::loop_system client_actors_{actors::time_source::real};
-  network::event_loop loop_{client_actors_.scheduler()};
-  network::actor_thread consensus_;
+  actors::event_loop loop_{client_actors_.scheduler()};
+  net::actor_thread consensus_;
   bool is_running_ = false;    ///< destructors still run queued handlers, which must not use the actors
   bool has_lost_data_ = false; ///< belongs to the consensus thread
   bool has_caught_up_ = false;
   std::optional<stop_reason> drain_reason_;
-  network::tcp_transport transport_;
+  peer::tcp_transport transport_;
   disk::serving_node node_;
   const disk::log_identity& identity_ = node_.identity();
   any_storage storage_;
-  history_pruner pruner_{arguments_.data_dir, arguments_.retention, host_};
+  std::jthread pruner_ = start_history_pruner(arguments_.data_dir, arguments_.retention, host_);
   store::user_table_ptr saved_users_ =
       arguments_.data_dir.empty() ? nullptr : load_users(arguments_.data_dir);
   recording recording_{loop_.io(), recorder_, arguments_.data_dir};
-  network::tcp_sockets sockets_;
+  net::tcp_sockets sockets_;
   std::uint16_t sentinel_port_ = 0;
-  network::http_server* const http_ = services_.http(); ///< may be null
+  net::http_server* const http_ = services_.http(); ///< may be null
   std::string logged_leader_;
   bool lacks_password_ = false;
   std::shared_ptr<actors::running_script> script_ = std::make_shared<actors::running_script>();
-  script_stall_guard stall_guard_{*script_, std::bind_front(&running_server::on_script_stall, this)};
+  std::jthread stall_guard_ = start_script_stall_guard(*script_, [this] { on_script_stall(); });
   std::optional<actors::server> server_;
   asio::signal_set signals_{loop_.io(), SIGTERM, SIGINT};
 };
@@ -302,7 +255,7 @@ actors::server_hooks running_server::hooks() {
           .on_users_changed = std::bind_front(&running_server::on_users_changed, this),
           .on_drained = [this] { loop_.stop(); },
           .on_data_loss = std::bind_front(&running_server::on_data_loss, this),
-          .on_applying = set_applying_entry,
+          .on_applying = common::set_applying_entry,
           .on_members_changed = std::bind_front(&running_server::on_members_changed, this),
           .run_other_actors = [this] { return loop_.run_nested(); },
           .read_process_stats = read_process_stats,
@@ -350,7 +303,7 @@ void running_server::on_script_stall() {
   host_.fatal(
       fmt::format("a script has been stuck in one operation for {} s and cannot be aborted. It has had no "
                   "effect; restart this node",
-                  script_stall_guard::max_stall_seconds));
+                  max_script_stall_seconds));
 }
 
 void running_server::record_trace(duration length, const recording::member_names& names,
@@ -447,7 +400,7 @@ void running_server::run_loops() {
       loop_.io(), "clients", [this](const std::string& password) { server_->set_password(password); });
   process_services::loop_watch consensus_watch;
   if (!arguments_.data_dir.empty()) {
-    consensus_.start([this](network::loop_deputy& deputy) {
+    consensus_.start([this](net::loop_deputy& deputy) {
       storage_.run_quick_sync([&deputy](const auto& call) { deputy.run_blocking(call); });
     });
     consensus_watch = services_.watch(consensus_.io(), "Raft");
@@ -500,6 +453,8 @@ void wait_after_removal(process_services& services, shutdown_latch& shutdown) {
   shutdown.wait();
 }
 
+} // namespace
+
 void run_node(server_arguments args, const actors::host& host) {
   process_services services(args, host);
   adjust_open_files_limit(args, host);
@@ -519,28 +474,6 @@ void run_node(server_arguments args, const actors::host& host) {
     if (reason == stop_reason::removed_before_start)
       set_aside_removed_directory(args.data_dir, host);
   }
-}
-
-} // namespace
-
-int serve(const server_arguments& args) {
-  use_small_thread_stacks();
-  install_crash_report(args.data_dir);
-  const auto host = make_host(args);
-  for (const auto& warning : args.warnings)
-    host.log(log_level::warning, warning);
-  try {
-    run_node(args, host);
-  } catch (const std::exception& error) {
-    if (args.log_format == log_format::text) {
-      flush_log();
-      set_exit_deadline(2); // The caller prints the error.
-      throw;
-    }
-    host.log(log_level::error, error.what());
-    return 2;
-  }
-  return 0;
 }
 
 } // namespace troupe::app

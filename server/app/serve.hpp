@@ -1,9 +1,9 @@
 #pragma once
-#include "server/app/arguments.hpp"
+#include "server/app/options/arguments.hpp"
 
 namespace troupe::app {
 
-/// Serves until SIGTERM or SIGINT. Returns the exit status.
-int serve(const server_arguments& args);
+/// Founds, joins or reopens the node as needed, and serves until SIGTERM or SIGINT.
+void run_node(server_arguments args, const actors::host& host);
 
 } // namespace troupe::app

@@ -1,6 +1,6 @@
 #include "server/app/waiting_node.hpp"
 
-#include "server/app/process_stats.hpp"
+#include "server/app/monitoring/process_stats.hpp"
 
 #include <fmt/format.h>
 

@@ -2,8 +2,8 @@
 
 #include "actors/disk/recover.hpp"
 #include "actors/runtime/event_loop.hpp"
-#include "server/app/listeners.hpp"
-#include "server/app/process_services.hpp"
+#include "server/app/process/listeners.hpp"
+#include "server/app/process/process_services.hpp"
 #include "server/resp/frontend.hpp"
 
 #include <boost/asio/signal_set.hpp>
@@ -22,7 +22,7 @@ class waiting_node {
                process_services& services, std::function<void(const cluster::link_event&)> on_peer_event);
 
   asio::io_context& io() { return loop_.io(); }
-  network::tcp_transport& transport() { return transport_; }
+  peer::tcp_transport& transport() { return transport_; }
 
   /// Sets the sentence in the `-CLUSTERDOWN` reply to commands that need data, and in `/readyz`.
   /// @param detail  may name nodes and addresses, so it is left out of `/readyz`, which needs no login
@@ -44,9 +44,9 @@ class waiting_node {
   cluster::typed_reply error_;
   resp::monotonic_micros drain_deadline_ = resp::monotonic_micros::max();
   actors::loop_system actors_{actors::time_source::real};
-  network::event_loop loop_{actors_.scheduler()};
-  network::tcp_sockets sockets_;
-  network::tcp_transport transport_;
+  actors::event_loop loop_{actors_.scheduler()};
+  net::tcp_sockets sockets_;
+  peer::tcp_transport transport_;
   resp::frontend clients_;
   resp::response_batch responses_;
   asio::signal_set signals_{loop_.io(), SIGTERM, SIGINT};

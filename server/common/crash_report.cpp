@@ -18,7 +18,7 @@
 /// Null unless a sanitizer's runtime is linked.
 extern "C" [[gnu::weak]] void __sanitizer_set_death_callback(void (*)()); // NOLINT: a reserved name
 
-namespace troupe::app {
+namespace troupe::common {
 
 namespace {
 
@@ -179,4 +179,4 @@ void set_exit_deadline(int status) {
   ::alarm(2);
 }
 
-} // namespace troupe::app
+} // namespace troupe::common

@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-namespace troupe::app {
+namespace troupe::common {
 
 /// Calls `report_crash` on SIGSEGV, SIGBUS, SIGFPE, SIGILL and SIGABRT, when `new` fails, and when a
 /// sanitizer stops the process. The exit status and the core dump do not change. Call it once, before threads
@@ -25,4 +25,4 @@ void report_crash(std::string_view cause);
 /// forever if that is a full pipe. Async-signal-safe.
 void set_exit_deadline(int status);
 
-} // namespace troupe::app
+} // namespace troupe::common

@@ -13,7 +13,7 @@
 #include <csignal>
 #include <thread>
 
-namespace troupe::app {
+namespace troupe::common {
 
 namespace {
 
@@ -135,4 +135,4 @@ void flush_log() {
     std::this_thread::sleep_for(1ms);
 }
 
-} // namespace troupe::app
+} // namespace troupe::common

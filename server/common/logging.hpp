@@ -1,7 +1,7 @@
 #pragma once
 #include "actors/runtime/host.hpp"
 
-namespace troupe::app {
+namespace troupe::common {
 
 enum class log_format : unsigned char { text, json };
 
@@ -19,4 +19,4 @@ std::uint64_t dropped_log_lines();
 /// exits, and before it writes to standard error directly. Async-signal-safe.
 void flush_log();
 
-} // namespace troupe::app
+} // namespace troupe::common

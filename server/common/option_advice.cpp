@@ -8,7 +8,7 @@
 #include <cctype>
 #include <numeric>
 
-namespace troupe::app {
+namespace troupe::common {
 
 namespace {
 
@@ -95,11 +95,11 @@ std::optional<std::string> find_unknown_word(const CLI::App& command, std::span<
   const auto advice = advise_on_option(command, habits, option.substr(begin), "--");
   if (begin == 1 && option.starts_with("-a"))
     option.resize(2);
-  throw usage_error(fmt::format("unknown option {}: {}", option, advice));
+  throw app::usage_error(fmt::format("unknown option {}: {}", option, advice));
 }
 
-usage_error unexpected_argument_error(const CLI::App& command, std::string_view word) {
-  return usage_error(fmt::format("unexpected argument {}: see {}", word, help_command(command)));
+app::usage_error unexpected_argument_error(const CLI::App& command, std::string_view word) {
+  return app::usage_error(fmt::format("unexpected argument {}: see {}", word, help_command(command)));
 }
 
-} // namespace troupe::app
+} // namespace troupe::common

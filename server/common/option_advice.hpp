@@ -6,7 +6,7 @@
 #include <optional>
 #include <span>
 
-namespace troupe::app {
+namespace troupe::common {
 
 /// Options of a Redis program, and what to do instead.
 struct redis_habit {
@@ -40,6 +40,6 @@ std::string advise_on_option(const CLI::App& command, std::span<const redis_habi
 std::optional<std::string> find_unknown_word(const CLI::App& command, std::span<const redis_habit> habits);
 
 /// Refers to the --help of `command`.
-usage_error unexpected_argument_error(const CLI::App& command, std::string_view word);
+app::usage_error unexpected_argument_error(const CLI::App& command, std::string_view word);
 
-} // namespace troupe::app
+} // namespace troupe::common

@@ -6,7 +6,7 @@
 
 #include <cstdlib>
 
-namespace troupe::app {
+namespace troupe::common {
 
 std::string environment_value(const std::string& variable) {
   const char* const value = std::getenv(variable.c_str());
@@ -16,10 +16,10 @@ std::string environment_value(const std::string& variable) {
 std::string read_password(const std::string& path) {
   if (path.empty())
     return "";
-  auto text = read_file(path);
+  auto text = app::read_file(path);
   text.resize(std::min(text.find_first_of("\r\n"), text.size()));
   if (text.empty())
-    throw usage_error(fmt::format("{}: the first line is empty, expected a password", path));
+    throw app::usage_error(fmt::format("{}: the first line is empty, expected a password", path));
   return text;
 }
 
@@ -31,8 +31,8 @@ std::string find_password(const std::string& path, const std::string& variable) 
   if (file.empty())
     return password;
   if (!password.empty())
-    throw usage_error(fmt::format("both {0} and {0}_FILE are set: unset one of them", variable));
+    throw app::usage_error(fmt::format("both {0} and {0}_FILE are set: unset one of them", variable));
   return read_password(file);
 }
 
-} // namespace troupe::app
+} // namespace troupe::common

@@ -3,7 +3,7 @@
 
 #include <string>
 
-namespace troupe::app {
+namespace troupe::common {
 
 /// The value of an environment variable; empty if it is not set.
 std::string environment_value(const std::string& variable);
@@ -16,4 +16,4 @@ std::string read_password(const std::string& path);
 /// itself; empty if there is none. Throws usage_error, also if only the two variables are set.
 std::string find_password(const std::string& path, const std::string& variable);
 
-} // namespace troupe::app
+} // namespace troupe::common

@@ -1,7 +1,5 @@
 #include "server/common/process.hpp"
 
-#include "server/common/memory_limit.hpp"
-
 #include <openssl/crypto.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -14,7 +12,7 @@ extern "C" {
 const char* malloc_conf = "background_thread:true";
 }
 
-namespace troupe::app {
+namespace troupe::common {
 
 namespace {
 
@@ -43,4 +41,4 @@ void on_termination(void (*handler)(int)) {
     std::signal(number, handler);
 }
 
-} // namespace troupe::app
+} // namespace troupe::common

@@ -7,7 +7,7 @@
 #include <cctype>
 #include <set>
 
-namespace troupe::app::reference {
+namespace troupe::common::reference {
 
 namespace {
 
@@ -70,7 +70,7 @@ std::string synopsis(const CLI::Option& option) {
                                                     : with_value(option.get_name(), option.get_type_name());
 }
 
-option_text describe(const CLI::Option& option) {
+option_text describe_option(const CLI::Option& option) {
   auto text = split_default(option.get_description(), is_flag(option) ? "" : option.get_default_str());
   text.description += relation("Needs", option.get_needs()) + relation("Excludes", option.get_excludes());
   return text;
@@ -90,7 +90,7 @@ std::string fill_page(std::string_view page, const std::function<std::string(con
     const auto name_end = page.find(after_name, name_begin);
     const auto end = page.find(closing, name_end);
     if (end == page.npos)
-      throw usage_error(fmt::format("a generated part lacks its {}", closing));
+      throw app::usage_error(fmt::format("a generated part lacks its {}", closing));
     filled += page.substr(0, name_end + after_name.size());
     filled += generate(std::string(page.substr(name_begin, name_end - name_begin))) + '\n';
     page.remove_prefix(end);
@@ -98,4 +98,4 @@ std::string fill_page(std::string_view page, const std::function<std::string(con
   return filled.append(page);
 }
 
-} // namespace troupe::app::reference
+} // namespace troupe::common::reference

@@ -3,7 +3,7 @@
 
 #include "app/command_line.hpp"
 
-namespace troupe::app::reference {
+namespace troupe::common::reference {
 
 /// Puts the text in backticks, unless it is empty.
 std::string code(std::string_view text);
@@ -19,7 +19,7 @@ struct option_text {
 };
 
 /// A description that ends in `(default: ...)` overrides the actual default, which depends on the machine.
-option_text describe(const CLI::Option& option);
+option_text describe_option(const CLI::Option& option);
 
 /// Appends a unit such as `SIZE` to the name. Choices, which CLI11 writes as `TEXT:{a,b}`, become `a|b`.
 std::string with_value(std::string_view name, std::string_view type_name);
@@ -33,4 +33,4 @@ std::vector<const CLI::Option*> listed_options(const CLI::App& command);
 /// usage_error.
 std::string fill_page(std::string_view page, const std::function<std::string(const std::string&)>& generate);
 
-} // namespace troupe::app::reference
+} // namespace troupe::common::reference

@@ -7,7 +7,7 @@
 
 #include <system_error>
 
-namespace troupe::app {
+namespace troupe::common {
 
 namespace {
 
@@ -36,15 +36,15 @@ asio::ssl::context make_tls_context(const tls_files& files, asio::ssl::verify_mo
       loader();
     } catch (const boost::system::system_error& error) {
       if (needs_passphrase)
-        throw usage_error(path + ": a key with a passphrase is not supported");
-      throw usage_error(fmt::format("{}: {}", path, tls_error_message(error.code())));
+        throw app::usage_error(path + ": a key with a passphrase is not supported");
+      throw app::usage_error(fmt::format("{}: {}", path, tls_error_message(error.code())));
     }
   };
   if (!files.certificate.empty()) {
     load(files.certificate, [&] { context.use_certificate_chain_file(files.certificate); });
     load(files.key, [&] { context.use_private_key_file(files.key, asio::ssl::context::pem); });
     if (SSL_CTX_check_private_key(context.native_handle()) != 1) // such as a key of another algorithm
-      throw usage_error(fmt::format("{}: the key does not match {}", files.key, files.certificate));
+      throw app::usage_error(fmt::format("{}: the key does not match {}", files.key, files.certificate));
   }
   if (!files.ca.empty()) {
     load(files.ca, [&] { context.load_verify_file(files.ca); });
@@ -74,4 +74,4 @@ std::optional<asio::ssl::context> peer_tls_context(const std::optional<tls_files
                           TLS1_3_VERSION);
 }
 
-} // namespace troupe::app
+} // namespace troupe::common

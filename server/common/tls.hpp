@@ -6,7 +6,7 @@
 
 #include <optional>
 
-namespace troupe::app {
+namespace troupe::common {
 
 /// For the client port. A client certificate is optional; one signed by the CA replaces the password. Returns
 /// nullopt without files.
@@ -16,4 +16,4 @@ std::optional<asio::ssl::context> outbound_tls(const tls_files& files);
 /// For peer connections: mutual TLS 1.3, verified against the CA. Returns nullopt without files.
 std::optional<asio::ssl::context> peer_tls_context(const std::optional<tls_files>& files);
 
-} // namespace troupe::app
+} // namespace troupe::common

@@ -6,7 +6,7 @@
 #include <latch>
 #include <thread>
 
-namespace troupe::network {
+namespace troupe::net {
 
 /// An actor system with an event loop on a thread of its own. The actors and sockets are set up on the
 /// calling thread before `start`, and torn down there after `stop`.
@@ -45,9 +45,9 @@ class actor_thread {
 
  private:
   actors::loop_system actors_{actors::time_source::real};
-  event_loop loop_{actors_.scheduler()};
+  actors::event_loop loop_{actors_.scheduler()};
   std::latch started_{1};
   std::thread thread_;
 };
 
-} // namespace troupe::network
+} // namespace troupe::net

@@ -16,7 +16,7 @@
 #include <optional>
 #include <utility>
 
-namespace troupe::network {
+namespace troupe::net {
 
 namespace {
 
@@ -236,4 +236,4 @@ http_server::document_ptr http_server::find(const std::string& path) {
   return found == documents_.end() ? nullptr : found->second;
 }
 
-} // namespace troupe::network
+} // namespace troupe::net

@@ -18,7 +18,7 @@
 #include <thread>
 #include <vector>
 
-namespace troupe::network {
+namespace troupe::net {
 
 /// Serves the latest published version of each document. It runs on its own low-priority thread, so HTTP load
 /// cannot delay clients or Raft. All connections together use at most a few megabytes.
@@ -76,4 +76,4 @@ class http_server {
   std::thread thread_;
 };
 
-} // namespace troupe::network
+} // namespace troupe::net

@@ -7,7 +7,7 @@
 
 #include <utility>
 
-namespace troupe::network {
+namespace troupe::net {
 
 listener::listener(asio::io_context& io, const std::string& address, std::uint16_t port,
                    std::function<void(asio::ip::tcp::socket)> on_accept,
@@ -69,4 +69,4 @@ void listener::accept_later() {
   });
 }
 
-} // namespace troupe::network
+} // namespace troupe::net

@@ -10,7 +10,7 @@
 #include <memory>
 #include <string>
 
-namespace troupe::network {
+namespace troupe::net {
 
 /// Accepts TCP connections on one address until it is destroyed.
 class listener {
@@ -37,4 +37,4 @@ class listener {
   std::function<void(boost::system::error_code)> on_error_;
 };
 
-} // namespace troupe::network
+} // namespace troupe::net

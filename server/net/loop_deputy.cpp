@@ -1,6 +1,6 @@
 #include "server/net/loop_deputy.hpp"
 
-namespace troupe::network {
+namespace troupe::net {
 
 loop_deputy::~loop_deputy() {
   {
@@ -57,4 +57,4 @@ void loop_deputy::take_over(std::unique_lock<std::mutex>& lock) {
   changed_.notify_all();
 }
 
-} // namespace troupe::network
+} // namespace troupe::net

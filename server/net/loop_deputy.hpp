@@ -7,7 +7,7 @@
 #include <mutex>
 #include <thread>
 
-namespace troupe::network {
+namespace troupe::net {
 
 /// Passing a short call to another thread costs two wake-ups, but any call can stall. So the loop's thread
 /// makes the call itself, and a second thread, the deputy, runs the loop only if the call lasts. Go's runtime
@@ -18,7 +18,7 @@ class loop_deputy {
   static constexpr std::chrono::milliseconds takeover_timeout{5};
 
   /// @param loop  must outlive this object
-  explicit loop_deputy(event_loop& loop) : loop_(loop) {}
+  explicit loop_deputy(actors::event_loop& loop) : loop_(loop) {}
   ~loop_deputy();
   loop_deputy(const loop_deputy&) = delete;
   loop_deputy& operator=(const loop_deputy&) = delete;
@@ -31,7 +31,7 @@ class loop_deputy {
   void stand_by();
   void take_over(std::unique_lock<std::mutex>& lock);
 
-  event_loop& loop_;
+  actors::event_loop& loop_;
   std::mutex mutex_;
   std::condition_variable changed_;
   std::uint64_t calls_ = 0;
@@ -42,4 +42,4 @@ class loop_deputy {
   std::thread thread_{[this] { stand_by(); }};
 };
 
-} // namespace troupe::network
+} // namespace troupe::net

@@ -9,7 +9,7 @@
 #include <chrono>
 #include <deque>
 
-namespace troupe::network {
+namespace troupe::net {
 
 class paced_executor::queue : public asio::execution_context::service {
  public:
@@ -64,4 +64,4 @@ paced_executor paced_executor::on(const asio::any_io_executor& io) {
 
 void paced_executor::enqueue(std::unique_ptr<step> next) const { queue_->push(std::move(next)); }
 
-} // namespace troupe::network
+} // namespace troupe::net

@@ -8,7 +8,7 @@
 #include <memory>
 #include <utility>
 
-namespace troupe::network {
+namespace troupe::net {
 
 /// An Asio executor for accepts and the steps of TLS handshakes. Asio runs handlers in the order in which
 /// they become ready, so a request would wait for every handshake before it. Handlers bound to this executor
@@ -47,4 +47,4 @@ class paced_executor {
   queue* queue_; ///< belongs to the io_context
 };
 
-} // namespace troupe::network
+} // namespace troupe::net

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-namespace troupe::network {
+namespace troupe::net {
 
 void pending_handshakes::start(asio::ip::tcp::socket accepted, asio::ssl::context& tls,
                                std::function<void(std::unique_ptr<stream>)> on_done) {
@@ -24,4 +24,4 @@ void pending_handshakes::evict_oldest() {
     socket->close(ignored);
 }
 
-} // namespace troupe::network
+} // namespace troupe::net

@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <map>
 
-namespace troupe::network {
+namespace troupe::net {
 
 /// Each server tracks its pending handshakes, because even an idle one uses a file descriptor.
 class pending_handshakes {
@@ -24,4 +24,4 @@ class pending_handshakes {
   std::uint64_t last_id_ = 0;
 };
 
-} // namespace troupe::network
+} // namespace troupe::net

@@ -10,7 +10,7 @@
 #include <stdexcept>
 #include <utility>
 
-namespace troupe::network {
+namespace troupe::net {
 
 namespace {
 
@@ -184,4 +184,4 @@ void resp_client::parse_replies() {
   input_.erase(0, input_.size() - rest.size());
 }
 
-} // namespace troupe::network
+} // namespace troupe::net

@@ -16,7 +16,7 @@
 #include <string_view>
 #include <vector>
 
-namespace troupe::network {
+namespace troupe::net {
 
 /// A parsed RESP2 reply.
 struct resp_reply {
@@ -109,4 +109,4 @@ class resp_client {
   bool may_be_wrong_port_ = false; ///< a plaintext connection has had no reply yet
 };
 
-} // namespace troupe::network
+} // namespace troupe::net

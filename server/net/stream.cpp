@@ -16,7 +16,7 @@
 #include <algorithm>
 #include <mutex>
 
-namespace troupe::network {
+namespace troupe::net {
 
 namespace {
 
@@ -210,4 +210,4 @@ std::string format_endpoint(const asio::ip::tcp::endpoint& endpoint) {
                                     : fmt::format("{}:{}", address, endpoint.port());
 }
 
-} // namespace troupe::network
+} // namespace troupe::net

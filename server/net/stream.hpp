@@ -13,7 +13,7 @@
 #include <optional>
 #include <string>
 
-namespace troupe::network {
+namespace troupe::net {
 
 class stream {
  public:
@@ -66,4 +66,4 @@ void enable_keepalive(asio::ip::tcp::socket& tcp_socket, std::chrono::seconds ti
 /// Formats an endpoint as `192.168.1.7:6379` or `[::1]:6379`.
 std::string format_endpoint(const asio::ip::tcp::endpoint& endpoint);
 
-} // namespace troupe::network
+} // namespace troupe::net

@@ -6,7 +6,7 @@
 
 #include <utility>
 
-namespace troupe::network {
+namespace troupe::net {
 
 namespace {
 
@@ -28,7 +28,7 @@ std::string address_of(const asio::ip::tcp::socket& socket, bool is_local) {
 
 /// Pending I/O handlers keep it alive.
 struct tcp_sockets::open_socket {
-  std::unique_ptr<network::stream> stream;
+  std::unique_ptr<net::stream> stream;
   resp::service service;
   std::string input = std::string(small_buffer_bytes, '\0');
   resp::output_chunk output{}; ///< being written
@@ -127,4 +127,4 @@ void tcp_sockets::close(resp::client_id client) {
   --count_of(socket->service);
 }
 
-} // namespace troupe::network
+} // namespace troupe::net

@@ -11,7 +11,7 @@
 #include <unordered_map>
 #include <vector>
 
-namespace troupe::network {
+namespace troupe::net {
 
 /// Runs entirely on the thread of its io_context. Its handlers only record events.
 class tcp_sockets : public resp::client_sockets {
@@ -59,4 +59,4 @@ class tcp_sockets : public resp::client_sockets {
   std::vector<resp::socket_event> events_;
 };
 
-} // namespace troupe::network
+} // namespace troupe::net

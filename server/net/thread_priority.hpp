@@ -2,7 +2,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-namespace troupe::network {
+namespace troupe::net {
 
 /// Gives the calling thread, and the threads that it starts, the lowest scheduling priority.
 inline void lower_thread_priority() {
@@ -10,4 +10,4 @@ inline void lower_thread_priority() {
   ::setpriority(PRIO_PROCESS, static_cast<id_t>(::gettid()), max_nice); // per thread on Linux
 }
 
-} // namespace troupe::network
+} // namespace troupe::net

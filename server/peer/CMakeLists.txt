@@ -5,6 +5,6 @@ troupe_library(troupe_peer INSTALL PRECOMPILE caf
 
 # What frames.hpp needs. It has no socket, so the simulator uses it too.
 troupe_library(troupe_frames INSTALL
-  SOURCES compressed_chunk.cpp frames.cpp shard_frames.cpp
+  SOURCES frames.cpp
   PUBLIC troupe_cluster
   PRIVATE ${ZSTD_LIBRARY})

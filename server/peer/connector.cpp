@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-namespace troupe::network {
+namespace troupe::peer {
 
 namespace {
 
@@ -121,4 +121,4 @@ void connector::on_result(const route_ptr& path, const peer_exchange::result<fra
         : owner_.on_failure(path->target, std::get<std::string>(result));
 }
 
-} // namespace troupe::network
+} // namespace troupe::peer

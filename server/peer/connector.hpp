@@ -5,7 +5,7 @@
 
 #include <vector>
 
-namespace troupe::network {
+namespace troupe::peer {
 
 enum class address_kind : unsigned char {
   advertised, ///< stated by the peer or the operator; often a DNS name
@@ -28,7 +28,7 @@ class connector {
     virtual std::shared_ptr<peer_exchange> make_exchange(const host_port& address, std::size_t attempt) = 0;
     virtual frame make_request() const = 0;
     /// The connector has stopped, until `reconnect`.
-    virtual void on_connected(const candidate& reached, std::unique_ptr<stream> established) = 0;
+    virtual void on_connected(const candidate& reached, std::unique_ptr<net::stream> established) = 0;
     /// A node has replied with something else. As after a failure, the address is tried again.
     virtual void on_declined(const candidate& reached, const frame& reply) = 0;
     virtual void on_failure(const candidate& tried, const std::string& error) = 0;
@@ -67,4 +67,4 @@ class connector {
   bool is_stopped_ = false;
 };
 
-} // namespace troupe::network
+} // namespace troupe::peer

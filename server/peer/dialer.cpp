@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <utility>
 
-namespace troupe::network {
+namespace troupe::peer {
 
 void dialer::start(resolver& names, handler on_done) {
   // Longer than the 5 seconds after which the C library asks the second name server.
@@ -54,25 +54,25 @@ void dialer::connect_next() {
 void dialer::handshake() {
   boost::system::error_code ignored;
   socket_.set_option(asio::ip::tcp::no_delay(true), ignored);
-  enable_keepalive(socket_, target_.timeout);
+  net::enable_keepalive(socket_, target_.timeout);
   if (tls_ == nullptr)
-    return finish(make_plain_stream(std::move(socket_)), {});
+    return finish(net::make_plain_stream(std::move(socket_)), {});
   is_handshaking_ = true;
-  connect_tls_to_member(
+  net::connect_tls_to_member(
       std::move(socket_), *tls_, target_.name,
-      [self = shared_from_this()](std::unique_ptr<stream> established, boost::system::error_code error) {
+      [self = shared_from_this()](std::unique_ptr<net::stream> established, boost::system::error_code error) {
         self->is_handshaking_ = false;
         established ? self->check_name(std::move(established))
                     : self->on_failure("TLS handshake failed: " + error.message());
       });
 }
 
-void dialer::check_name(std::unique_ptr<stream> established) {
+void dialer::check_name(std::unique_ptr<net::stream> established) {
   const auto name = established->peer_common_name().value_or("");
   if (target_.name.empty() || name == target_.name)
     return finish(std::move(established), {});
   if (on_done_ && target_.on_other_member)
-    target_.on_other_member(name, format_endpoint({addresses_[position_], target_.address.port}));
+    target_.on_other_member(name, net::format_endpoint({addresses_[position_], target_.address.port}));
   on_failure(fmt::format("wrong node: the certificate there is issued to {}, not {}", name, target_.name));
 }
 
@@ -88,7 +88,7 @@ void dialer::on_failure(const std::string& reason) {
   ++position_ < addresses_.size() ? connect_next() : finish(nullptr, errors_);
 }
 
-void dialer::finish(std::unique_ptr<stream> established, const std::string& error) {
+void dialer::finish(std::unique_ptr<net::stream> established, const std::string& error) {
   const auto on_done = std::exchange(on_done_, nullptr);
   cancel();
   if (on_done)
@@ -103,4 +103,4 @@ void dialer::cancel() {
   socket_.close(ignored);
 }
 
-} // namespace troupe::network
+} // namespace troupe::peer

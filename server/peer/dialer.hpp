@@ -6,7 +6,7 @@
 
 #include <boost/asio/steady_timer.hpp>
 
-namespace troupe::network {
+namespace troupe::peer {
 
 /// One attempt to connect to a peer port. It resolves the host, and tries each address in turn until one
 /// completes the handshake.
@@ -21,7 +21,7 @@ class dialer : public std::enable_shared_from_this<dialer> {
     std::function<void(const std::string& name, const std::string& endpoint)> on_other_member{};
   };
   /// Receives the stream, or null and a description of the failure.
-  using handler = std::function<void(std::unique_ptr<stream>, const std::string& error)>;
+  using handler = std::function<void(std::unique_ptr<net::stream>, const std::string& error)>;
 
   /// @param tls  null for plaintext, which is restricted to loopback
   dialer(asio::io_context& io, asio::ssl::context* tls, target peer)
@@ -37,9 +37,9 @@ class dialer : public std::enable_shared_from_this<dialer> {
   void on_resolved(const resolver::result& found);
   void connect_next();
   void handshake();
-  void check_name(std::unique_ptr<stream> established);
+  void check_name(std::unique_ptr<net::stream> established);
   void on_failure(const std::string& reason);
-  void finish(std::unique_ptr<stream> established, const std::string& error);
+  void finish(std::unique_ptr<net::stream> established, const std::string& error);
 
   asio::ssl::context* tls_;
   target target_;
@@ -53,4 +53,4 @@ class dialer : public std::enable_shared_from_this<dialer> {
   asio::steady_timer timer_;
 };
 
-} // namespace troupe::network
+} // namespace troupe::peer

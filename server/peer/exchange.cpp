@@ -1,6 +1,6 @@
 #include "server/peer/exchange.hpp"
 
-namespace troupe::network {
+namespace troupe::peer {
 
 void peer_exchange::send(const frame& request, std::function<void(result<frame>)> on_done) {
   on_done_ = std::move(on_done);
@@ -11,11 +11,11 @@ void peer_exchange::send(const frame& request, std::function<void(result<frame>)
                                    ? "timed out after connecting: is this its peer port, not its client port?"
                                    : "timed out"));
   });
-  dialer_->start(names_,
-                 [self = shared_from_this()](std::unique_ptr<stream> established, const std::string& error) {
-                   self->stream_ = std::move(established);
-                   self->stream_ ? self->flush() : self->finish(error);
-                 });
+  dialer_->start(names_, [self = shared_from_this()](std::unique_ptr<net::stream> established,
+                                                     const std::string& error) {
+    self->stream_ = std::move(established);
+    self->stream_ ? self->flush() : self->finish(error);
+  });
 }
 
 void peer_exchange::on_written(boost::system::error_code error, std::size_t) {
@@ -50,4 +50,4 @@ void peer_exchange::cancel() {
     stream_->close();
 }
 
-} // namespace troupe::network
+} // namespace troupe::peer

@@ -4,7 +4,7 @@
 #include "server/peer/dialer.hpp"
 #include "server/peer/framed_connection.hpp"
 
-namespace troupe::network {
+namespace troupe::peer {
 
 class peer_exchange : public framed_connection<peer_exchange> {
  public:
@@ -33,7 +33,7 @@ class peer_exchange : public framed_connection<peer_exchange> {
   void cancel();
   bool has_reached_listener() const { return stream_ || dialer_->is_handshaking(); }
   /// Keeps the connection open. Only for `on_done`, after a reply that nothing follows.
-  std::unique_ptr<stream> release_stream() { return std::move(stream_); }
+  std::unique_ptr<net::stream> release_stream() { return std::move(stream_); }
 
  private:
   friend framed_connection;
@@ -48,4 +48,4 @@ class peer_exchange : public framed_connection<peer_exchange> {
   asio::steady_timer deadline_timer_;
 };
 
-} // namespace troupe::network
+} // namespace troupe::peer

@@ -7,7 +7,7 @@
 
 #include <algorithm>
 
-namespace troupe::network {
+namespace troupe::peer {
 
 /// Splits a byte stream into frames. Read into `prepare()`, call `commit`, then call `next` repeatedly.
 class frame_reader {
@@ -70,4 +70,4 @@ class frame_reader {
   std::string error_;
 };
 
-} // namespace troupe::network
+} // namespace troupe::peer

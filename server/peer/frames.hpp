@@ -9,8 +9,8 @@
 #include "server/cluster/cluster_link.hpp"
 #include "server/cluster/messages.hpp"
 #include "server/cluster/rejoin.hpp"
+#include "server/cluster/shards/shard_messages.hpp"
 #include "server/cluster/status_report.hpp"
-#include "server/peer/compressed_chunk.hpp"
 
 #include <fmt/format.h>
 
@@ -21,7 +21,7 @@
 #include <variant>
 #include <vector>
 
-namespace troupe::network {
+namespace troupe::peer {
 
 inline constexpr std::uint32_t peer_protocol_version = 8;
 
@@ -99,12 +99,19 @@ struct identify_request {
   TROUPE_CODED_FIELDS("identify_request", 26, sender);
 };
 /// Sent instead of `hello` by a node of another shard. The receiver replies in kind, or with a `rejection`.
-/// The connection then carries the frames of shard_frames.hpp.
+/// The connection then carries a `shard_message` in each frame.
 struct shard_hello {
   hello sender;                    ///< its cluster is its shard
   std::uint64_t incarnation = 0;   ///< random; it changes when the sender restarts
   std::string receiver_shard = {}; ///< a node of any other shard rejects the hello; empty: any may accept
   TROUPE_CODED_FIELDS("shard_hello", 28, sender, incarnation, receiver_shard);
+};
+/// Replaces the `raft_frame` of a snapshot chunk whose data compresses. Raft sees only uncompressed chunks
+/// and offsets.
+struct compressed_chunk {
+  /// Its data is one Zstandard frame that states its content size, followed by any padding.
+  snapshot_chunk chunk;
+  TROUPE_CODED_FIELDS("compressed_chunk", 27, chunk);
 };
 using frame =
     std::variant<hello, raft_frame, router_frame, acceptance, rejection, cluster::status_report,
@@ -117,6 +124,16 @@ using frame_length = std::uint32_t;
 inline constexpr std::size_t max_frame_bytes = 64 << 20;
 inline constexpr std::size_t max_handshake_frame_bytes = 4 << 10;
 inline constexpr std::size_t frame_buffer_bytes = 256 << 10;
+
+/// These two limits bound the memory and time that a peer can make a receiver spend, for each frame and for
+/// each byte sent. The sender pads data that compresses better.
+inline constexpr std::size_t max_decompressed_bytes = 1 << 20;
+inline constexpr std::size_t max_compression_ratio = 16;
+
+/// Returns nullopt if the data does not get smaller, or exceeds `max_decompressed_bytes`.
+std::optional<compressed_chunk> compress_chunk(const snapshot_chunk& chunk);
+/// Returns nullopt if the data is corrupt or exceeds a limit. The limits are checked before any allocation.
+std::optional<snapshot_chunk> decompress_chunk(compressed_chunk compressed);
 
 template <class Payload>
 void append_with_length(std::string& out, const Payload& payload) {
@@ -134,4 +151,8 @@ void append_frame(std::string& out, const frame& message);
 /// `compressed_chunk` comes back as the `raft_frame` that it stands for.
 std::optional<frame> decode_frame(std::string_view bytes, std::string& error);
 
-} // namespace troupe::network
+/// The same two for the connections between shards, after a `shard_hello` in each direction.
+void append_shard_frame(std::string& out, const cluster::shard_message& message);
+std::optional<cluster::shard_message> decode_shard_frame(std::string_view bytes, std::string& error);
+
+} // namespace troupe::peer

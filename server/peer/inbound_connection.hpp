@@ -7,11 +7,11 @@
 
 #include <fmt/format.h>
 
-namespace troupe::network {
+namespace troupe::peer {
 
 class tcp_transport::inbound_connection : public framed_connection<inbound_connection> {
  public:
-  inbound_connection(tcp_transport& transport, std::unique_ptr<stream> peer)
+  inbound_connection(tcp_transport& transport, std::unique_ptr<net::stream> peer)
       : framed_connection(std::move(peer)), transport_(transport), deadline_timer_(transport.io_) {}
   inbound_connection(const inbound_connection&) = delete;
   inbound_connection& operator=(const inbound_connection&) = delete;
@@ -67,7 +67,7 @@ class tcp_transport::inbound_connection : public framed_connection<inbound_conne
   std::string source_host() const {
     boost::system::error_code error;
     const auto source = stream_->socket().remote_endpoint(error);
-    return error ? std::string() : host_part(format_endpoint(source));
+    return error ? std::string() : host_part(net::format_endpoint(source));
   }
   /// The sender retries every second, so the same line appears only once in a while.
   void log(std::string_view action, const std::string& reason) {
@@ -335,4 +335,4 @@ class tcp_transport::inbound_connection : public framed_connection<inbound_conne
   asio::steady_timer deadline_timer_;
 };
 
-} // namespace troupe::network
+} // namespace troupe::peer

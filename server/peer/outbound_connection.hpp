@@ -10,7 +10,7 @@
 #include <set>
 #include <utility>
 
-namespace troupe::network {
+namespace troupe::peer {
 
 using namespace std::chrono_literals;
 
@@ -83,9 +83,9 @@ class tcp_transport::outbound_connection final : public framed_connection<outbou
     self.receiver_name = expected_name();
     return transport_.on_rejoin_response_ ? frame(rejoin_request{self}) : frame(self);
   }
-  void on_connected(const candidate& reached, std::unique_ptr<stream> established) override {
+  void on_connected(const candidate& reached, std::unique_ptr<net::stream> established) override {
     boost::system::error_code ignored; // the first read reports it
-    endpoint_ = format_endpoint(established->socket().remote_endpoint(ignored));
+    endpoint_ = net::format_endpoint(established->socket().remote_endpoint(ignored));
     if (reached.kind == address_kind::hint)
       log_hint(reached.address);
     connector_.forget_unless([&](const std::string& address) {
@@ -93,7 +93,7 @@ class tcp_transport::outbound_connection final : public framed_connection<outbou
              transport_.is_listed_address(address);
     });
     stream_ = std::move(established);
-    enable_keepalive(stream_->socket(), transport_.peer_timeout_);
+    net::enable_keepalive(stream_->socket(), transport_.peer_timeout_);
     frames_ = {}; // not in disconnect(): a pending read still uses the buffer then
     is_open_ = true;
     logged_errors_.clear();
@@ -193,4 +193,4 @@ class tcp_transport::outbound_connection final : public framed_connection<outbou
   std::set<std::string> logged_errors_; ///< since the last success
 };
 
-} // namespace troupe::network
+} // namespace troupe::peer

@@ -1,8 +1,8 @@
 #include "server/peer/shard_connection.hpp"
 
-#include "server/peer/shard_frames.hpp"
+#include "server/peer/frames.hpp"
 
-namespace troupe::network {
+namespace troupe::peer {
 
 namespace {
 
@@ -12,7 +12,8 @@ constexpr framing_options shard_framing{.read_buffer_bytes = 32 << 10, .write_bu
 } // namespace
 
 shard_connection::shard_connection(asio::io_context& io, owner& user, remote_node remote,
-                                   std::unique_ptr<stream> established, std::chrono::milliseconds idle_time)
+                                   std::unique_ptr<net::stream> established,
+                                   std::chrono::milliseconds idle_time)
     : framed_connection(std::move(established), shard_framing), owner_(user), remote_(std::move(remote)),
       idle_time_(idle_time), idle_timer_(io) {}
 
@@ -100,4 +101,4 @@ void shard_connection::on_idle() {
   stream_->socket().shutdown(asio::socket_base::shutdown_send, ignored);
 }
 
-} // namespace troupe::network
+} // namespace troupe::peer

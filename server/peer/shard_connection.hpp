@@ -4,7 +4,7 @@
 
 #include <boost/asio/steady_timer.hpp>
 
-namespace troupe::network {
+namespace troupe::peer {
 
 /// A connection to a node of another shard, after the handshake. Both ends send on it.
 class shard_connection : public framed_connection<shard_connection> {
@@ -28,8 +28,8 @@ class shard_connection : public framed_connection<shard_connection> {
     std::string dialed_address = {}; ///< empty if the node has opened the connection
   };
 
-  shard_connection(asio::io_context& io, owner& user, remote_node remote, std::unique_ptr<stream> established,
-                   std::chrono::milliseconds idle_time);
+  shard_connection(asio::io_context& io, owner& user, remote_node remote,
+                   std::unique_ptr<net::stream> established, std::chrono::milliseconds idle_time);
 
   /// @param first_frames  sent before all others, and regardless of `can_send`
   void start(std::string first_frames);
@@ -65,4 +65,4 @@ class shard_connection : public framed_connection<shard_connection> {
   bool was_used_ = false; ///< since the idle timer was set
 };
 
-} // namespace troupe::network
+} // namespace troupe::peer

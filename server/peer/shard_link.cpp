@@ -1,10 +1,10 @@
 #include "server/peer/shard_link.hpp"
 
-#include "server/peer/shard_frames.hpp"
+#include "server/peer/frames.hpp"
 
 #include <random>
 
-namespace troupe::network {
+namespace troupe::peer {
 
 namespace {
 
@@ -146,7 +146,7 @@ void shard_link::on_reply(const dial_ptr& pending, const peer_exchange::result<s
   if (sender.cluster.empty() || sender.name.empty() || !parse_host_port(remote.contact.address) ||
       !leads_to(remote, pending->to))
     return on_failure(pending, "wrong node: this is " + describe(remote.contact));
-  enable_keepalive(established->socket(), peer_timeout_);
+  net::enable_keepalive(established->socket(), peer_timeout_);
   add_connection(std::move(remote), std::move(established), {});
 }
 
@@ -190,7 +190,8 @@ std::string shard_link::refusal(const shard_hello& request) const {
   return is_full() ? fmt::format("{} has too many connections to other shards", self.name) : "";
 }
 
-void shard_link::accept(const shard_hello& request, std::string address, std::unique_ptr<stream> accepted) {
+void shard_link::accept(const shard_hello& request, std::string address,
+                        std::unique_ptr<net::stream> accepted) {
   shard_connection::remote_node remote{{request.sender.cluster, request.sender.name, std::move(address)},
                                        request.incarnation};
   std::string reply;
@@ -198,8 +199,8 @@ void shard_link::accept(const shard_hello& request, std::string address, std::un
   add_connection(std::move(remote), std::move(accepted), std::move(reply));
 }
 
-void shard_link::add_connection(shard_connection::remote_node remote, std::unique_ptr<stream> established,
-                                std::string first_frames) {
+void shard_link::add_connection(shard_connection::remote_node remote,
+                                std::unique_ptr<net::stream> established, std::string first_frames) {
   close_outdated(remote);
   shard_connection::owner& self = *this;
   const auto added = std::make_shared<shard_connection>(transport_.io(), self, std::move(remote),
@@ -246,4 +247,4 @@ void shard_link::on_closed(shard_connection& source, const std::string& violatio
   std::erase_if(connections_, [&](const auto& open) { return open.get() == &source; });
 }
 
-} // namespace troupe::network
+} // namespace troupe::peer

@@ -5,7 +5,7 @@
 #include "server/peer/shard_connection.hpp"
 #include "server/peer/tcp_transport.hpp"
 
-namespace troupe::network {
+namespace troupe::peer {
 
 /// Connects to a node when there is a message for it. Messages wait for one attempt, and are dropped if it
 /// fails or a queue is full. A connection that the other node has opened serves as well, so a node that has
@@ -25,7 +25,7 @@ class shard_link final : private shard_connection::owner {
   std::string refusal(const shard_hello& request) const;
   /// Precondition: there is no `refusal`.
   /// @param address  the sender's peer address
-  void accept(const shard_hello& request, std::string address, std::unique_ptr<stream> accepted);
+  void accept(const shard_hello& request, std::string address, std::unique_ptr<net::stream> accepted);
 
  private:
   struct dial;
@@ -43,7 +43,7 @@ class shard_link final : private shard_connection::owner {
   void on_reply(const dial_ptr& pending, const peer_exchange::result<shard_hello>& result);
   void on_failure(const dial_ptr& pending, const std::string& reason);
   void report_failure(const cluster::shard_contact& to, const std::string& reason);
-  void add_connection(shard_connection::remote_node remote, std::unique_ptr<stream> established,
+  void add_connection(shard_connection::remote_node remote, std::unique_ptr<net::stream> established,
                       std::string first_frames);
   void close_outdated(const shard_connection::remote_node& newest);
   void log_rarely(const std::string& line);
@@ -60,4 +60,4 @@ class shard_link final : private shard_connection::owner {
   std::vector<dial_ptr> dials_;
 };
 
-} // namespace troupe::network
+} // namespace troupe::peer

@@ -7,7 +7,7 @@
 #include <algorithm>
 #include <utility>
 
-namespace troupe::network {
+namespace troupe::peer {
 
 namespace {
 
@@ -42,7 +42,7 @@ tcp_transport::~tcp_transport() {
 }
 
 void tcp_transport::listen(const std::string& address, std::uint16_t port) {
-  listeners_.push_back(std::make_unique<listener>(
+  listeners_.push_back(std::make_unique<net::listener>(
       io_, address, port, [this](asio::ip::tcp::socket socket) { on_accept(std::move(socket)); }));
 }
 
@@ -65,17 +65,17 @@ void tcp_transport::on_accept(asio::ip::tcp::socket socket) {
   const auto from = socket.remote_endpoint(error);
   if (error || (tls_ == nullptr && !from.address().is_loopback()))
     return;
-  enable_keepalive(socket, peer_timeout_);
+  net::enable_keepalive(socket, peer_timeout_);
   if (tls_ == nullptr)
-    return add_inbound(make_plain_stream(std::move(socket)));
+    return add_inbound(net::make_plain_stream(std::move(socket)));
   if (handshakes_.size() == max_unauthenticated_peers)
     handshakes_.evict_oldest();
   handshakes_.start(std::move(socket), *tls_,
-                    [this](std::unique_ptr<stream> accepted) { add_inbound(std::move(accepted)); });
+                    [this](std::unique_ptr<net::stream> accepted) { add_inbound(std::move(accepted)); });
 }
 
 /// At the limit, closes the oldest unauthenticated connection, so that idle ones cannot lock out peers.
-void tcp_transport::add_inbound(std::unique_ptr<stream> accepted) {
+void tcp_transport::add_inbound(std::unique_ptr<net::stream> accepted) {
   unauthenticated_.remove_if(
       [](const auto& inbound) { return inbound.expired() || !inbound.lock()->is_unauthenticated(); });
   if (unauthenticated_.size() == max_unauthenticated_peers) {
@@ -277,4 +277,4 @@ void tcp_transport::set_peers(const std::vector<cluster::peer_info>& members) {
   }
 }
 
-} // namespace troupe::network
+} // namespace troupe::peer

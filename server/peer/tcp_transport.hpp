@@ -9,14 +9,13 @@
 #include "server/net/listener.hpp"
 #include "server/net/pending_handshakes.hpp"
 #include "server/peer/dialer.hpp"
-#include "server/peer/log_limiter.hpp"
-#include "server/peer/shard_link_limits.hpp"
 
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/steady_timer.hpp>
 
 #include <algorithm>
 #include <chrono>
+#include <cstddef>
 #include <functional>
 #include <list>
 #include <map>
@@ -24,11 +23,38 @@
 #include <string>
 #include <vector>
 
-namespace troupe::network {
+namespace troupe::peer {
 
 class peer_exchange;
 class shard_link;
 struct hello;
+
+/// Admits one log line per topic and minute. Unauthenticated peers choose the topics, so those are limited.
+class log_limiter {
+ public:
+  using time_point = std::chrono::steady_clock::time_point;
+
+  bool admit(const std::string& topic, time_point now) {
+    constexpr std::size_t max_topics = 32;
+    std::erase_if(muted_until_, [now](const auto& muted) { return muted.second <= now; });
+    return muted_until_.size() < max_topics &&
+           muted_until_.try_emplace(topic, now + std::chrono::minutes(1)).second;
+  }
+
+ private:
+  std::map<std::string, time_point> muted_until_; ///< by topic
+};
+
+/// Bounds what the connections to other shards may use.
+struct shard_link_limits {
+  /// Includes attempts to connect. It allows for two to each node of 32 shards of seven.
+  std::size_t connections = 448;
+  /// The bytes that may wait for one node, and for all. One more frame is admitted beyond each limit.
+  std::size_t node_queue_bytes = 16 << 20;
+  std::size_t total_queue_bytes = 128 << 20;
+  /// A connection is closed after one to two such periods without a message in either direction.
+  std::chrono::milliseconds idle_time = std::chrono::seconds(30);
+};
 
 /// Runs entirely on the thread of its io_context. Delivery is best effort: messages are dropped while a peer
 /// is disconnected or its queue is full, and senders retransmit. An invalid frame closes the connection.
@@ -116,7 +142,7 @@ class tcp_transport : public cluster::cluster_link {
   void close_seed_connections();
   void gossip_addresses();
   void on_accept(asio::ip::tcp::socket socket);
-  void add_inbound(std::unique_ptr<stream> accepted);
+  void add_inbound(std::unique_ptr<net::stream> accepted);
 
   asio::io_context& io_;
   identity self_;
@@ -126,7 +152,7 @@ class tcp_transport : public cluster::cluster_link {
   log_limiter log_limiter_;
   std::chrono::seconds peer_timeout_ = min_peer_timeout;
   rejoin_handler on_rejoin_response_; ///< null unless this node is rejoining
-  std::vector<std::unique_ptr<listener>> listeners_;
+  std::vector<std::unique_ptr<net::listener>> listeners_;
   std::map<replica_id, std::shared_ptr<outbound_connection>> outbound_; ///< one per peer with a known address
   std::vector<std::shared_ptr<outbound_connection>> seed_connections_;
   resolver resolver_;
@@ -136,7 +162,7 @@ class tcp_transport : public cluster::cluster_link {
   std::map<cluster::directory_id, std::weak_ptr<inbound_connection>> bootstrapping_; ///< likewise
   std::function<void(cluster::listed_member)> on_member_seen_; ///< null unless this node has no id
   std::unique_ptr<shard_link> shards_;                         ///< null unless this node is sharded
-  pending_handshakes handshakes_;
+  net::pending_handshakes handshakes_;
   std::vector<cluster::peer_info> members_;
   std::vector<cluster::listed_member> contacts_;
   replica_id last_id_{0}; ///< the highest member id ever seen
@@ -144,4 +170,4 @@ class tcp_transport : public cluster::cluster_link {
   std::list<std::weak_ptr<inbound_connection>> unauthenticated_;
 };
 
-} // namespace troupe::network
+} // namespace troupe::peer

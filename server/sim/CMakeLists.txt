@@ -9,7 +9,6 @@ troupe_library(troupe_server_sim INSTALL PRECOMPILE caf
     key_workloads.cpp
     messaging_workloads.cpp
     random_requests.cpp
-    read_operation.cpp
     redis_client.cpp
     wire.cpp
     revocation_workload.cpp

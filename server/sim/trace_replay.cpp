@@ -1,16 +1,77 @@
 #include "server/sim/trace_replay.hpp"
 
 #include "server/sim/observed_request.hpp"
-#include "server/sim/read_operation.hpp"
 #include "server/store/operations.hpp"
 #include "server/store/replicated_store.hpp"
 
+#include <charconv>
 #include <map>
 #include <set>
 
 namespace troupe::trace {
 
 namespace {
+
+// ---- typed operations from their JSON form in a trace; see actors/trace/content.hpp
+
+template <class Enum>
+void read_enum(const value& node, Enum& out, std::initializer_list<Enum> candidates) {
+  for (const auto candidate : candidates)
+    if (node.text == to_string(candidate))
+      out = candidate;
+}
+
+template <class T>
+void read_field(const value& node, T& out);
+
+template <class... T>
+bool read_field(const value& object, std::variant<T...>& out) {
+  const auto& type = object["type"].text;
+  return ((type == T::type_name && (read_field(object, out.template emplace<T>()), true)) || ...);
+}
+
+template <class T>
+void read_field(const value& node, std::optional<T>& out) {
+  if (node.is_string || !node.members.empty() ||
+      (!node.text.empty() && node.text != "null")) // otherwise null or absent
+    read_field(node, out.emplace());
+}
+
+template <class T>
+void read_field(const value& node, T& out) {
+  if constexpr (std::is_same_v<T, bool>) {
+    out = node.text == "true";
+  } else if constexpr (std::is_integral_v<T>) {
+    std::from_chars(node.text.data(), node.text.data() + node.text.size(), out);
+  } else if constexpr (std::is_same_v<T, log_index> || std::is_same_v<T, term_number>) {
+    read_field(node, out.value);
+  } else if constexpr (std::is_same_v<T, wall_time>) {
+    read_field(node, out.ms);
+  } else if constexpr (std::is_same_v<T, std::string>) {
+    out = node.text;
+  } else if constexpr (std::is_same_v<T, command>) {
+    out = read_command(node);
+  } else if constexpr (std::is_same_v<T, replica_id>) {
+    out = parse_replica_id(node.text).value_or(no_replica);
+  } else if constexpr (std::is_same_v<T, cluster::blocking_phase>) {
+    read_enum(node, out, {T::probe, T::first_attempt, T::retry});
+  } else if constexpr (std::is_same_v<T, cluster::denial_reason>) {
+    read_enum(node, out, {T::key, T::channel, T::auth});
+  } else if constexpr (std::is_same_v<T, cluster::denial_context>) {
+    read_enum(node, out, {T::multi, T::lua});
+  } else if constexpr (std::is_same_v<T, cluster::command_report>) {
+    read_enum(node, out, {T::reads, T::all});
+  } else if constexpr (std::is_same_v<T, cluster::reply_status>) {
+    read_enum(node, out, {T::failed, T::transaction_aborted});
+  } else if constexpr (has_fields<T>) {
+    for_each_field(out, [&](std::string_view name, auto& member) { read_field(node[name], member); });
+  } else {
+    for (const auto& item : node.items)
+      read_field(item, out.emplace_back());
+  }
+}
+
+// ---- the replay
 
 /// Keeps the index of a damaged trace in range.
 cluster::database_index database_of(const value& object) {
@@ -159,6 +220,11 @@ class server_records {
 };
 
 } // namespace
+
+std::optional<cluster::operation> read_operation(const value& object) {
+  cluster::operation op;
+  return read_field(object, op) ? std::optional(std::move(op)) : std::nullopt;
+}
 
 std::vector<std::string> replay_server_log(const timeline& timeline, const client_history& observed) {
   const server_records records(timeline, observed);

@@ -8,22 +8,22 @@ namespace troupe::testkit {
 
 namespace {
 
-std::string_view type_of(const network::frame& message) {
+std::string_view type_of(const peer::frame& message) {
   const auto name = [](const auto& alternative) { return alternative.type_name; };
-  if (const auto* const raft = std::get_if<network::raft_frame>(&message))
+  if (const auto* const raft = std::get_if<peer::raft_frame>(&message))
     return std::visit(name, raft->message);
-  if (const auto* const router = std::get_if<network::router_frame>(&message))
+  if (const auto* const router = std::get_if<peer::router_frame>(&message))
     return std::visit(name, router->message);
   return std::visit(name, message);
 }
 
 /// Returns nullopt for a frame that a real connection would reject.
-std::optional<network::frame> decode(std::string_view bytes, std::string& error) {
-  return network::decode_frame(bytes.substr(sizeof(network::frame_length)), error);
+std::optional<peer::frame> decode(std::string_view bytes, std::string& error) {
+  return peer::decode_frame(bytes.substr(sizeof(peer::frame_length)), error);
 }
 
-bool is_removed_notice(const network::frame& message) {
-  const auto* const router = std::get_if<network::router_frame>(&message);
+bool is_removed_notice(const peer::frame& message) {
+  const auto* const router = std::get_if<peer::router_frame>(&message);
   return router && std::holds_alternative<cluster::removed_notice>(router->message);
 }
 
@@ -64,9 +64,9 @@ template <class Frame>
 void virtual_link::transmit(replica_id node, Frame message) {
   if (!cluster_.is_alive(node_) || node == node_ || !connections_.links.contains(node))
     return;
-  const network::frame whole(std::move(message));
+  const peer::frame whole(std::move(message));
   std::string bytes;
-  network::append_frame(bytes, whole);
+  peer::append_frame(bytes, whole);
   auto& outbound = connection(node_, node);
   const auto deliver = [&links = connections_.links, &outbound, &cluster = cluster_, resets = outbound.resets,
                         member = cluster_.member_of(node_),
@@ -87,12 +87,12 @@ void virtual_link::send(replica_id to, peer_message message) {
     callbacks_.on_send(to, message);
   if (const auto peer = std::ranges::find(peers_, to, &cluster::peer_info::id); peer != peers_.end())
     greet_empty_node(*peer);
-  transmit(cluster_.node_of(to), network::raft_frame{std::move(message)});
+  transmit(cluster_.node_of(to), peer::raft_frame{std::move(message)});
 }
 
 void virtual_link::send(replica_id to, cluster::message message) {
   if (!is_former_member(to)) // a real link has closed that connection
-    transmit(cluster_.node_of(to), network::router_frame{std::move(message)});
+    transmit(cluster_.node_of(to), peer::router_frame{std::move(message)});
 }
 
 void virtual_link::send(replica_id to, cluster::notice notice) {
@@ -112,13 +112,12 @@ void virtual_link::broadcast(const cluster::status_report& status, const state_c
 void virtual_link::greet_empty_node(const cluster::peer_info& peer) {
   for (const auto node : cluster_.ids())
     if (cluster_.member_of(node) == no_replica && peer_address(node) == peer.address)
-      transmit(node, network::hello{network::peer_protocol_version, {}, cluster_.member_of(node_), name_});
+      transmit(node, peer::hello{peer::peer_protocol_version, {}, cluster_.member_of(node_), name_});
 }
 
 void virtual_link::request_rejoin(replica_id member) {
   for (const auto node : cluster_.ids())
-    transmit(node,
-             network::rejoin_request{{network::peer_protocol_version, {}, member, name_, site::peer_port}});
+    transmit(node, peer::rejoin_request{{peer::peer_protocol_version, {}, member, name_, site::peer_port}});
 }
 
 void virtual_link::respond_to_rejoin(replica_id requester, const cluster::rejoin_response& response) {
@@ -127,7 +126,7 @@ void virtual_link::respond_to_rejoin(replica_id requester, const cluster::rejoin
 }
 
 void virtual_link::request_bootstrap(const std::string& address, const cluster::bootstrap_request& request) {
-  network::bootstrap_hello message;
+  peer::bootstrap_hello message;
   message.sender.name = name_;
   message.request = request;
   for (const auto node : cluster_.ids())
@@ -159,8 +158,8 @@ void virtual_link::reject_former_member(replica_id node, replica_id member) {
     return;
   if (const auto* const successor =
           cluster::find_successor(peers_, {member, sender->second->name_, peer_address(node)}))
-    return transmit(node, network::superseded{successor->id});
-  transmit(node, network::router_frame{cluster::removed_notice{"this node was removed from the cluster"}});
+    return transmit(node, peer::superseded{successor->id});
+  transmit(node, peer::router_frame{cluster::removed_notice{"this node was removed from the cluster"}});
 }
 
 void virtual_link::receive(replica_id node, replica_id member, std::string_view bytes) {
@@ -169,18 +168,18 @@ void virtual_link::receive(replica_id node, replica_id member, std::string_view 
   if (!message)
     return cluster_.add_violation(
         fmt::format("peer messages are valid: from {}: {}", to_string(member), error));
-  if (const auto* const hello = std::get_if<network::hello>(&*message))
+  if (const auto* const hello = std::get_if<peer::hello>(&*message))
     return callbacks_.on_member_seen({hello->name, peer_address(node)});
-  if (const auto* const notice = std::get_if<network::superseded>(&*message))
+  if (const auto* const notice = std::get_if<peer::superseded>(&*message))
     return callbacks_.on_event(cluster::id_superseded{notice->current_id});
-  if (const auto* const request = std::get_if<network::rejoin_request>(&*message)) {
+  if (const auto* const request = std::get_if<peer::rejoin_request>(&*message)) {
     rejoining_[request->sender.id] = node;
     return callbacks_.on_event(
         cluster::rejoin_requested{{request->sender.id, request->sender.name, peer_address(node)}});
   }
   if (const auto* const response = std::get_if<cluster::rejoin_response>(&*message))
     return callbacks_.on_rejoin_response(*response);
-  if (const auto* const hello = std::get_if<network::bootstrap_hello>(&*message)) {
+  if (const auto* const hello = std::get_if<peer::bootstrap_hello>(&*message)) {
     bootstrapping_[hello->request.directory] = node;
     return callbacks_.on_event(
         cluster::bootstrap_requested{{hello->sender.name, peer_address(node)}, hello->request});
@@ -191,9 +190,9 @@ void virtual_link::receive(replica_id node, replica_id member, std::string_view 
     return reject_former_member(node, member);
   std::visit(
       [&]<class Frame>(Frame& payload) {
-        if constexpr (std::is_same_v<Frame, network::raft_frame>)
+        if constexpr (std::is_same_v<Frame, peer::raft_frame>)
           callbacks_.on_event(raft::received{member, std::move(payload.message)});
-        else if constexpr (std::is_same_v<Frame, network::router_frame>)
+        else if constexpr (std::is_same_v<Frame, peer::router_frame>)
           callbacks_.on_event(cluster::from_peer{member, std::move(payload.message)});
         else if constexpr (std::is_constructible_v<cluster::notice, Frame>)
           callbacks_.on_event(cluster::notice_received{member, peer_address(node), std::move(payload)});

@@ -1,5 +1,5 @@
 #pragma once
-// A blocking client for tests. Unlike `network::resp_client`, it sends any bytes and returns replies
+// A blocking client for tests. Unlike `net::resp_client`, it sends any bytes and returns replies
 // unparsed.
 
 #include "server/resp/wire/command_encoder.hpp"

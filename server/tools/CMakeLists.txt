@@ -6,7 +6,8 @@ troupe_library(troupe_live
   SOURCES lists.cpp
   PUBLIC troupe_transactions)
 
-add_executable(troupe-server-tools background_load.cpp connection.cpp live_command.cpp live_transactions.cpp main.cpp)
+add_executable(troupe-server-tools
+  background_load.cpp failover_client.cpp live_command.cpp main.cpp)
 target_link_libraries(troupe-server-tools
   PRIVATE troupe_check_program troupe_sim_program troupe_trace_program troupe_live troupe_resp_client troupe_server_sim
           troupe_options)

@@ -7,7 +7,7 @@
 #include <algorithm>
 #include <cstring>
 
-namespace troupe::check {
+namespace troupe::tools {
 
 namespace {
 
@@ -21,11 +21,11 @@ constexpr std::size_t overwritten_ballast_keys = 32;
 /// How long the cluster stays at its limit before the load makes room.
 constexpr auto time_at_limit = 8s;
 
-bool is_at_limit(const std::optional<network::resp_reply>& reply) {
+bool is_at_limit(const std::optional<net::resp_reply>& reply) {
   return reply && reply->is_error() && (reply->text.starts_with("OOM") || reply->text.starts_with("NOSPACE"));
 }
 
-std::string kind_of(const std::optional<network::resp_reply>& reply) {
+std::string kind_of(const std::optional<net::resp_reply>& reply) {
   if (!reply)
     return "no reply";
   if (!reply->is_error())
@@ -77,7 +77,7 @@ void background_load::send_ballast(const std::stop_token& stop) {
   const auto interval = std::chrono::duration_cast<load_clock::duration>(std::chrono::duration<double>(
       values_per_batch * ballast_value_bytes / (options_.ballast_mb_per_s * (1 << 20))));
   const bool accumulates = options_.hostile_clients > 0;
-  connection conn(servers_, 0);
+  failover_client conn(servers_, 0);
   random_source rng(options_.seed, 0);
   auto send_time = load_clock::now();
   auto reset_time = accumulates ? send_time : load_clock::time_point::max();
@@ -90,7 +90,7 @@ void background_load::send_ballast(const std::stop_token& stop) {
     for (; batch.size() < values_per_batch; ++n)
       batch.push_back({"SET", fmt::format("ballast:{}", accumulates ? n : n % overwritten_ballast_keys),
                        ballast_value(rng)});
-    for (const auto& reply : conn.execute_all(batch).value_or(std::vector<network::resp_reply>())) {
+    for (const auto& reply : conn.execute_all(batch).value_or(std::vector<net::resp_reply>())) {
       count(reply);
       if (!reply.is_error())
         ballast_bytes_ += ballast_value_bytes;
@@ -106,9 +106,9 @@ void background_load::send_ballast(const std::stop_token& stop) {
 }
 
 /// Returns false unless the population is complete. Disk space may return only some time after the flush.
-bool background_load::reset_database(connection& conn) {
-  if (outcome_of(conn.execute({"FLUSHDB"})) != live::outcome::ok ||
-      outcome_of(conn.execute({"SET", "ballast:probe", "1"})) != live::outcome::ok)
+bool background_load::reset_database(failover_client& conn) {
+  if (outcome_of(conn.execute({"FLUSHDB"})) != outcome::ok ||
+      outcome_of(conn.execute({"SET", "ballast:probe", "1"})) != outcome::ok)
     return false;
   ++flushes_;
   const auto replies = conn.execute_all(testkit::amplifying_requests(options_.seed).population());
@@ -118,7 +118,7 @@ bool background_load::reset_database(connection& conn) {
 void background_load::send_hostile_requests(const std::stop_token& stop, std::size_t client) {
   testkit::amplifying_requests requests(options_.seed + client);
   requests.stay_in_database();
-  connection conn(servers_, client + 1);
+  failover_client conn(servers_, client + 1);
   while (!stop.stop_requested()) {
     if (!conn.ensure_connected())
       continue;
@@ -129,7 +129,7 @@ void background_load::send_hostile_requests(const std::stop_token& stop, std::si
     }
     const auto began = load_clock::now();
     auto replies = conn.execute_all(commands);
-    std::optional<network::resp_reply> last_reply;
+    std::optional<net::resp_reply> last_reply;
     if (replies)
       last_reply = std::move(replies->back());
     count(last_reply);
@@ -140,9 +140,9 @@ void background_load::send_hostile_requests(const std::stop_token& stop, std::si
   }
 }
 
-void background_load::count(const std::optional<network::resp_reply>& reply) {
+void background_load::count(const std::optional<net::resp_reply>& reply) {
   const std::lock_guard lock(mutex_);
   ++replies_[kind_of(reply)];
 }
 
-} // namespace troupe::check
+} // namespace troupe::tools

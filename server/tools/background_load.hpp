@@ -1,13 +1,13 @@
 #pragma once
 // Unchecked load that runs next to the clients of `troupe-server-tools live`, in a database of its own.
 
-#include "server/tools/connection.hpp"
+#include "server/tools/failover_client.hpp"
 
 #include <map>
 #include <mutex>
 #include <thread>
 
-namespace troupe::check {
+namespace troupe::tools {
 
 struct load_options {
   double ballast_mb_per_s = 0; ///< The rate of large values, which make the log grow and snapshots due.
@@ -31,8 +31,8 @@ class background_load {
  private:
   void send_ballast(const std::stop_token& stop);
   void send_hostile_requests(const std::stop_token& stop, std::size_t client);
-  bool reset_database(connection& conn);
-  void count(const std::optional<network::resp_reply>& reply);
+  bool reset_database(failover_client& conn);
+  void count(const std::optional<net::resp_reply>& reply);
 
   target_cluster servers_;
   load_options options_;
@@ -43,4 +43,4 @@ class background_load {
   std::vector<std::jthread> threads_;
 };
 
-} // namespace troupe::check
+} // namespace troupe::tools

@@ -9,7 +9,7 @@
 #include <sstream>
 #include <unordered_set>
 
-namespace troupe::live {
+namespace troupe::tools {
 
 namespace {
 
@@ -135,4 +135,4 @@ std::vector<anomaly> check_counter(std::size_t acknowledged, std::size_t unknown
   return {};
 }
 
-} // namespace troupe::live
+} // namespace troupe::tools

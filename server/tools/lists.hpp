@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-namespace troupe::live {
+namespace troupe::tools {
 
 using timestamp = std::chrono::microseconds; ///< since the start of the test
 
@@ -67,4 +67,4 @@ class list_history {
 /// Checks that `final_value` lies between `acknowledged` and `acknowledged + unknown`.
 std::vector<anomaly> check_counter(std::size_t acknowledged, std::size_t unknown, long long final_value);
 
-} // namespace troupe::live
+} // namespace troupe::tools

@@ -1,10 +1,11 @@
 // troupe-server-tools live: a Jepsen-style test of a running cluster under fault injection.
 
 #include "server/tools/live_command.hpp"
+
 #include "server/store/text/numbers.hpp"
 #include "server/tools/background_load.hpp"
+#include "server/tools/failover_client.hpp"
 #include "server/tools/lists.hpp"
-#include "server/tools/live_transactions.hpp"
 
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
@@ -23,13 +24,11 @@
 #include <sstream>
 #include <thread>
 
-namespace troupe::check {
+namespace troupe::tools {
 
 namespace {
 
 using namespace std::chrono_literals;
-using live::outcome;
-using live::timestamp;
 
 constexpr int active_list_count = 8;
 /// Clients switch to a new key at this size, to keep reads cheap.
@@ -63,22 +62,22 @@ std::vector<std::string> as_script(std::vector<std::string> command) {
   return command;
 }
 
-std::optional<network::resp_reply> get(connection& conn, const std::string& key) {
+std::optional<net::resp_reply> get(failover_client& conn, const std::string& key) {
   return conn.follow_redirects([&] { return conn.execute({"GET", key}); });
 }
 
 /// The clients retry after any error, so a wrong password would look like an outage.
 void check_password(const target_cluster& servers) {
-  connection conn(servers, 0);
+  failover_client conn(servers, 0);
   conn.ensure_connected();
   for (const auto* code : {"NOAUTH", "WRONGPASS"})
     if (conn.dial_error().find(code) != std::string::npos)
-      throw usage_error("--password: " + conn.dial_error());
+      throw app::usage_error("--password: " + conn.dial_error());
 }
 
 /// Not an error, because the servers may still be starting.
 void warn_if_unreachable(const target_cluster& servers) {
-  connection conn(servers, 0);
+  failover_client conn(servers, 0);
   for (std::size_t attempt = 0; attempt < servers.addresses.size(); ++attempt)
     if (conn.ensure_connected())
       return;
@@ -88,10 +87,95 @@ void warn_if_unreachable(const target_cluster& servers) {
 
 /// Otherwise the load would try forever to select its database, and the test would pass without it.
 void check_load_database(const target_cluster& servers) {
-  const auto reply = connection(servers, 0).execute({"SELECT", std::to_string(background_load::database)});
+  const auto reply =
+      failover_client(servers, 0).execute({"SELECT", std::to_string(background_load::database)});
   if (reply && reply->is_error() && reply->text.starts_with("ERR"))
-    throw usage_error("--ballast needs database 1: " + reply->text);
+    throw app::usage_error("--ballast needs database 1: " + reply->text);
 }
+
+/// They share a hash tag, because a transaction must stay within one slot.
+constexpr int lists_in_use = 4;
+/// Clients switch to new keys at this average length, to keep reads cheap.
+constexpr int elements_per_list = 64;
+constexpr int max_micro_ops = 4;
+
+/// Elle's list-append workload over MULTI/EXEC.
+class live_transactions {
+ public:
+  /// @param prefix  prepended to every key
+  live_transactions(std::string prefix, list_history& history)
+      : prefix_(std::move(prefix)), history_(history) {}
+
+  /// Runs one transaction of random appends and reads. Thread-safe.
+  /// @param process  see `list_history::invoke`
+  outcome run_random_transaction(failover_client& conn, int process, std::mt19937& rng) {
+    std::vector<micro_op> ops(1 + rng() % max_micro_ops);
+    const int first = last_element_ / (lists_in_use * elements_per_list) * lists_in_use;
+    for (auto& op : ops) {
+      op = {rng() % 2 == 0, std::to_string(first + static_cast<int>(rng() % lists_in_use))};
+      if (op.is_append)
+        op.elements = {std::to_string(++last_element_)};
+    }
+    return execute_and_record(conn, process, std::move(ops));
+  }
+
+  /// Reads every list. Returns false if a read fails.
+  bool read_all(failover_client& conn, int process) {
+    const int count = (last_element_ / (lists_in_use * elements_per_list) + 1) * lists_in_use;
+    for (int list = 0; list < count; ++list)
+      if (execute_and_record(conn, process, {{false, std::to_string(list)}}) != outcome::ok)
+        return false;
+    return true;
+  }
+
+  std::size_t attempted() const { return attempted_; }
+
+ private:
+  outcome execute_and_record(failover_client& conn, int process, std::vector<micro_op> ops) {
+    ++attempted_;
+    auto call = history_.invoke(process, std::move(ops));
+    const auto status = execute(conn, call.ops);
+    history_.complete(call, status, conn.server());
+    return status;
+  }
+
+  /// Returns the reply to EXEC, or an error that has prevented it.
+  std::optional<net::resp_reply> send(failover_client& conn, const std::vector<micro_op>& ops) const {
+    // An error before EXEC is a definite failure.
+    static const net::resp_reply aborted{'-', "EXECABORT", {}};
+    if (outcome_of(conn.execute({"MULTI"})) != outcome::ok)
+      return aborted;
+    for (const auto& op : ops) {
+      const auto key = tagged_key(prefix_ + op.list, std::stoi(op.list) / lists_in_use);
+      const auto queued = op.is_append ? conn.execute({"RPUSH", key, op.elements.front()})
+                                       : conn.execute({"LRANGE", key, "0", "-1"});
+      if (outcome_of(queued) == outcome::ok)
+        continue;
+      const bool is_moved = queued && queued->text.starts_with("MOVED ");
+      return is_moved && outcome_of(conn.execute({"DISCARD"})) == outcome::ok ? *queued : aborted;
+    }
+    return std::ranges::any_of(ops, &micro_op::is_append) ? conn.execute_write({"EXEC"})
+                                                          : conn.execute({"EXEC"});
+  }
+
+  outcome execute(failover_client& conn, std::vector<micro_op>& ops) const {
+    const auto replies = conn.follow_redirects([&] { return send(conn, ops); });
+    if (const auto status = outcome_of(replies); status != outcome::ok)
+      return status;
+    if (replies->elements.size() != ops.size())
+      return outcome::unknown;
+    for (std::size_t n = 0; n < ops.size(); ++n)
+      if (!ops[n].is_append)
+        for (const auto& element : replies->elements[n].elements)
+          ops[n].elements.push_back(element.text);
+    return outcome::ok;
+  }
+
+  std::string prefix_;
+  list_history& history_;
+  std::atomic<int> last_element_{0};
+  std::atomic<std::size_t> attempted_{0};
+};
 
 /// Counts the outcomes of one kind of operation.
 struct tally {
@@ -112,7 +196,7 @@ class live_test {
       generation = 0;
   }
 
-  exit_status run() {
+  check::exit_status run() {
     if (options_.load.hostile_clients > 0)
       fmt::print("The hostile clients have seed {}.\n", options_.load.seed);
     background_load load(options_.servers, options_.load);
@@ -130,10 +214,10 @@ class live_test {
     clients.clear();
     fmt::print("{}", load.stop());
     if (!options_.heal.empty() && std::system(options_.heal.c_str()) != 0)
-      throw usage_error("--heal: command failed");
+      throw app::usage_error("--heal: command failed");
     const auto verdict = check_results();
-    if (verdict == check_passed && has_task_failed_)
-      throw usage_error("--during: command failed");
+    if (verdict == check::check_passed && has_task_failed_)
+      throw app::usage_error("--during: command failed");
     return verdict;
   }
 
@@ -162,14 +246,14 @@ class live_test {
       if (options_.fault.empty() || now() >= end)
         continue;
       if (std::system(options_.fault.c_str()) != 0)
-        throw usage_error("--fault: command failed");
+        throw app::usage_error("--fault: command failed");
       if (++faults_ == options_.fault_count)
         return std::this_thread::sleep_for(interval); // the last fault lasts as long as the others
     }
   }
 
-  std::optional<network::resp_reply> write(connection& conn, const std::vector<std::string>& command,
-                                           std::mt19937& rng) {
+  std::optional<net::resp_reply> write(failover_client& conn, const std::vector<std::string>& command,
+                                       std::mt19937& rng) {
     const bool is_script = options_.uses_scripts && rng() % 2 != 0;
     auto reply =
         conn.follow_redirects([&] { return conn.execute_write(is_script ? as_script(command) : command); });
@@ -178,7 +262,8 @@ class live_test {
     return reply;
   }
 
-  outcome append_to(connection& conn, int process, int slot, const std::string& element, std::mt19937& rng) {
+  outcome append_to(failover_client& conn, int process, int slot, const std::string& element,
+                    std::mt19937& rng) {
     auto generation = generations_[slot].load();
     const auto key = list_key(slot, generation);
     const auto call = history_.invoke(process, {{true, '"' + key + '"', {element}}});
@@ -190,7 +275,7 @@ class live_test {
     return status;
   }
 
-  outcome read_list(connection& conn, int process, const std::string& key) {
+  outcome read_list(failover_client& conn, int process, const std::string& key) {
     auto call = history_.invoke(process, {{false, '"' + key + '"'}});
     const auto reply = get(conn, key);
     const auto status = outcome_of(reply);
@@ -201,7 +286,8 @@ class live_test {
   }
 
   /// @param element  unique
-  outcome run_random_operation(connection& conn, int process, const std::string& element, std::mt19937& rng) {
+  outcome run_random_operation(failover_client& conn, int process, const std::string& element,
+                               std::mt19937& rng) {
     const auto slot = static_cast<int>(rng() % active_list_count);
     switch (rng() % 4) {
     case 0:
@@ -217,7 +303,7 @@ class live_test {
 
   void run_client(int client_id) {
     std::mt19937 rng(static_cast<unsigned>(client_id));
-    connection conn(options_.servers, static_cast<std::size_t>(client_id));
+    failover_client conn(options_.servers, static_cast<std::size_t>(client_id));
     int process = client_id;
     timestamp max_latency{0};
     for (std::int64_t element = client_id; !stopped_; element += options_.clients) {
@@ -239,34 +325,34 @@ class live_test {
 
   /// Retries for a minute, because nodes may still be recovering.
   /// @param attempt  receives a process number, and returns whether it has succeeded
-  void final_read(connection& conn, const std::function<bool(int)>& attempt) {
+  void final_read(failover_client& conn, const std::function<bool(int)>& attempt) {
     for (const auto start_time = now(); now() < start_time + 60s; conn.disconnect())
       if (attempt(--final_process_))
         return;
-    throw usage_error("final read timed out after 60 s: verdict unknown");
+    throw app::usage_error("final read timed out after 60 s: verdict unknown");
   }
 
-  exit_status check_results() {
-    connection conn(options_.servers, 0);
+  check::exit_status check_results() {
+    failover_client conn(options_.servers, 0);
     for (int slot = 0; slot < active_list_count; ++slot)
       for (int generation = 0; generation <= generations_[slot]; ++generation)
         final_read(conn, [&](int process) {
           return read_list(conn, process, list_key(slot, generation)) == outcome::ok;
         });
-    std::optional<network::resp_reply> count;
+    std::optional<net::resp_reply> count;
     final_read(conn, [&](int) { return outcome_of(count = get(conn, counter_key())) == outcome::ok; });
     final_read(conn, [&](int process) { return transactions_.read_all(conn, process); });
     if (!options_.history.empty() && !(std::ofstream(options_.history) << history_.text() << std::flush))
-      throw usage_error(fmt::format("{}: {}", options_.history, std::strerror(errno)));
+      throw app::usage_error(fmt::format("{}: {}", options_.history, std::strerror(errno)));
     auto anomalies = history_.check();
     const auto value = store::parse_integer(count->text).value_or(0);
-    for (auto& anomaly : live::check_counter(increments_.ok, increments_.unknown, value))
+    for (auto& anomaly : check_counter(increments_.ok, increments_.unknown, value))
       anomalies.push_back(std::move(anomaly));
     report(anomalies);
-    return anomalies.empty() ? check_passed : check_failed;
+    return anomalies.empty() ? check::check_passed : check::check_failed;
   }
 
-  void report(const std::vector<live::anomaly>& anomalies) const {
+  void report(const std::vector<anomaly>& anomalies) const {
     fmt::print("{} clients in {:.0f} s, {}: {} appends and {} increments acknowledged, {} reads completed, "
                "{} transactions attempted.\n{} writes indeterminate. Maximum latency: {:.2f} s.\n",
                options_.clients, std::chrono::duration<double>(duration_).count(),
@@ -298,7 +384,7 @@ class live_test {
   timestamp duration_{0};
   int final_process_ = 0;
   tally appends_, reads_, increments_;
-  live::list_history history_;
+  list_history history_;
   live_transactions transactions_{fmt::format("troupe-live:{}:list:", run_id_), history_};
 
   std::mutex mutex_; ///< guards the members below
@@ -324,7 +410,7 @@ void add_load_options(CLI::App& command, load_options& load) {
 
 } // namespace
 
-void add_live_command(CLI::App& app, exit_status& status) {
+void add_live_command(CLI::App& app, check::exit_status& status) {
   auto& command = *app.add_subcommand("live", "Checks a running cluster under fault injection");
   auto options = std::make_shared<live_options>();
   command.footer("Works with any Redis-compatible server, and follows MOVED. Uses keys with the prefix "
@@ -367,9 +453,9 @@ void add_live_command(CLI::App& app, exit_status& status) {
   command.callback([options, &status] {
     for (const auto& address : options->servers.addresses)
       if (address.find(':') == address.npos)
-        throw usage_error(fmt::format("{}: missing port, expected HOST:PORT", address));
+        throw app::usage_error(fmt::format("{}: missing port, expected HOST:PORT", address));
     if (options->fault_count > 0 && options->fault.empty())
-      throw usage_error("--faults: the command of --fault is empty");
+      throw app::usage_error("--faults: the command of --fault is empty");
     check_password(options->servers);
     warn_if_unreachable(options->servers);
     if (options->load.ballast_mb_per_s > 0)
@@ -378,4 +464,4 @@ void add_live_command(CLI::App& app, exit_status& status) {
   });
 }
 
-} // namespace troupe::check
+} // namespace troupe::tools

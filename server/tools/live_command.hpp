@@ -2,9 +2,9 @@
 
 #include "app/check/command.hpp"
 
-namespace troupe::check {
+namespace troupe::tools {
 
 /// Adds the `live` subcommand, which runs during parsing and stores its exit status in `status`.
-void add_live_command(CLI::App& app, exit_status& status);
+void add_live_command(CLI::App& app, check::exit_status& status);
 
-} // namespace troupe::check
+} // namespace troupe::tools

@@ -9,7 +9,7 @@
 #include "server/sim/trace_replay.hpp"
 #include "server/tools/live_command.hpp"
 
-namespace troupe {
+namespace troupe::tools {
 
 namespace {
 
@@ -22,7 +22,7 @@ int run_server_tools(int argc, char** argv) {
   auto check_status = check::check_passed;
   auto html_status = trace_app::success;
   sim::add_chaos_command(app, chaos_status, &testkit::chaos::server_target());
-  check::add_live_command(app, check_status);
+  add_live_command(app, check_status);
   check::add_trace_command(app, check_status);
   check::add_log_command(app, check_status, trace::pack_log_payload);
   trace_app::add_html(app, html_status);
@@ -39,9 +39,9 @@ int error_status(std::string_view subcommand) {
 
 } // namespace
 
-} // namespace troupe
+} // namespace troupe::tools
 
 int main(int argc, char** argv) {
-  return troupe::app::run_program("troupe-server-tools", troupe::error_status(argc > 1 ? argv[1] : ""),
-                                  [&] { return troupe::run_server_tools(argc, argv); });
+  return troupe::app::run_program("troupe-server-tools", troupe::tools::error_status(argc > 1 ? argv[1] : ""),
+                                  [&] { return troupe::tools::run_server_tools(argc, argv); });
 }

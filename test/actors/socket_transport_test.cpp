@@ -19,7 +19,7 @@
 
 namespace troupe::test::socket_transport_test {
 
-using namespace troupe::network;
+using namespace troupe::json;
 namespace asio = boost::asio;
 
 namespace {

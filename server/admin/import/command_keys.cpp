@@ -5,7 +5,7 @@
 
 #include <algorithm>
 
-namespace troupe::app::migration {
+namespace troupe::admin {
 
 bool is_one_of(std::string_view word, std::initializer_list<std::string_view> choices) {
   return std::ranges::any_of(choices,
@@ -67,4 +67,4 @@ std::optional<std::pair<std::uint64_t, std::uint64_t>> swapped_databases(const a
   return std::pair(parse_unsigned(args[1]).value_or(0), parse_unsigned(args[2]).value_or(0));
 }
 
-} // namespace troupe::app::migration
+} // namespace troupe::admin

@@ -5,7 +5,7 @@
 
 #include <initializer_list>
 
-namespace troupe::app::migration {
+namespace troupe::admin {
 
 struct command_keys {
   std::vector<key_name> read; ///< and not written
@@ -31,4 +31,4 @@ std::optional<key_name> destination_of(const replicated_command& command);
 /// The arguments of SWAPDB; nullopt for other commands.
 std::optional<std::pair<std::uint64_t, std::uint64_t>> swapped_databases(const arg_list& args);
 
-} // namespace troupe::app::migration
+} // namespace troupe::admin

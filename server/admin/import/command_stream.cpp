@@ -7,7 +7,7 @@
 
 #include <utility>
 
-namespace troupe::app::migration {
+namespace troupe::admin {
 
 void command_stream::feed(std::string_view bytes) {
   buffer_.erase(0, std::exchange(consumed_, 0));
@@ -64,4 +64,4 @@ void command_stream::consume(std::size_t bytes) {
   command_bytes_ += bytes;
 }
 
-} // namespace troupe::app::migration
+} // namespace troupe::admin

@@ -1,11 +1,11 @@
 #pragma once
 // Splits the replication stream into commands.
 
-#include "server/admin/import/connection.hpp"
+#include "server/admin/admin_client.hpp"
 
 #include <optional>
 
-namespace troupe::app::migration {
+namespace troupe::admin {
 
 struct replicated_command {
   std::uint64_t database;
@@ -41,4 +41,4 @@ class command_stream {
   arg_list args_;
 };
 
-} // namespace troupe::app::migration
+} // namespace troupe::admin

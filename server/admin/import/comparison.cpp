@@ -11,7 +11,7 @@
 #include <bit>
 #include <map>
 
-namespace troupe::app::migration {
+namespace troupe::admin {
 
 namespace {
 
@@ -207,9 +207,9 @@ class comparer {
     if (differences_ > max_differences_shown)
       fmt::print("and {} more\n", differences_ - max_differences_shown);
     if (differences_ > 0)
-      fmt::print("Verification failed: {}.\n", pluralize(differences_, "difference"));
+      fmt::print("Verification failed: {}.\n", app::pluralize(differences_, "difference"));
     else
-      fmt::print("Verified: {} compared, no difference.\n", pluralize(matched_keys_, "key"));
+      fmt::print("Verified: {} compared, no difference.\n", app::pluralize(matched_keys_, "key"));
   }
 
   const dataset& first_;
@@ -233,4 +233,4 @@ bool compare_snapshots(const dataset& first, const dataset& second, extra_data e
   return comparer(first, second, extra, on_unequal).run();
 }
 
-} // namespace troupe::app::migration
+} // namespace troupe::admin

@@ -3,7 +3,7 @@
 
 #include "server/admin/import/snapshot.hpp"
 
-namespace troupe::app::migration {
+namespace troupe::admin {
 
 /// A Unix time shortly after now, which allows for clock skew. What expires before it may be gone already.
 std::int64_t expiry_horizon_ms();
@@ -21,4 +21,4 @@ bool compare_snapshots(
     const dataset& first, const dataset& second, extra_data extra,
     const key_visitor& on_unequal = [](const key_name&) {});
 
-} // namespace troupe::app::migration
+} // namespace troupe::admin

@@ -7,11 +7,11 @@
 
 #include <algorithm>
 
-namespace troupe::app::migration {
+namespace troupe::admin {
 
 namespace {
 
-std::int64_t parse_time(const std::string& text) { return store::parse_integer(text).value_or(0); }
+std::int64_t parse_expiry_ms(const std::string& text) { return store::parse_integer(text).value_or(0); }
 
 /// The arguments of a hash command that follow its key.
 struct hash_arguments {
@@ -42,7 +42,7 @@ struct hash_arguments {
 std::optional<std::int64_t> find_expiry_option(std::span<const std::string> options) {
   for (std::size_t n = 0; n + 1 < options.size(); ++n)
     if (is_one_of(options[n], {"PXAT"}))
-      return parse_time(options[n + 1]);
+      return parse_expiry_ms(options[n + 1]);
   return std::nullopt;
 }
 
@@ -76,7 +76,7 @@ void expiry_table::update(const replicated_command& command) {
     if (name != "COPY" && *destination != key_name{command.database, args[1]})
       erase({command.database, args[1]});
   } else if (name == "PEXPIREAT" && args.size() > 2) {
-    databases_[command.database].keys[args[1]] = parse_time(args[2]);
+    databases_[command.database].keys[args[1]] = parse_expiry_ms(args[2]);
   } else if (name == "PERSIST" && args.size() > 1) {
     databases_[command.database].keys.erase(args[1]);
   } else if (is_hash_command(args)) {
@@ -100,7 +100,7 @@ void expiry_table::update_restored(const replicated_command& command) {
   const auto& args = command.args;
   if (args[3].starts_with(static_cast<char>(store::rdb::type_code::valkey_hash_ttl)))
     assign(decode_key({command.database, args[1]}, args[3]));
-  if (const auto time_ms = parse_time(args[2]); time_ms != 0)
+  if (const auto time_ms = parse_expiry_ms(args[2]); time_ms != 0)
     databases_[command.database].keys[args[1]] = time_ms;
 }
 
@@ -109,7 +109,8 @@ void expiry_table::update_fields(const replicated_command& command) {
   const auto& args = command.args;
   auto& hashes = databases_[command.database].fields;
   const hash_arguments parsed(args);
-  const auto time_ms = args[0] == "HPEXPIREAT" ? parse_time(args[2]) : find_expiry_option(parsed.options);
+  const auto time_ms =
+      args[0] == "HPEXPIREAT" ? parse_expiry_ms(args[2]) : find_expiry_option(parsed.options);
   const bool removes_ttls = is_one_of(args[0], {"HDEL", "HGETDEL", "HPERSIST", "HSET", "HMSET", "HSETEX"}) &&
                             !parsed.has_option({"KEEPTTL"});
   if (!time_ms && !(removes_ttls && hashes.contains(args[1])))
@@ -219,4 +220,4 @@ std::size_t expiry_table::size() const {
   return sum;
 }
 
-} // namespace troupe::app::migration
+} // namespace troupe::admin

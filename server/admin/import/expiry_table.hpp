@@ -7,7 +7,7 @@
 #include <map>
 #include <unordered_map>
 
-namespace troupe::app::migration {
+namespace troupe::admin {
 
 /// Errs on the early side: it may hold a time for a key that has a later one, or none. All times are Unix
 /// times in milliseconds.
@@ -47,4 +47,4 @@ class expiry_table {
   std::size_t pruned_size_ = 0;
 };
 
-} // namespace troupe::app::migration
+} // namespace troupe::admin

@@ -4,7 +4,7 @@
 #include "server/admin/import/comparison.hpp"
 #include "server/resp/node_status.hpp"
 
-namespace troupe::app::migration {
+namespace troupe::admin {
 
 namespace {
 
@@ -333,8 +333,9 @@ void follower::report_lag() {
     const auto lag = parts_.link.lag();
     return fmt::format("Following{}: {} applied, {} read again; the lag is {}, {:.1f} s, {} to read",
                        parts_.cluster_master.empty() ? "" : " " + parts_.cluster_master,
-                       pluralize(applied_commands_, "command"), pluralize(copied_keys_, "key"),
-                       pluralize(lag.bytes, "byte"), lag.age.count(), pluralize(parts_.stale.size(), "key"));
+                       app::pluralize(applied_commands_, "command"), app::pluralize(copied_keys_, "key"),
+                       app::pluralize(lag.bytes, "byte"), lag.age.count(),
+                       app::pluralize(parts_.stale.size(), "key"));
   });
 }
 
@@ -354,4 +355,4 @@ std::optional<replicated_command> find_write(replica_link& link, command_stream&
   }
 }
 
-} // namespace troupe::app::migration
+} // namespace troupe::admin

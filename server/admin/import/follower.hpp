@@ -7,7 +7,7 @@
 #include "server/admin/import/source_reader.hpp"
 #include "server/admin/import/target_writer.hpp"
 
-namespace troupe::app::migration {
+namespace troupe::admin {
 
 /// Replays each command, and copies a key again where that was not enough. The target has the source's expiry
 /// times throughout, so the cut-over has nothing to do but catch up. All functions throw a std::runtime_error
@@ -82,4 +82,4 @@ std::runtime_error resharding_error();
 std::optional<replicated_command> find_write(replica_link& link, command_stream& stream, std::uint64_t end,
                                              const expiry_table& expiries);
 
-} // namespace troupe::app::migration
+} // namespace troupe::admin

@@ -9,7 +9,7 @@
 
 #include <set>
 
-namespace troupe::app::migration {
+namespace troupe::admin {
 
 namespace {
 
@@ -38,8 +38,8 @@ std::set<store::stream_id> deleted_pending_ids(const store::stream& stream) {
 
 /// Sets a group's position, consumers and pending entries. Precondition: the target has the pending messages,
 /// because XCLAIM cannot claim others.
-void write_group(const std::string& key, const std::string& name, const store::consumer_group& group,
-                 const command_sink& sink) {
+void write_consumer_group(const std::string& key, const std::string& name, const store::consumer_group& group,
+                          const command_sink& sink) {
   sink({"XGROUP", "SETID", key, name, format_id(group.last_id), "ENTRIESREAD",
         std::to_string(group.entries_read.value_or(-1))});
   for (const auto& consumer : group.consumers())
@@ -91,7 +91,7 @@ struct value_chunks {
     for (const auto& group : stream.groups()) {
       const std::string name(group.key.view());
       sink({"XGROUP", "CREATE", key, name, "0"});
-      write_group(key, name, group.value, sink);
+      write_consumer_group(key, name, group.value, sink);
     }
     // Unlike XDEL, trimming leaves max-deleted-entry-id at 0-0, to which XSETID cannot reset it.
     if (stream.entries().empty())
@@ -191,4 +191,4 @@ void write_string(const char* first, const std::string& key, std::string_view by
   } while (offset < bytes.size());
 }
 
-} // namespace troupe::app::migration
+} // namespace troupe::admin

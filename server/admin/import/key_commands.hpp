@@ -5,7 +5,7 @@
 
 #include <initializer_list>
 
-namespace troupe::app::migration {
+namespace troupe::admin {
 
 using command_sink = std::function<void(arg_list)>;
 
@@ -47,4 +47,4 @@ void write_string(const char* first, const std::string& key, std::string_view by
 /// Strings are written in chunks of this size.
 inline constexpr std::size_t string_chunk_bytes = 4 << 20;
 
-} // namespace troupe::app::migration
+} // namespace troupe::admin

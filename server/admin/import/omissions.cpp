@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-namespace troupe::app::migration {
+namespace troupe::admin {
 
 constexpr std::size_t max_omissions_shown = 100;
 
@@ -20,10 +20,11 @@ void omission_log::add(const omission& omitted) {
 
 bool omission_log::summarize() const {
   if (subjects_.size() > losses_)
-    announce(fmt::format("Skipped {}, as Redis does.", pluralize(subjects_.size() - losses_, "empty key")));
+    announce(
+        fmt::format("Skipped {}, as Redis does.", app::pluralize(subjects_.size() - losses_, "empty key")));
   if (losses_ > 0)
     announce(fmt::format("The import is incomplete: it has skipped {} with data. See the warnings.",
-                         pluralize(losses_, "item")));
+                         app::pluralize(losses_, "item")));
   return losses_ == 0;
 }
 
@@ -32,4 +33,4 @@ void announce(const std::string& line) {
   std::fflush(stdout);
 }
 
-} // namespace troupe::app::migration
+} // namespace troupe::admin

@@ -4,7 +4,7 @@
 #include <set>
 #include <string>
 
-namespace troupe::app::migration {
+namespace troupe::admin {
 
 struct omission {
   std::string subject; ///< `database 0, "key"`
@@ -27,4 +27,4 @@ class omission_log {
 /// Prints a line to standard output at once, because a script may be waiting for it.
 void announce(const std::string& line);
 
-} // namespace troupe::app::migration
+} // namespace troupe::admin

@@ -7,7 +7,7 @@
 #include <cstdint>
 #include <string>
 
-namespace troupe::app::migration {
+namespace troupe::admin {
 
 using steady = std::chrono::steady_clock;
 
@@ -37,4 +37,4 @@ class progress {
   std::string last_line_;
 };
 
-} // namespace troupe::app::migration
+} // namespace troupe::admin

@@ -2,7 +2,7 @@
 
 #include "server/admin/import/progress.hpp"
 
-namespace troupe::app::migration {
+namespace troupe::admin {
 
 namespace {
 
@@ -129,4 +129,4 @@ void replica_link::reconnect() {
   received_.id = position.id;
 }
 
-} // namespace troupe::app::migration
+} // namespace troupe::admin

@@ -10,7 +10,7 @@
 #include <mutex>
 #include <thread>
 
-namespace troupe::app::migration {
+namespace troupe::admin {
 
 /// Spools the stream to disk however slow the target is, because the master disconnects a replica whose
 /// output buffer grows. Acknowledges regularly, and reconnects with a partial resync. Offsets are the
@@ -65,4 +65,4 @@ class replica_link {
   std::thread thread_;
 };
 
-} // namespace troupe::app::migration
+} // namespace troupe::admin

@@ -4,7 +4,7 @@
 #include "server/resp/limits.hpp"
 #include "server/store/text/ascii.hpp"
 
-namespace troupe::app::migration {
+namespace troupe::admin {
 
 namespace {
 
@@ -125,4 +125,4 @@ snapshot take_snapshot(const endpoint& server) {
   }
 }
 
-} // namespace troupe::app::migration
+} // namespace troupe::admin

@@ -3,7 +3,7 @@
 
 #include "server/admin/import/snapshot.hpp"
 
-namespace troupe::app::migration {
+namespace troupe::admin {
 
 /// The server has replied with an error to PSYNC.
 struct sync_refused : std::runtime_error {
@@ -38,7 +38,7 @@ class replica_connection {
   void read_more();
   void receive_file(const std::string& header, spool_file& file);
 
-  connection master_;
+  admin_client master_;
   std::string input_;
   std::chrono::steady_clock::time_point last_input_at_ = std::chrono::steady_clock::now();
 };
@@ -46,4 +46,4 @@ class replica_connection {
 /// Takes a snapshot as a replica or, if the server refuses that, with `scan_snapshot`.
 snapshot take_snapshot(const endpoint& server);
 
-} // namespace troupe::app::migration
+} // namespace troupe::admin

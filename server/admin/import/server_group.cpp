@@ -7,7 +7,7 @@
 #include <algorithm>
 #include <thread>
 
-namespace troupe::app::migration {
+namespace troupe::admin {
 
 namespace {
 
@@ -31,7 +31,7 @@ std::string listed_address(std::string_view field, const endpoint& sender) {
   return fmt::format("{}{}", hostname, address.substr(address.rfind(':')));
 }
 
-std::vector<listed_node> list_nodes(connection& link, const endpoint& server) {
+std::vector<listed_node> list_nodes(admin_client& link, const endpoint& server) {
   const auto reply = link.execute({"CLUSTER", "NODES"});
   std::vector<listed_node> nodes;
   for (std::string_view rest = reply.text; !rest.empty();) {
@@ -59,7 +59,7 @@ endpoint find_live_node(const listed_node& master, const std::vector<listed_node
   std::string first_error;
   for (const auto& candidate : candidates) {
     try {
-      const connection probe(candidate);
+      const admin_client probe(candidate);
       return candidate;
     } catch (const std::runtime_error& error) {
       first_error = first_error.empty() ? error.what() : first_error;
@@ -70,7 +70,7 @@ endpoint find_live_node(const listed_node& master, const std::vector<listed_node
 }
 
 bool has_stable_slots(const slot_owner& owner) {
-  connection link(owner.node);
+  admin_client link(owner.node);
   const auto nodes = list_nodes(link, owner.node);
   const auto self = std::ranges::find_if(nodes, [](const auto& node) { return node.has_flag("myself"); });
   if (self == nodes.end())
@@ -95,7 +95,7 @@ void require_all_slots(const std::vector<slot_owner>& owners, const endpoint& se
 } // namespace
 
 server_kind kind_of(const endpoint& server) {
-  const auto info = connection(server).call({"INFO"}).text;
+  const auto info = admin_client(server).call({"INFO"}).text;
   if (!find_info_field(info, "shard_state").empty())
     return server_kind::troupe_shards;
   const bool is_cluster = find_info_field(info, "cluster_enabled") == "1";
@@ -110,7 +110,7 @@ server_group::server_group(const endpoint& server)
     return;
   }
   const bool is_troupe = kind == server_kind::troupe_shards;
-  connection link(server);
+  admin_client link(server);
   const auto nodes = list_nodes(link, server);
   for (const auto& node : nodes) {
     // Redis keeps listing a failed master after its replica has taken over.
@@ -155,4 +155,4 @@ std::string cluster_address(std::string_view text, const std::string& sender) {
   return (host.starts_with('[') ? host : bracketed(host)) + std::string(text.substr(colon));
 }
 
-} // namespace troupe::app::migration
+} // namespace troupe::admin

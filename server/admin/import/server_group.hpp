@@ -1,10 +1,10 @@
 #pragma once
 // Finds the servers that hold the data behind one address.
 
-#include "server/admin/import/connection.hpp"
+#include "server/admin/admin_client.hpp"
 #include "server/admin/slot_coverage.hpp"
 
-namespace troupe::app::migration {
+namespace troupe::admin {
 
 enum class server_kind : unsigned char { single, redis_cluster, troupe_shards };
 
@@ -37,4 +37,4 @@ void while_settled(const endpoint& server, const std::function<void(const server
 /// @param sender  the server that has named it
 std::string cluster_address(std::string_view text, const std::string& sender);
 
-} // namespace troupe::app::migration
+} // namespace troupe::admin

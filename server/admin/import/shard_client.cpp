@@ -8,7 +8,7 @@
 #include <algorithm>
 #include <thread>
 
-namespace troupe::app::migration {
+namespace troupe::admin {
 
 namespace {
 
@@ -78,7 +78,7 @@ bool shard_client::run_round(queue_map& queues) {
     std::vector<arg_list> pipeline;
     reply_list replies;
   };
-  std::map<network::resp_client*, exchange> exchanges;
+  std::map<net::resp_client*, exchange> exchanges;
   for (auto& [slot, queue] : queues) {
     auto& next = exchanges[&client_for(owners_[slot])];
     next.queues.push_back(&queue);
@@ -114,7 +114,7 @@ void shard_client::add_request(slot_queue& queue, std::vector<arg_list>& pipelin
 }
 
 bool shard_client::complete(slot_queue& queue, std::span<const resp_reply> replies,
-                            const network::resp_client& sender) {
+                            const net::resp_client& sender) {
   const bool is_transaction = queue.in_flight > 1;
   if (is_transaction && replies.front().is_error()) // the commands have run singly, in any order
     sender.fail("MULTI: " + replies.front().text);
@@ -137,7 +137,7 @@ bool shard_client::complete(slot_queue& queue, std::span<const resp_reply> repli
   return true;
 }
 
-bool shard_client::follow_redirect(const resp_reply& reply, const network::resp_client& sender) {
+bool shard_client::follow_redirect(const resp_reply& reply, const net::resp_client& sender) {
   if (!is_redirect(reply))
     return false;
   std::string_view rest = reply.text;
@@ -183,11 +183,11 @@ void shard_client::learn(const server_group& shards) {
       std::fill_n(owners_.begin() + range.first, range.size(), owner.node.address);
 }
 
-network::resp_client& shard_client::client_for(const std::string& address) {
+net::resp_client& shard_client::client_for(const std::string& address) {
   if (const auto known = clients_.find(address); known != clients_.end())
     return known->second;
-  const network::resp_client::credentials login{server_.user, server_.password, server_.tls.get()};
-  return clients_.try_emplace(address, address, login, network::client_timeouts{}, &io_).first->second;
+  const net::resp_client::credentials login{server_.user, server_.password, server_.tls.get()};
+  return clients_.try_emplace(address, address, login, net::client_timeouts{}, &io_).first->second;
 }
 
 void shard_client::await_replies() {
@@ -196,4 +196,4 @@ void shard_client::await_replies() {
       client.wait();
 }
 
-} // namespace troupe::app::migration
+} // namespace troupe::admin

@@ -6,7 +6,7 @@
 #include <deque>
 #include <map>
 
-namespace troupe::app::migration {
+namespace troupe::admin {
 
 /// In a pipeline, a write can take effect although an earlier one to the same key was redirected. So each
 /// slot has one request in flight, and a slot's commands share a transaction, which is redirected as a whole.
@@ -39,20 +39,20 @@ class shard_client {
   bool run_round(queue_map& queues);
   static void add_request(slot_queue& queue, std::vector<arg_list>& pipeline);
   /// @param replies  to the request of `queue`
-  bool complete(slot_queue& queue, std::span<const resp_reply> replies, const network::resp_client& sender);
+  bool complete(slot_queue& queue, std::span<const resp_reply> replies, const net::resp_client& sender);
   /// Returns false if the reply is not MOVED.
-  bool follow_redirect(const resp_reply& reply, const network::resp_client& sender);
+  bool follow_redirect(const resp_reply& reply, const net::resp_client& sender);
 
   resp_reply execute_everywhere(const arg_list& command);
   reply_list broadcast(const arg_list& command, const server_group& shards);
   void learn(const server_group& shards);
-  network::resp_client& client_for(const std::string& address);
+  net::resp_client& client_for(const std::string& address);
   void await_replies();
 
   endpoint server_;
   std::vector<std::string> owners_; ///< the address for each slot
   asio::io_context io_;
-  std::map<std::string, network::resp_client> clients_;
+  std::map<std::string, net::resp_client> clients_;
 };
 
-} // namespace troupe::app::migration
+} // namespace troupe::admin

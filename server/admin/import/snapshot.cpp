@@ -8,7 +8,7 @@
 
 #include <unordered_set>
 
-namespace troupe::app::migration {
+namespace troupe::admin {
 
 namespace {
 
@@ -84,7 +84,7 @@ class payload_assembler {
 };
 
 /// Uses TIME and PTTL, because PEXPIRETIME needs Redis 7.
-void dump_keys(connection& server, std::uint64_t database, const arg_list& keys, payload_assembler& out,
+void dump_keys(admin_client& server, std::uint64_t database, const arg_list& keys, payload_assembler& out,
                std::vector<omission>& refused) {
   std::vector<arg_list> commands{{"TIME"}};
   for (const char* name : {"PTTL", "DUMP"})
@@ -105,7 +105,7 @@ void dump_keys(connection& server, std::uint64_t database, const arg_list& keys,
   out.flush();
 }
 
-void dump_database(connection& server, std::uint64_t database, payload_assembler& out,
+void dump_database(admin_client& server, std::uint64_t database, payload_assembler& out,
                    std::vector<omission>& refused) {
   server.execute({"SELECT", std::to_string(database)});
   out.select(database);
@@ -177,7 +177,7 @@ dataset take_dataset(const endpoint& server, snapshot_method take) {
 }
 
 snapshot scan_snapshot(const endpoint& server) {
-  connection source(server);
+  admin_client source(server);
   snapshot result{server.address};
   payload_assembler out(result.file);
   if (const auto libraries = source.call({"FUNCTION", "DUMP"}); out.is_payload(libraries))
@@ -190,4 +190,4 @@ snapshot scan_snapshot(const endpoint& server) {
   return result;
 }
 
-} // namespace troupe::app::migration
+} // namespace troupe::admin

@@ -1,7 +1,7 @@
 #pragma once
 // The data of a server at one moment, as an RDB file.
 
-#include "server/admin/import/connection.hpp"
+#include "server/admin/admin_client.hpp"
 #include "server/admin/import/omissions.hpp"
 #include "server/admin/import/spool_file.hpp"
 #include "server/admin/slot_coverage.hpp"
@@ -11,7 +11,7 @@
 #include <optional>
 #include <set>
 
-namespace troupe::app::migration {
+namespace troupe::admin {
 
 using store::rdb::key_record;
 using store::rdb::library_record;
@@ -57,4 +57,4 @@ dataset take_dataset(const endpoint& server, snapshot_method take);
 /// writes meanwhile.
 snapshot scan_snapshot(const endpoint& server);
 
-} // namespace troupe::app::migration
+} // namespace troupe::admin

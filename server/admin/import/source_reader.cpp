@@ -4,11 +4,11 @@
 
 #include <fmt/format.h>
 
-namespace troupe::app::migration {
+namespace troupe::admin {
 
 namespace {
 
-replication_position parse_position(const resp_reply& info) {
+replication_position parse_replication_position(const resp_reply& info) {
   return {find_info_field(info.text, "master_replid"),
           parse_unsigned(find_info_field(info.text, "master_repl_offset")).value_or(0)};
 }
@@ -59,7 +59,7 @@ replication_position source_reader::position() {
   const auto info = execute_all({arg_list{"INFO", "replication"}}).front();
   if (info.is_error())
     throw std::runtime_error(fmt::format("{}: INFO: {}", source_.address, info.text));
-  return parse_position(info);
+  return parse_replication_position(info);
 }
 
 /// The transaction ties the key to an offset. Each key has its own, because a node of a Redis Cluster rejects
@@ -103,7 +103,7 @@ key_reading source_reader::parse(const stale_key& key, std::span<const resp_repl
   if (const auto error = std::ranges::find_if(replies, &resp_reply::is_error); error != replies.end())
     return {key, error->text};
   const auto& results = replies.back().elements;
-  key_reading reading{key, "", parse_position(results.at(0))};
+  key_reading reading{key, "", parse_replication_position(results.at(0))};
   const auto time_ms = store::parse_integer(results.at(2).text).value_or(-1);
   reading.exists = time_ms != -2;
   if (time_ms >= 0)
@@ -131,4 +131,4 @@ command_keys source_reader::keys_of(const replicated_command& command) {
   return keys;
 }
 
-} // namespace troupe::app::migration
+} // namespace troupe::admin

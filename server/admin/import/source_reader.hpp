@@ -3,7 +3,7 @@
 
 #include "server/admin/import/stale_keys.hpp"
 
-namespace troupe::app::migration {
+namespace troupe::admin {
 
 /// A key as it was at one point of the replication stream.
 struct key_reading {
@@ -35,8 +35,8 @@ class source_reader {
   key_reading parse(const stale_key& key, std::span<const resp_reply> replies) const;
 
   endpoint source_;
-  std::optional<connection> connection_;
+  std::optional<admin_client> connection_;
   bool is_redis_7_; ///< or later: it has PEXPIRETIME, and counts the entries that a group has read
 };
 
-} // namespace troupe::app::migration
+} // namespace troupe::admin

@@ -9,7 +9,7 @@
 #include <system_error>
 #include <utility>
 
-namespace troupe::app::migration {
+namespace troupe::admin {
 
 namespace {
 
@@ -18,7 +18,7 @@ constexpr std::size_t file_chunk_bytes = 256 << 10;
 } // namespace
 
 spool_file::spool_file()
-    : name_(temp_directory_path() / "troupe-import-XXXXXX"), descriptor_(::mkstemp(name_.data())) {
+    : name_(app::temp_directory_path() / "troupe-import-XXXXXX"), descriptor_(::mkstemp(name_.data())) {
   if (descriptor_ < 0)
     fail();
   ::unlink(name_.c_str());
@@ -86,4 +86,4 @@ void spool_file::discard_before(std::uint64_t offset) {
   ::fallocate(descriptor_, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0, static_cast<off_t>(offset));
 }
 
-} // namespace troupe::app::migration
+} // namespace troupe::admin

@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-namespace troupe::app::migration {
+namespace troupe::admin {
 
 /// One thread may append while another reads. Errors are std::system_errors that name the file.
 class spool_file {
@@ -33,4 +33,4 @@ class spool_file {
   int descriptor_;
 };
 
-} // namespace troupe::app::migration
+} // namespace troupe::admin

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-namespace troupe::app::migration {
+namespace troupe::admin {
 
 void stale_keys::record(const replayed_command& replayed, std::int64_t now_ms) {
   const auto& command = replayed.command;
@@ -91,4 +91,4 @@ std::vector<stale_key> stale_keys::next(std::size_t count) {
   return keys;
 }
 
-} // namespace troupe::app::migration
+} // namespace troupe::admin

@@ -8,7 +8,7 @@
 
 #include <set>
 
-namespace troupe::app::migration {
+namespace troupe::admin {
 
 struct replayed_command {
   replicated_command command;
@@ -56,4 +56,4 @@ class stale_keys {
   key_name last_returned_;
 };
 
-} // namespace troupe::app::migration
+} // namespace troupe::admin

@@ -8,7 +8,7 @@
 
 #include <utility>
 
-namespace troupe::app::migration {
+namespace troupe::admin {
 
 namespace {
 
@@ -159,4 +159,4 @@ void target_writer::check(const arg_list& command, const resp_reply& reply) {
     ++answered_;
 }
 
-} // namespace troupe::app::migration
+} // namespace troupe::admin

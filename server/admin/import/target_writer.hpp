@@ -7,7 +7,7 @@
 #include <functional>
 #include <map>
 
-namespace troupe::app::migration {
+namespace troupe::admin {
 
 /// Uses one connection and never sends a command twice. Troupe executes the commands of a connection in order
 /// and exactly once, also across leader changes. A lost connection, or an error reply that concerns
@@ -57,7 +57,7 @@ class target_writer {
   void complete(const batch& sent, const reply_list& replies);
   void check(const arg_list& command, const resp_reply& reply);
 
-  connection target_;
+  admin_client target_;
   std::optional<shard_client> shards_;
   std::uint64_t database_ = 0;
   batch batch_;
@@ -68,4 +68,4 @@ class target_writer {
   std::uint64_t confirmed_ = 0;
 };
 
-} // namespace troupe::app::migration
+} // namespace troupe::admin

@@ -6,7 +6,7 @@
 
 #include <algorithm>
 
-namespace troupe::app::migration {
+namespace troupe::admin {
 
 namespace {
 
@@ -261,4 +261,4 @@ key_record decode_key(const key_name& name, std::string_view payload) {
   return {name.database, name.key, {}, store::rdb::decode_payload(payload, unlimited)};
 }
 
-} // namespace troupe::app::migration
+} // namespace troupe::admin

@@ -4,7 +4,7 @@
 #include "server/admin/import/command_stream.hpp"
 #include "server/admin/import/key_commands.hpp"
 
-namespace troupe::app::migration {
+namespace troupe::admin {
 
 /// How much of a key has to be read from the source again.
 enum class staleness : unsigned char {
@@ -24,4 +24,4 @@ void split_by_key(arg_list args, const command_sink& sink);
 /// Decodes the output of DUMP. Throws a std::runtime_error if Troupe cannot store the value.
 key_record decode_key(const key_name& name, std::string_view payload);
 
-} // namespace troupe::app::migration
+} // namespace troupe::admin

@@ -1,7 +1,6 @@
 #include "server/sim/shards/shard_network.hpp"
 
 #include "server/peer/frames.hpp"
-#include "server/peer/shard_frames.hpp"
 
 namespace troupe::testkit {
 
@@ -12,7 +11,7 @@ constexpr std::uint64_t shard_replay_rng_stream = 402;
 
 /// Returns nullopt for a frame that a real connection would reject.
 std::optional<cluster::shard_message> decode_packet(std::string_view bytes, std::string& error) {
-  return network::decode_shard_frame(bytes.substr(sizeof(network::frame_length)), error);
+  return peer::decode_shard_frame(bytes.substr(sizeof(peer::frame_length)), error);
 }
 
 std::string describe_status(const cluster::shard_status& status) {
@@ -67,7 +66,7 @@ void shard_network::send(shard_machine from, cluster::shard_contact sender, clus
     if (rng_.bernoulli(replay_probability_))
       replay(*rng_.pick(earlier));
   std::string frame;
-  network::append_shard_frame(frame, envelope.message);
+  peer::append_shard_frame(frame, envelope.message);
   sent_.push_back({from, *to, std::move(sender), std::move(envelope.to), std::move(frame)});
   earlier.push_back(&sent_.back());
   replay(sent_.back());

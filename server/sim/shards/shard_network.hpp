@@ -1,5 +1,5 @@
 #pragma once
-// The links between simulated shards. Messages travel as the frames of server/peer/shard_frames.hpp. Unlike
+// The links between simulated shards. Messages travel as the frames of server/peer/frames.hpp. Unlike
 // real connections, these links can also repeat a message at any later time.
 
 #include "server/sim/server_cluster.hpp"

@@ -192,8 +192,8 @@ TEST_CASE("cluster: idle connections to the peer port do not lock out peers") {
   for (int n = 0; n < 100; ++n)
     idle.emplace_back(server.peer_port());
   std::string handshake;
-  troupe::network::append_frame(
-      handshake, troupe::network::hello{troupe::network::peer_protocol_version, "ours\r\n", {7}, "beta", 1});
+  troupe::peer::append_frame(
+      handshake, troupe::peer::hello{troupe::peer::peer_protocol_version, "ours\r\n", {7}, "beta", 1});
   redis_client other(server.peer_port());
   other.send(handshake);
   CHECK(other.read_line().find("got ours") != std::string::npos); // the handshake was processed

@@ -32,9 +32,9 @@ void crash(const std::string& fault) {
 
 void apply(const std::string& fault, const std::string& when) {
   const troupe::raft::entry entry{.term = {3}, .index = {42}, .payload = {}};
-  troupe::app::set_applying_entry(&entry, when == "batch" ? 5 : 0);
+  troupe::common::set_applying_entry(&entry, when == "batch" ? 5 : 0);
   if (when == "after")
-    troupe::app::set_applying_entry(nullptr);
+    troupe::common::set_applying_entry(nullptr);
   if (when == "beside")
     std::thread(crash, fault).join();
   else
@@ -48,6 +48,6 @@ int main(int argc, char** argv) {
     return 2;
   const rlimit no_core_dump{};
   ::setrlimit(RLIMIT_CORE, &no_core_dump);
-  troupe::app::install_crash_report("store");
+  troupe::common::install_crash_report("store");
   std::thread(apply, argv[1], argv[2]).join();
 }

@@ -6,20 +6,20 @@
 
 namespace troupe::test::live_test {
 
-using live::check_counter;
-using live::outcome;
+using tools::check_counter;
+using tools::outcome;
 
 namespace {
 
 /// Operations on one string. Each has a process of its own.
 struct string_history {
-  live::list_history::invocation begin_append(const std::string& element) {
+  tools::list_history::invocation begin_append(const std::string& element) {
     return recorded.invoke(++process, {{true, "\"l\"", {element}}});
   }
-  live::list_history::invocation begin_read(std::vector<std::string> result) {
+  tools::list_history::invocation begin_read(std::vector<std::string> result) {
     return recorded.invoke(++process, {{false, "\"l\"", std::move(result)}});
   }
-  void end(const live::list_history::invocation& call, outcome status = outcome::ok) {
+  void end(const tools::list_history::invocation& call, outcome status = outcome::ok) {
     recorded.complete(call, status, "a:1");
   }
   void append(const std::string& element, outcome status = outcome::ok) {
@@ -34,11 +34,11 @@ struct string_history {
     return 0;
   }
 
-  live::list_history recorded;
+  tools::list_history recorded;
   int process = 0;
 };
 
-std::string first_anomaly(const std::vector<live::anomaly>& anomalies) {
+std::string first_anomaly(const std::vector<tools::anomaly>& anomalies) {
   return anomalies.empty() ? "" : anomalies.front().description;
 }
 

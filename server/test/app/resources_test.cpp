@@ -1,6 +1,6 @@
 // What the server finds out about its memory.
 
-#include "server/app/resources.hpp"
+#include "server/app/process/resources.hpp"
 #include "test/support/temp_directory.hpp"
 
 #include <doctest/doctest.h>

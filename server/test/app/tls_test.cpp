@@ -167,8 +167,8 @@ TEST_CASE("tls: every listener resumes sessions, and the client certificate stil
     check_resumption(tls, server.http_port(), "GET /metrics HTTP/1.0\r\nHost: localhost\r\n\r\n", "200 OK");
   }
   std::string hello;
-  troupe::network::append_frame(
-      hello, troupe::network::hello{troupe::network::peer_protocol_version, "another", {7}, "beta", 1});
+  troupe::peer::append_frame(
+      hello, troupe::peer::hello{troupe::peer::peer_protocol_version, "another", {7}, "beta", 1});
   check_resumption(files.context("beta"), server.peer_port(), hello, "got another");
 }
 

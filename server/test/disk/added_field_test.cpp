@@ -52,17 +52,15 @@ TEST_CASE_FIXTURE(disk_fixture, "formats: both versions read each other's metada
 }
 
 TEST_CASE("formats: both versions read each other's frames") {
-  const network::rejection today{"reason", true};
-  CHECK(decode_later<network::rejection>(encode(today)).reason == "reason");
-  const auto bytes =
-      encode(network::rejection::code) + encode(later<network::rejection>{today, {7}, {"new"}});
+  const peer::rejection today{"reason", true};
+  CHECK(decode_later<peer::rejection>(encode(today)).reason == "reason");
+  const auto bytes = encode(peer::rejection::code) + encode(later<peer::rejection>{today, {7}, {"new"}});
   std::string error;
-  const auto decoded = network::decode_frame(bytes, error);
+  const auto decoded = peer::decode_frame(bytes, error);
   REQUIRE(decoded.has_value());
-  CHECK(encode(*decoded) == encode(network::frame{today}));
-  CHECK_FALSE(network::decode_frame(bytes.substr(0, bytes.size() - 1), error).has_value());
-  CHECK_FALSE(
-      network::decode_frame(bytes + bytes.substr(bytes.size() - 12), error).has_value()); // tag 2 again
+  CHECK(encode(*decoded) == encode(peer::frame{today}));
+  CHECK_FALSE(peer::decode_frame(bytes.substr(0, bytes.size() - 1), error).has_value());
+  CHECK_FALSE(peer::decode_frame(bytes + bytes.substr(bytes.size() - 12), error).has_value()); // tag 2 again
 }
 
 TEST_CASE("formats: a manifest names its shard after the checksum, which may look like a tag") {

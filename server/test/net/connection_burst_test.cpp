@@ -42,8 +42,8 @@ TEST_CASE("an established client does not wait for a burst of TLS handshakes") {
   int handshakes = 0;
   SSL_CTX_set_client_hello_cb(tls.native_handle(), count_handshake, &handshakes);
   actors::loop_system runtime(actors::time_source::real);
-  network::event_loop loop(runtime.scheduler());
-  network::tcp_sockets sockets(loop.io(), replica_id{1}, 1'000, [](const std::string&) {});
+  actors::event_loop loop(runtime.scheduler());
+  net::tcp_sockets sockets(loop.io(), replica_id{1}, 1'000, [](const std::string&) {});
   const auto connect = [&](std::uint16_t port) {
     asio::ip::tcp::socket socket(loop.io());
     socket.connect({asio::ip::address_v4::loopback(), port});

@@ -11,9 +11,9 @@ namespace troupe::test::frames_test {
 
 namespace {
 
-std::string bytes_of(const network::frame& frame) {
+std::string bytes_of(const peer::frame& frame) {
   std::string bytes;
-  network::append_frame(bytes, frame);
+  peer::append_frame(bytes, frame);
   return bytes;
 }
 
@@ -26,13 +26,13 @@ std::string from_hex(std::string digits) {
   return bytes;
 }
 
-std::optional<network::frame> receive(network::frame_reader& reader, std::string_view bytes) {
+std::optional<peer::frame> receive(peer::frame_reader& reader, std::string_view bytes) {
   reader.commit(asio::buffer_copy(reader.prepare(), asio::buffer(bytes)));
-  return reader.next(network::max_frame_bytes);
+  return reader.next(peer::max_frame_bytes);
 }
 
 std::string frame_error(std::string_view bytes) {
-  network::frame_reader reader;
+  peer::frame_reader reader;
   const bool is_decoded = receive(reader, bytes).has_value();
   CHECK(is_decoded == reader.error().empty());
   return reader.error();
@@ -40,8 +40,7 @@ std::string frame_error(std::string_view bytes) {
 
 /// The decoding error for an append request in term 3 whose previous entry has index 5 and term 2.
 std::string append_error(std::vector<raft::entry_ptr> entries) {
-  return frame_error(
-      bytes_of(network::raft_frame{append_request{{3}, {1}, {5}, {2}, {0}, std::move(entries)}}));
+  return frame_error(bytes_of(peer::raft_frame{append_request{{3}, {1}, {5}, {2}, {0}, std::move(entries)}}));
 }
 
 raft::entry_ptr entry_at(std::uint64_t index, std::uint64_t term, raft::payload payload = raft::no_op{}) {
@@ -63,20 +62,20 @@ std::string zstd_runs(std::uint64_t claimed, int blocks) {
 
 std::string compressed_error(std::string data, std::size_t padded_bytes = 0) {
   data.resize(std::max(data.size(), padded_bytes));
-  return frame_error(bytes_of(network::compressed_chunk{chunk_with(std::move(data))}));
+  return frame_error(bytes_of(peer::compressed_chunk{chunk_with(std::move(data))}));
 }
 
 } // namespace
 
 TEST_CASE("frames: every frame type matches its golden bytes") {
-  using network::router_frame;
-  const std::vector<std::pair<network::frame, std::string>> golden_frames{
-      {network::hello{2, "c", {3}, "n", 4, "h", 5, "b", {6}, "r"},
+  using peer::router_frame;
+  const std::vector<std::pair<peer::frame, std::string>> golden_frames{
+      {peer::hello{2, "c", {3}, "n", 4, "h", 5, "b", {6}, "r"},
        "28000000 01 02000000 0100000063 0300 010000006e 0400 0100000068 05000000 0100000062 0600 0100000072"},
-      {network::acceptance{}, "01000000 0e"},
-      {network::identify_request{{2, "c", {3}, "n", 4}},
+      {peer::acceptance{}, "01000000 0e"},
+      {peer::identify_request{{2, "c", {3}, "n", 4}},
        "25000000 1a 02000000 0100000063 0300 010000006e 0400 00000000 00000000 00000000 ffff 00000000"},
-      {network::raft_frame{timeout_now{{2}}}, "0a000000 02 09 0200000000000000"},
+      {peer::raft_frame{timeout_now{{2}}}, "0a000000 02 09 0200000000000000"},
       {router_frame{cluster::forward_request{2, {raft::entry_data("w")}}},
        "13000000 03 01 0200000000000000 01000000 0100000077"},
       {router_frame{cluster::forward_rejected{2}}, "0a000000 03 02 0200000000000000"},
@@ -97,10 +96,10 @@ TEST_CASE("frames: every frame type matches its golden bytes") {
        "0b000000 03 09 0200000000000000 01"},
       {router_frame{cluster::to_clients{cluster::subscriber_ack{2, true}}},
        "0c000000 03 0d 02 0200000000000000 01"},
-      {network::rejoin_request{{2, "c", {3}, "n", 4}},
+      {peer::rejoin_request{{2, "c", {3}, "n", 4}},
        "25000000 0b 02000000 0100000063 0300 010000006e 0400 00000000 00000000 00000000 ffff 00000000"},
       {cluster::rejoin_response{{2}, true}, "04000000 0c 0200 01"},
-      {network::bootstrap_hello{{2, "c", {3}, "n", 4}, {5, 6, 7, "j", {8}}},
+      {peer::bootstrap_hello{{2, "c", {3}, "n", 4}, {5, 6, 7, "j", {8}}},
        "40000000 14 02000000 0100000063 0300 010000006e 0400 00000000 00000000 00000000 ffff 00000000 "
        "0500000000000000 0600000000000000 07000000 010000006a 0800"},
       {cluster::bootstrap_response{2, 3, cluster::directory_is_empty{"n", 4, 5, {{"n", "a"}}, "c"}},
@@ -108,14 +107,14 @@ TEST_CASE("frames: every frame type matches its golden bytes") {
        "01000000 010000006e 0100000061 0100000063"},
       {cluster::bootstrap_response{2, 3, cluster::cluster_exists{"c", {4}, {5}, "r"}},
        "20000000 15 0200000000000000 0300000000000000 02 0100000063 0400 0500 0100000072"},
-      {network::compressed_chunk{chunk_with(from_hex("28b52ffd 20 01 090000 77"))},
+      {peer::compressed_chunk{chunk_with(from_hex("28b52ffd 20 01 090000 77"))},
        "42000000 1b 0200000000000000 0300000000000000 0400000000000000 0100000000000000 01000000 0500 "
        "00000000 0600000000000000 0a000000 28b52ffd200109000077 01"},
-      {network::shard_hello{{2, "c", {3}, "n", 4}, 5, "s"},
+      {peer::shard_hello{{2, "c", {3}, "n", 4}, 5, "s"},
        "32000000 1c 02000000 0100000063 0300 010000006e 0400 00000000 00000000 00000000 ffff 00000000 "
        "0500000000000000 0100000073"},
-      {network::superseded{{2}}, "03000000 0d 0200"},
-      {network::rejection{"w", true}, "07000000 04 0100000077 01"},
+      {peer::superseded{{2}}, "03000000 0d 0200"},
+      {peer::rejection{"w", true}, "07000000 04 0100000077 01"},
       {cluster::status_report{
            1, 2, 3, {4}, {5}, 6, 7, 8, duration(9), duration(10), {11}, true, "h", true, 12, 13},
        "5e000000 05 0100 0200 0300 0400000000000000 0500000000000000 0600000000000000 "
@@ -142,8 +141,8 @@ TEST_CASE("frames: every frame type matches its golden bytes") {
        "73000000 05 0100 0200 0300 0400000000000000 0500000000000000 0600000000000000 "
        "0700000000000000 0800000000000000 0900000000000000 0a00000000000000 0b00000000000000 01 0100000068 "
        "01 0c00000000000000 0d00000000000000 01 05000000 0100000074 02 06000000 01000000 0e00"},
-      {network::peer_addresses{{{{2}, "a", "h"}}}, "11000000 06 01000000 0200 0100000061 0100000068"},
-      {network::echo{{duration(2)}}, "09000000 07 0200000000000000"},
+      {peer::peer_addresses{{{{2}, "a", "h"}}}, "11000000 06 01000000 0200 0100000061 0100000068"},
+      {peer::echo{{duration(2)}}, "09000000 07 0200000000000000"},
       {cluster::record_request{2, duration(3)}, "11000000 08 0200000000000000 0300000000000000"},
       {cluster::record_response{2, "p", "t"}, "13000000 09 0200000000000000 0100000070 0100000074"},
       {state_checksum{2, {3}, 4}, "15000000 0a 02000000 0300000000000000 0400000000000000"}};
@@ -156,13 +155,13 @@ TEST_CASE("frames: every frame type matches its golden bytes") {
     if (const auto* const routed = std::get_if<router_frame>(&golden.first))
       messages.insert(routed->message.index());
   }
-  CHECK(frames.size() == std::variant_size_v<network::frame>);
+  CHECK(frames.size() == std::variant_size_v<peer::frame>);
   CHECK(messages.size() == std::variant_size_v<cluster::message>);
 }
 
 TEST_CASE("frames: a frame that arrives byte by byte is decoded once complete") {
-  const auto bytes = bytes_of(network::rejection{"why"});
-  network::frame_reader reader;
+  const auto bytes = bytes_of(peer::rejection{"why"});
+  peer::frame_reader reader;
   for (std::size_t n = 0; n < bytes.size(); ++n)
     CHECK(receive(reader, bytes.substr(n, 1)).has_value() == (n + 1 == bytes.size()));
   CHECK(reader.error().empty());
@@ -190,18 +189,18 @@ TEST_CASE("frames: a snapshot chunk arrives unchanged, and is compressed if that
   std::size_t max_bytes = 0;
   SUBCASE("random bytes") { std::tie(symbols, max_bytes) = std::pair(256U, size); }
   SUBCASE("two bits per byte") { std::tie(symbols, max_bytes) = std::pair(4U, size / 2); }
-  SUBCASE("zeros") { std::tie(symbols, max_bytes) = std::pair(1U, size / network::max_compression_ratio); }
+  SUBCASE("zeros") { std::tie(symbols, max_bytes) = std::pair(1U, size / peer::max_compression_ratio); }
   random_source rng(1, 1);
   std::string data(size, '\0');
   for (auto& byte : data)
     byte = static_cast<char>(rng.below(symbols));
-  const auto bytes = bytes_of(network::raft_frame{chunk_with(data)});
+  const auto bytes = bytes_of(peer::raft_frame{chunk_with(data)});
   CHECK(bytes.size() < max_bytes + max_header_bytes);
-  network::frame_reader reader;
+  peer::frame_reader reader;
   const auto decoded = receive(reader, bytes);
   REQUIRE(decoded);
   std::string expected, actual;
-  encoding::write(expected, network::frame(network::raft_frame{chunk_with(data)}));
+  encoding::write(expected, peer::frame(peer::raft_frame{chunk_with(data)}));
   encoding::write(actual, *decoded);
   CHECK((actual == expected));
 }
@@ -223,21 +222,21 @@ TEST_CASE("frames: a damaged compressed chunk is rejected or stays within the li
   std::string data;
   for (int n = 0; n < 200; ++n)
     data += fmt::format("key:{} ", n * n);
-  const auto intact = network::compress_chunk(chunk_with(data)).value();
+  const auto intact = peer::compress_chunk(chunk_with(data)).value();
   for (std::size_t n = 0; n < intact.chunk.data.size(); ++n) {
     auto flipped = intact, truncated = intact;
     flipped.chunk.data[n] = static_cast<char>(~flipped.chunk.data[n]);
     truncated.chunk.data.resize(n);
-    const auto result = network::decompress_chunk(std::move(flipped));
-    CHECK((!result || result->data.size() <= network::max_compression_ratio * intact.chunk.data.size()));
-    CHECK_FALSE(network::decompress_chunk(std::move(truncated)));
+    const auto result = peer::decompress_chunk(std::move(flipped));
+    CHECK((!result || result->data.size() <= peer::max_compression_ratio * intact.chunk.data.size()));
+    CHECK_FALSE(peer::decompress_chunk(std::move(truncated)));
   }
 }
 
 TEST_CASE("frames: a compressed chunk is validated like any other") {
   auto chunk = chunk_with(std::string(1'000, 'w'));
   chunk.voters.clear();
-  CHECK(frame_error(bytes_of(network::raft_frame{chunk})) ==
+  CHECK(frame_error(bytes_of(peer::raft_frame{chunk})) ==
         "invalid snapshot_chunk: configuration has no voters");
 }
 

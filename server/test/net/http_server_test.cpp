@@ -82,7 +82,7 @@ std::string request(const std::string& path, const std::string& host = "localhos
   return "GET " + path + " HTTP/1.1\r\nHost: " + host + "\r\n" + headers + "\r\n";
 }
 
-struct test_http_server : network::http_server {
+struct test_http_server : net::http_server {
   explicit test_http_server(const std::string& password = "", const std::string& address = "127.0.0.1")
       : http_server(nullptr) {
     auto users = std::make_shared<store::user_table>(*store::user_table::initial());

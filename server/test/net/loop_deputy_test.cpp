@@ -36,10 +36,10 @@ struct blocked_loop {
   std::atomic<bool> should_block = false;
   test_semaphore has_blocked, release, has_returned;
   std::atomic<int> completed_calls = 0;
-  troupe::network::actor_thread thread;
+  troupe::net::actor_thread thread;
 
   blocked_loop() {
-    thread.start([this](troupe::network::loop_deputy& deputy) {
+    thread.start([this](troupe::net::loop_deputy& deputy) {
       if (!should_block.exchange(false))
         return;
       deputy.run_blocking([this] {
@@ -87,7 +87,7 @@ TEST_CASE("loop deputy: a loop can be stopped during a stalled call") {
   loop.block();
   CHECK(loop.running_thread() != std::thread::id());
   const std::jthread releaser([&loop] {
-    std::this_thread::sleep_for(4 * troupe::network::loop_deputy::takeover_timeout);
+    std::this_thread::sleep_for(4 * troupe::net::loop_deputy::takeover_timeout);
     loop.release.release();
   });
   loop.thread.stop();

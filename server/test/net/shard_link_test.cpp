@@ -1,7 +1,7 @@
 // Real transports of different shards on loopback addresses.
 
 #include "server/peer/frame_reader.hpp"
-#include "server/peer/shard_frames.hpp"
+#include "server/peer/frames.hpp"
 #include "server/peer/tcp_transport.hpp"
 #include "server/test/net/test_certificates.hpp"
 
@@ -34,7 +34,7 @@ struct node_options {
   std::string certificate = {}; ///< empty for plaintext
   std::uint16_t port = 0;
   bool is_sharded = true;
-  network::shard_link_limits limits = {};
+  peer::shard_link_limits limits = {};
 };
 
 /// A transport, and all that it has reported.
@@ -69,7 +69,7 @@ struct node {
   id_list ids;
   cluster::shard_contact contact, last_sender;
   std::vector<std::string> failures, log;
-  network::tcp_transport transport;
+  peer::tcp_transport transport;
 };
 
 /// A socket on which the test plays the node `rogue` of the shard `other`.
@@ -78,7 +78,7 @@ struct raw_node {
   void write(const std::string& bytes) { asio::write(socket, asio::buffer(bytes)); }
   void send(const cluster::shard_message& message) {
     std::string bytes;
-    network::append_shard_frame(bytes, message);
+    peer::append_shard_frame(bytes, message);
     write(bytes);
   }
   void read() {
@@ -86,9 +86,9 @@ struct raw_node {
       frames.commit(bytes);
       has_ended = error.failed();
       if (!reply)
-        reply = frames.next(network::max_handshake_frame_bytes);
+        reply = frames.next(peer::max_handshake_frame_bytes);
       while (const auto message =
-                 reply ? frames.next(network::max_frame_bytes, network::decode_shard_frame) : std::nullopt)
+                 reply ? frames.next(peer::max_frame_bytes, peer::decode_shard_frame) : std::nullopt)
         ids.push_back(number_of(*message));
       if (!has_ended)
         read();
@@ -96,8 +96,8 @@ struct raw_node {
   }
 
   asio::ip::tcp::socket socket;
-  network::frame_reader frames;
-  std::optional<network::frame> reply;
+  peer::frame_reader frames;
+  std::optional<peer::frame> reply;
   id_list ids;
   bool has_ended = false;
 };
@@ -118,8 +118,8 @@ class fixture {
     auto& raw = raw_nodes_.emplace_back(io);
     raw.socket.connect({asio::ip::address_v4::loopback(), to.transport.port()});
     std::string bytes;
-    network::append_frame(
-        bytes, network::shard_hello{{network::peer_protocol_version, "other", {1}, "rogue", 1}, incarnation});
+    peer::append_frame(
+        bytes, peer::shard_hello{{peer::peer_protocol_version, "other", {1}, "rogue", 1}, incarnation});
     raw.write(bytes);
     raw.read();
     run_until([&] { return raw.reply.has_value(); });
@@ -141,7 +141,7 @@ class fixture {
   }
   /// An address at which connections open, and nothing answers.
   cluster::shard_contact silent_contact(const std::string& shard, const std::string& name) const {
-    return {shard, name, network::format_endpoint(silent_.local_endpoint())};
+    return {shard, name, net::format_endpoint(silent_.local_endpoint())};
   }
 
   asio::io_context io;
@@ -269,13 +269,13 @@ TEST_CASE_FIXTURE(fixture,
                   "shard link: a hostile frame closes the connection, and nothing after it is delivered") {
   std::string bytes, reason = "malformed frame";
   SUBCASE("empty") { bytes.assign(4, '\0'); }
-  SUBCASE("a frame of the own shard") { network::append_frame(bytes, network::raft_frame{timeout_now{{2}}}); }
+  SUBCASE("a frame of the own shard") { peer::append_frame(bytes, peer::raft_frame{timeout_now{{2}}}); }
   SUBCASE("too large") { std::tie(bytes, reason) = std::pair("\xff\xff\xff\x7f", "frame too large"); }
   SUBCASE("a slot out of range") {
-    network::append_shard_frame(bytes, cluster::slot_chunk{{"other", {1}, cluster::slot_count}});
+    peer::append_shard_frame(bytes, cluster::slot_chunk{{"other", {1}, cluster::slot_count}});
     reason = "invalid slot_chunk";
   }
-  network::append_shard_frame(bytes, numbered(0));
+  peer::append_shard_frame(bytes, numbered(0));
   auto& alpha = start("a", "alpha");
   auto& rogue = connect_raw(alpha);
   rogue.write(bytes);
@@ -296,7 +296,7 @@ TEST_CASE_FIXTURE(fixture,
 
 TEST_CASE_FIXTURE(fixture, "shard link: the messages that wait are limited") {
   constexpr std::size_t message_bytes = 1'000;
-  network::shard_link_limits limits;
+  peer::shard_link_limits limits;
   SUBCASE("per node") { limits.node_queue_bytes = 3 * message_bytes; }
   SUBCASE("in total") { limits.total_queue_bytes = 3 * message_bytes; }
   auto& alpha = start("a", "alpha", {.limits = limits});
@@ -320,7 +320,7 @@ TEST_CASE_FIXTURE(fixture, "shard link: the connections are limited, and one nod
   auto& alpha = start("a", "alpha", {.limits = {.connections = 5}});
   auto& oldest = connect_raw(alpha);
   for (int n = 0; n < 10; ++n)
-    CHECK(std::holds_alternative<network::shard_hello>(*connect_raw(alpha).reply));
+    CHECK(std::holds_alternative<peer::shard_hello>(*connect_raw(alpha).reply));
   run_until([&] { return oldest.has_ended; });
   start("b", "beta").send(alpha.contact, 0);
   run_until([&] { return !alpha.ids.empty(); });

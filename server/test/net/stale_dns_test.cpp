@@ -23,7 +23,7 @@ replica_id id_of(std::size_t node) { return {static_cast<std::uint16_t>(node + 1
 
 /// Lookups run on threads that may outlive the test.
 struct name_server {
-  network::resolver::result look_up(std::size_t asker, const std::string& name) {
+  peer::resolver::result look_up(std::size_t asker, const std::string& name) {
     std::unique_lock lock(mutex);
     const int host = answers.at(asker).at(name);
     lock.unlock();
@@ -64,9 +64,9 @@ class named_cluster {
   void stop(std::size_t node) { transports_.at(node).reset(); }
   void start(std::size_t node, int host, const std::string& cluster_name = "ours") {
     auto& transport = transports_.at(node);
-    transport = std::make_unique<network::tcp_transport>(
+    transport = std::make_unique<peer::tcp_transport>(
         io_, has_tls_ ? &tls_.at(names.at(node)) : nullptr,
-        network::tcp_transport::callbacks{
+        peer::tcp_transport::callbacks{
             std::bind_front(&named_cluster::on_events, this, node),
             [this, node](const std::string& line) { logs_.at(node).push_back(line); }},
         [dns = dns_, node](const std::string& name) { return dns->look_up(node, name); });
@@ -131,7 +131,7 @@ class named_cluster {
   std::uint16_t port_ = reserved_.local_endpoint().port();
   std::array<std::vector<std::string>, 3> logs_;
   std::set<std::pair<replica_id, std::size_t>> links_; ///< sender and receiver
-  std::array<std::unique_ptr<network::tcp_transport>, 3> transports_;
+  std::array<std::unique_ptr<peer::tcp_transport>, 3> transports_;
 };
 
 void with_and_without_tls(const std::function<void(named_cluster&, bool has_tls)>& test) {
@@ -221,8 +221,8 @@ TEST_CASE("wrong node: a node of another cluster is refused, even with the same 
 }
 
 TEST_CASE("log limiter: admits a topic once a minute, and a bounded number of topics") {
-  network::log_limiter limiter;
-  const network::log_limiter::time_point start;
+  peer::log_limiter limiter;
+  const peer::log_limiter::time_point start;
   CHECK(limiter.admit("a", start));
   CHECK_FALSE(limiter.admit("a", start + 59s));
   int admitted = 0;

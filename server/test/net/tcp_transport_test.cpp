@@ -19,7 +19,7 @@ struct transport_fixture {
 
   transport_fixture() {
     transport.set_identity({"cluster", {1}, "alpha"});
-    transport.set_peers({{peer, "beta", network::format_endpoint(listener.local_endpoint())}});
+    transport.set_peers({{peer, "beta", net::format_endpoint(listener.local_endpoint())}});
   }
   void run_until(const bool& done) {
     while (!done)
@@ -32,16 +32,16 @@ struct transport_fixture {
     bool accepted = false;
     listener.async_accept(socket, [&](boost::system::error_code) { accepted = true; });
     run_until(accepted);
-    REQUIRE(std::holds_alternative<network::hello>(next_frame()));
+    REQUIRE(std::holds_alternative<peer::hello>(next_frame()));
     std::string bytes;
-    network::append_frame(bytes, network::acceptance{});
+    peer::append_frame(bytes, peer::acceptance{});
     socket.send(asio::buffer(bytes));
-    REQUIRE(std::holds_alternative<network::acceptance>(next_frame()));
-    REQUIRE(std::holds_alternative<network::peer_addresses>(next_frame()));
+    REQUIRE(std::holds_alternative<peer::acceptance>(next_frame()));
+    REQUIRE(std::holds_alternative<peer::peer_addresses>(next_frame()));
   }
-  network::frame next_frame() {
+  peer::frame next_frame() {
     for (;;) {
-      if (auto frame = frames.next(network::max_frame_bytes))
+      if (auto frame = frames.next(peer::max_frame_bytes))
         return std::move(*frame);
       bool received = false;
       socket.async_read_some(frames.prepare(), [&](boost::system::error_code error, std::size_t bytes) {
@@ -56,8 +56,8 @@ struct transport_fixture {
   asio::io_context io;
   asio::ip::tcp::acceptor listener{io, {asio::ip::address_v4::loopback(), 0}};
   asio::ip::tcp::socket socket{io};
-  network::frame_reader frames;
-  network::tcp_transport transport{io, nullptr, {[](const auto&) {}, [](const std::string&) {}}};
+  peer::frame_reader frames;
+  peer::tcp_transport transport{io, nullptr, {[](const auto&) {}, [](const std::string&) {}}};
 };
 
 } // namespace
@@ -70,11 +70,11 @@ TEST_CASE_FIXTURE(transport_fixture,
   reconnect();
   transport.send(peer, cluster::message{cluster::read_index_request{7}});
   CHECK(std::holds_alternative<cluster::read_index_request>(
-      std::get<network::router_frame>(next_frame()).message));
+      std::get<peer::router_frame>(next_frame()).message));
 }
 
 TEST_CASE("tcp transport: the reconnect time outlasts an attempt at a remote address that does not respond") {
-  CHECK(network::tcp_transport::max_reconnect_time(20s, true).count() > 21);
+  CHECK(peer::tcp_transport::max_reconnect_time(20s, true).count() > 21);
 }
 
 TEST_CASE("addresses: valid ones become canonical, and others are rejected") {
@@ -94,17 +94,17 @@ TEST_CASE("addresses: valid ones become canonical, and others are rejected") {
 
 TEST_CASE_FIXTURE(transport_fixture, "dialer: each attempt resolves the name again, and tries every result") {
   auto lookups = std::make_shared<std::atomic<int>>(0);
-  network::resolver names(io, [lookups](const std::string&) {
-    network::resolver::result found{{asio::ip::make_address("127.0.0.9")}};
+  peer::resolver names(io, [lookups](const std::string&) {
+    peer::resolver::result found{{asio::ip::make_address("127.0.0.9")}};
     if (++*lookups > 1)
       found.addresses.push_back(asio::ip::address_v4::loopback());
     return found;
   });
   for (const bool has_moved : {false, true}) {
     bool is_done = false;
-    std::make_shared<network::dialer>(io, nullptr,
-                                      network::dialer::target{{"beta", listener.local_endpoint().port()}})
-        ->start(names, [&](std::unique_ptr<network::stream> established, const std::string& error) {
+    std::make_shared<peer::dialer>(io, nullptr,
+                                   peer::dialer::target{{"beta", listener.local_endpoint().port()}})
+        ->start(names, [&](std::unique_ptr<net::stream> established, const std::string& error) {
           CHECK((established != nullptr) == has_moved);
           CHECK(error.starts_with("127.0.0.9: ") != has_moved);
           is_done = true;
@@ -116,13 +116,13 @@ TEST_CASE_FIXTURE(transport_fixture, "dialer: each attempt resolves the name aga
 TEST_CASE_FIXTURE(transport_fixture,
                   "resolver: a lookup that hangs delays neither other names nor shutdown") {
   std::promise<void> release; // outlives the resolver
-  network::resolver names(io, [released = release.get_future().share()](const std::string& host) {
+  peer::resolver names(io, [released = release.get_future().share()](const std::string& host) {
     if (host == "dead")
       released.wait();
-    return network::resolver::result{.error = host};
+    return peer::resolver::result{.error = host};
   });
   bool is_done = false;
-  const auto on_done = std::make_shared<network::resolver::handler>([&](const auto& found) {
+  const auto on_done = std::make_shared<peer::resolver::handler>([&](const auto& found) {
     CHECK(found.error == "alive");
     is_done = true;
   });
@@ -136,10 +136,9 @@ TEST_CASE_FIXTURE(transport_fixture, "tcp transport: a hello of another protocol
   transport.listen("127.0.0.1", 0);
   socket.connect({asio::ip::address_v4::loopback(), transport.port()});
   std::string bytes;
-  network::append_frame(bytes,
-                        network::hello{network::peer_protocol_version + 1, "cluster", peer, "beta", 1});
+  peer::append_frame(bytes, peer::hello{peer::peer_protocol_version + 1, "cluster", peer, "beta", 1});
   socket.send(asio::buffer(bytes));
-  const auto reason = std::get<network::rejection>(next_frame()).reason;
+  const auto reason = std::get<peer::rejection>(next_frame()).reason;
   CHECK_MESSAGE(reason.starts_with("peer protocol version mismatch"), reason);
 }
 
@@ -147,34 +146,32 @@ TEST_CASE_FIXTURE(transport_fixture, "tcp transport: a hello for another Raft gr
   transport.listen("127.0.0.1", 0);
   socket.connect({asio::ip::address_v4::loopback(), transport.port()});
   std::string bytes;
-  network::append_frame(bytes,
-                        network::hello{network::peer_protocol_version, "cluster", peer, "beta", 1, "", 7});
+  peer::append_frame(bytes, peer::hello{peer::peer_protocol_version, "cluster", peer, "beta", 1, "", 7});
   socket.send(asio::buffer(bytes));
-  CHECK(std::get<network::rejection>(next_frame()).reason == "unknown Raft group 7");
+  CHECK(std::get<peer::rejection>(next_frame()).reason == "unknown Raft group 7");
 }
 
 TEST_CASE_FIXTURE(transport_fixture,
                   "tcp transport: a member does not admit a node that has listed another") {
   transport.listen("127.0.0.1", 0);
   socket.connect({asio::ip::address_v4::loopback(), transport.port()});
-  network::bootstrap_hello request{{network::peer_protocol_version, "", no_replica, "delta", 1}, {}};
+  peer::bootstrap_hello request{{peer::peer_protocol_version, "", no_replica, "delta", 1}, {}};
   request.sender.receiver_name = "gamma";
   request.request.directory = 1;
   std::string bytes;
-  network::append_frame(bytes, request);
+  peer::append_frame(bytes, request);
   socket.send(asio::buffer(bytes));
-  CHECK(std::get<network::rejection>(next_frame()).reason ==
-        "wrong node: this is alpha (id 0001), not gamma");
+  CHECK(std::get<peer::rejection>(next_frame()).reason == "wrong node: this is alpha (id 0001), not gamma");
 }
 
 TEST_CASE_FIXTURE(transport_fixture,
                   "tcp transport: a node that has received no entries dials its contacts") {
   asio::ip::tcp::acceptor contact(io, {asio::ip::address_v4::loopback(), 0});
-  transport.use_contacts({{"gamma", network::format_endpoint(contact.local_endpoint())}});
+  transport.use_contacts({{"gamma", net::format_endpoint(contact.local_endpoint())}});
   bool accepted = false;
   contact.async_accept(socket, [&](boost::system::error_code) { accepted = true; });
   run_until(accepted);
-  CHECK(std::get<network::hello>(next_frame()).name == "alpha");
+  CHECK(std::get<peer::hello>(next_frame()).name == "alpha");
 }
 
 } // namespace troupe::test::tcp_transport_test

@@ -2,7 +2,7 @@
 
 #include "actors/trace/content.hpp"
 #include "server/actors/traced_payload.hpp"
-#include "server/sim/read_operation.hpp"
+#include "server/sim/trace_replay.hpp"
 
 #include <doctest/doctest.h>
 

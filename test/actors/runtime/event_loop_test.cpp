@@ -7,7 +7,7 @@
 
 TEST_CASE("busy actors do not starve I/O in the event loop") {
   troupe::actors::loop_system runtime(troupe::actors::time_source::real);
-  troupe::network::event_loop loop(runtime.scheduler());
+  troupe::actors::event_loop loop(runtime.scheduler());
   const auto busy =
       runtime.system().spawn([] { return troupe::actors::actor_interface<int>::behavior_type{[](int) {}}; });
   int iterations = 0;
@@ -27,7 +27,7 @@ TEST_CASE("busy actors do not starve I/O in the event loop") {
 TEST_CASE("slow I/O handlers do not starve the actors in the event loop") {
   constexpr int total = 100;
   troupe::actors::loop_system runtime(troupe::actors::time_source::real);
-  troupe::network::event_loop loop(runtime.scheduler());
+  troupe::actors::event_loop loop(runtime.scheduler());
   int handled = 0;
   int longest_batch = 0;
   for (int n = 0; n < total; ++n)
@@ -47,7 +47,7 @@ TEST_CASE("actors that keep each other busy do not starve I/O in the event loop"
   using counter = troupe::actors::actor_interface<int>;
   constexpr int total = 10'000;
   troupe::actors::loop_system runtime(troupe::actors::time_source::real);
-  troupe::network::event_loop loop(runtime.scheduler());
+  troupe::actors::event_loop loop(runtime.scheduler());
   int handled = 0;
   int polled_at = 0;
   const auto busy = runtime.system().spawn([&](counter::pointer actor) {

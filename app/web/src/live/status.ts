@@ -1,4 +1,4 @@
-// The schema of /live.json, which server/app/status_history.cpp generates every second.
+// The schema of /live.json, which server/app/monitoring/status_history.cpp generates every second.
 
 import type { Band, Role } from "../model/states";
 

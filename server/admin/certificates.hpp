@@ -1,9 +1,0 @@
-#pragma once
-#include "app/command_line.hpp"
-
-namespace troupe::app {
-
-/// Adds the `certificates` subcommand, which runs during parsing and stores its exit status in `status`.
-void add_certificates_command(CLI::App& app, int& status);
-
-} // namespace troupe::app

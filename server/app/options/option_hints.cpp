@@ -1,0 +1,292 @@
+#include "server/app/options/option_hints.hpp"
+
+#include "app/command_line.hpp"
+#include "server/app/options/addresses.hpp"
+#include "server/common/option_advice.hpp"
+#include "server/store/text/ascii.hpp"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <cstdio>
+#include <cstdlib>
+#include <cstring>
+#include <filesystem>
+#include <map>
+#include <sstream>
+
+namespace troupe::app {
+
+namespace {
+
+constexpr std::string_view log_advice = "Troupe logs to standard error; redirect that";
+constexpr std::string_view replica_advice =
+    "the nodes elect their leader; list them all in {0}initial-cluster. To copy from Redis, run "
+    "`troupe-admin import`";
+constexpr std::string_view ca_advice = "clients with a certificate of {0}tls-ca log in without a password";
+
+/// The directives of redis-server. The first match counts.
+constexpr common::redis_habit server_habits[] = {
+    {"dir", "the data directory is {0}data", "data = {0}/troupe"},
+    {"dbfilename",
+     "Troupe keeps its own files in {0}data; to load an RDB file, run `troupe-admin import FILE`",
+     "# dbfilename: load it with `troupe-admin import {0}`"},
+    {"appendfilename appenddirname aof- rdb- rdbchecksum no-appendfsync-on-rewrite",
+     "remove it: Troupe manages its own files in {0}data"},
+    {"p", "the client port is {0}port"},
+    {"v", "use --version"},
+    {"::1 ::* ::", "write this address of {0}bind without the dash"},
+    {"host", "the addresses to listen on are {0}bind"},
+    {"password pass", "set TROUPE_PASSWORD, or use {0}password-file"},
+    {"protected-mode", "remote clients always have to log in: set TROUPE_PASSWORD, or use {0}password-file"},
+    {"aclfile user", "create the users once with ACL SETUSER; the cluster stores them",
+     "# {1}: create the users once with ACL SETUSER"},
+    {"logfile", log_advice, "# logfile: Troupe logs to standard error"},
+    {"syslog-", log_advice},
+    {"daemonize pidfile supervised", "remove it: Troupe stays in the foreground, for systemd or a container"},
+    {"replica-announce- slave-announce- cluster-announce-",
+     "the address that clients are told is {0}advertise"},
+    {"replicaof slaveof", replica_advice, "# {1}: see --initial-cluster"},
+    {"masterauth masteruser primaryauth primaryuser", replica_advice},
+    {"min-replicas- min-slaves-", "remove it: a write always waits for a majority of the nodes"},
+    {"cluster-node-timeout", "use {0}election-timeout"},
+    {"cluster-",
+     "list the nodes in {0}initial-cluster; for Redis Cluster clients, set {0}topology to cluster"},
+    {"sentinel", "every node can answer as a Sentinel: set {0}sentinel-port"},
+    {"tls-port", "there is one client port, {0}port; it uses TLS once {0}tls-cert and {0}tls-key are set",
+     "port = {0}"},
+    {"tls-cert-file", "use {0}tls-cert", "tls-cert = {0}"},
+    {"tls-key-file", "use {0}tls-key", "tls-key = {0}"},
+    {"tls-ca-cert-file", ca_advice,
+     "# tls-ca = {0}  # clients with a certificate of this CA would need no password"},
+    {"tls-auth-clients", ca_advice},
+    {"tls-replication tls-cluster", "peers use TLS once {0}peer-certs is set"},
+    {"unixsocket unixsocketperm", "Troupe listens on TCP only; see {0}bind and {0}port"},
+    {"databases", "remove it: there are always 16 databases"},
+    {"rename-command", "deny the command with ACL SETUSER"},
+    {"loadmodule", "Troupe has no modules"},
+    {"include", "put all settings into one file"},
+    {"io-threads io-threads-do-reads tcp-backlog repl- replica- slave- active-defrag- lfu- enable-",
+     "remove it: this setting of Redis has no counterpart"},
+};
+
+/// The subcommands that troupe-server had until 0.3.0.
+constexpr std::array admin_commands{"status",  "backup", "verify",  "restore",
+                                    "recover", "import", "compare", "certificates"};
+
+/// This parameter can have a line for each class of clients.
+constexpr std::string_view repeatable_name = "client-output-buffer-limit";
+
+/// The lines of the form `name value`. As in Redis, the last one of any other name counts.
+using directive_map = std::map<std::string, std::string>;
+
+directive_map parse_directives(const std::string& text) {
+  directive_map directives;
+  std::istringstream lines(text);
+  for (std::string line; std::getline(lines, line);) {
+    std::istringstream words(line);
+    std::string name, value;
+    std::getline(words >> name >> std::ws, value);
+    value.erase(value.find_last_not_of(" \t\r") + 1);
+    const auto is_name_letter = [](unsigned char letter) {
+      return std::isalnum(letter) != 0 || letter == '-' || letter == '_';
+    };
+    if (value.empty() || value.starts_with('=') || value.starts_with('#') ||
+        !std::ranges::all_of(name, is_name_letter))
+      continue;
+    if (value.size() > 1 && (value.front() == '"' || value.front() == '\'') && value.back() == value.front())
+      value = value.substr(1, value.size() - 2);
+    std::ranges::transform(name, name.begin(),
+                           [](unsigned char letter) { return static_cast<char>(std::tolower(letter)); });
+    if (auto& known = directives[name]; name == repeatable_name && !known.empty())
+      known += ' ' + value;
+    else
+      known = value;
+  }
+  return directives;
+}
+
+/// Returns a line of Troupe's configuration file, or an empty string if the directive needs none.
+std::string translate(const CLI::App& app, const std::string& name, const std::string& value) {
+  if (const auto* const habit = common::find_habit(server_habits, name);
+      habit != nullptr && !habit->equivalent.empty())
+    return fmt::format(fmt::runtime(habit->equivalent), value, name);
+  if (name == "requirepass")
+    return "password-file = FILE  # put the password of requirepass in its first line";
+  if (name == "bind")
+    return fmt::format("bind = {}", fmt::join(split_bind_addresses({value}), ","));
+  if (name == "cluster-enabled")
+    return store::equals_ignore_case(value, "yes") ? "topology = cluster" : "";
+  if (app.get_option_no_throw("--" + name) == nullptr)
+    return "";
+  const auto* const parameter = resp::find_parameter(name);
+  if (parameter == nullptr || name == "port" || name == "loglevel")
+    return fmt::format("{} = {}", name, value);
+  try {
+    resp::config_changes().add({.is_durable = true}, *parameter, value);
+  } catch (const resp::invalid_value& error) {
+    return fmt::format("# {} {}: {}", name, value, error.what());
+  }
+  return parameter->is_tunable() && !value.empty() ? fmt::format("{} = {}", name, value) : "";
+}
+
+/// Throws usage_error if an unexpected argument is a file, which is how Redis takes its configuration.
+void reject_file_argument(const CLI::App& app, const std::string& argument) {
+  std::error_code error;
+  if (!std::filesystem::is_regular_file(argument, error))
+    return;
+  constexpr std::uintmax_t max_bytes = 1 << 20; // a larger file is something else, such as a dump
+  if (std::filesystem::file_size(argument, error) <= max_bytes)
+    reject_redis_conf(app, argument, read_file(argument));
+  throw usage_error(
+      fmt::format("{0} is not a subcommand; if it is a configuration file, use --config {0}", argument));
+}
+
+/// Stricter than `closest_word`, because most unknown variables are no mistake.
+bool misspells_variable(std::string_view variable, std::string_view known) {
+  for (const std::string_view suffix : {"_DIR", "_FILE", "_MS"})
+    if (variable == fmt::format("{}{}", known, suffix))
+      return true;
+  constexpr auto min_long_size = std::string_view("TROUPE_PASSWORD").size();
+  const bool allows_two = known.size() >= min_long_size || std::ranges::is_permutation(variable, known);
+  return common::edit_distance(common::in_option_style(variable), common::in_option_style(known)) <=
+         (allows_two ? 2U : 1U);
+}
+
+/// The environment variable of the server that `variable` misspells. Empty if `variable` is known, or is not
+/// close to a known one.
+std::string intended_variable(const CLI::App& app, std::string_view variable) {
+  // The project's scripts read TROUPE_BIN, which is one letter away from TROUPE_BIND.
+  if (!variable.starts_with("TROUPE_") || variable == "TROUPE_BIN" || variable == "TROUPE_PASSWORD")
+    return {};
+  std::string intended = misspells_variable(variable, "TROUPE_PASSWORD") ? "TROUPE_PASSWORD" : "";
+  for (const auto* option : app.get_options()) {
+    const auto known = option->get_envname();
+    if (known == variable)
+      return {};
+    const bool is_hidden = option->get_group().empty();
+    if (intended.empty() && !is_hidden && misspells_variable(variable, known))
+      intended = known;
+  }
+  return intended;
+}
+
+/// For a service named `troupe` or `troupe-http`, Kubernetes and Docker links set variables such as
+/// `TROUPE_HTTP_PORT=tcp://10.0.0.1:8080`. Docker also sets `TROUPE_NAME=/container/troupe`.
+bool is_service_link(std::string_view variable, std::string_view value) {
+  if (variable.ends_with("_PORT"))
+    return value.starts_with("tcp://") || value.starts_with("udp://") || value.starts_with("sctp://");
+  return variable.ends_with("_NAME") && value.starts_with('/');
+}
+
+/// For a word that is not an option.
+usage_error unknown_word_error(const CLI::App& app, const std::string& word) {
+  if (word == "init")
+    return removed_error(word);
+  if (word == "troupe-server" || word == "redis-server" || word == "valkey-server")
+    return usage_error(fmt::format("{} is not a subcommand: leave it out, and give only the options", word));
+  if (word == "troupe-admin" || word == "redis-cli" || word == "sh" || word == "bash")
+    return usage_error(
+        fmt::format("{0} is not a subcommand. In a container, use `docker exec` or --entrypoint {0}", word));
+  if (const auto name = common::closest_word(word, {admin_commands.begin(), admin_commands.end()});
+      !name.empty())
+    return usage_error(fmt::format("unexpected argument {}: did you mean `troupe-admin {}`?", word, name));
+  return common::unexpected_argument_error(app, word);
+}
+
+/// A path, or the bare name, which execvp() looks up in PATH.
+std::string admin_program() {
+  constexpr auto name = "troupe-admin";
+  std::error_code error;
+  const auto beside = std::filesystem::read_symlink("/proc/self/exe", error).replace_filename(name);
+  return std::filesystem::exists(beside, error) ? beside.string() : name;
+}
+
+} // namespace
+
+std::string advise_on_option(const CLI::App& app, std::string_view name, std::string_view dashes) {
+  return common::advise_on_option(app, server_habits, name, dashes);
+}
+
+void reject_redis_conf(const CLI::App& app, const std::string& path, const std::string& text) {
+  auto directives = parse_directives(text);
+  if (directives.empty())
+    return;
+  if (const auto tls_port = directives.find("tls-port"); tls_port != directives.end())
+    directives.erase(tls_port->second == "0" ? "tls-port" : "port"); // Troupe has one client port
+  std::string equivalent;
+  std::vector<std::string> unused;
+  for (const auto& [name, value] : directives)
+    if (const auto line = translate(app, name, value); line.empty())
+      unused.push_back(name);
+    else
+      equivalent += line + '\n';
+  if (!unused.empty())
+    equivalent += fmt::format("# not needed or not supported: {}\n", fmt::join(unused, ", "));
+  fmt::print(stderr, "{}\n", equivalent);
+  throw usage_error(
+      fmt::format("{} has the format of redis.conf, but Troupe expects lines of the form `name = value`. "
+                  "Save the equivalent above to a file, and pass it with --config",
+                  path));
+}
+
+void ignore_service_links(const CLI::App& app) {
+  for (const auto* option : app.get_options()) {
+    const auto variable = option->get_envname();
+    const char* const value = std::getenv(variable.c_str());
+    if (value != nullptr && is_service_link(variable, value))
+      ::unsetenv(variable.c_str());
+  }
+}
+
+std::vector<std::string> environment_warnings(const CLI::App& app) {
+  std::vector<std::string> warnings;
+  for (char* const* entry = environ; *entry != nullptr; ++entry) {
+    std::string_view value = *entry;
+    const auto variable = store::take_until(value, '=');
+    if (value.empty() || is_service_link(variable, value))
+      continue;
+    if (const auto intended = intended_variable(app, variable); !intended.empty())
+      warnings.push_back(fmt::format(
+          "the environment variable {} is unknown and has no effect: did you mean {}?", variable, intended));
+  }
+  return warnings;
+}
+
+usage_error removed_error(std::string_view name) {
+  return usage_error(
+      fmt::format("{} has been removed. For a lone node, --data DIR creates or reopens the directory. To "
+                  "found or join a cluster, add --initial-cluster NAME=HOST:PEERPORT,... on every node",
+                  name));
+}
+
+void explain_unknown_arguments(CLI::App& app) {
+  app.allow_extras();
+  app.parse_complete_callback([&app] {
+    if (const auto word = common::find_unknown_word(app, server_habits)) {
+      reject_file_argument(app, *word);
+      throw unknown_word_error(app, *word);
+    }
+  });
+}
+
+void forward_admin_command(int argc, char** argv) {
+  const std::string_view command = argc > 1 ? argv[1] : "";
+  if (std::ranges::find(admin_commands, command) == admin_commands.end())
+    return;
+  // Unlike fmt::print(), this does not throw if standard error is full or closed.
+  std::fputs(fmt::format("troupe-server: {0} has moved: use `troupe-admin {0}`\n", command).c_str(), stderr);
+  auto program = admin_program();
+  argv[0] = program.data();
+  ::execvp(program.c_str(), argv);
+  if (errno != ENOENT)
+    throw usage_error(fmt::format("cannot run {}: {}", program, std::strerror(errno)));
+  throw usage_error("troupe-admin is neither in this program's directory nor in PATH. The package and the "
+                    "tarball contain it; in a source tree, `scripts/run admin` builds it");
+}
+
+} // namespace troupe::app
