@@ -3,13 +3,13 @@
 #include "actors/raft.hpp"
 #include "server/actors/client_network.hpp"
 #include "server/actors/peer_network.hpp"
-#include "server/actors/router/server_router.hpp"
+#include "server/actors/server_router.hpp"
 #include "server/actors/traced_payload.hpp"
-#include "server/cluster/read_lease.hpp"
+#include "server/replication/read_lease.hpp"
 
 namespace troupe::actors {
 
-raft::options server_raft_options(const server_timeouts& timeouts) {
+raft::options server_raft_options(const troupe::router::server_timeouts& timeouts) {
   using namespace std::chrono_literals;
   constexpr std::size_t mebibyte = 1 << 20;
   raft::options options;
@@ -19,8 +19,8 @@ raft::options server_raft_options(const server_timeouts& timeouts) {
   // A read waits this long for a dead follower before the leader asks another one.
   options.retry_min = std::min(timeouts.heartbeat, 250ms);
   options.lease = 0ms; // the router asks for a lease only with `read-consistency lease`
-  options.on_demand_lease = cluster::read_lease::length;
-  options.promise_time = cluster::read_lease::promise_time;
+  options.on_demand_lease = replication::read_lease::length;
+  options.promise_time = replication::read_lease::promise_time;
   options.replication = raft::replication_mode::all_followers;
   options.reliable_transport = true;
   options.max_timeout_scale = 16;
@@ -61,7 +61,7 @@ host& with_traced_payloads(host& node_host) {
   return node_host;
 }
 
-router_setup make_router_setup(const server_setup& setup, const startup_work& startup) {
+troupe::router::node_setup make_router_setup(const server_setup& setup, const startup_work& startup) {
   return {.self = setup.self,
           .session = setup.session,
           .initial_members = setup.initial_members,
@@ -70,7 +70,7 @@ router_setup make_router_setup(const server_setup& setup, const startup_work& st
                          setup.sentinel_port, setup.http_port,
                          setup.clients.advertised_peer.with_defaults({.port = setup.clients.peer_port}).port},
           .options = setup.router,
-          .hooks = setup.hooks,
+          .hooks = setup.hooks.router,
           .script = setup.script,
           .startup = startup,
           .topology = setup.clients.topology};
@@ -83,8 +83,9 @@ server::server(server_systems systems, server_setup& setup, std::shared_ptr<serv
       handles_(std::move(handles)) {
   handles_->peers = spawn<peer_network>(systems.consensus, actor_kind::peer_network, handles_, setup.link,
                                         setup.script, setup.hooks, setup.host);
-  handles_->router = spawn<server_router>(systems.router, actor_kind::router, handles_,
-                                          make_router_setup(setup, startup()), setup.host);
+  handles_->router =
+      spawn<server_router>(systems.router, actor_kind::router, handles_, make_router_setup(setup, startup()),
+                           setup.hooks.run_other_actors, setup.host);
   handles_->clients =
       spawn<client_network>(systems.clients, actor_kind::network, handles_, setup.sockets, setup.clients,
                             setup.session, setup.script, setup.hooks, setup.host);

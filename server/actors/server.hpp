@@ -3,10 +3,10 @@
 
 #include "actors/runtime/commit_queue.hpp"
 #include "actors/runtime/node.hpp"
-#include "server/actors/router/server_router_options.hpp"
 #include "server/actors/server_hooks.hpp"
 #include "server/actors/server_interfaces.hpp"
 #include "server/resp/running_script.hpp"
+#include "server/router/options.hpp"
 
 #include <memory>
 #include <string>
@@ -16,7 +16,7 @@ namespace troupe::actors {
 
 /// Raft options for a server node. The leader replicates eagerly to every follower, because all nodes serve
 /// clients.
-raft::options server_raft_options(const server_timeouts& timeouts = {});
+raft::options server_raft_options(const troupe::router::server_timeouts& timeouts = {});
 
 struct server_setup {
   cluster::peer_info self;
@@ -34,7 +34,7 @@ struct server_setup {
   std::uint16_t http_port = 0;     ///< likewise
   std::string cluster_name = {};
   raft::options raft = server_raft_options();
-  server_router_options router = {};
+  troupe::router::options router = {};
   std::size_t commit_window_bytes = commit_queue::default_window_bytes;
   /// Hook for invariant checkers.
   step_observer after_step = nullptr;

@@ -1,12 +1,10 @@
 #pragma once
 // What a server's actors need from the process that hosts them, beyond `host`.
 
-#include "protocol/raft/entry.hpp"
-#include "server/cluster/cluster_link.hpp"
 #include "server/resp/requests.hpp"
+#include "server/router/hooks.hpp"
 
 #include <functional>
-#include <map>
 
 namespace troupe::resp {
 class server_state;
@@ -40,23 +38,10 @@ struct server_hooks {
 
   // ---- called by the router
 
-  /// With an entry just before the state machine applies each of its writes, and with null afterwards. If
-  /// the write throws, the second call is omitted, so that `host::fatal` can name it.
-  /// @param offset  the number of writes that precede it in the entry
-  std::function<void(const raft::entry* entry, std::size_t offset)> on_applying = nullptr;
-  /// The members in the applied state, once the stored log is replayed and after each change. They exclude
-  /// this node while it applies the entries that precede its join.
-  std::function<void(const std::vector<cluster::peer_info>& members)> on_members_changed = nullptr;
+  troupe::router::hooks router = {};
   /// Called every few milliseconds during a slow script. Runs what is ready on the router's thread, except
   /// for the router. Returns false if the process is stopping, which aborts the script.
   std::function<bool()> run_other_actors = nullptr;
-  /// Fills in the version, the operating system, its memory figures and the CPU times.
-  std::function<void(resp::node_stats&)> read_process_stats = nullptr;
-  /// Traces this node's actors for `length`, and then calls `on_done` once, on any thread.
-  using recording_callback = std::function<void(std::string path, std::string error)>;
-  std::function<void(duration length, std::map<replica_id, std::string> member_names,
-                     recording_callback on_done)>
-      record_trace = nullptr;
 };
 
 } // namespace troupe::actors

@@ -18,10 +18,10 @@ using peer_network_actor =
 
 /// Orders, forwards and deduplicates requests, and owns the state machine.
 using server_router_actor =
-    router_interface<resp::request_batch, cluster::from_peer, tick, snapshot_tick, response_credit,
-                     client_stats, peer_stats, cluster::notice_received, cluster::peer_disconnected,
-                     cluster::rejoin_requested, cluster::bootstrap_requested, cluster::from_shard,
-                     cluster::shard_unreachable, start>;
+    router_interface<resp::request_batch, cluster::from_peer, tick, troupe::router::next_step,
+                     response_credit, client_stats, peer_stats, cluster::notice_received,
+                     cluster::peer_disconnected, cluster::rejoin_requested, cluster::bootstrap_requested,
+                     cluster::from_shard, cluster::shard_unreachable, start>;
 
 struct server_handles : consensus_handles {
   client_network_actor clients;

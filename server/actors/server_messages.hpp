@@ -20,14 +20,19 @@
 //
 // clang-format on
 
-#include "actors/messages.hpp"
-#include "server/cluster/cluster_link.hpp"
 #include "server/resp/client_sockets.hpp"
-#include "server/resp/requests.hpp"
-
-#include <map>
+#include "server/router/step.hpp"
 
 namespace troupe::actors {
+
+// The router defines the messages that it reads or fills in itself.
+using replication::rejoin_result;
+using troupe::router::broadcast_status;
+using troupe::router::client_stats;
+using troupe::router::peer_stats;
+using troupe::router::response_credit;
+using troupe::router::send_notice;
+using troupe::router::tick;
 
 // ---- to the client network
 
@@ -54,12 +59,6 @@ struct password_changed {
   TROUPE_FIELDS("password_changed");
 };
 
-/// The timer of the client network actor or the router.
-struct tick {
-  instant deadline; ///< on the node's clock
-  TROUPE_FIELDS("tick", deadline);
-};
-
 // ---- to the peer network
 
 /// The member list has changed.
@@ -77,56 +76,8 @@ struct link_events {
 
 /// Messages to send to the routers or client network actors of peers.
 struct to_peers {
-  struct envelope {
-    replica_id to;
-    cluster::message message;
-    TROUPE_FIELDS("envelope", to, message);
-  };
-  std::vector<envelope> messages;
+  std::vector<replication::envelope> messages;
   TROUPE_FIELDS("to_peers", messages);
-};
-
-/// A monitoring message for one peer.
-struct send_notice {
-  replica_id to;
-  cluster::notice notice;
-  TROUPE_FIELDS("send_notice", to, notice);
-};
-
-/// This node's status for all peers. The response is `peer_stats`.
-struct broadcast_status {
-  cluster::status_report report;
-  state_checksum checksum;
-  TROUPE_FIELDS("broadcast_status", report, checksum);
-};
-
-/// The response to `cluster::rejoin_requested`.
-struct rejoin_result {
-  replica_id requester;
-  cluster::rejoin_response response;
-  TROUPE_FIELDS("rejoin_result", requester, response);
-};
-
-// ---- to the router
-
-/// The client network actor has processed a batch that had `returns_credit` set; see credit_window.hpp.
-struct response_credit {
-  TROUPE_FIELDS("response_credit");
-};
-
-/// Sent once per second, for the router's next report to its peers.
-struct client_stats {
-  std::uint64_t clients = 0;
-  // In the last second:
-  std::uint64_t commands = 0;
-  duration latency_p50{0};
-  duration latency_p99{0};
-  TROUPE_FIELDS("client_stats", clients, commands);
-};
-
-struct peer_stats {
-  std::map<replica_id, cluster::traffic_stats> traffic;
-  TROUPE_FIELDS("peer_stats");
 };
 
 } // namespace troupe::actors

@@ -44,21 +44,19 @@ std::string new_session() {
   return session;
 }
 
-actors::server_router_options router_options(const server_arguments& arguments,
-                                             const cluster::forming_gate& gate) {
+router::options router_options(const server_arguments& arguments, const cluster::forming_gate& gate) {
   const auto& timeouts = arguments.timeouts;
   // Without a disk, the whole log is in memory, and compacting it is free.
   const bool has_disk = !arguments.data_dir.empty();
   const auto memory_limit = process_memory_limit();
   const auto client_memory = arguments.clients.max_client_memory; // 0 if it is unlimited, or a percentage
   // A write in flight exists in several buffers, and the leader holds those of all nodes.
-  auto window = actors::server_router_options{}.backpressure_window;
+  auto window = router::options{}.backpressure_window;
   window.bytes = std::clamp<std::size_t>(memory_limit / 128, 4 * mebibyte, window.bytes);
   return {.snapshots = {.snapshot_after_bytes = (has_disk ? 64 : 4) * mebibyte, .needs_data = has_disk},
           .backpressure_window = window,
           .request_timeout = timeouts.request,
-          .retransmit_timeout =
-              std::max<duration>(actors::server_router_options{}.retransmit_timeout, timeouts.election),
+          .retransmit_timeout = std::max<duration>(router::options{}.retransmit_timeout, timeouts.election),
           .max_client_reply_batch_bytes = resp::output_hard_limit,
           .max_reply_batch_bytes = client_memory > 0 ? client_memory : default_client_memory(memory_limit),
           .initial_settings = arguments.initial_settings,
@@ -255,11 +253,11 @@ actors::server_hooks running_server::hooks() {
           .on_users_changed = std::bind_front(&running_server::on_users_changed, this),
           .on_drained = [this] { loop_.stop(); },
           .on_data_loss = std::bind_front(&running_server::on_data_loss, this),
-          .on_applying = common::set_applying_entry,
-          .on_members_changed = std::bind_front(&running_server::on_members_changed, this),
-          .run_other_actors = [this] { return loop_.run_nested(); },
-          .read_process_stats = read_process_stats,
-          .record_trace = std::bind_front(&running_server::record_trace, this)};
+          .router = {.on_applying = common::set_applying_entry,
+                     .on_members_changed = std::bind_front(&running_server::on_members_changed, this),
+                     .read_process_stats = read_process_stats,
+                     .record_trace = std::bind_front(&running_server::record_trace, this)},
+          .run_other_actors = [this] { return loop_.run_nested(); }};
 }
 
 template <class Record>

@@ -1,6 +1,6 @@
 // Workloads on counters, locks, transactions and clocks.
 
-#include "server/actors/router/server_state_machine.hpp"
+#include "server/router/state_machine.hpp"
 #include "server/sim/workloads.hpp"
 
 #include <fmt/format.h>

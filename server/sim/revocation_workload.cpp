@@ -1,7 +1,7 @@
 // The workload for revoked credentials. It revokes its own user, preferably while a node is cut off or down,
 // and then uses that user through every node.
 
-#include "server/actors/router/server_state_machine.hpp"
+#include "server/router/state_machine.hpp"
 #include "server/sim/workloads.hpp"
 
 #include <fmt/format.h>

@@ -1,7 +1,7 @@
 #include "server/sim/server_cluster.hpp"
 
 #include "actors/disk/metadata_file.hpp"
-#include "server/actors/router/server_router.hpp"
+#include "server/actors/server_router.hpp"
 #include "server/disk/backup_manifest.hpp"
 #include "server/sim/server_process.hpp"
 #include "server/sim/wire.hpp"
@@ -214,8 +214,8 @@ std::optional<std::string> server_cluster::get(const std::string& key) {
 
 // ---- inspection
 
-const actors::server_state_machine& server_cluster::state(replica_id id) const {
-  return running_node(id).inspect<actors::server_router>(actors::actor_kind::router).context().state;
+const router::state_machine& server_cluster::state(replica_id id) const {
+  return running_node(id).inspect<actors::server_router>(actors::actor_kind::router).core().state();
 }
 
 bool server_cluster::has_full_membership() const {

@@ -17,8 +17,8 @@
 #include "server/sim/virtual_sockets.hpp"
 #include "server/store/acl/user_table.hpp"
 
-namespace troupe::actors {
-class server_state_machine;
+namespace troupe::router {
+class state_machine;
 }
 
 namespace troupe::testkit {
@@ -95,7 +95,7 @@ class server_cluster : public virtual_cluster {
   // ---- inspection, between steps
 
   /// Precondition: running(id).
-  const actors::server_state_machine& state(replica_id id) const;
+  const router::state_machine& state(replica_id id) const;
   /// Whether all nodes are running, and each knows all of them, and no others, as voters.
   bool has_full_membership() const;
   /// Whether empty nodes are to found the cluster, and it has not had a leader yet.

@@ -1,6 +1,6 @@
 #include "server/sim/server_nodes.hpp"
 
-#include "server/actors/router/server_state_machine.hpp"
+#include "server/router/state_machine.hpp"
 
 #include <fmt/format.h>
 

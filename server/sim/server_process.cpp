@@ -1,7 +1,7 @@
 #include "server/sim/server_process.hpp"
 
-#include "server/actors/router/server_state_machine.hpp"
 #include "server/resp/access/user_directory.hpp"
+#include "server/router/state_machine.hpp"
 #include "server/store/limits/counted_heap.hpp"
 
 #include <fmt/format.h>

@@ -46,7 +46,7 @@ class server_process final : public node_process {
   void deliver(cluster::link_event event);
   void after_step(const raft::core& core, const raft::effects& effects);
   void check_mailboxes();
-  const actors::server_state_machine& state() const { return cluster_.state(node_.id); }
+  const router::state_machine& state() const { return cluster_.state(node_.id); }
   virtual_disk& disk() const { return *node_.storage.disk; }
 
   server_cluster& cluster_;

@@ -121,7 +121,7 @@ void server_process::add_lifecycle_hooks(actors::server_hooks& hooks) {
       cluster_.emit_log(node_.id, actors::log_level::warning, error.what());
     }
   };
-  hooks.on_members_changed = [this, record](const std::vector<cluster::peer_info>& members) {
+  hooks.router.on_members_changed = [this, record](const std::vector<cluster::peer_info>& members) {
     record([&] { serving_->on_members_changed(disk(), members); });
   };
   hooks.on_status = [this, record](resp::server_state& clients) {

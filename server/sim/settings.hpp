@@ -1,7 +1,7 @@
 #pragma once
 
-#include "server/actors/server_timeouts.hpp"
 #include "server/resp/settings.hpp"
+#include "server/router/server_timeouts.hpp"
 #include "server/store/dispatch/command_info.hpp"
 #include "server/store/read_consistency.hpp"
 
@@ -23,16 +23,16 @@ enum class cluster_origin {
 
 /// The configuration of every server in a server_cluster. Sizes are in bytes.
 struct server_settings {
-  actors::server_timeouts timeouts{};
+  router::server_timeouts timeouts{};
   cluster_origin origin = cluster_origin::members;
   std::uint32_t version = store::latest_command_version; ///< the command version that nodes support at first
   std::uint64_t max_memory = 0;                          ///< 0: unlimited
   std::uint64_t max_request_memory = 0;                  ///< 0: the default
   /// The memory of the first node; each further one has a megabyte more. 0: unknown, so no limit is derived.
   std::uint64_t node_memory = 0;
-  std::size_t min_view_allowance = 32 << 20; ///< see server_router_options
+  std::size_t min_view_allowance = 32 << 20; ///< see router::options
   std::size_t snapshot_after_bytes = 4 << 10;
-  /// See server_router_options for these three, and commit_queue for the last.
+  /// See router::options for these three, and commit_queue for the last.
   std::size_t snapshot_chunk_bytes = 128 << 10;
   std::size_t max_client_reply_batch_bytes = SIZE_MAX;
   std::size_t response_window_bytes = 64 << 10;
@@ -52,7 +52,7 @@ struct server_settings {
   std::uint64_t max_script_time_ms = 0; ///< 0: the default
   std::uint64_t busy_threshold_ms = resp::settings{}.busy_threshold_ms;
   store::read_consistency read_consistency = store::read_consistency::quorum; ///< at first
-  std::size_t slot_chunk_bytes = 256 << 10;                                   ///< see server_router_options
+  std::size_t slot_chunk_bytes = 256 << 10;                                   ///< see router::options
   std::chrono::milliseconds wall_clock_offset{0}; ///< of all nodes, in addition to the skew of each
   bool advertises_hosts = false;                  ///< otherwise only its peers know a node's address
 };

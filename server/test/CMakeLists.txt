@@ -8,8 +8,8 @@ troupe_test(test_server_units UNIT
 troupe_test_sources(test_server_units random OPTIMIZE
   store/heap_oracle_test.cpp store/item_table_test.cpp store/keyspace_fixture.cpp store/keyspace_test.cpp
   store/redis_comparison_test.cpp store/tree_test.cpp)
-troupe_test_sources(test_server_units store store/*.cpp store/lua/*.cpp cluster/*.cpp disk/*.cpp)
-troupe_test_sources(test_server_units resp PRECOMPILE caf resp/*.cpp actors/*.cpp net/*.cpp)
+troupe_test_sources(test_server_units store store/*.cpp store/lua/*.cpp cluster/*.cpp replication/*.cpp disk/*.cpp)
+troupe_test_sources(test_server_units resp PRECOMPILE caf resp/*.cpp router/*.cpp net/*.cpp)
 
 # A program of its own, because it needs the server's allocator instead of the counted heap.
 troupe_test(test_server_resources UNIT LIBRARIES troupe_resources)
@@ -45,6 +45,9 @@ troupe_fuzz(heap troupe_workload troupe_counted_heap)
 
 troupe_test_layer(troupe_store server/resp/wire/parser.hpp)
 troupe_test_layer(troupe_resp actors/runtime/caf.hpp)
+troupe_test_layer(troupe_replication server/store/keyspace.hpp)
+troupe_test_layer(troupe_replication server/resp/requests.hpp)
+troupe_test_layer(troupe_router server/actors/server_interfaces.hpp)
 troupe_test_layer(troupe_server_actors server/net/stream.hpp)
 troupe_test_layer(troupe-server server/sim/settings.hpp)
 troupe_test_layer(troupe-server server/admin/backup.hpp)

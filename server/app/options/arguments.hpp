@@ -3,11 +3,11 @@
 #include "actors/disk/storage.hpp"
 #include "actors/runtime/host.hpp"
 #include "app/command_line.hpp"
-#include "server/actors/server_timeouts.hpp"
 #include "server/cluster/bootstrap_messages.hpp"
 #include "server/common/logging.hpp"
 #include "server/common/tls_files.hpp"
 #include "server/resp/settings.hpp"
+#include "server/router/server_timeouts.hpp"
 
 #include <optional>
 #include <string>
@@ -23,7 +23,7 @@ struct option_error : usage_error {
 
 struct server_arguments {
   resp::settings clients;
-  actors::server_timeouts timeouts;
+  router::server_timeouts timeouts;
   std::vector<std::string> bind; ///< addresses to listen on
   std::optional<common::tls_files> tls;
   std::optional<common::tls_files> peer_tls;
@@ -36,7 +36,7 @@ struct server_arguments {
   std::vector<cluster::listed_member> initial_cluster; ///< empty for a lone node
   bool rejoins_after_removal = false;
   std::string password_file;                      ///< the source of `clients.password`; may be empty
-  std::vector<cluster::setting> initial_settings; ///< see `server_router_options`
+  std::vector<cluster::setting> initial_settings; ///< see `router::options`
   std::uint32_t checksum_interval_s = 3'600;      ///< 0: never
   actors::log_level log_level = actors::log_level::info;
   common::log_format log_format = common::log_format::text;

@@ -1,6 +1,6 @@
 #include "server/sim/shards/sharded_cluster.hpp"
 
-#include "server/actors/router/server_state_machine.hpp"
+#include "server/router/state_machine.hpp"
 
 #include <algorithm>
 

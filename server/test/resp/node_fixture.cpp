@@ -122,7 +122,7 @@ void node_fixture::step(std::size_t index) {
 std::string node_fixture::in_flight() const {
   std::string text;
   for (const auto& [from, database, operation] : in_flight_) {
-    const auto key = cluster::key_of(from).value();
+    const auto key = replication::key_of(from).value();
     text += (text.empty() ? "" : "; ") + std::to_string(key.client) + ": " +
             describe(cluster::store_request{key, database, operation});
   }
@@ -136,11 +136,11 @@ void node_fixture::on_requests(resp::request_batch batch) {
   local.options.wants_modified_keys = batch.settings.wants_modified_keys;
   const overloaded handle{
       [&](cluster::store_request& request) {
-        if (actors::blocked_requests::may_block(request))
+        if (router::blocked_requests::may_block(request))
           blocked_.add(std::move(request), now_);
         else
           in_flight_.push_back(
-              {cluster::requesters::client{request.key}, request.database, std::move(request.operation)});
+              {replication::requesters::client{request.key}, request.database, std::move(request.operation)});
       },
       [&](const resp::status_request& request) { responses_.add_status_ready(request.client); },
       [](const resp::trace_request&) {},
@@ -186,8 +186,8 @@ void node_fixture::execute_request(std::size_t index) {
   const auto request = std::move(in_flight_[index]);
   in_flight_.erase(in_flight_.begin() + static_cast<std::ptrdiff_t>(index));
   auto result = execute(request.operation, request.database);
-  const auto key = cluster::key_of(request.from).value();
-  if (std::holds_alternative<cluster::requesters::blocked_client>(request.from))
+  const auto key = replication::key_of(request.from).value();
+  if (std::holds_alternative<replication::requesters::blocked_client>(request.from))
     blocked_.on_result(key, std::move(result), now_);
   else if (actors::withheld_replies::is_misdirected(result))
     withheld_.add(key, std::move(result), now_);

@@ -2,8 +2,8 @@
 // The Redis protocol layer and the router's blocked requests on top of a real keyspace, without sockets or
 // Raft.
 
-#include "server/actors/router/blocked_requests.hpp"
 #include "server/resp/frontend.hpp"
+#include "server/router/clients/blocked_requests.hpp"
 #include "server/test/store/keyspace_fixture.hpp"
 
 #include <doctest/doctest.h>
@@ -88,12 +88,12 @@ class node_fixture {
   void run_until_idle();
 
   instant now_{std::chrono::seconds(1)};
-  actors::server_router_options options_;
+  router::options options_;
   actors::response_builder responses_{options_};
   actors::withheld_replies withheld_{local.state, responses_};
-  actors::blocked_requests blocked_{local.state, responses_, withheld_};
+  router::blocked_requests blocked_{local.state, responses_, withheld_};
   cluster::shard_state_ptr shard_;
-  std::deque<cluster::pending_request> in_flight_;
+  std::deque<replication::pending_request> in_flight_;
   bool is_holding_ = false;
   fake_sockets sockets_;
   client last_client_ = 0;

@@ -1,8 +1,8 @@
 // What the clients of one shard see. server/test/sim/shards_clients_test.cpp has the cases that need several.
 
-#include "server/actors/router/shards/publication_relay.hpp"
 #include "server/resp/monitoring/metrics.hpp"
 #include "server/resp/monitoring/problems.hpp"
+#include "server/router/clients/publication_relay.hpp"
 #include "server/test/resp/node_fixture.hpp"
 
 #include <fmt/format.h>
@@ -323,7 +323,7 @@ TEST_CASE_FIXTURE(node_fixture, "a cluster without shards reports none") {
 // ---- PUBLISH across shards
 
 /// Applies a relayed message, and returns whether subscribers get it.
-bool delivers(actors::publication_relay& relay, const std::string& origin, std::uint64_t sequence) {
+bool delivers(router::publication_relay& relay, const std::string& origin, std::uint64_t sequence) {
   std::vector<store::event> events{store::publication{"c", "m"}};
   relay.on_applied(cluster::relay_publication{origin, sequence, "c", "m"}, events);
   return !events.empty();
@@ -334,7 +334,7 @@ TEST_CASE("PUBLISH goes to one node of each other shard, but SPUBLISH and notifi
   view.shards = {{"aa", {node_of("aa", "w", 1, true)}, nullptr, true},
                  {"bb", {node_of("bb", "x", 2, false), node_of("bb", "y", 3, true)}, nullptr, true},
                  {"cc", {node_of("cc", "z", 4, true)}, nullptr, true}};
-  actors::publication_relay relay("session");
+  router::publication_relay relay("session");
   relay.on_client_write({store::publication{"c", "one"}, store::publication{"c", "sharded", true},
                          store::notification{0, "key", '$', "set"}, store::publication{"c", "two"}});
   relay.send(view);
@@ -348,11 +348,11 @@ TEST_CASE("PUBLISH goes to one node of each other shard, but SPUBLISH and notifi
 }
 
 TEST_CASE("a relayed message that is repeated or late reaches no subscriber") {
-  actors::publication_relay relay("session");
+  router::publication_relay relay("session");
   CHECK(delivers(relay, "p", 2));
   CHECK(!delivers(relay, "p", 2));
   CHECK(!delivers(relay, "p", 1));
-  for (std::size_t n = 0; n < actors::publication_relay::max_origins; ++n) {
+  for (std::size_t n = 0; n < router::publication_relay::max_origins; ++n) {
     REQUIRE(delivers(relay, std::to_string(n), 1));
     REQUIRE(delivers(relay, "p", n + 3));
   }
@@ -362,8 +362,8 @@ TEST_CASE("a relayed message that is repeated or late reaches no subscriber") {
 }
 
 TEST_CASE("relayed messages are dropped while too many wait for the log") {
-  actors::publication_relay relay("session");
-  const std::string text(actors::publication_relay::max_pending_bytes / 4, 'm');
+  router::publication_relay relay("session");
+  const std::string text(router::publication_relay::max_pending_bytes / 4, 'm');
   const auto receive = [&](std::uint64_t sequence) {
     return relay.on_message({{{"p", sequence, "c", text}}});
   };
@@ -371,7 +371,7 @@ TEST_CASE("relayed messages are dropped while too many wait for the log") {
   REQUIRE(oldest.size() == 1);
   CHECK(receive(2).size() + receive(3).size() == 2);
   CHECK(receive(4).empty());
-  relay.on_ended(std::get<cluster::requesters::relay>(oldest[0].from));
+  relay.on_ended(std::get<replication::requesters::relay>(oldest[0].from));
   CHECK(receive(5).size() == 1);
 }
 

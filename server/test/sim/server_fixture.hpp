@@ -1,7 +1,7 @@
 #pragma once
 // A server cluster whose clients send inline commands without latency.
 
-#include "server/actors/router/server_state_machine.hpp"
+#include "server/router/state_machine.hpp"
 #include "server/sim/server_cluster.hpp"
 #include "testkit/cluster/doctest_fixture.hpp"
 

@@ -11,7 +11,7 @@ using namespace std::chrono_literals;
 using testkit::wire::bulk;
 
 const std::string ok = "+OK\r\n", nil = "$-1\r\n";
-constexpr duration election_timeout = actors::server_timeouts{}.election;
+constexpr duration election_timeout = router::server_timeouts{}.election;
 
 /// The key `k` is `old`, and a follower has a READONLY connection.
 struct readonly_fixture : server_fixture {

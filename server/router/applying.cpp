@@ -1,0 +1,192 @@
+// Brings the state machine up to date with what Raft has committed: entries and snapshots.
+
+#include "server/router/core.hpp"
+#include "server/store/limits/oom.hpp"
+
+#include <fmt/format.h>
+
+namespace troupe::router {
+
+// ---- entries
+
+void core::handle(actors::committed& commit) {
+  require(!commit.entries.empty() && commit.entries.front()->index == context_.commit + 1,
+          "the committed entries must continue at index {}", context_.commit.value + 1);
+  has_had_requests_ = true;
+  context_.commit = commit.entries.back()->index;
+  replication_.time.observe(commit.entries.back()->time);
+  backlog_.insert(backlog_.end(), std::make_move_iterator(commit.entries.begin()),
+                  std::make_move_iterator(commit.entries.end()));
+  owed_credits_ += commit.returns_credit ? 1 : 0;
+  apply_committed();
+}
+
+bool core::can_apply() const {
+  return !backlog_.empty() && !effects_.fatal_error && !state_.loading() && responses_.has_room() &&
+         !state_.snapshots().is_far_behind();
+}
+
+/// Applies as many entries as possible, and then serves the requests that have waited for them.
+void core::apply_committed() {
+  const auto started_at = context_.now();
+  const auto applied_before = state_.applied();
+  std::size_t bytes = 0;
+  for (; can_apply(); backlog_.pop_front()) {
+    apply_entry(*backlog_.front());
+    bytes += raft::encoded_bytes(backlog_.front()->payload);
+  }
+  if (effects_.fatal_error)
+    return;
+  if (context_.is_up_to_date())
+    effects_.commit_credits += std::exchange(owed_credits_, 0);
+  else // a follower may acknowledge a write that a read would not see here
+    replication_.reads.lease().revoke();
+  if (state_.applied() != applied_before) {
+    apply_latency_.add(context_.update_time() - started_at);
+    clients_.on_batch_applied();
+    replication_.leader.on_applied(bytes);
+    disk_.on_applied(bytes);
+    snapshots_.update_estimate();
+    on_state_changed();
+  }
+  clients_.serve_waiting();
+}
+
+void core::apply_entry(const raft::entry& entry) {
+  const auto writes = cluster::decode_writes(entry);
+  if (writes.empty())
+    return apply_write(entry, nullptr, {});
+  state_.keyspace().prefetch(writes);
+  for (std::size_t offset = 0; offset < writes.size(); ++offset)
+    apply_write(entry, &writes[offset], {offset, offset + 1 == writes.size()});
+}
+
+void core::apply_write(const raft::entry& entry, const cluster::log_payload* payload,
+                       batch_position position) {
+  const auto* const own_id =
+      payload && payload->id.session == context_.setup.session ? &payload->id : nullptr;
+  const auto options = clients_.before_apply(own_id, entry.time);
+  // A crash report names the entry, but not for the reads around it, which a restart does not repeat.
+  const auto& on_applying = context_.setup.hooks.on_applying;
+  if (on_applying)
+    on_applying(&entry, position.offset);
+  auto applied = state_.apply(entry, payload, options, position);
+  if (on_applying)
+    on_applying(nullptr, 0);
+  if (payload && !applied.is_skipped)
+    clients_.relay().on_applied(payload->operation, applied.result.events);
+  shards_.on_applied();
+  clients_.after_apply(own_id, applied);
+  // A removed node may still be needed to commit its own removal, which does not require newer commands.
+  if (state_.is_version_unsupported() && state_.cluster().find(context_.self()) != nullptr)
+    fail_on_unsupported_version();
+  if (context_.is_leader() && entry.term == context_.soft_state.term)
+    act_as_leader(applied);
+}
+
+void core::act_as_leader(const applied_entry& applied) {
+  if (applied.transferee != no_replica && applied.transferee != context_.self())
+    effects_.transfer = {applied.transferee};
+  if (const auto* const member =
+          applied.replaced == no_replica ? nullptr : state_.cluster().find_replacement(applied.replaced))
+    context_.host.log(actors::log_level::warning,
+                      fmt::format("node {} (id {}) has lost data; its new id is {}", member->name,
+                                  to_string(applied.replaced), to_string(member->id)));
+}
+
+void core::fail_on_unsupported_version() {
+  context_.fail(
+      fmt::format("this binary supports version {}, but the cluster uses version {}: upgrade troupe-server",
+                  state_.supported_version(), state_.cluster().version()));
+}
+
+// ---- snapshots
+
+void core::handle(const actors::install_snapshot& message) {
+  backlog_.clear();
+  context_.commit = message.snapshot->last_index;
+  owed_credits_ += message.returns_credit ? 1 : 0;
+  if (message.is_from_leader)
+    context_.host.log(
+        actors::log_level::info,
+        fmt::format("skipping from index {} to the leader's snapshot at index {}; disconnecting "
+                    "any subscribers, because they would miss messages",
+                    state_.applied().value, context_.commit.value));
+  clients_.before_snapshot_load();
+  state_.begin_load(message);
+  loading_.on_snapshot(*message.snapshot);
+  update_loading();
+  snapshots_.update();
+}
+
+void core::load_snapshot_chunk() {
+  const auto index = state_.loading()->snapshot->last_index;
+  if (const auto error = state_.load_step())
+    return context_.fail(fmt::format("cannot load snapshot at index {}: {}", index.value, *error));
+  context_.update_time();
+  if (state_.loading())
+    return update_loading();
+  if (state_.is_version_unsupported())
+    return fail_on_unsupported_version();
+  replication_.time.observe(state_.cluster().time());
+  snapshots_.on_loaded();
+  shards_.on_applied();
+  clients_.after_snapshot_load();
+  on_state_changed();
+}
+
+void core::update_loading() {
+  if (!loading_.update())
+    return;
+  monitor_.set_loading(loading_.status().has_value());
+  on_status_changed();
+}
+
+// ---- what follows from the applied state
+
+/// Called at startup, after a batch of entries, and after a snapshot.
+void core::on_state_changed() {
+  context_.gate.on_configuration(state_.configuration());
+  if (!replication_.writes.update_session())
+    stop_soon("another node is using this node's identity: was the data directory copied?");
+  if (max_pause() != reported_max_pause_) // before a script makes use of a longer timeout
+    report_progress();
+  publish_members();
+  try_to_lead();
+  update_loading();
+  on_keys_changed();
+  clients_.on_state_changed();
+  if (const auto& view = shards_.monitor().view())
+    clients_.relay().send(*view, effects_.to_shards);
+}
+
+void core::on_keys_changed() {
+  replication_.time.set_next_expiry(state_.keyspace().next_expiry());
+  responses_.set_out_of_memory(store::exceeds_maxmemory(state_.keyspace().state()));
+  snapshots_.update();
+}
+
+void core::publish_members() {
+  replication_.members.publish_members();
+  if (replication_.members.publish_contacts()) {
+    are_members_unsaved_ = true;
+    on_status_changed();
+  }
+  // The host saves the list, which must not go back in time while this node replays its log.
+  const auto& save = context_.setup.hooks.on_members_changed;
+  if (save && state_.applied() >= context_.setup.startup.commit && std::exchange(are_members_unsaved_, false))
+    save(context_.members());
+}
+
+/// How long one request may keep the router busy.
+duration core::max_pause() const {
+  const auto& limits = state_.keyspace().state().limits;
+  return std::chrono::milliseconds(std::max(limits.script_time_ms, limits.time_ms));
+}
+
+void core::report_progress() {
+  reported_max_pause_ = max_pause();
+  effects_.progress = raft::apply_progress{state_.applied(), reported_max_pause_};
+}
+
+} // namespace troupe::router

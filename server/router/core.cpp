@@ -1,0 +1,263 @@
+#include "server/router/core.hpp"
+
+#include "protocol/overloaded.hpp"
+#include "server/store/dispatch/relative_ttl.hpp"
+#include "server/store/limits/oom.hpp"
+
+namespace troupe::router {
+
+using namespace std::chrono_literals;
+
+core::core(node_setup setup, const actors::host& host, actor_callbacks actor)
+    : state_(setup.initial_members, setup.options.snapshots, setup.options.max_command_version),
+      responses_(setup.options),
+      context_(std::move(setup), host, std::move(actor), state_, responses_, effects_),
+      replication_(context_, std::bind_front(&core::screen_write, this)) {
+  state_.set_gauges(context_.setup.options.gauges, context_.setup.options.min_view_allowance);
+  state_.set_script_host(scripts_);
+  monitor_.propose_initial_settings(); // before the first write of a client
+}
+
+effects core::step(instant now, input in) {
+  context_.set_time(now);
+  std::visit([this](auto& message) { handle(message); }, in);
+  if (!effects_.fatal_error)
+    finish_step();
+  return std::exchange(effects_, {});
+}
+
+/// Sends what the step has collected, and sets the timers.
+void core::finish_step() {
+  has_unserved_reads_ |= replication_.send_batches() || context_.busy.must_yield();
+  if (responses_.is_due()) {
+    const bool was_full = !responses_.has_room();
+    effects_.responses = responses_.take(responses_.needs_status() ? make_status() : nullptr);
+    effects_.responses->session = context_.setup.session;
+    has_unserved_reads_ |= was_full && responses_.has_room();
+  }
+  effects_.next_deadline =
+      std::min({replication_.time.next_deadline(), clients_.next_deadline(), next_housekeeping_, stop_.at});
+  effects_.next_step_at = replication_.leader.is_trial_due() ? context_.now() : next_piece_at();
+}
+
+// ---- from the client network actor
+
+void core::handle(resp::request_batch& batch) {
+  has_had_requests_ = true;
+  if (clients_.configure(batch.settings))
+    on_keys_changed();
+  const overloaded dispatch{
+      [&](cluster::store_request& request) { clients_.submit(std::move(request)); },
+      [&](const resp::status_request& request) { responses_.add_status_ready(request.client); },
+      [&](const resp::read_barrier_request&) { clients_.start_barrier(); },
+      [&](const resp::trace_request& request) { tracer_.start(request, monitor_.status().cluster); },
+      [&](const resp::unblock_request& request) { clients_.unblock(request); },
+      [&](const resp::cancel_request& request) { clients_.cancel(request.key); },
+      [&](const resp::export_request& request) { clients_.start_export(request); },
+      [&](const resp::continue_export& request) { clients_.exports().resume(request.key); },
+      [&](const resp::kill_request& request) { scripts_.forward_kill(request); },
+      [&](const resp::snapshot_request&) { snapshots_.request(); },
+      [&](resp::shard_request& request) { shards_.submit(std::move(request)); },
+  };
+  for (auto& request : batch.requests)
+    std::visit(dispatch, request);
+  clients_.retry_blocked();
+}
+
+void core::handle(response_credit) {
+  responses_.return_credit();
+  apply_committed();
+}
+
+// ---- from the raft actor
+
+void core::handle(const actors::role_changed& change) {
+  if (!replication_.on_role_changed(change.soft_state))
+    return;
+  shards_.set_leading(false);
+  monitor_.on_leader_changed();
+  snapshots_.update();
+  responses_.add_remote_script({});
+  on_status_changed(); // HELLO and Sentinel subscribers follow the leader
+  try_to_lead();
+}
+
+void core::try_to_lead() {
+  if (replication_.try_to_lead()) {
+    monitor_.propose_node_memory();
+    shards_.set_leading(true);
+  }
+  responses_.set_unix_origin(replication_.time.unix_origin());
+}
+
+void core::handle(const actors::proposal_outcomes& outcomes) {
+  for (const auto& outcome : outcomes.list)
+    replication_.on_outcome(outcome);
+}
+
+void core::handle(const actors::reads_ready& batch) {
+  for (const auto& ready : batch.list)
+    replication_.reads.on_ready(ready);
+  clients_.serve_waiting();
+}
+
+void core::handle(const actors::reads_rejected& batch) {
+  for (const auto& rejected : batch.list)
+    replication_.reads.on_rejected(rejected.id);
+}
+
+/// What the leader must know about a write's commands before it proposes it; see `proposer::write_screen`.
+void core::screen_write(cluster::payload_header& header, raft::entry_data& write) {
+  disk_.refuse_without_space(header, write, replication_.leader.unapplied_bytes());
+  const auto may_set_ttl = [](const auto& next) { return store::may_set_relative_ttl(next.operation); };
+  if (!replication_.time.is_synchronized() && std::ranges::any_of(cluster::decode_writes(write), may_set_ttl))
+    replication_.time.discard_downtime();
+}
+
+// ---- from the peer network actor
+
+void core::handle(cluster::from_peer& received) {
+  const auto from = received.from;
+  const overloaded dispatch{
+      [&](cluster::forward_request& request) { replication_.on_forward_request(from, std::move(request)); },
+      [&](const cluster::forward_rejected& rejection) { replication_.writes.on_rejected(rejection.round); },
+      [&](const cluster::read_index_request& request) {
+        has_had_requests_ = true;
+        replication_.reads.on_request(from, request);
+      },
+      [&](const cluster::read_index_response& response) {
+        replication_.reads.on_response(response);
+        responses_.set_unix_origin(replication_.time.unix_origin());
+        clients_.serve_waiting();
+      },
+      [&](const cluster::clock_request& request) { replication_.time.on_request(from, request); },
+      [&](const cluster::clock_response& response) {
+        replication_.time.on_response(from, response);
+        try_to_lead();
+      },
+      [&](const cluster::removed_notice& notice) {
+        stop_soon(notice.reason + ". To add it again, start it with an empty data directory");
+      },
+      [&](const cluster::leader_busy& busy) { scripts_.on_leader_busy(from, busy); },
+      [&](const cluster::leader_idle&) { scripts_.on_leader_idle(from); },
+      [&](const cluster::kill_response& response) { scripts_.on_kill_response(response); },
+      // The peer network actor handles these.
+      [](const cluster::loss_notice&) {},
+      [](const cluster::kill_script&) {},
+      [](const cluster::to_clients&) {},
+  };
+  std::visit(dispatch, received.message);
+}
+
+void core::handle(const cluster::notice_received& received) {
+  const overloaded dispatch{
+      [&](const cluster::status_report& report) {
+        if (monitor_.on_report(received.from, received.address, report))
+          on_status_changed();
+        disk_.on_peer_space(received.from, report.disk_available);
+        replication_.members.notify_if_removed(received.from);
+        snapshots_.update(); // the peer may have finished its own
+      },
+      [&](const state_checksum& checksum) { monitor_.on_checksum(received.from, checksum); },
+      [&](const auto& trace_notice) { tracer_.on_notice(received.from, trace_notice); },
+  };
+  std::visit(dispatch, received.notice);
+}
+
+void core::handle(const cluster::bootstrap_requested& request) {
+  context_.gate.on_empty_node(request.sender.name);
+  const auto* const namesake = state_.cluster().find(request.sender.name);
+  replication_.members.on_request(request, namesake != nullptr && (namesake->id == context_.self() ||
+                                                                   monitor_.is_reachable(namesake->id)));
+}
+
+void core::handle(cluster::from_shard& received) {
+  auto* const publications = std::get_if<cluster::forwarded_publications>(&received.message);
+  if (publications == nullptr)
+    return shards_.on_message(std::move(received));
+  if (const auto* const shard = shards_.monitor().state(); shard && shard->find(received.from.shard))
+    clients_.start_relayed(std::move(*publications));
+}
+
+// ---- from the log store
+
+void core::handle(const actors::disk_space& space) {
+  monitor_.set_disk_available(space.available);
+  if (disk_.on_local_space(space))
+    monitor_.report_now();
+  snapshots_.update();
+}
+
+// ---- timers
+
+void core::handle(actors::start) {
+  on_state_changed();
+  do_housekeeping();
+}
+
+void core::handle(const tick&) {
+  if (context_.now() >= stop_.at)
+    return context_.fail(stop_.reason);
+  context_.busy.time = {};
+  replication_.time.on_tick();
+  try_to_lead();
+  clients_.on_tick();
+  if (context_.now() >= next_housekeeping_)
+    do_housekeeping();
+}
+
+void core::do_housekeeping() {
+  next_housekeeping_ = context_.now() + 1s;
+  monitor_.check();
+  if (auto mismatch = monitor_.find_checksum_mismatch())
+    stop_soon(std::move(*mismatch));
+  disk_.check();
+  monitor_.propose_initial_settings();
+  if (replication_.leader.is_ready())
+    monitor_.propose_node_memory();
+  snapshots_.update();
+  tracer_.check_timeout();
+  scripts_.check_kill_timeouts();
+  clients_.exports().check_timeouts();
+  report_progress();
+  effects_.needs_storage_stats = true;
+  effects_.status = make_status();
+}
+
+void core::stop_soon(std::string reason) {
+  if (stop_.at == never)
+    stop_ = {std::move(reason), context_.now() + 250ms};
+}
+
+// ---- status
+
+void core::on_status_changed() {
+  shards_.on_members_changed();
+  responses_.request_status();
+}
+
+std::shared_ptr<const resp::node_status> core::make_status() {
+  auto status = std::make_shared<resp::node_status>(monitor_.status());
+  status->cluster.write_latency = clients_.write_latency();
+  status->cluster.longest_write_wait = clients_.longest_write_wait();
+  status->cluster.apply_latency = apply_latency_;
+  status->cluster.read_consistency = state_.keyspace().state().settings->read_consistency();
+  status->cluster.lease_reads = replication_.reads.lease().confirmed_reads();
+  status->loading = loading_.status();
+  status->shards = shards_.monitor().view();
+  status->stats.counters.stale_reads = clients_.stale_read_count();
+  status->stats.disk_available = disk_.local_available();
+  status->stats.disk_reserve = disk_.reserve();
+  status->cluster.disk = disk_.cluster_level();
+  status->cluster.is_out_of_memory = store::exceeds_maxmemory(state_.keyspace().state());
+  for (auto& member : status->cluster.members)
+    member.disk = disk_.level_of(parse_replica_id(member.id).value());
+  // The store's time stands still while nothing is written.
+  const auto idle_ms =
+      std::max<std::int64_t>(replication_.time.log_time().ms - state_.keyspace().state().shared.now.ms, 0);
+  for (auto& database : status->stats.keyspace)
+    database.avg_ttl_ms -= std::min(database.avg_ttl_ms, static_cast<std::uint64_t>(idle_ms));
+  return status;
+}
+
+} // namespace troupe::router

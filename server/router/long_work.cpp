@@ -1,0 +1,70 @@
+// The work that would delay other requests. It is done in pieces, each in a step of its own, which begins
+// when the earlier effects have been sent and the mailbox has been emptied.
+
+#include "server/router/core.hpp"
+
+namespace troupe::router {
+
+instant core::next_piece_at() const {
+  if (has_unserved_reads_ || can_apply() || state_.loading() || clients_.exports().has_work())
+    return context_.now();
+  const bool has_background_work =
+      state_.snapshots().can_write_part() || state_.is_hashing() || state_.has_deleted_data();
+  return std::min(has_background_work ? background_rest_until_ : never, shards_.next_run_at());
+}
+
+void core::handle(const next_step&) {
+  context_.busy.time = {};
+  // When both are due, trials and the other work take turns.
+  was_last_piece_trial_ =
+      replication_.leader.is_trial_due() && (!was_last_piece_trial_ || next_piece_at() > context_.now());
+  if (was_last_piece_trial_)
+    return run_trials();
+  has_unserved_reads_ = false;
+  clients_.exports().step();
+  if (state_.loading())
+    load_snapshot_chunk();
+  else
+    do_background_work();
+  if (effects_.fatal_error)
+    return;
+  if (context_.now() >= shards_.next_run_at())
+    shards_.run();
+  apply_committed();
+}
+
+/// Executes the waiting scripts and expensive writes on the state at the end of the log, reverts them, and
+/// proposes their effects (decisions 21 and 36).
+void core::run_trials() {
+  const auto started_at = context_.now();
+  const auto time = std::max(replication_.time.log_time(), state_.cluster().time());
+  auto& leader = replication_.leader;
+  {
+    std::size_t bytes = 0;
+    auto speculation = state_.speculate();
+    leader.run_trials(time, [&](log_index index, raft::entry_data& write) {
+      write = speculation.execute({index, context_.soft_state.term, time}, std::move(write),
+                                  disk_.projected_level(leader.unapplied_bytes()));
+      bytes += write.size();
+      context_.busy.time = context_.update_time() - started_at;
+      return bytes + speculation.heap_growth() < store::max_speculation_bytes && !context_.busy.must_yield();
+    });
+  }
+  if (context_.busy.must_yield())
+    context_.busy.last_delay = context_.update_time();
+  snapshots_.update(); // a trial can drop a view too
+}
+
+/// Writes a snapshot, computes a checksum or frees deleted data, for about half a millisecond. While requests
+/// arrive, each piece is followed by a longer rest, so that most of them never wait for one.
+void core::do_background_work() {
+  constexpr int rest_per_work = 3;
+  const auto started_at = context_.now();
+  if (started_at < background_rest_until_ || !(snapshots_.step() || state_.free_step()))
+    return;
+  const auto finished_at = context_.update_time();
+  if (std::exchange(has_had_requests_, false) && !state_.snapshots().is_far_behind())
+    background_rest_until_ = finished_at + rest_per_work * (finished_at - started_at);
+}
+
+} // namespace troupe::router

@@ -1,0 +1,412 @@
+#include "server/router/monitoring/cluster_monitor.hpp"
+
+#include "server/resp/monitoring/readiness.hpp"
+#include "server/store/text/numbers.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace troupe::router {
+
+namespace {
+
+constexpr duration reachability_timeout = std::chrono::seconds(3); // reports come every second
+
+std::string client_host(const cluster::status_report& report, std::string_view peer_address) {
+  return report.client_host.empty() ? host_part(peer_address) : report.client_host;
+}
+
+} // namespace
+
+cluster_monitor::cluster_monitor(const context& node, replication::write_forwarder& writes)
+    : context_(node), writes_(writes) {
+  const auto& advertised = node.setup.advertised;
+  local_report_.memory_limit = node.setup.options.memory_limit;
+  local_report_.client_host = advertised.clients.host;
+  local_report_.client_port = advertised.clients.port;
+  local_report_.sentinel_port = advertised.sentinel_port;
+  local_report_.http_port = advertised.http_port;
+  local_report_.topology.value = resp::topology_name(node.setup.topology);
+}
+
+// ---- status
+
+resp::node_status cluster_monitor::status() {
+  peak_memory_ = std::max<std::uint64_t>(peak_memory_, context_.state.keyspace().used_bytes());
+  auto current = current_status();
+  has_been_ready_ =
+      has_been_ready_ || resp::unready_reason(current.cluster, local_report_.is_loading).empty();
+  return current;
+}
+
+resp::node_status cluster_monitor::current_status() const {
+  const auto& state = context_.state;
+  resp::cluster_status cluster{.name = context_.setup.cluster_name,
+                               .id = to_string(context_.self()),
+                               .members = members(),
+                               .term = context_.soft_state.term.value,
+                               .applied_index = state.applied().value,
+                               .checksum_index = state.last_checksum().index.value,
+                               .sync_latency = sync_latency_};
+  cluster.endpoints = endpoints();
+  cluster.has_caught_up = context_.has_session();
+  cluster.is_forming = context_.is_forming();
+  cluster.topology = context_.setup.topology;
+  cluster.is_commit_stalled = commit_stall_.is_stalled();
+  describe_links(cluster);
+  return {node_stats(), std::move(cluster), context_.request_timeout()};
+}
+
+std::vector<resp::cluster_status::member> cluster_monitor::members() const {
+  std::vector<resp::cluster_status::member> described;
+  for (const auto& node : context_.state.cluster().members())
+    described.push_back(describe(node));
+  return described;
+}
+
+void cluster_monitor::describe_links(resp::cluster_status& status) const {
+  status.is_awaiting_links = !has_been_ready_ && !cluster::is_linked_like_leader(
+                                                     reception(), context_.self(), context_.soft_state.leader,
+                                                     context_.state.configuration().voters);
+  for (const auto& link : links_.broken_links()) {
+    const auto* const from = context_.state.cluster().find(link.from);
+    const auto* const to = context_.state.cluster().find(link.to);
+    if (from && to)
+      status.broken_links.push_back({from->name, to->name});
+  }
+}
+
+std::vector<replica_id> cluster_monitor::heard_peers() const {
+  std::vector<replica_id> heard;
+  for (const auto& [id, peer] : peers_)
+    if (is_reachable(peer))
+      heard.push_back(id);
+  return heard;
+}
+
+cluster::reception_map cluster_monitor::reception() const {
+  cluster::reception_map heard;
+  heard.emplace(context_.self(), heard_peers());
+  for (const auto& [id, peer] : peers_)
+    if (is_reachable(peer))
+      heard.emplace(id, peer.report.heard_peers.value);
+  return heard;
+}
+
+/// Built from the reports, because the members are unknown until the data is loaded.
+std::vector<resp::node_endpoint> cluster_monitor::endpoints() const {
+  const auto endpoint = [this](replica_id id, std::string_view address,
+                               const cluster::status_report& report) {
+    const auto stall = stalls_.find(id);
+    return resp::node_endpoint{.id = to_string(id),
+                               .host = client_host(report, address),
+                               .port = report.client_port,
+                               .sentinel_port = report.sentinel_port,
+                               .peer_port = parse_host_port(address).value_or(host_port{}).port,
+                               .applied_index = report.applied.value,
+                               .is_leader = id == context_.soft_state.leader,
+                               .was_leader = id == last_leader_,
+                               .is_online = (id == context_.self() || is_reachable(id)) &&
+                                            (stall == stalls_.end() || !stall->second.is_stalled()),
+                               .is_loading = report.is_loading,
+                               .is_advertised = !report.client_host.empty()};
+  };
+  const auto* const self = context_.state.cluster().find(context_.self());
+  std::vector nodes{endpoint(context_.self(), self ? self->address : std::string(), current_report())};
+  nodes.front().peer_port = context_.setup.advertised.peer_port;
+  for (const auto& [id, peer] : peers_)
+    if (!context_.state.cluster().was_removed(id))
+      nodes.push_back(endpoint(id, peer.address, peer.report));
+  return nodes;
+}
+
+resp::node_stats cluster_monitor::node_stats() const {
+  const auto& keyspace = context_.state.keyspace();
+  resp::node_stats stats;
+  // A shard stages incoming keys in another database, which clients must not see.
+  const auto databases = keyspace.state().shard ? 1 : resp::database_count;
+  for (std::size_t n = 0; n < databases; ++n) {
+    const auto& database = keyspace.state().databases[n];
+    stats.keyspace[n] = {database.size(), database.expires_count(),
+                         static_cast<std::uint64_t>(database.average_ttl_ms()),
+                         database.field_ttl_key_count()};
+  }
+  stats.scripts = keyspace.state().scripts.all().size();
+  stats.libraries = keyspace.state().libraries.all().size();
+  stats.functions = keyspace.state().libraries.function_count();
+  stats.is_snapshotting = local_report_.is_snapshotting;
+  stats.used_memory = keyspace.used_bytes();
+  stats.script_memory = keyspace.state().scripts.used_bytes() + keyspace.state().libraries.used_bytes();
+  stats.lazy_free_objects = keyspace.state().shared.lazy_free.size();
+  const auto& counters = keyspace.state().shared.counters;
+  stats.counters = {counters.hits, counters.misses, counters.expired_keys, counters.expired_fields};
+  // This node's writes follow its proposal of `--maxmemory` in the log.
+  const auto& settings = *keyspace.state().settings;
+  stats.maxmemory = settings.limits().maxmemory;
+  for (const auto& [name, value] : context_.setup.options.initial_settings)
+    if (name == store::maxmemory_limit.name && !settings.values().contains(name))
+      stats.maxmemory = static_cast<std::uint64_t>(store::parse_integer(value).value_or(0));
+  stats.peak_memory = std::max(peak_memory_, stats.used_memory);
+  if (context_.setup.hooks.read_process_stats)
+    context_.setup.hooks.read_process_stats(stats);
+  return stats;
+}
+
+resp::cluster_status::member cluster_monitor::describe(const cluster::member& node) const {
+  const auto& configuration = context_.state.configuration();
+  resp::cluster_status::member status;
+  status.id = to_string(node.id);
+  status.name = node.name;
+  status.address = node.address;
+  status.role = configuration.is_voter(node.id)     ? "voter"
+                : configuration.is_learner(node.id) ? "learner"
+                                                    : "joining";
+  status.is_leader = context_.soft_state.leader == node.id;
+  const auto& local_checksum = context_.state.last_checksum();
+  if (const auto checksum = checksums_.find(node.id);
+      checksum != checksums_.end() && checksum->second.is_comparable(local_checksum))
+    status.checksum_matches = checksum->second.value == local_checksum.value;
+  if (const auto traffic = traffic_.find(node.id); traffic != traffic_.end())
+    status.traffic = traffic->second;
+  if (node.id == context_.self())
+    describe_self(status);
+  else if (const auto peer = peers_.find(node.id); peer != peers_.end())
+    describe_peer(peer->second, status);
+  if (const auto stall = stalls_.find(node.id); stall != stalls_.end())
+    status.is_stalled = status.is_reachable && stall->second.is_stalled();
+  return status;
+}
+
+void cluster_monitor::describe_self(resp::cluster_status::member& status) const {
+  status.is_reachable = true;
+  status.name = context_.setup.self.name; // the replicated name lags until this node's session is open
+  if (context_.state.cluster().members().size() == 1)
+    status.address = context_.setup.self.address; // there is no peer to update the replicated one
+  else if (context_.state.last_checksum().index != log_index{})
+    status.checksum_matches = true;
+  status.host = client_host(local_report_, status.address);
+  status.lag = static_cast<std::uint64_t>(local_lag());
+  status.last_report = current_report();
+}
+
+void cluster_monitor::describe_peer(const peer_status& peer, resp::cluster_status::member& status) const {
+  const auto applied = context_.state.applied();
+  status.is_reachable = is_reachable(peer);
+  status.host = client_host(peer.report, peer.address);
+  status.last_report = peer.report;
+  if (!status.is_reachable) { // assume no progress since its last report
+    status.lag = applied - std::min(applied, peer.report.applied);
+    return;
+  }
+  status.lag = static_cast<std::uint64_t>(local_lag() - peer.entries_ahead);
+  // Extrapolate, because the report is up to a second old.
+  status.last_report.applied = applied + static_cast<std::uint64_t>(peer.entries_ahead);
+}
+
+/// The number of entries by which this node trails the most advanced reachable peer.
+std::int64_t cluster_monitor::local_lag() const {
+  std::int64_t lag = 0;
+  for (const auto& [id, peer] : peers_)
+    if (is_reachable(peer))
+      lag = std::max(lag, peer.entries_ahead);
+  return lag;
+}
+
+// ---- reports
+
+void cluster_monitor::check() {
+  update_addresses();
+  request_checksum_if_due();
+  std::erase_if(peers_, [&](const auto& peer) { return context_.state.cluster().was_removed(peer.first); });
+  local_report_.applied = context_.state.applied();
+  local_report_.memory = context_.state.keyspace().used_bytes();
+  detect_stalls();
+  links_.observe(reception(), context_.now());
+  context_.out.status_broadcast = {current_report(), context_.state.last_checksum()};
+}
+
+void cluster_monitor::report_now() {
+  for (const auto& member : context_.state.cluster().members())
+    if (is_reachable(member.id))
+      introduce_to(member.id);
+}
+
+/// Sends this node's report ahead of the periodic one. A peer that has none yet replies with its own, so both
+/// can tell clients the other's address.
+void cluster_monitor::introduce_to(replica_id peer) {
+  context_.out.notices.push_back({peer, current_report()});
+}
+
+void cluster_monitor::set_snapshotting(bool is_active) {
+  if (std::exchange(local_report_.is_snapshotting, is_active) != is_active)
+    report_now();
+}
+
+cluster::status_report cluster_monitor::current_report() const {
+  auto report = local_report_;
+  report.term = context_.soft_state.term;
+  report.applied = context_.state.applied();
+  report.heard_peers.value = heard_peers();
+  return report;
+}
+
+void cluster_monitor::detect_stalls() {
+  // A follower whose disk hangs still applies what the others commit.
+  const auto progress = [](const cluster::status_report& status) {
+    return std::min(status.applied, status.stored);
+  };
+  std::map<replica_id, log_index> reachable{{context_.self(), progress(local_report_)}};
+  auto highest = local_report_.applied;
+  for (const auto& [id, peer] : peers_) {
+    highest = std::max(highest, peer.report.applied);
+    if (is_reachable(peer))
+      reachable.emplace(id, progress(peer.report));
+  }
+  std::erase_if(stalls_, [&](const auto& stall) { return !reachable.contains(stall.first); });
+  for (const auto& [id, index] : reachable)
+    stalls_[id].observe(index, highest);
+  // If the disks of a majority hang, nothing is applied anywhere, so no member lags.
+  const auto leader = context_.soft_state.leader;
+  if (context_.is_leader())
+    commit_stall_.observe(local_report_.applied, local_report_.stored);
+  else if (is_reachable(leader))
+    commit_stall_.observe(peers_.at(leader).report.applied, peers_.at(leader).report.stored);
+  else
+    commit_stall_ = {};
+}
+
+bool cluster_monitor::on_report(replica_id from, const std::string& address,
+                                const cluster::status_report& report) {
+  const bool is_new = !is_reachable(from);
+  const auto entries_ahead = static_cast<std::int64_t>(report.applied.value - context_.state.applied().value);
+  peers_.insert_or_assign(from,
+                          peer_status{address, report, context_.now() + reachability_timeout, entries_ahead});
+  if (is_new) // the reply also tells the peer that it is heard
+    introduce_to(from);
+  return is_new;
+}
+
+bool cluster_monitor::is_reachable(replica_id id) const {
+  const auto peer = peers_.find(id);
+  return peer != peers_.end() && is_reachable(peer->second);
+}
+
+bool cluster_monitor::is_peer_snapshotting() const {
+  return std::ranges::any_of(peers_, [this](const auto& peer) {
+    return peer.second.report.is_snapshotting && is_reachable(peer.second);
+  });
+}
+
+void cluster_monitor::on_leader_changed() {
+  if (!context_.has_leader())
+    return;
+  last_leader_ = context_.soft_state.leader;
+  if (!context_.is_leader() && !is_reachable(last_leader_))
+    introduce_to(last_leader_);
+}
+
+void cluster_monitor::mark_unreachable(replica_id id) {
+  if (const auto peer = peers_.find(id); peer != peers_.end())
+    peer->second.reachable_until = {};
+}
+
+void cluster_monitor::update(const actors::storage_stats& stats) {
+  local_report_.stored = stats.stored;
+  sync_latency_ = stats.sync_latency;
+}
+
+void cluster_monitor::update(const client_stats& stats) {
+  local_report_.clients = stats.clients;
+  local_report_.commands = stats.commands;
+  local_report_.latency_p50 = stats.latency_p50;
+  local_report_.latency_p99 = stats.latency_p99;
+}
+
+/// The periodic comparison needs new entries since the last one.
+void cluster_monitor::request_checksum_if_due() {
+  const auto& state = context_.state;
+  const auto interval = context_.setup.options.checksum_interval;
+  const auto index = state.last_checksum().index;
+  // Followers keep the time too, so that frequent elections do not postpone the comparison forever.
+  if (std::exchange(timed_checksum_, index) != index || state.is_hashing())
+    checksum_at_ = context_.now();
+  if (interval == duration::zero() || context_.now() < checksum_at_ + interval || !context_.is_leader() ||
+      state.cluster().members().size() < 2 || state.applied() == index)
+    return;
+  checksum_at_ = context_.now();
+  writes_.add_own(cluster::by_node(cluster::request_checksum{.takes_snapshot = false}));
+}
+
+std::optional<std::string> cluster_monitor::find_checksum_mismatch() const {
+  const auto& local_checksum = context_.state.last_checksum();
+  const auto& members = context_.state.cluster().members();
+  std::vector<state_checksum> peer_checksums;
+  for (const auto& node : members)
+    if (const auto checksum = checksums_.find(node.id); checksum != checksums_.end())
+      peer_checksums.push_back(checksum->second);
+  if (!differs_from_majority(local_checksum, peer_checksums, members.size()))
+    return std::nullopt;
+  return fmt::format("checksum mismatch at index {}: this node's data differs from the majority's, and its "
+                     "memory or disk may be faulty. Restart it with an empty directory",
+                     local_checksum.index.value);
+}
+
+/// If a member advertises no host, nodes may observe different addresses for it. So only the leader updates
+/// followers, and only the first reachable follower updates the leader.
+void cluster_monitor::update_addresses() {
+  const auto leader = context_.soft_state.leader;
+  const auto& members = context_.state.cluster().members();
+  const auto observed_address = [this](replica_id id) {
+    const auto peer = peers_.find(id);
+    return peer != peers_.end() && is_reachable(peer->second) ? peer->second.address : std::string();
+  };
+  // A leader that advertises no host does not know its own address.
+  const auto first = std::find_if(members.begin(), members.end(), [&](const auto& node) {
+    return node.id != leader && (node.id == context_.self() || !observed_address(node.id).empty());
+  });
+  const bool updates_leader = first != members.end() && first->id == context_.self();
+  for (const auto& node : members)
+    if (node.id == leader ? updates_leader : context_.is_leader())
+      if (auto address = observed_address(node.id); !address.empty() && address != node.address)
+        writes_.add_own(cluster::update_address{node.id, std::move(address)});
+}
+
+// ---- settings
+
+void cluster_monitor::propose_initial_settings() {
+  if (are_initial_settings_settled_)
+    return;
+  const auto& wanted = context_.setup.options.initial_settings;
+  const auto& values = context_.state.keyspace().state().settings->values();
+  if (!std::ranges::all_of(wanted, [&](const auto& setting) { return values.contains(setting.name); }))
+    return writes_.add_own(cluster::by_node(cluster::change_settings{wanted, true}));
+  if (!context_.has_session()) // this node may be replaying older values
+    return;
+  are_initial_settings_settled_ = true;
+  for (const auto& [name, value] : wanted)
+    if (values.at(name) != value)
+      context_.host.log(actors::log_level::warning,
+                        fmt::format("ignoring --{0} {1}: the cluster uses {2}; change it with CONFIG SET {0}",
+                                    name, value, values.at(name)));
+}
+
+/// An absent member keeps its last report. If this node has none, the member may be the smallest, so the
+/// setting can only fall.
+void cluster_monitor::propose_node_memory() {
+  const auto current = context_.state.keyspace().state().settings->node_memory();
+  auto smallest = UINT64_MAX;
+  for (const auto& node : context_.state.cluster().members()) {
+    const auto peer = peers_.find(node.id);
+    const auto bytes = node.id == context_.self() ? local_report_.memory_limit
+                       : peer != peers_.end()     ? peer->second.report.memory_limit
+                                                  : current;
+    if (bytes > 0)
+      smallest = std::min(smallest, bytes);
+  }
+  if (smallest <= INT64_MAX && smallest != current)
+    writes_.add_own(cluster::by_node(
+        cluster::change_settings{{{std::string(store::node_memory_setting), std::to_string(smallest)}}}));
+}
+
+} // namespace troupe::router

@@ -1,0 +1,101 @@
+#pragma once
+// The status of this node and its peers, for INFO, TROUPE MEMBERS and the metrics.
+
+#include "server/cluster/link_monitor.hpp"
+#include "server/cluster/stall_detector.hpp"
+#include "server/replication/write_forwarder.hpp"
+#include "server/router/context.hpp"
+
+#include <map>
+
+namespace troupe::router {
+
+class cluster_monitor {
+ public:
+  cluster_monitor(const context& node, replication::write_forwarder& writes);
+
+  /// The caller fills in the write and apply latencies.
+  resp::node_status status();
+  /// Like `status`, but records neither a memory peak nor readiness. A script may call it on speculative
+  /// state.
+  resp::node_status current_status() const;
+  /// The `members` of the status.
+  std::vector<resp::cluster_status::member> members() const;
+  /// Reports to all peers, and checks their addresses. Call once per second.
+  void check();
+  /// Why this node must stop, if a majority agrees on another checksum than its own.
+  std::optional<std::string> find_checksum_mismatch() const;
+  /// Tells the reachable peers of a change that cannot wait for the periodic report.
+  void report_now();
+
+  /// Returns whether the peer has become reachable.
+  /// @param address  the sender's peer address
+  bool on_report(replica_id from, const std::string& address, const cluster::status_report& report);
+  void on_checksum(replica_id from, const state_checksum& checksum) { checksums_[from] = checksum; }
+  bool is_reachable(replica_id id) const;
+  bool is_peer_snapshotting() const;
+  void on_leader_changed();
+  void set_snapshotting(bool is_active);
+  void set_disk_available(std::uint64_t bytes) { local_report_.disk_available = bytes; }
+  void set_loading(bool is_loading) { local_report_.is_loading = is_loading; }
+  /// Keeps the peer's last report.
+  void mark_unreachable(replica_id id);
+  void update(peer_stats stats) { traffic_ = std::move(stats.traffic); }
+  void update(const actors::storage_stats& stats);
+  void update(const client_stats& stats);
+
+  // ---- the cluster-wide settings that no client sets
+
+  /// Proposes those of the command line until the cluster has them all, and then warns of those that differ.
+  /// Call before the first write of a client, and then periodically.
+  void propose_initial_settings();
+  /// Makes `node-memory` the memory of the smallest member. Call on a leader when it becomes ready, and then
+  /// periodically.
+  void propose_node_memory();
+
+ private:
+  struct peer_status {
+    std::string address;
+    cluster::status_report report;
+    instant reachable_until;
+    /// The peer's applied index minus this node's when the report arrived. A later comparison would count the
+    /// report's age as lag.
+    std::int64_t entries_ahead;
+  };
+
+  bool is_reachable(const peer_status& peer) const { return context_.now() < peer.reachable_until; }
+  resp::node_stats node_stats() const;
+  resp::cluster_status::member describe(const cluster::member& node) const;
+  void describe_self(resp::cluster_status::member& status) const;
+  void describe_peer(const peer_status& peer, resp::cluster_status::member& status) const;
+  std::vector<resp::node_endpoint> endpoints() const;
+  /// The last report, with the current term, applied index and heard peers.
+  cluster::status_report current_report() const;
+  void introduce_to(replica_id peer);
+  void update_addresses();
+  void request_checksum_if_due();
+  void detect_stalls();
+  std::vector<replica_id> heard_peers() const;
+  cluster::reception_map reception() const;
+  void describe_links(resp::cluster_status& status) const;
+  std::int64_t local_lag() const;
+
+  const context& context_;
+  replication::write_forwarder& writes_;
+  std::map<replica_id, peer_status> peers_;
+  std::map<replica_id, cluster::traffic_stats> traffic_;
+  std::map<replica_id, state_checksum> checksums_;       ///< the latest from each peer
+  std::map<replica_id, cluster::stall_detector> stalls_; ///< of this node and the reachable ones
+  cluster::stall_detector commit_stall_; ///< compares what the leader has applied with what it has stored
+  cluster::link_monitor links_;
+  bool has_been_ready_ = false;
+  bool are_initial_settings_settled_ = false;
+  cluster::status_report local_report_;
+  replica_id last_leader_ = no_replica; ///< the current leader, or else the previous one
+  log_index timed_checksum_;            ///< the checksum that `checksum_at_` refers to
+  instant checksum_at_ = context_.now();
+  histogram sync_latency_;
+  std::uint64_t peak_memory_ = 0;
+};
+
+} // namespace troupe::router

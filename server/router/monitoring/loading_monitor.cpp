@@ -1,0 +1,68 @@
+#include "server/router/monitoring/loading_monitor.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace troupe::router {
+
+namespace {
+
+// The snapshot size and the number of entries that make a load long enough to be reported.
+constexpr std::uint64_t long_load_bytes = 16 << 20;
+constexpr std::uint64_t long_load_entries = 100'000;
+
+constexpr duration progress_interval = std::chrono::seconds(2);
+
+} // namespace
+
+loading_monitor::loading_monitor(const context& node) : context_(node) {
+  const auto& [bytes, snapshot_index, commit] = node.setup.startup;
+  if (bytes >= long_load_bytes || commit - snapshot_index >= long_load_entries)
+    load_ = {bytes, snapshot_index, commit, node.now(), node.now()};
+}
+
+void loading_monitor::on_snapshot(const raft::snapshot& snapshot) {
+  if (!load_ && snapshot.data->size() < long_load_bytes)
+    return;
+  if (!load_)
+    load_ = {0, {}, {}, context_.now(), context_.now()};
+  load_->snapshot_bytes = snapshot.data->size();
+  load_->snapshot_index = snapshot.last_index;
+  load_->last_index = std::max(load_->last_index, snapshot.last_index);
+}
+
+bool loading_monitor::update() {
+  if (load_ && context_.state.applied() >= load_->last_index) {
+    context_.host.log(actors::log_level::info,
+                      fmt::format("loaded the data set up to index {} in {:.1f} s", load_->last_index.value,
+                                  std::chrono::duration<double>(context_.now() - load_->started_at).count()));
+    load_.reset();
+  } else if (load_ && context_.now() >= load_->logged_at + progress_interval) {
+    load_->logged_at = context_.now();
+    log_progress();
+  }
+  return std::exchange(was_loading_, load_.has_value()) != load_.has_value();
+}
+
+std::optional<resp::loading_status> loading_monitor::status() const {
+  if (!load_)
+    return std::nullopt;
+  const auto applied = context_.state.applied();
+  const auto* const progress = context_.state.loading();
+  const auto loaded_bytes = progress                           ? progress->bytes
+                            : applied >= load_->snapshot_index ? load_->snapshot_bytes
+                                                               : 0;
+  return resp::loading_status{loaded_bytes, load_->snapshot_bytes,
+                              load_->last_index -
+                                  std::clamp(applied, load_->snapshot_index, load_->last_index)};
+}
+
+void loading_monitor::log_progress() const {
+  const auto [loaded_bytes, total_bytes, remaining_entries] = *status();
+  context_.host.log(actors::log_level::info,
+                    fmt::format("loading: {} of {} MiB of the snapshot, {} log entries remaining",
+                                loaded_bytes >> 20, total_bytes >> 20, remaining_entries));
+}
+
+} // namespace troupe::router

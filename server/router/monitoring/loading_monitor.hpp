@@ -1,0 +1,38 @@
+#pragma once
+
+#include "server/resp/node_status.hpp"
+#include "server/router/context.hpp"
+
+namespace troupe::router {
+
+/// Tracks a load that is long enough for clients to notice: a large snapshot, or a long log at startup.
+/// Clients then get -LOADING, and the progress is logged. During a shorter load, their requests wait.
+class loading_monitor {
+ public:
+  explicit loading_monitor(const context& node);
+
+  /// Call when the state begins to load a snapshot.
+  void on_snapshot(const raft::snapshot& snapshot);
+  /// Call whenever the state may have advanced. Returns true if loading has begun or ended since the last
+  /// call.
+  bool update();
+  /// Returns nullopt unless a long load is in progress.
+  std::optional<resp::loading_status> status() const;
+
+ private:
+  struct long_load {
+    std::uint64_t snapshot_bytes = 0;
+    log_index snapshot_index;
+    log_index last_index; ///< the load ends when this is applied
+    instant started_at;
+    instant logged_at;
+  };
+
+  void log_progress() const;
+
+  const context& context_;
+  std::optional<long_load> load_;
+  bool was_loading_ = false;
+};
+
+} // namespace troupe::router

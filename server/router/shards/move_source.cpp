@@ -1,0 +1,147 @@
+#include "server/router/shards/move_source.hpp"
+
+#include "server/cluster/shards/shard_validation.hpp"
+#include "server/router/shards/move_limits.hpp"
+
+#include <fmt/format.h>
+
+namespace troupe::router {
+
+namespace {
+
+/// Under a high write rate no round is small, so the slot is frozen after this many.
+constexpr unsigned max_copy_rounds = 3;
+/// Each stream makes progress, so without this limit a slot could stay frozen for ever.
+constexpr unsigned max_streams = 8;
+constexpr duration chunk_resend_timeout = std::chrono::milliseconds(250);
+
+} // namespace
+
+void move_source::on_refused(const std::string& shard, const cluster::move_refused& refused) {
+  if (move_ && move_->move.id == refused.id && move_->move.target == shard)
+    move_->refusal = cluster::to_valid_text("the target has refused it: " + refused.reason);
+}
+
+void move_source::advance() {
+  const auto& outgoing = monitor_.state()->outgoing;
+  if (!outgoing || outgoing->phase == cluster::move_phase::released) // `learn_slots` ends a released move
+    return reset();
+  if (move_ && move_->move.id != outgoing->id)
+    reset();
+  if (!move_)
+    move_ = move_progress{*outgoing, context_.now()};
+  else if (std::exchange(move_->move.phase, outgoing->phase) != outgoing->phase)
+    move_->last_progress_at = context_.now();
+
+  if (const auto* const imported = import_at_target(); imported != nullptr && imported->is_complete) {
+    if (proposal_.is_idle())
+      proposal_.propose(cluster::release_slot{outgoing->id});
+    return;
+  }
+  const bool can_continue = move_->stream && take_acknowledgement() && !move_->stream->exporter->is_dropped();
+  if (auto reason = reason_to_cancel(); !reason.empty()) {
+    if (proposal_.is_idle())
+      proposal_.propose(cluster::cancel_move{outgoing->id, std::move(reason)});
+    return;
+  }
+  if (!can_continue)
+    begin_stream();
+  end_round();
+  send_chunks();
+}
+
+const cluster::incoming_move* move_source::import_at_target() const {
+  const auto* const status = monitor_.status_of(move_->move.target);
+  if (status == nullptr || !status->state.incoming)
+    return nullptr;
+  const auto& imported = *status->state.incoming;
+  return imported.source == monitor_.state()->name && imported.id == move_->move.id ? &imported : nullptr;
+}
+
+std::string move_source::reason_to_cancel() const {
+  if (!move_->refusal.empty())
+    return move_->refusal;
+  if (move_->streams > max_streams)
+    return "the copy had to begin again too often";
+  if (const auto limit = move_stall_timeout + context_.timeout_extension;
+      context_.now() >= move_->last_progress_at + limit)
+    return fmt::format("the copy has made no progress for {:.0f} s: one of the shards is busy or unreachable",
+                       in_seconds(limit));
+  return {};
+}
+
+bool move_source::take_acknowledgement() {
+  auto& stream = *move_->stream;
+  const auto* const imported = import_at_target();
+  const auto staged = imported != nullptr && imported->stream == stream.id ? imported->next_chunk : 0;
+  for (; stream.acknowledged < staged && !stream.unacknowledged.empty(); ++stream.acknowledged) {
+    stream.unacknowledged.pop_front();
+    move_->last_progress_at = context_.now();
+  }
+  return stream.acknowledged == staged;
+}
+
+void move_source::begin_stream() {
+  ++move_->streams;
+  ++move_->rounds;
+  move_->stream.reset(); // its views go first, so that they do not count against the new one
+  move_->stream = chunk_stream{{context_.soft_state.term, ++last_attempt_},
+                               state_.export_slot(move_->move.slot, context_.setup.options.slot_chunk_bytes),
+                               move_->move.phase == cluster::move_phase::frozen};
+}
+
+void move_source::end_round() {
+  auto& stream = *move_->stream;
+  const bool is_frozen = move_->move.phase == cluster::move_phase::frozen;
+  const bool is_complete = stream.exporter->is_round_complete();
+  if (!is_frozen) {
+    // The pause must not include the time that the target needs to catch up.
+    const bool is_staged = is_complete && stream.unacknowledged.empty();
+    const bool is_last_copy =
+        stream.round_bytes <= context_.setup.options.slot_chunk_bytes || move_->rounds >= max_copy_rounds;
+    // Writes that keep dropping the views stop only when the slot is frozen.
+    if (proposal_.is_idle() && ((is_staged && is_last_copy) || move_->rounds > max_copy_rounds))
+      proposal_.propose(cluster::freeze_slot{move_->move.id});
+    if (!is_staged || is_last_copy)
+      return;
+  }
+  if (!is_complete || stream.is_final_round)
+    return;
+  ++move_->rounds;
+  stream.exporter->begin_round();
+  stream.is_final_round = is_frozen;
+  stream.round_bytes = 0;
+}
+
+void move_source::send_chunks() {
+  const auto leader = monitor_.leader_of(move_->move.target);
+  if (!leader)
+    return;
+  auto& stream = *move_->stream;
+  const auto idle_since = std::max(move_->last_sent_at, move_->last_progress_at);
+  if (std::exchange(move_->receiver, leader->node) != leader->node ||
+      context_.now() >= idle_since + chunk_resend_timeout + context_.timeout_extension)
+    for (auto& chunk : stream.unacknowledged)
+      send(chunk, *leader);
+  const auto& state = *monitor_.state();
+  const auto& move = move_->move;
+  while (stream.unacknowledged.size() < chunk_window && !stream.exporter->is_dropped() &&
+         !stream.exporter->is_round_complete()) {
+    cluster::import_chunk chunk{state.name, move.id,
+                                move.slot,  state.table.find(move.slot).epoch,
+                                stream.id,  stream.acknowledged + stream.unacknowledged.size()};
+    chunk.data = stream.exporter->next_chunk();
+    chunk.is_last = stream.is_final_round && stream.exporter->is_round_complete();
+    stream.round_bytes += chunk.data.size();
+    send(stream.unacknowledged.emplace_back(std::move(chunk)), *leader);
+  }
+}
+
+/// The time that chunk 0 is under way is added to every TTL, so each copy of it gets the current time.
+void move_source::send(cluster::import_chunk& chunk, const cluster::shard_contact& to) {
+  chunk.source_time = time_.log_time();
+  move_->last_sent_at = context_.now();
+  context_.out.to_shards.push_back({to, cluster::slot_chunk{chunk}});
+}
+
+} // namespace troupe::router

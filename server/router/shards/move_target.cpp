@@ -1,0 +1,129 @@
+#include "server/router/shards/move_target.hpp"
+
+#include "server/cluster/shards/handover.hpp"
+#include "server/router/shards/move_limits.hpp"
+
+namespace troupe::router {
+
+namespace {
+
+/// A source that can be reached has cancelled long before.
+constexpr duration import_stall_timeout = 3 * move_stall_timeout;
+
+/// Whether the same chunk would fail again, unlike after a timeout or a failed guard.
+bool is_lasting_failure(const cluster::typed_reply& reply) {
+  const auto* const failure = cluster::failure_of(reply.outcome);
+  return failure != nullptr &&
+         (failure->is_out_of_memory() || failure->code == "NOSPACE" || failure->code == "ERR");
+}
+
+} // namespace
+
+void move_target::on_chunk(const cluster::shard_contact& from, cluster::import_chunk chunk) {
+  if (chunk.source != from.shard || monitor_.state()->find(from.shard) == nullptr)
+    return;
+  auto& arriving = arriving_[from.shard];
+  const auto order = std::tie(chunk.id, chunk.stream) <=> std::tie(arriving.id, arriving.stream);
+  if (std::is_lt(order))
+    return;
+  if (std::is_gt(order))
+    arriving = {from, chunk.id, chunk.stream, {}};
+  arriving.received_at = context_.now();
+  if (!arriving.refusal.empty())
+    return refuse(arriving, arriving.refusal);
+  const auto number = chunk.number;
+  arriving.chunks.insert_or_assign(number, std::move(chunk));
+  if (arriving.chunks.size() > 2 * chunk_window)
+    arriving.chunks.erase(std::prev(arriving.chunks.end()));
+}
+
+void move_target::on_tick() {
+  ending_.on_tick();
+  std::erase_if(arriving_, [this](const auto& next) {
+    return context_.now() >= next.second.received_at + move_stall_timeout;
+  });
+}
+
+void move_target::reset() {
+  arriving_.clear();
+  proposed_chunks_ = 0;
+  last_seen_.reset();
+}
+
+void move_target::advance() {
+  const auto& incoming = monitor_.state()->incoming;
+  if (incoming != last_seen_) {
+    last_seen_ = incoming;
+    last_progress_at_ = context_.now();
+  }
+  if (incoming && ending_.is_idle())
+    end_import(*incoming);
+  std::erase_if(arriving_,
+                [this](const auto& next) { return has_ended_at_source(next.first, next.second.id); });
+  for (auto& [source, arriving] : arriving_)
+    propose_chunks(source, arriving);
+}
+
+/// A status from before the move began says nothing about it.
+bool move_target::has_ended_at_source(const std::string& source, cluster::move_id id) const {
+  const auto* const status = monitor_.status_of(source);
+  return status != nullptr && status->applied >= id &&
+         !(status->state.outgoing && status->state.outgoing->id == id);
+}
+
+void move_target::end_import(const cluster::incoming_move& incoming) {
+  const auto* const status = monitor_.status_of(incoming.source);
+  const auto* const outgoing =
+      status != nullptr && status->state.outgoing ? &*status->state.outgoing : nullptr;
+  if (outgoing != nullptr && outgoing->id == incoming.id && outgoing->phase == cluster::move_phase::released)
+    ending_.propose(cluster::acquire_slot{incoming.source, incoming.id});
+  else if (has_ended_at_source(incoming.source, incoming.id))
+    ending_.propose(cluster::discard_import{incoming.source, incoming.id, true});
+  else if (!incoming.is_complete &&
+           context_.now() >= last_progress_at_ + import_stall_timeout + context_.timeout_extension)
+    ending_.propose(cluster::discard_import{incoming.source, incoming.id, false});
+}
+
+void move_target::on_chunk_applied(const std::string& source, cluster::move_id id,
+                                   const cluster::typed_reply& reply) {
+  --proposed_chunks_;
+  const auto arriving = arriving_.find(source);
+  if (is_lasting_failure(reply) && arriving != arriving_.end() && arriving->second.id == id &&
+      arriving->second.refusal.empty())
+    refuse(arriving->second, error_text(reply));
+}
+
+void move_target::propose_chunks(const std::string& source, arriving_stream& arriving) {
+  if (const auto& reason = monitor_.own_status().write_refusal; !reason.empty() && !arriving.chunks.empty())
+    return refuse(arriving, reason);
+  while (!arriving.chunks.empty() && proposed_chunks_ < chunk_window) {
+    const auto& state = proposed_chunks_ == 0 ? *monitor_.state() : projected_;
+    const auto& [number, chunk] = *arriving.chunks.begin();
+    if (const auto& staged = state.incoming; staged && staged->source == source &&
+                                             staged->id == arriving.id && staged->stream == arriving.stream &&
+                                             number < staged->next_chunk) {
+      arriving.chunks.erase(arriving.chunks.begin());
+      continue;
+    }
+    auto result = cluster::apply_change(state, chunk, {}, {});
+    auto* const passed = std::get_if<cluster::transition>(&result);
+    if (passed == nullptr)
+      return;
+    projected_ = std::move(passed->next);
+    auto next = arriving.chunks.extract(arriving.chunks.begin());
+    ++proposed_chunks_;
+    proposer_.propose(std::move(next.mapped()),
+                      [this, source, id = arriving.id, term = context_.soft_state.term](const auto& reply) {
+                        if (context_.is_leader() && term == context_.soft_state.term)
+                          on_chunk_applied(source, id, reply);
+                      });
+  }
+}
+
+void move_target::refuse(arriving_stream& arriving, std::string reason) {
+  arriving.chunks.clear();
+  arriving.refusal = std::move(reason);
+  context_.out.to_shards.push_back({arriving.sender, cluster::move_refused{arriving.id, arriving.refusal}});
+}
+
+} // namespace troupe::router

@@ -1,0 +1,147 @@
+#include "server/router/snapshot_scheduler.hpp"
+
+#include <algorithm>
+
+namespace troupe::router {
+
+namespace {
+
+/// What one step serializes. With small keys, that takes about half a millisecond.
+constexpr std::size_t step_bytes = 16 << 10;
+
+} // namespace
+
+void snapshot_scheduler::update() {
+  auto& snapshots = state_.snapshots();
+  if (auto discard = snapshots.abandon_dropped_views()) {
+    context_.host.log(actors::log_level::info,
+                      "restarting the snapshot, because too much of its data has changed");
+    context_.out.snapshot_parts.push_back(std::move(*discard));
+    is_requested_ = true;
+  }
+  begin_if_due();
+  members_.set_snapshotting(is_requested_ || state_.is_snapshotting());
+  while (snapshots.is_part_overdue())
+    write_step();
+  while (snapshots.is_hashing_overdue())
+    snapshots.hash_part(step_bytes);
+}
+
+bool snapshot_scheduler::step() {
+  update();
+  if (state_.snapshots().can_write_part())
+    write_step();
+  else if (state_.is_hashing())
+    state_.snapshots().hash_part(step_bytes);
+  else
+    return false;
+  return true;
+}
+
+void snapshot_scheduler::write_step() {
+  if (auto part = state_.snapshots().write_step(step_bytes))
+    context_.out.snapshot_parts.push_back(std::move(*part));
+}
+
+void snapshot_scheduler::begin_if_due() {
+  if (state_.loading())
+    return;
+  if (state_.is_snapshotting()) {
+    if (!current_) // TROUPE CHECKSUM has begun it
+      current_ = {.used_bytes = state_.keyspace().used_bytes()};
+    return;
+  }
+  current_.reset();
+  const bool is_low = disk_.level_of(context_.self()) != cluster::disk_level::ok;
+  // A node that skipped commands of a newer version must not persist the resulting state.
+  if (state_.is_version_unsupported() || !(is_requested_ || (is_low && would_free_space()) || has_turn()))
+    return;
+  if (state_.applied() == state_.snapshots().last_snapshot().index) {
+    // Raft cannot compact the log twice at one index, so an empty write comes first.
+    if (!context_.has_leader())
+      entry_requested_after_.reset(); // the write may time out
+    else if (std::exchange(entry_requested_after_, state_.applied()) != state_.applied())
+      writes_.add_own(cluster::by_node(cluster::change_settings{}));
+    return;
+  }
+  // A leader then keeps up to a segment for its followers.
+  const auto tight_bytes = disk_.segment_bytes() / raft::compact::follower_retention_factor;
+  state_.snapshots().begin_snapshot(is_low ? std::optional(tight_bytes) : std::nullopt);
+  current_ = {.used_bytes = state_.keyspace().used_bytes(), .is_tight = is_low};
+  is_requested_ = false;
+  due_since_.reset();
+}
+
+void snapshot_scheduler::on_part_written(const actors::snapshot_written& response) {
+  const bool was_snapshotting = state_.is_snapshotting();
+  if (auto snapshot = state_.snapshots().on_part_written(response)) {
+    on_stored();
+    context_.out.snapshot = std::move(snapshot);
+  } else if (was_snapshotting && !state_.is_snapshotting()) {
+    on_out_of_space();
+  }
+  update();
+}
+
+void snapshot_scheduler::on_loaded() {
+  current_ = {.used_bytes = state_.keyspace().used_bytes()};
+  on_stored();
+}
+
+void snapshot_scheduler::on_stored() {
+  last_ = std::exchange(current_, std::nullopt).value_or(last_);
+  failed_.reset();
+  update_estimate();
+}
+
+void snapshot_scheduler::on_out_of_space() {
+  failed_ = {.used_bytes = current_.value_or(last_).used_bytes,
+             .time = context_.now(),
+             .available = disk_.local_available()};
+  update_estimate();
+}
+
+/// Assumes that the old data compresses as it did, and that what has been written since does not.
+std::uint64_t snapshot_scheduler::estimate_size(std::uint64_t used_bytes) const {
+  if (failed_)
+    return used_bytes;
+  const auto& stored = state_.snapshots().last_snapshot();
+  const auto growth = used_bytes - std::min(used_bytes, last_.used_bytes);
+  return std::min(used_bytes, stored.stored_bytes + std::max(growth, stored.later_bytes));
+}
+
+bool snapshot_scheduler::would_free_space() const {
+  const auto used_bytes = state_.keyspace().used_bytes();
+  constexpr duration retry_interval = std::chrono::seconds(10);
+  const auto has_shrunk_since = [&](const attempt& earlier) {
+    return used_bytes < earlier.used_bytes / 4 * 3;
+  };
+  if (failed_)
+    return has_shrunk_since(*failed_) || context_.now() >= failed_->time + retry_interval ||
+           disk_.local_available() - std::min(disk_.local_available(), failed_->available) >
+               disk_.segment_bytes();
+  const auto& stored = state_.snapshots().last_snapshot();
+  // If the last snapshot has kept part of the log, another one frees that.
+  return stored.later_bytes >= disk_.segment_bytes() / 2 || has_shrunk_since(last_) ||
+         (!last_.is_tight && stored.index != log_index{});
+}
+
+bool snapshot_scheduler::has_turn() {
+  constexpr double stagger = 0.125; // of the interval, between two nodes
+  constexpr double max_backlog = 2;
+  constexpr duration max_wait = std::chrono::minutes(2);
+  const auto backlog = state_.snapshots().snapshot_backlog();
+  if (backlog < 1) {
+    due_since_.reset();
+    return false;
+  }
+  const auto& members = state_.cluster().members();
+  const auto rank =
+      std::ranges::count_if(members, [this](const auto& node) { return node.id < context_.self(); });
+  if (!due_since_)
+    due_since_ = context_.now();
+  return backlog >= max_backlog || context_.now() >= *due_since_ + max_wait ||
+         (backlog >= 1 + stagger * static_cast<double>(rank) && !members_.is_peer_snapshotting());
+}
+
+} // namespace troupe::router

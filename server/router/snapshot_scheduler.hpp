@@ -1,0 +1,69 @@
+#pragma once
+
+// Decides when this node takes a snapshot, and writes it in steps. See docs/decisions/0036-trials.md.
+
+#include "server/router/monitoring/disk_monitor.hpp"
+
+namespace troupe::router {
+
+/// The nodes take turns, so that two of three have their full speed and memory. That is best effort: a turn
+/// expires, and BGSAVE, a long log and a lack of disk space override it.
+class snapshot_scheduler {
+ public:
+  snapshot_scheduler(const context& node, state_machine& state, replication::write_forwarder& writes,
+                     cluster_monitor& members, disk_monitor& disk)
+      : context_(node), state_(state), writes_(writes), members_(members), disk_(disk) {}
+
+  /// BGSAVE.
+  void request() {
+    is_requested_ = true;
+    update();
+  }
+
+  /// Tells the disk monitor the size of the next snapshot. Call after applying entries.
+  void update_estimate() {
+    disk_.set_next_snapshot_bytes(estimate_size(context_.state.keyspace().used_bytes()));
+  }
+
+  /// Begins a snapshot if one is due, or if the state has dropped the view of the current one. Also does the
+  /// steps that must not wait, because writes would outrun them. Call when the keys, the disk space, the
+  /// leader or a peer's status have changed, and once per second.
+  void update();
+  /// Writes or hashes for about half a millisecond. Returns false if there is nothing to do.
+  bool step();
+
+  /// Call when a snapshot has been loaded.
+  void on_loaded();
+  void on_part_written(const actors::snapshot_written& response);
+
+ private:
+  /// The circumstances of a snapshot.
+  struct attempt {
+    std::uint64_t used_bytes = 0;
+    bool is_tight = false; ///< it has kept almost none of the log
+    instant time{};
+    std::uint64_t available = 0;
+  };
+
+  void begin_if_due();
+  void write_step();
+  void on_stored();
+  void on_out_of_space();
+  std::uint64_t estimate_size(std::uint64_t used_bytes) const;
+  bool would_free_space() const;
+  bool has_turn();
+
+  const context& context_;
+  state_machine& state_;
+  replication::write_forwarder& writes_;
+  cluster_monitor& members_;
+  disk_monitor& disk_;
+  attempt last_;                   ///< the newest stored snapshot
+  std::optional<attempt> current_; ///< set while a snapshot is in progress
+  std::optional<attempt> failed_;  ///< set if the latest one has run out of space
+  std::optional<instant> due_since_;
+  std::optional<log_index> entry_requested_after_;
+  bool is_requested_ = false;
+};
+
+} // namespace troupe::router

@@ -1,0 +1,52 @@
+#include "server/router/state_machine.hpp"
+
+#include "protocol/invariant.hpp"
+
+#include <utility>
+
+namespace troupe::router {
+
+state_machine::state_machine(const std::vector<replica_id>& initial_members,
+                             actors::snapshot_options snapshots, std::uint32_t max_version)
+    : store_(initial_members, max_version),
+      progress_(store_, snapshots, max_version), configuration_{initial_members, {}} {}
+
+applied_entry state_machine::apply(const raft::entry& entry, const cluster::log_payload* payload,
+                                   const store::output_options& options, batch_position position) {
+  require(!loading() && entry.index == applied() + 1, "entry {} cannot be applied after entry {}",
+          entry.index.value, applied().value);
+  if (const auto* const config = std::get_if<raft::configuration>(&entry.payload))
+    configuration_ = *config;
+  auto outcome = store_.apply(entry, payload, options, position.offset);
+  entry_allocated_bytes_ += outcome.result.allocated_bytes;
+  if (position.is_last)
+    progress_.record_applied(entry, std::exchange(entry_allocated_bytes_, 0));
+  if (outcome.is_checksum_requested) {
+    if (std::get<cluster::request_checksum>(payload->operation).takes_snapshot)
+      progress_.begin_checksum();
+    else
+      progress_.begin_hashing();
+  }
+  return outcome;
+}
+
+void state_machine::begin_load(const actors::install_snapshot& message) {
+  progress_.begin_load(message);
+  store_.discard_keys();
+  is_load_from_leader_ = message.is_from_leader;
+}
+
+std::optional<std::string> state_machine::load_step() {
+  if (free_step())
+    return std::nullopt;
+  const auto snapshot = loading()->snapshot;
+  if (auto error = progress_.load_chunk(); error || loading())
+    return error;
+  // Another version may have written a snapshot from disk, and may serialize the same state differently.
+  if (!is_load_from_leader_ && !cluster().all_members_run(supported_version()))
+    progress_.discard_checksum();
+  configuration_ = snapshot->configuration;
+  return std::nullopt;
+}
+
+} // namespace troupe::router
