@@ -9,6 +9,20 @@ void read_queue::add(pending_request request, instant now) {
   waiting_.push_back({std::move(request), now});
 }
 
+std::vector<const pending_request*> read_queue::requests() const {
+  std::vector<const pending_request*> all;
+  const auto add_all = [&](const list& reads) {
+    for (const auto& pending : reads)
+      all.push_back(&pending.request);
+  };
+  add_all(ready_);
+  for (const auto& batch : confirmed_)
+    add_all(batch.reads);
+  add_all(requested_);
+  add_all(waiting_);
+  return all;
+}
+
 std::optional<std::uint64_t> read_queue::start_request() {
   if (waiting_.empty() || !requested_.empty())
     return std::nullopt;

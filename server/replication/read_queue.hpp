@@ -33,6 +33,9 @@ class read_queue {
     return !is_empty() && reads_per_client_.contains(client_of(from));
   }
 
+  /// For tests: all queued reads, oldest first.
+  std::vector<const pending_request*> requests() const;
+
   /// Returns the id of a new request, or nullopt if no read is waiting or a request is already pending.
   std::optional<std::uint64_t> start_request();
   /// The id of the pending request, if any. A retransmission reuses it, so a slow response still counts.

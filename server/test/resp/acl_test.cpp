@@ -68,7 +68,7 @@ TEST_CASE_FIXTURE(acl_fixture, "rules allow commands, keys and channels") {
   }
 }
 
-TEST_CASE_FIXTURE(acl_fixture, "a user without keys cannot make any command read or write one") {
+TEST_CASE_FIXTURE(test::keyspace_fixture, "a user without keys cannot make any command read or write one") {
   const auto user = store::user_table::initial()->default_user();
   auto restricted = *user;
   restricted.selectors.front().has_all_keys = false;
@@ -81,7 +81,7 @@ TEST_CASE_FIXTURE(acl_fixture, "a user without keys cannot make any command read
       if (store::find_command(request.args()) == info &&
           store::validate_command(info, request.args()).empty() &&
           !check_permission(restricted, *info, request.args()))
-        CHECK_MESSAGE(local.run(cluster::run_command{request}).starts_with("ERR"), to_string(request));
+        CHECK_MESSAGE(run(cluster::run_command{request}).starts_with("ERR"), to_string(request));
     }
 }
 
@@ -118,9 +118,9 @@ TEST_CASE_FIXTURE(acl_fixture,
   change("%R~r %W~* -get +select|0 skip-sanitize-payload \"(~a) +get)\"");
   test::keyspace_fixture restored;
   const auto reader = restored.state.make_snapshot_reader();
-  REQUIRE(!reader->read(local.snapshot(), true));
+  REQUIRE(!reader->read(test::keyspace_snapshot(local()), true));
   restored.state.load_snapshot(*reader);
-  CHECK(restored.state.used_bytes() == local.state.used_bytes());
+  CHECK(restored.state.used_bytes() == local().state().keyspace().used_bytes());
   CHECK(restored.state.used_bytes() > 0);
   CHECK(has(restored.snapshot(), store::hash_password("secret")));
   CHECK_FALSE(has(restored.snapshot(), "secret"));
@@ -128,7 +128,7 @@ TEST_CASE_FIXTURE(acl_fixture,
     const auto savepoint = restored.state.make_savepoint();
     CHECK(restored.run("ACL DELUSER app") == "1");
   }
-  CHECK(restored.snapshot() == local.snapshot());
+  CHECK(restored.snapshot() == test::keyspace_snapshot(local()));
 }
 
 TEST_CASE("the store denies a request that was allowed when its node sent it") {
@@ -142,7 +142,7 @@ TEST_CASE("the store denies a request that was allowed when its node sent it") {
     const auto reply = node.read(node.second);
     CHECK_MESSAGE((has(reply, "NOPERM") || has(reply, "ACL failure in script")), reply);
     CHECK(node.last_denial().ends_with(" app:k"));
-    CHECK(node.replica.run("DBSIZE") == "0");
+    CHECK(node.apply_remote("DBSIZE") == "0");
   }
 }
 
@@ -164,7 +164,7 @@ TEST_CASE("the store denies the operation of a local command that was allowed wh
     node.step();
     CHECK_MESSAGE(node.read(node.second).starts_with("NOPERM"), example.first);
     CHECK(node.server().acl_log().entries().size() == 1);
-    CHECK(node.replica.state.state().settings->values().empty());
+    CHECK(node.remote().state().keyspace().state().settings->values().empty());
   }
 }
 
@@ -184,12 +184,13 @@ TEST_CASE("an operation without an origin is refused") {
 
 TEST_CASE_FIXTURE(acl_fixture, "a script is killed only for a caller that the users at its position permit") {
   auto& script = server().node().script();
+  fall_behind(); // the connection's copy of the users does not change
   for (const std::string rule : {"-script|kill", "+@all"}) {
-    replica.run("ACL SETUSER app " + rule); // the connection's copy of the users does not change
+    apply_remote("ACL SETUSER app " + rule);
     script.publish({cluster::script_kind::script,
                     {"EVAL"},
                     instant{std::chrono::seconds(1)},
-                    replica.state.state().users});
+                    remote().state().keyspace().state().users});
     CHECK(send(second, "SCRIPT KILL").starts_with(rule == "+@all" ? "OK" : "NOPERM"));
     CHECK(script.is_killed() == (rule == "+@all"));
   }
@@ -215,7 +216,7 @@ TEST_CASE_FIXTURE(acl_fixture, "the commands of a transaction share one limit on
   for (int n = 0; n < 2; ++n)
     REQUIRE(send(second, "INCR " + key) == "QUEUED");
   CHECK(send(second, "EXEC").starts_with("[1 NOPERM"));
-  CHECK(replica.run("GET " + key) == "\"1\"");
+  CHECK(apply_remote("GET " + key) == "\"1\"");
 }
 
 TEST_CASE_FIXTURE(acl_fixture, "scripts run with the permissions of their caller") {
@@ -227,7 +228,7 @@ TEST_CASE_FIXTURE(acl_fixture, "scripts run with the permissions of their caller
   }
   CHECK(send(second, "EVAL \"local f = redis.acl_check_cmd return {f('get', 'app:k'), f('get', 'k'), "
                      "redis.call('incr', 'app:n')}\" 0") == "[1 nil 1]");
-  CHECK(replica.run("GET app:n") == "\"1\"");
+  CHECK(apply_remote("GET app:n") == "\"1\"");
 }
 
 TEST_CASE_FIXTURE(acl_fixture, "the patterns of SORT need read access to all keys") {
@@ -263,8 +264,9 @@ TEST_CASE_FIXTURE(acl_fixture, "a login survives a new password, but not the del
     CHECK(send(second, "ACL DELUSER app;PING") == "1");
   }
   SUBCASE("in a snapshot that has another user of that name") {
-    replica.run("ACL DELUSER app");
-    replica.run("ACL SETUSER app on nopass +@all");
+    fall_behind();
+    apply_remote("ACL DELUSER app");
+    apply_remote("ACL SETUSER app on nopass +@all");
     install_snapshot();
   }
   CHECK(is_closed(second));
@@ -275,7 +277,7 @@ TEST_CASE_FIXTURE(acl_fixture, "requirepass applies to new and reset connections
   CHECK(send(first, "CONFIG SET requirepass hunter2;CONFIG GET requirepass") == "OK; [\"requirepass\" \"\"]");
   CHECK(send(third, "PING;RESET;PING") == "PONG; RESET; NOAUTH Authentication required.");
   CHECK(send(connect(), "PING;AUTH hunter2;PING") == "NOAUTH Authentication required.; OK; PONG");
-  CHECK_FALSE(has(local.snapshot(), "hunter2"));
+  CHECK_FALSE(has(test::keyspace_snapshot(local()), "hunter2"));
 }
 
 TEST_CASE_FIXTURE(acl_fixture, "the node's password stands in for nopass, and adding one keeps it") {

@@ -116,8 +116,7 @@ TEST_CASE_FIXTURE(held_node, "BLPOP finds data that was not yet applied locally,
 TEST_CASE_FIXTURE(three_blocked_clients, "one client retries per element, in FIFO order") {
   apply_remote("RPUSH q a b");
   CHECK(in_flight() == "1: retry BLPOP q 0; 2: retry BLPOP q 0");
-  step();
-  step();
+  step_all();
   CHECK(read(first) == element_a);
   CHECK(read(second) == element_b);
   CHECK(connection(third).requests().is_blocked());
@@ -151,8 +150,8 @@ TEST_CASE("only as many clients retry as it takes to consume the elements") {
     node.send(node.first, "MULTI;" + next.write + ";EXEC");
     node.step();
     std::ptrdiff_t requests = 0;
-    for (; !node.in_flight().empty(); ++requests)
-      node.step();
+    for (; !node.in_flight().empty(); node.step_all())
+      requests += std::ranges::count(node.in_flight(), ':');
     CHECK(requests == next.retries);
     CHECK(std::cmp_equal(node.server().peers().totals().blocked, 10 - next.retries));
   }
@@ -184,8 +183,11 @@ TEST_CASE_FIXTURE(held_node, "a cancelled retry passes the entry to the next con
     block(worker, "XREADGROUP GROUP g c BLOCK 0 STREAMS x >");
   apply_remote("XADD x 1-1 f v");
   send(third, "CLIENT KILL ID 1");
-  step(1);
-  CHECK(read(second) == R"([["x" [["1-1" ["f" "v"]]]]])");
+  CHECK(in_flight().ends_with("; 2: retry XREADGROUP GROUP g c BLOCK 0 STREAMS x >"));
+  step(); // a write that has been forwarded cannot be withdrawn, so it takes the first entry
+  apply_remote("XADD x 2-1 f v");
+  step();
+  CHECK(read(second) == R"([["x" [["2-1" ["f" "v"]]]]])");
 }
 
 TEST_CASE_FIXTURE(held_node, "a group that is created again during the probes causes no write") {
@@ -195,8 +197,7 @@ TEST_CASE_FIXTURE(held_node, "a group that is created again during the probes ca
     block(worker, "XREADGROUP GROUP g c BLOCK 0 STREAMS x >");
   apply_remote("DEL x");
   apply_remote("XGROUP CREATE x g $ MKSTREAM");
-  step();
-  step();
+  step_all();
   CHECK(in_flight() == "");
   apply_remote("XADD x 1-1 f v");
   CHECK(in_flight() == "1: retry XREADGROUP GROUP g c BLOCK 0 STREAMS x >");
@@ -221,8 +222,11 @@ TEST_CASE_FIXTURE(held_node, "a failed or cancelled retry passes the element to 
   CHECK(read(first).starts_with("WRONGTYPE"));
   CHECK(in_flight() == "2: retry BLPOP q 0");
   send(first, "CLIENT KILL ID 2");
-  step(1);
-  CHECK(read(third) == element_a);
+  CHECK(in_flight() == "2: retry BLPOP q 0; 3: retry BLPOP q 0");
+  step(); // a write that has been forwarded cannot be withdrawn, so it takes the first element
+  apply_remote("RPUSH q b");
+  step();
+  CHECK(read(third) == element_b);
 }
 
 TEST_CASE_FIXTURE(three_blocked_clients, "a disconnected client consumes no element") {
@@ -242,9 +246,16 @@ TEST_CASE_FIXTURE(held_node, "a client that half-closes during its probe does no
 }
 
 TEST_CASE_FIXTURE(held_node, "a client that is killed during its probe consumes no element") {
+  // CLIENT KILL needs a read barrier. That is held together with the second GET, and precedes the probe.
+  send(third, "GET k");
+  send(second, "CLIENT KILL ID 1");
+  send(third, "GET k");
+  step();
   send(first, "BLPOP q 0");
   apply_remote("RPUSH q a");
-  send(second, "CLIENT KILL ID 1");
+  step();
+  REQUIRE(is_closed(first));
+  CHECK(in_flight() == "1: probe BLPOP q 0");
   step();
   CHECK(in_flight() == "");
 }

@@ -1,14 +1,12 @@
 #pragma once
-// The Redis protocol layer and the router's blocked requests on top of a real keyspace, without sockets or
-// Raft.
+// The real front end on top of the real router, with the test acting as the sockets.
 
 #include "server/resp/frontend.hpp"
-#include "server/router/clients/blocked_requests.hpp"
+#include "server/test/router/router_fixture.hpp"
 #include "server/test/store/keyspace_fixture.hpp"
 
 #include <doctest/doctest.h>
 
-#include <deque>
 #include <map>
 #include <set>
 
@@ -30,12 +28,12 @@ struct fake_sockets : resp::client_sockets {
   std::set<resp::client_id> closed;
 };
 
-/// One node with three clients, and a replica that applies the same writes.
-class node_fixture {
+/// The local node of a `router_fixture`, with three clients.
+class node_fixture : public router_fixture {
  public:
   using client = resp::client_id;
 
-  explicit node_fixture(const resp::settings& config = {});
+  explicit node_fixture(const router_setup& setup = {});
 
   client connect();
   /// Sends inline commands, separated by `;`, in one packet. Returns the replies as `read` does.
@@ -53,56 +51,19 @@ class node_fixture {
   resp::connection& connection(client id) { return *server().connections().at(id); }
   resp::server_state& server() { return frontend_.server(); }
 
-  /// Applies a command from a client of another node.
-  void apply_remote(std::string_view command, cluster::database_index database = 0);
-  /// Applies a change of the shard's state. Returns the formatted reply.
-  std::string change_shard(cluster::shard_change change);
-  /// Reports the shard's state, with `other_shards`, as the router does after each change.
-  void report_shards();
-  /// Replaces the local state with a snapshot of the replica.
-  void install_snapshot();
-  /// Reports a status in which this node is, or is not, the leader.
-  void set_leader(bool is_leader);
-  void advance(std::chrono::milliseconds time);
-
-  bool has_withheld_replies() const { return !withheld_.is_empty(); }
-
-  /// From now on, requests stay in flight until `step`.
-  void hold() { is_holding_ = true; }
-  /// Executes one of the requests in flight.
-  void step(std::size_t index = 0);
-  /// The requests in flight, such as `2: retry BLPOP q 0` for client 2, separated by `; `.
-  std::string in_flight() const;
-
-  keyspace_fixture local;
-  keyspace_fixture replica;
-  std::vector<resp::shard_view::shard> other_shards;
-  std::vector<resp::shard_request> shard_requests; ///< each has got OK
-  static constexpr std::chrono::seconds request_timeout{5};
+  static constexpr client first = 1, second = 2, third = 3;
+  /// Sees each batch on its way from the front end to the router. May be null.
+  std::function<void(const resp::request_batch&)> on_requests;
 
  private:
-  void on_requests(resp::request_batch batch);
-  store::result execute(const cluster::operation& op, cluster::database_index database);
-  void check_shard();
-  void execute_request(std::size_t index);
-  void run_until_idle();
+  void on_local_effects(router::effects& effects) override;
+  void on_time_passed() override;
+  void on_socket_event(resp::socket_event event);
+  void send_to_router(resp::request_batch batch);
 
-  instant now_{std::chrono::seconds(1)};
-  router::options options_;
-  actors::response_builder responses_{options_};
-  actors::withheld_replies withheld_{local.state, responses_};
-  router::blocked_requests blocked_{local.state, responses_, withheld_};
-  cluster::shard_state_ptr shard_;
-  std::deque<replication::pending_request> in_flight_;
-  bool is_holding_ = false;
   fake_sockets sockets_;
   client last_client_ = 0;
   resp::frontend frontend_;
-
- public:
-  const client first = connect();
-  const client second = connect();
-  const client third = connect();
 };
 
 } // namespace troupe::test

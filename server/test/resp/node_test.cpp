@@ -34,15 +34,25 @@ TEST_SUITE_BEGIN("redis: with a keyspace");
 
 // ---- unblocking
 
-TEST_CASE_FIXTURE(node_fixture, "an unblocked consumer can unblock or kill another consumer of the stream") {
+TEST_CASE("an unblocked consumer can unblock or kill another consumer that is being woken") {
   for (const std::string action : {"CLIENT UNBLOCK 2", "CLIENT KILL ID 2"}) {
-    apply_remote(create_group);
+    node_fixture node;
+    node.apply_remote(create_group);
+    node.apply_remote("XGROUP CREATE p g $ MKSTREAM");
     // The action shares the read barrier of the first command, and so runs between the two wake-ups.
-    send(first, fmt::format("CLIENT UNPAUSE;{};{}", read_group, action));
-    send(second, read_group);
-    CHECK(send(third, "DEL q") == "1");
-    CHECK(read(first) == stream_deleted + "; 1");
-    CHECK(read(second) == (is_closed(second) ? "" : stream_deleted));
+    node.send(node.first, fmt::format("CLIENT UNPAUSE;{};{}", read_group, action));
+    node.send(node.second, "XREADGROUP GROUP g c BLOCK 0 STREAMS p >");
+    node.hold();
+    CHECK(node.apply_remote("DEL q") == "1");
+    CHECK(node.apply_remote("DEL p") == "1");
+    node.step();
+    CHECK(node.read(node.first) == stream_deleted + "; 1");
+    node.step();
+    CHECK(node.is_closed(node.second) == action.starts_with("CLIENT KILL"));
+    CHECK(node.read(node.second) ==
+          (node.is_closed(node.second)
+               ? ""
+               : "NOGROUP No such key 'p' or consumer group 'g' in XREADGROUP with GROUP option"));
   }
 }
 
@@ -111,7 +121,8 @@ TEST_CASE("clients stay blocked across a snapshot install, and are woken by data
     node.send(node.first, blocking);
     node.install_snapshot();
     CHECK(node.read(node.first) == "");
-    node.replica.run(write);
+    node.fall_behind();
+    node.apply_remote(write);
     node.install_snapshot();
     CHECK(node.read(node.first).find("item") != std::string::npos);
   }
@@ -157,13 +168,15 @@ TEST_CASE("WATCH detects a key that was created and then removed") {
     node.send(node.second, commands);
     node.advance(10ms);
     CHECK(node.send(node.first, "MULTI;SET w 2;EXEC") == "OK; QUEUED; nil");
-    CHECK(node.local.snapshot() == node.replica.snapshot());
+    CHECK(keyspace_snapshot(node.local()) == keyspace_snapshot(node.remote()));
   }
 }
 
 TEST_CASE_FIXTURE(node_fixture, "WATCH detects a key that was swapped out and back") {
   send(first, "SET w 1;WATCH w");
-  replica.check_transcript("SWAPDB 0 1 -> OK\nSWAPDB 0 1 -> OK");
+  fall_behind();
+  CHECK(apply_remote("SWAPDB 0 1") == "OK");
+  CHECK(apply_remote("SWAPDB 0 1") == "OK");
   install_snapshot();
   CHECK(send(first, "MULTI;EXEC") == "OK; nil");
   CHECK(send(first, "WATCH w;SWAPDB 0 0;MULTI;EXEC") == "OK; OK; OK; []");
@@ -188,9 +201,10 @@ TEST_CASE("the table of watched absent keys evicts the least recently watched on
   CHECK(table.version_of({0, 2}) == 0);
 }
 
-TEST_CASE_FIXTURE(node_fixture, "WATCH accepts an absent key during a rolling upgrade") {
-  local.state.use_version(2);
-  CHECK(send(first, "WATCH w;SET w 1;MULTI;EXEC") == "OK; OK; OK; nil");
+TEST_CASE("WATCH accepts an absent key during a rolling upgrade") {
+  node_fixture node({.remote_version = 2});
+  REQUIRE(node.local().state().keyspace().state().version == 2);
+  CHECK(node.send(node.first, "WATCH w;SET w 1;MULTI;EXEC") == "OK; OK; OK; nil");
 }
 
 // ---- maxmemory
@@ -205,7 +219,7 @@ TEST_CASE_FIXTURE(node_fixture, "maxmemory applies to the clients of all nodes")
   const std::string set = R"(EVAL "return redis.pcall('set','new',1) " 0)";
   CHECK(send(first, set) == oom);
   CHECK(send(first, "MULTI;" + set + ";EXEC") == "OK; QUEUED; [" + oom + "]");
-  CHECK(local.snapshot() == replica.snapshot());
+  CHECK(keyspace_snapshot(local()) == keyspace_snapshot(remote()));
   apply_remote(set);
   CHECK(send(second, "EXISTS new") == "0");
 }

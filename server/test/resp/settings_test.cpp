@@ -8,7 +8,7 @@ TEST_SUITE_BEGIN("redis: settings");
 TEST_CASE_FIXTURE(node_fixture, "CONFIG SET replicates all parameters except those of the machine") {
   CHECK(send(first, "CONFIG SET MAXMEMORY 1gb maxclients 50 lua-time-limit 7 hash-max-ziplist-value 1kb") ==
         "OK");
-  CHECK(replica.run(cluster::by_node(cluster::get_settings{})) ==
+  CHECK(run_remote(cluster::by_node(cluster::get_settings{})) ==
         R"({"busy-reply-threshold" "7" "hash-max-listpack-value" "1kb" "maxmemory" "1073741824"})");
   CHECK(server().settings().busy_threshold_ms == 7);
   CHECK(send(second, "CONFIG GET maxclients hash-max-*-value") ==
@@ -35,11 +35,11 @@ TEST_CASE_FIXTURE(redis_fixture, "CONFIG SET changes no local parameter if the r
 TEST_CASE_FIXTURE(node_fixture,
                   "CONFIG SET in a transaction takes effect if, and only if, the transaction does") {
   CHECK(send(first, "WATCH k;SET k 1;MULTI;CONFIG SET timeout 5;EXEC").ends_with("nil"));
-  CHECK(replica.run(cluster::by_node(cluster::get_settings{})) == "{}");
+  CHECK(run_remote(cluster::by_node(cluster::get_settings{})) == "{}");
   CHECK(
       send(first, "MULTI;CONFIG SET timeout 6;CONFIG GET timeout;EXEC").ends_with(R"([OK ["timeout" "6"]])"));
   CHECK(send(first, "MULTI;EVAL return(1) 0;CONFIG SET timeout 7;EXEC").ends_with("[1 OK]"));
-  CHECK(replica.run(cluster::by_node(cluster::get_settings{})) == R"({"timeout" "7"})");
+  CHECK(run_remote(cluster::by_node(cluster::get_settings{})) == R"({"timeout" "7"})");
 }
 
 TEST_CASE_FIXTURE(redis_fixture, "a node that is loading reports no cluster-wide setting") {
@@ -69,7 +69,7 @@ TEST_CASE_FIXTURE(node_fixture, "each class of client-output-buffer-limit is set
   send(third, "CONFIG SET client-output-buffer-limit 'replica 1 2 3 normal 0 1k 5'");
   step();
   step();
-  CHECK(replica.run(cluster::by_node(cluster::get_settings{})).find(R"(pubsub" "268435456 0 0")") !=
+  CHECK(run_remote(cluster::by_node(cluster::get_settings{})).find(R"(pubsub" "268435456 0 0")") !=
         std::string::npos);
   CHECK(resp::find_parameter("client-output-buffer-limit")->value(server().settings()) ==
         "normal 0 1000 5 slave 1 2 3 pubsub 268435456 0 0");
@@ -88,7 +88,7 @@ TEST_CASE_FIXTURE(node_fixture, "a limit of clients that cannot be set is refuse
     const auto reply = send(first, "CONFIG SET " + change);
     CHECK_MESSAGE(reply.find(reason) != std::string::npos, reply);
   }
-  CHECK(replica.run(cluster::by_node(cluster::get_settings{})) == "{}");
+  CHECK(run_remote(cluster::by_node(cluster::get_settings{})) == "{}");
 }
 
 TEST_CASE_FIXTURE(node_fixture, "maxmemory-clients can be a share of maxmemory") {

@@ -2,7 +2,6 @@
 
 #include "server/resp/monitoring/metrics.hpp"
 #include "server/resp/monitoring/problems.hpp"
-#include "server/router/clients/publication_relay.hpp"
 #include "server/test/resp/node_fixture.hpp"
 
 #include <fmt/format.h>
@@ -20,15 +19,11 @@ cluster::node_condition node_of(const std::string& shard, const std::string& nam
           .is_online = true};
 }
 
-/// The leader of the shard `aa`, on port 1.
+/// The leader of the shard `aa`, on port 1. It does not enable the slots by itself, because it never learns
+/// that the other node is sharded too.
 struct new_shard : node_fixture {
-  new_shard() : node_fixture({.topology = resp::topology::sharded}) {
-    auto status = std::make_shared<resp::node_status>();
-    status->cluster.name = "aa";
-    status->cluster.endpoints = {{.id = "1", .port = 1, .is_leader = true, .is_online = true}};
-    status->request_timeout = request_timeout;
-    server().node().set_status(std::move(status));
-    report_shards();
+  new_shard() : node_fixture({.topology = resp::topology::sharded, .loses_reports = true}) {
+    set_leader(true);
   }
 
   std::string problems() {
@@ -47,28 +42,37 @@ struct two_shards : new_shard {
   const std::string target_id = resp::cluster_node_id("bb", "2");
 
   two_shards() {
-    other_shards = {{"bb", {node_of("bb", "x", 2, true), node_of("bb", "y", 3, false)}, nullptr, true}};
     target.table.assign({{8'192, 16'383}, "bb", 1});
     REQUIRE(change_shard(cluster::enable_slots{"aa"}) == "OK");
     REQUIRE(change_shard(cluster::claim_slots{{{0, 8'191}}}) == "OK");
     REQUIRE(change_shard(cluster::add_shard{target}) == "OK");
+    report(target_status());
+  }
+
+  cluster::shard_status target_status() const {
+    return {{1},
+            {1},
+            {.name = "bb", .table = target.table},
+            {node_of("bb", "x", 2, true), node_of("bb", "y", 3, false)}};
+  }
+  /// The status arrives from the first node that it lists.
+  void report(const cluster::shard_status& status) {
+    const auto& sender = status.nodes.front().node;
+    deliver(cluster::from_shard{{status.state.name, sender.name, sender.peer_address}, status});
   }
 
   // These move the slot of `b`.
   void freeze() { REQUIRE(change_shard(cluster::start_move{slot_of_b, "bb", true}) == "OK"); }
-  void cancel() { REQUIRE(change_shard(cluster::cancel_move{move_id(local), "test"}) == "OK"); }
-  void release() { REQUIRE(change_shard(cluster::release_slot{move_id(local)}) == "OK"); }
+  void cancel() { REQUIRE(change_shard(cluster::cancel_move{move_id(), "test"}) == "OK"); }
+  void release() { REQUIRE(change_shard(cluster::release_slot{move_id()}) == "OK"); }
   void finish() { REQUIRE(change_shard(acquisition()) == "OK"); }
-  /// Moves it on the replica alone.
-  void move_unnoticed() {
-    REQUIRE(replica.run(cluster::change_shard{cluster::start_move{slot_of_b, "bb", true}}) == "OK");
-    REQUIRE(replica.run(cluster::change_shard{cluster::release_slot{move_id(replica)}}) == "OK");
-    REQUIRE(replica.run(cluster::change_shard{acquisition()}) == "OK");
+  /// The other node takes over, and this one gets no entries until a snapshot.
+  void lose_contact() {
+    set_leader(false);
+    fall_behind();
   }
 
-  static cluster::move_id move_id(keyspace_fixture& node) {
-    return node.state.state().shard->outgoing.value().id;
-  }
+  cluster::move_id move_id() const { return remote().state().keyspace().state().shard->outgoing.value().id; }
   cluster::learn_slots acquisition() {
     target.table.assign({{slot_of_b, slot_of_b}, "bb", 2});
     return {target};
@@ -111,8 +115,7 @@ TEST_CASE_FIXTURE(two_shards, "every way to use a foreign slot is redirected, an
 }
 
 TEST_CASE_FIXTURE(two_shards, "clients are sent to a follower of a shard whose leader has fallen silent") {
-  other_shards[0].is_reachable = false;
-  report_shards();
+  advance(2s);
   CHECK(send(first, "GET a") == "MOVED 15495 y:3");
   CHECK(has(send(first, "CLUSTER SLOTS"), R"([8192 16383 ["y" 3 )"));
   CHECK(has(send(first, "CLUSTER NODES"), "y:3@17 master,fail"));
@@ -177,9 +180,9 @@ TEST_CASE_FIXTURE(two_shards, "commands fail after the request timeout if a move
 TEST_CASE_FIXTURE(two_shards, "nothing is withheld for a client that has gone") {
   freeze();
   send(first, "GET b;GET b;GET c");
-  REQUIRE(has_withheld_replies());
+  REQUIRE(!local().clients().withheld().is_empty());
   send(second, fmt::format("CLIENT KILL ID {}", first));
-  CHECK(!has_withheld_replies());
+  CHECK(local().clients().withheld().is_empty());
 }
 
 TEST_CASE_FIXTURE(two_shards, "blocked commands follow their slot, also on empty keys") {
@@ -195,7 +198,10 @@ TEST_CASE_FIXTURE(two_shards, "blocked commands follow their slot, also on empty
     finish();
   }
   SUBCASE("by a snapshot") {
-    move_unnoticed();
+    lose_contact();
+    freeze();
+    release();
+    finish();
     install_snapshot();
   }
   CHECK(read(first) == to_target);
@@ -207,8 +213,10 @@ TEST_CASE_FIXTURE(two_shards, "blocked commands follow their slot, also on empty
 TEST_CASE_FIXTURE(two_shards, "a snapshot in which the move has ended releases the withheld replies") {
   freeze();
   send(first, "GET b");
-  REQUIRE(replica.run(cluster::change_shard{cluster::release_slot{move_id(replica)}}) == "OK");
-  REQUIRE(replica.run(cluster::change_shard{acquisition()}) == "OK");
+  lose_contact();
+  release();
+  finish();
+  CHECK(read(first) == "");
   install_snapshot();
   CHECK(read(first) == to_target);
 }
@@ -238,22 +246,46 @@ TEST_CASE_FIXTURE(two_shards, "all tracked keys are invalidated when a slot leav
   CHECK(read(first) == "");
 }
 
+TEST_CASE_FIXTURE(two_shards,
+                  "an invalidation follows the reply of its read, which a withheld reply delays") {
+  send(first, "HELLO 3;CLIENT TRACKING ON");
+  freeze();
+  send(first, "GET b;GET c;BLPOP {c}q 0");
+  apply_remote("INCR c");
+  CHECK(read(first) == "");
+  cancel();
+  CHECK(read(first) == to_source + R"(; nil; ["invalidate" ["c"]])"); // although BLPOP is still pending
+}
+
 // ---- CLUSTER, INFO and the metrics
 
+/// Records the commands for the shards on their way to the router.
+struct observed_shards : two_shards {
+  observed_shards() {
+    on_requests = [this](const resp::request_batch& batch) {
+      for (const auto& request : batch.requests)
+        if (const auto* const command = std::get_if<resp::shard_request>(&request))
+          shard_requests.push_back(*command);
+    };
+  }
+  std::vector<resp::shard_request> shard_requests;
+};
+
 TEST_CASE_FIXTURE(two_shards, "CLUSTER lists every shard, also one without slots") {
-  other_shards.push_back({"cc", {node_of("cc", "z", 4, true)}, nullptr, true});
+  REQUIRE(change_shard(cluster::add_shard{{.sender = {.name = "cc"}}}) == "OK");
+  report({{1}, {1}, {.name = "cc"}, {node_of("cc", "z", 4, true)}});
   freeze();
   CHECK(has(send(first, "CLUSTER NODES"), fmt::format("connected 0-8191 [3300->-{}]", target_id)));
   release();
   finish();
   receive(first, "CLUSTER NODES\r\n");
   CHECK(has(read_bytes(first),
-            fmt::format("{} 127.0.0.1:1@0 myself,master - 0 0 0 connected 0-3299 3301-8191\n"
-                        "{} x:2@17 master - 0 0 0 connected 3300 8192-16383\n"
-                        "{} y:3@17 slave {} 0 0 0 connected\n"
-                        "{} z:4@17 master - 0 0 0 connected\n",
-                        resp::cluster_node_id("aa", "1"), target_id, resp::cluster_node_id("bb", "3"),
-                        target_id, resp::cluster_node_id("cc", "4"))));
+            fmt::format("{} 127.0.0.1:1@0 myself,master - 0 0 {} connected 0-3299 3301-8191\n"
+                        "{} x:2@17 master - 0 0 1 connected 3300 8192-16383\n"
+                        "{} y:3@17 slave {} 0 0 1 connected\n"
+                        "{} z:4@17 master - 0 0 1 connected\n",
+                        resp::cluster_node_id("aa", "1"), local().state().applied_term().value, target_id,
+                        resp::cluster_node_id("bb", "3"), target_id, resp::cluster_node_id("cc", "4"))));
   CHECK(has(send(first, "CLUSTER SLOTS"), R"([]]] [3300 3300 ["x" 2 )"));
   CHECK(has(send(first, "CLUSTER SHARDS"), R"(["slots" [3300 3300 8192 16383] "nodes")"));
   CHECK(has(send(first, "CLUSTER REPLICAS " + target_id), "y:3@17 slave"));
@@ -262,14 +294,24 @@ TEST_CASE_FIXTURE(two_shards, "CLUSTER lists every shard, also one without slots
     CHECK_MESSAGE(has(info, part), std::string(part));
 }
 
-TEST_CASE_FIXTURE(two_shards, "the commands that change shards reach the router") {
+TEST_CASE_FIXTURE(observed_shards, "the commands that change shards reach the router") {
   namespace commands = resp::shard_commands;
-  CHECK(send(first, fmt::format("CLUSTER ADDSLOTS 9 3 4;CLUSTER MEET ::1 7000;CLUSTER MEET h 7000 8;"
-                                "CLUSTER SETSLOT 1 IMPORTING {0};CLUSTER SETSLOT 1 STABLE;"
-                                "CLUSTER SETSLOT 1 MIGRATING {0};CLUSTER SETSLOT 1 NODE {1};"
-                                "CLUSTER FORGET bb FORCE",
-                                target_id, resp::cluster_node_id("bb", "3"))) ==
-        "OK; OK; OK; OK; OK; OK; OK; OK");
+  // Each pair is a command and the start of its reply. No other shard answers.
+  const std::pair<std::string, std::string> examples[] = {
+      {"ADDSLOTS 9 3 4", "ERR A shard can claim slots only before it meets another"},
+      {"MEET ::1 7000", "TIMEOUT The node at [::1]:17000 "},
+      {"MEET h 7000 8", "TIMEOUT The node at h:8 "},
+      {"SETSLOT 1 IMPORTING " + target_id, "OK"},
+      {"SETSLOT 1 STABLE", "OK"},
+      {"SETSLOT 1 MIGRATING " + target_id, "ERR Shard bb is unreachable"},
+      {"SETSLOT 1 NODE " + resp::cluster_node_id("bb", "3"), "ERR Shard bb does not own slot 1."},
+      {"FORGET bb FORCE", "OK"}};
+  for (const auto& [command, expected] : examples) {
+    auto reply = send(first, "CLUSTER " + command);
+    advance(request_timeout + 1s);
+    reply += read(first);
+    CHECK_MESSAGE(reply.starts_with(expected), reply);
+  }
   REQUIRE(shard_requests.size() == 6);
   CHECK(cluster::to_string(std::get<commands::add_slots>(shard_requests[0].command).ranges) == "3-4 9");
   CHECK(std::get<commands::meet>(shard_requests[1].command).peer_address == "[::1]:17000");
@@ -279,7 +321,8 @@ TEST_CASE_FIXTURE(two_shards, "the commands that change shards reach the router"
   CHECK(std::get<commands::forget>(shard_requests[5].command).is_forced);
 }
 
-TEST_CASE_FIXTURE(two_shards, "a wrong or forbidden command for the shards gets an error and does nothing") {
+TEST_CASE_FIXTURE(observed_shards,
+                  "a wrong or forbidden command for the shards gets an error and does nothing") {
   for (const std::string line :
        {"ADDSLOTS 16384", "ADDSLOTS -1", "ADDSLOTS 1 1", "ADDSLOTSRANGE 2 1", "ADDSLOTSRANGE 1 2 3",
         "ADDSLOTSRANGE 0 9 9 20", "MEET h 0", "MEET h 60000", "MEET h:1 2", "MEET h 1 x", "MEET h 1 2 3",
@@ -294,10 +337,10 @@ TEST_CASE_FIXTURE(two_shards, "a wrong or forbidden command for the shards gets 
 }
 
 TEST_CASE_FIXTURE(two_shards, "INFO and the metrics describe all shards and the open move") {
-  auto status = std::make_shared<cluster::shard_status>();
-  status->keys = 7;
-  status->write_refusal = "full";
-  other_shards[0].status = status;
+  auto status = target_status();
+  status.keys = 7;
+  status.write_refusal = "full";
+  report(status);
   freeze();
   const auto info = send(first, "INFO");
   for (const auto* const part :
@@ -318,61 +361,6 @@ TEST_CASE_FIXTURE(node_fixture, "a cluster without shards reports none") {
   CHECK(!has(send(first, "INFO all"), "# Shards"));
   CHECK(!has(resp::metrics(server()), "troupe_shard_"));
   CHECK(send(first, "CLUSTER MEET h 1") == resp::cluster_disabled_error);
-}
-
-// ---- PUBLISH across shards
-
-/// Applies a relayed message, and returns whether subscribers get it.
-bool delivers(router::publication_relay& relay, const std::string& origin, std::uint64_t sequence) {
-  std::vector<store::event> events{store::publication{"c", "m"}};
-  relay.on_applied(cluster::relay_publication{origin, sequence, "c", "m"}, events);
-  return !events.empty();
-}
-
-TEST_CASE("PUBLISH goes to one node of each other shard, but SPUBLISH and notifications do not") {
-  resp::shard_view view;
-  view.shards = {{"aa", {node_of("aa", "w", 1, true)}, nullptr, true},
-                 {"bb", {node_of("bb", "x", 2, false), node_of("bb", "y", 3, true)}, nullptr, true},
-                 {"cc", {node_of("cc", "z", 4, true)}, nullptr, true}};
-  router::publication_relay relay("session");
-  relay.on_client_write({store::publication{"c", "one"}, store::publication{"c", "sharded", true},
-                         store::notification{0, "key", '$', "set"}, store::publication{"c", "two"}});
-  relay.send(view);
-  relay.send(view);
-  std::string sent;
-  relay.output.drain([&](const cluster::to_shard& envelope) {
-    for (const auto& next : std::get<cluster::forwarded_publications>(envelope.message).list)
-      sent += fmt::format("{} {} {}; ", envelope.to.node, next.sequence, next.message);
-  });
-  CHECK(sent == "y 1 one; y 2 two; z 1 one; z 2 two; ");
-}
-
-TEST_CASE("a relayed message that is repeated or late reaches no subscriber") {
-  router::publication_relay relay("session");
-  CHECK(delivers(relay, "p", 2));
-  CHECK(!delivers(relay, "p", 2));
-  CHECK(!delivers(relay, "p", 1));
-  for (std::size_t n = 0; n < router::publication_relay::max_origins; ++n) {
-    REQUIRE(delivers(relay, std::to_string(n), 1));
-    REQUIRE(delivers(relay, "p", n + 3));
-  }
-  CHECK(!delivers(relay, "p", 3));
-  CHECK(relay.on_message({{{"p", 3, "c", "m"}}}).empty());
-  CHECK(delivers(relay, "0", 1)); // the origin that has been silent for longest is forgotten
-}
-
-TEST_CASE("relayed messages are dropped while too many wait for the log") {
-  router::publication_relay relay("session");
-  const std::string text(router::publication_relay::max_pending_bytes / 4, 'm');
-  const auto receive = [&](std::uint64_t sequence) {
-    return relay.on_message({{{"p", sequence, "c", text}}});
-  };
-  const auto oldest = receive(1);
-  REQUIRE(oldest.size() == 1);
-  CHECK(receive(2).size() + receive(3).size() == 2);
-  CHECK(receive(4).empty());
-  relay.on_ended(std::get<replication::requesters::relay>(oldest[0].from));
-  CHECK(receive(5).size() == 1);
 }
 
 TEST_SUITE_END();

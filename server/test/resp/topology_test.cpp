@@ -101,7 +101,7 @@ TEST_CASE("SENTINEL CKQUORUM and FAILOVER count only reachable voters") {
 
 /// A follower in the `sentinel` topology.
 struct sentinel_node : node_fixture {
-  sentinel_node() : node_fixture({.topology = topology::sentinel}) { set_leader(false); }
+  sentinel_node() : node_fixture({.topology = topology::sentinel}) {}
 };
 
 TEST_CASE_FIXTURE(sentinel_node,
@@ -128,10 +128,11 @@ TEST_CASE_FIXTURE(sentinel_node,
 TEST_CASE_FIXTURE(sentinel_node, "a change of role lets a write, a pipeline and a transaction finish") {
   send(third, "MULTI;INCR c");
   hold();
-  send(first, "INCR a");
   receive(second, "INCR b\r\nINC");
+  send(first, "INCR a");
   set_leader(true);
-  step(1);
+  step();
+  CHECK(in_flight() == "1: INCR a");
   CHECK_FALSE((is_half_closed(first) || is_half_closed(second) || is_half_closed(third)));
   receive(second, "R b\r\n");
   send(third, "EXEC");

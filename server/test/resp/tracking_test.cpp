@@ -45,12 +45,10 @@ TEST_CASE_FIXTURE(tracking_fixture,
   CHECK(send(first, "CLIENT TRACKING ON;MULTI;GET k;INCR k;EXEC") ==
         "OK; OK; QUEUED; QUEUED; [nil 1]; " + invalidation("k"));
   hold();
-  send(first, "GET slow;GET k;BLPOP q 0");
-  step(1);
+  send(first, "GET k;BLPOP q 0");
+  step();
   apply_remote("INCR k");
-  CHECK(read(first) == "");
-  step(0);
-  CHECK(read(first) == R"(nil; "1"; )" + invalidation("k")); // although BLPOP is still pending
+  CHECK(read(first) == R"("1"; )" + invalidation("k")); // although BLPOP is still pending
 }
 
 TEST_CASE_FIXTURE(tracking_fixture, "NOLOOP hides a client's writes, but not the expiry of its keys") {
@@ -124,9 +122,11 @@ TEST_CASE_FIXTURE(tracking_fixture, "the tracking table is bounded, and costs no
   for (int n = 0; n < 100; ++n)
     send(connect(), "CLIENT TRACKING ON;GET b;QUIT");
   CHECK(server().tracking().table().item_count() < 5);
+  std::optional<resp::router_settings> sent;
+  on_requests = [&](const resp::request_batch& batch) { sent = batch.settings; };
   send(first, "RESET");
   CHECK(server().tracking().table().bytes() == 0);
-  CHECK_FALSE(local.options.wants_modified_keys);
+  CHECK_FALSE(sent.value().wants_modified_keys);
 }
 
 TEST_CASE_FIXTURE(tracking_fixture, "BCAST names only the keys that the user may read") {

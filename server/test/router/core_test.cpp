@@ -1,0 +1,148 @@
+// What one step of the router promises.
+
+#include "server/test/router/router_fixture.hpp"
+#include "server/test/store/keyspace_fixture.hpp"
+
+#include <doctest/doctest.h>
+
+#include <algorithm>
+
+namespace troupe::test::router_core_test {
+
+using namespace std::chrono_literals;
+
+/// The local node leads. The test takes each of its steps.
+struct stepped_leader : router_fixture {
+  explicit stepped_leader(const router::options& options = {}) : router_fixture({.options = options}) {
+    start();
+    set_leader(true);
+    log_lines.clear();
+  }
+
+  /// One batch, in which each command has a client of its own.
+  router::effects submit(const std::vector<std::string>& commands) {
+    resp::request_batch batch;
+    for (const auto& line : commands)
+      batch.requests.emplace_back(
+          cluster::store_request{{++last_client, 1}, 0, cluster::run_command{to_command(line)}});
+    return step_local(std::move(batch));
+  }
+  /// Returns the effects of the step that gets the committed entries.
+  router::effects commit(const actors::propose& proposal) {
+    auto response = append(proposal);
+    response.commit.returns_credit = true;
+    step_local(std::move(response.outcomes));
+    return step_local(std::move(response.commit));
+  }
+  router::effects take_next_step() { return step_local(router::next_step{now()}); }
+
+  std::uint64_t last_client = 0;
+};
+
+/// The formatted replies, each followed by `;`.
+std::string replies_in(const router::effects& effects) {
+  std::string text;
+  if (effects.responses)
+    for (const auto& response : effects.responses->responses)
+      if (const auto* const reply = std::get_if<resp::store_reply>(&response))
+        text += format_reply(reply->bytes) + ';';
+  return text;
+}
+
+template <class Message>
+bool tells_peer(const router::effects& effects) {
+  return std::ranges::any_of(effects.to_peers,
+                             [](const auto& next) { return std::holds_alternative<Message>(next.message); });
+}
+
+TEST_SUITE_BEGIN("router: steps");
+
+TEST_CASE_FIXTURE(stepped_leader, "the writes of one request batch leave as one entry") {
+  const auto proposal = submit({"SET a 1", "INCR a", "INCR a"}).proposals;
+  REQUIRE(proposal.requests.size() == 1);
+  CHECK(replies_in(commit(proposal)) == "OK;2;3;");
+}
+
+TEST_CASE_FIXTURE(stepped_leader, "a trial has a step of its own, after the replies that were ready") {
+  const auto submitted = submit(
+      {"SET k 1", R"lua(EVAL "redis.log(redis.LOG_WARNING, 'runs') return redis.call('incr', 'k')" 0)lua"});
+  REQUIRE(submitted.proposals.requests.size() == 1);
+  CHECK(submitted.next_step_at == never); // the trial must see the SET
+
+  const auto applied = commit(submitted.proposals);
+  CHECK(replies_in(applied) == "OK;");
+  CHECK(applied.proposals.requests.empty());
+  CHECK(applied.next_step_at == now());
+  CHECK(step_local(router::tick{now()}).proposals.requests.empty());
+  CHECK(submit({}).proposals.requests.empty());
+  CHECK(log_lines.empty());
+
+  const auto tried = take_next_step();
+  CHECK(log_lines == std::vector<std::string>{"script: runs"});
+  CHECK(replies_in(tried) == "");
+  REQUIRE(tried.proposals.requests.size() == 1);
+  CHECK(replies_in(commit(tried.proposals)) == "2;");
+  CHECK(log_lines.size() == 1); // applying the entry does not run the script again
+}
+
+struct slow_scripts : stepped_leader {
+  slow_scripts() : stepped_leader({.script_step_time = 1us}) {}
+};
+
+TEST_CASE_FIXTURE(slow_scripts, "a slow script yields the busy notice, and no part of the trial's batch") {
+  submit({R"(EVAL "return 1" 0)", R"(EVAL "for i = 1, 100000 do end return 2" 0)"});
+  const auto tried = take_next_step();
+  REQUIRE(!yields.empty());
+  CHECK(tells_peer<cluster::leader_busy>(yields.front()));
+  CHECK(std::ranges::all_of(yields, [](const auto& sent) { return sent.proposals.requests.empty(); }));
+  CHECK(!tells_peer<cluster::leader_busy>(tried));
+  CHECK(tells_peer<cluster::leader_idle>(tried));
+  CHECK(replies_in(commit(tried.proposals)) == "1;2;");
+}
+
+TEST_CASE_FIXTURE(stepped_leader, "an idle router asks for no further step") {
+  const auto applied = commit(submit({"SET k 1"}).proposals);
+  CHECK(replies_in(applied) == "OK;");
+  for (const auto& effects : {applied, take_next_step(), step_local(router::tick{now()})}) {
+    CHECK(effects.next_step_at == never);
+    CHECK(effects.next_deadline > now());
+  }
+}
+
+struct small_window : stepped_leader {
+  small_window() : stepped_leader({.response_window_bytes = 20'000}) {}
+};
+
+TEST_CASE_FIXTURE(small_window, "applying stops at a full response window, and continues with the credit") {
+  actors::propose proposal;
+  for (int n = 0; n < 3; ++n) // each message takes half of the window
+    proposal.requests.push_back(submit({"PUBLISH c " + std::string(10'000, 'm')}).proposals.requests.at(0));
+  const auto before = local().state().applied();
+  REQUIRE(commit(proposal).next_step_at == now());
+  const auto full = take_next_step();
+  CHECK(full.responses.value().returns_credit);
+  CHECK(full.next_step_at == never);
+  CHECK(full.commit_credits == 0);
+  CHECK(!take_next_step().responses);
+  CHECK(local().state().applied() == before + 2);
+
+  const auto resumed = step_local(router::response_credit{});
+  CHECK(local().state().applied() == before + 3);
+  CHECK(replies_in(resumed) == "0;");
+  CHECK(resumed.commit_credits == 1);
+}
+
+TEST_CASE_FIXTURE(stepped_leader, "a step that ends in a fatal error returns no replies") {
+  auto response = append(submit({"DEL k"}).proposals);
+  step_local(std::move(response.outcomes));
+  // This node has not been started as a part of a shard.
+  const auto fatal = cluster::encode_payload({{}, 0, cluster::change_shard{cluster::enable_slots{"aa"}}});
+  response.commit.entries.push_back(append({{fatal}}).commit.entries.at(0));
+  const auto effects = step_local(std::move(response.commit));
+  CHECK(effects.fatal_error.value_or("").ends_with("start it with --topology sharded"));
+  CHECK(!effects.responses);
+}
+
+TEST_SUITE_END();
+
+} // namespace troupe::test::router_core_test
