@@ -77,7 +77,7 @@ raft_runner::behavior_type raft_runner::make_behavior() {
       [this](storage_stats_request) {
         send(actors_->raft_listener, storage_stats{core_.stored_index(), sync_latency_});
       },
-      [this](raft::apply_progress report) { step(report); },
+      [this](raft::apply_progress& report) { step(std::move(report)); },
       [this](raft::connection_closed event) { step(event); },
       [this](raft::renew_lease request) { step(request); },
       [this](start) { on_start(); },

@@ -133,9 +133,26 @@ struct lease_promise {
   TROUPE_CODED_FIELDS("lease_promise", 13, term, sequence);
 };
 
-using peer_message = std::variant<pre_vote_request, pre_vote_reply, vote_request, vote_reply, append_request,
-                                  append_accepted, append_rejected, commit_notice, timeout_now,
-                                  snapshot_chunk, snapshot_reply, lease_request, lease_promise>;
+/// Asks a voter to confirm that the sender still leads, for a ReadIndex round (thesis 6.4). See
+/// protocol/raft/read_index.cpp.
+struct confirm_request {
+  term_number term;
+  sequence_number sequence; ///< echoed in the response
+  TROUPE_CODED_FIELDS("confirm_request", 14, term, sequence);
+};
+
+/// The sender had not voted in a later term when the request arrived. It says nothing about the sender's log
+/// and promises nothing, so it does not wait for the disk.
+struct confirm_reply {
+  term_number term;
+  sequence_number sequence;
+  TROUPE_CODED_FIELDS("confirm_reply", 15, term, sequence);
+};
+
+using peer_message =
+    std::variant<pre_vote_request, pre_vote_reply, vote_request, vote_reply, append_request, append_accepted,
+                 append_rejected, commit_notice, timeout_now, snapshot_chunk, snapshot_reply, lease_request,
+                 lease_promise, confirm_request, confirm_reply>;
 
 /// Identifies a leader's message. Includes the term, because sequence numbers restart in each term.
 struct message_id {

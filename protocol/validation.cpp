@@ -95,6 +95,12 @@ struct message_validator {
   std::string_view operator()(const lease_promise& message) const {
     return message.term.value == 0 ? zero_term_error : "";
   }
+  std::string_view operator()(const confirm_request& message) const {
+    return message.term.value == 0 ? zero_term_error : "";
+  }
+  std::string_view operator()(const confirm_reply& message) const {
+    return message.term.value == 0 ? zero_term_error : "";
+  }
   std::string_view operator()(const timeout_now& message) const {
     return message.term.value == 0 ? zero_term_error : "";
   }

@@ -64,6 +64,13 @@ struct pending_read {
   sequence_number min_sequence; ///< only responses with at least this sequence number confirm the read
 };
 
+/// One attempt to confirm leadership, for the reads that were pending when it began.
+struct read_round {
+  sequence_number sequence; ///< of its first message
+  /// When to repeat the `confirm_request`. `never` if the round uses appends, which the policy repeats.
+  instant retry_at = never;
+};
+
 /// The latest request for an on-demand lease.
 struct lease_round {
   std::uint64_t read_id = 0; ///< of the `renew_lease`
@@ -89,8 +96,7 @@ struct leader {
   bool backpressure_active = false;
 
   std::deque<pending_read> pending_reads;
-  /// The first sequence number of the ReadIndex round in progress.
-  std::optional<sequence_number> read_round;
+  std::optional<raft::read_round> read_round;
   std::optional<raft::lease_round> lease_round;
   /// The end of the latest on-demand lease that a quorum of the active configuration has promised.
   std::optional<instant> promised_lease;
@@ -263,11 +269,15 @@ class core {
   }
 
   // read_index.cpp
+  void on_message(replica_id from, confirm_request& message);
+  void on_message(replica_id from, confirm_reply& message);
   bool is_sole_voter() const;
   bool enqueue_read(std::uint64_t id);
   bool is_confirmed_by_sender(const forwarded_read& read) const;
   instant standing_lease_until() const;
   void serve_reads();
+  void start_read_round();
+  void request_confirmations(std::size_t max_recipients);
   void reject_reads(reject_reason reason);
 
   // lease.cpp
@@ -299,6 +309,7 @@ class core {
   timeout_backoff backoff_{options_.election_timeout_min, options_.max_timeout_scale};
   stall_detector stalls_;
   connection_state connections_;
+  std::vector<replica_id> confirming_; ///< see apply_progress::confirming
 
   hard_state hard_state_;
   raft::log log_;

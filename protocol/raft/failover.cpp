@@ -56,7 +56,10 @@ void core::yield_to_pre_candidate(replica_id from, const pre_vote_request& reque
 
 // ---- stalls
 
-void core::handle(apply_progress& in) { stalls_.on_report(in, commit_, now_); }
+void core::handle(apply_progress& in) {
+  stalls_.on_report(in, commit_, now_);
+  confirming_ = std::move(in.confirming);
+}
 
 void core::track_storage_stall() {
   auto& state = leader_state();

@@ -23,6 +23,7 @@ progress* core::find_progress(replica_id id) {
 
 leader_view core::view() const {
   const auto& state = std::get<leader>(role_);
+  const bool round_uses_appends = state.read_round && state.read_round->retry_at == never;
   return {.options = options_,
           .configuration = active_configuration(),
           .log = log_,
@@ -33,7 +34,7 @@ leader_view core::view() const {
           .response_timeout = response_timeout(),
           .commit = commit_,
           .term_start = state.term_start,
-          .read_round = state.read_round};
+          .read_round = round_uses_appends ? std::optional(state.read_round->sequence) : std::nullopt};
 }
 
 /// Rebuilds the progress list from the active configuration, keeping the state of existing followers.
@@ -328,6 +329,8 @@ instant core::leader_deadline() const {
   auto deadline = std::min(last_quorum_contact() + response_timeout(), stall_deadline());
   if (state.transfer)
     deadline = std::min(deadline, state.transfer->deadline);
+  if (state.read_round)
+    deadline = std::min(deadline, state.read_round->retry_at);
   const auto current = view();
   deadline = std::min(deadline, state.policy->next_deadline(current));
   for (const auto& peer : state.followers) {

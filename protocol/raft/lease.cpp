@@ -43,7 +43,7 @@ void core::on_message(replica_id from, lease_promise& message) {
   auto& state = leader_state();
   if (!state.lease_round || state.lease_round->sequence != message.sequence)
     return;
-  peer->acked_sequence = std::max(peer->acked_sequence, message.sequence); // confirms the earlier reads
+  peer->confirmed_sequence = std::max(peer->confirmed_sequence, message.sequence);
   state.lease_round->promised.insert(from);
   if (is_quorum(state.lease_round->promised))
     state.promised_lease = state.lease_round->sent_at + options_.on_demand_lease;

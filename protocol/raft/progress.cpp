@@ -134,6 +134,7 @@ std::optional<inflight> progress::on_response(sequence_number sequence, instant 
   }
   if (found) {
     acked_sequence = std::max(acked_sequence, sequence);
+    confirmed_sequence = std::max(confirmed_sequence, sequence);
     acked_sent_at = std::max(acked_sent_at, found->sent_at);
     rtt.add(now - found->sent_at);
     retries = 0;

@@ -65,9 +65,12 @@ struct progress {
   sequence_number first_sequence;
   sequence_number last_sequence; ///< of the last message sent
   instant last_sent;
-  /// The sequence number and send time of the latest message that got a response in this term.
+  /// The sequence number and send time of the latest append or snapshot chunk that got a response in this
+  /// term. Such a response shows that the follower's disk works, and that it has renewed leader stickiness.
   sequence_number acked_sequence;
   instant acked_sent_at;
+  /// The latest message of any kind that got a response in this term. It only confirms earlier reads.
+  sequence_number confirmed_sequence;
   /// The highest commit index sent to the follower.
   log_index sent_commit;
 

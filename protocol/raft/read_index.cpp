@@ -2,7 +2,9 @@
 
 #include "protocol/raft/core.hpp"
 
+#include <algorithm>
 #include <limits>
+#include <tuple>
 
 namespace troupe::raft {
 
@@ -74,7 +76,8 @@ void core::serve_reads() {
     return;
   const auto lease = standing_lease_until();
   constexpr sequence_number max_sequence{std::numeric_limits<std::uint64_t>::max()};
-  const auto confirmed = quorum_value(max_sequence, [](const progress& peer) { return peer.acked_sequence; });
+  const auto confirmed =
+      quorum_value(max_sequence, [](const progress& peer) { return peer.confirmed_sequence; });
 
   while (!state.pending_reads.empty() &&
          (now_ < lease || state.pending_reads.front().min_sequence <= confirmed)) {
@@ -82,19 +85,71 @@ void core::serve_reads() {
     effects_.ready_reads.push_back({id, now_ < lease ? lease : renewed_lease_until(id)});
     state.pending_reads.pop_front();
   }
-  if (state.read_round && *state.read_round <= confirmed)
-    state.read_round.reset();
-  // One round confirms all reads that are pending now.
   if (state.pending_reads.empty())
     state.read_round.reset();
-  else if (!state.read_round)
-    state.read_round = state.next_sequence;
+  else if (!state.read_round || state.read_round->sequence <= confirmed)
+    start_read_round();
+  else if (now_ >= state.read_round->retry_at)
+    request_confirmations(state.followers.size());
 }
 
 void core::reject_reads(reject_reason reason) {
   for (const auto& read : leader_state().pending_reads)
     effects_.rejected_reads.push_back({read.id, reason});
   leader_state().pending_reads.clear();
+}
+
+// ---- ReadIndex rounds. See docs/decisions/0051-reads-do-not-wait-for-disks.md.
+
+/// One round confirms all reads that are pending now. If a voter might not understand `confirm_request`, the
+/// replication policy sends appends instead.
+void core::start_read_round() {
+  auto& state = leader_state();
+  state.read_round = raft::read_round{state.next_sequence};
+  if (!std::ranges::includes(confirming_, active_configuration().voters))
+    return;
+  ++state.next_sequence; // a read that arrives from now on needs the next round
+  request_confirmations(is_voter() ? quorum() - 1 : quorum());
+}
+
+/// Prefers the voters that responded last, because they are known to be alive. A snapshot in transit would
+/// delay the request. Late acknowledgements do not matter here: they may only mean that a disk is slow.
+void core::request_confirmations(std::size_t max_recipients) {
+  auto& state = leader_state();
+  auto& round = *state.read_round;
+  std::vector<const progress*> recipients;
+  for (const auto& peer : state.followers)
+    if (active_configuration().is_voter(peer.id) && peer.confirmed_sequence < round.sequence)
+      recipients.push_back(&peer);
+  std::ranges::sort(recipients, std::greater{}, [this](const progress* peer) {
+    return std::tuple{!connections_.closed.contains(peer->id), peer->state != progress_state::snapshot,
+                      peer->confirmed_sequence, peer->id};
+  });
+  recipients.resize(std::min(recipients.size(), max_recipients));
+  for (const auto* peer : recipients)
+    send_as_leader(peer->id, confirm_request{hard_state_.term, round.sequence});
+  round.retry_at = now_ + options_.retry_min;
+}
+
+/// The reply need not wait for the disk, even if this term is not durable yet. A vote is sent only once its
+/// term is durable, so no crash can have made this replica forget a vote in a later term. The request may be
+/// stale, so it does not reset the election timer.
+void core::on_message(replica_id from, confirm_request& message) {
+  if (!observe_term(message.term))
+    return reject_stale_leader(from, message.term);
+  send(from, confirm_reply{hard_state_.term, message.sequence});
+}
+
+/// The sender's disk may hang, and it has not renewed leader stickiness. So the reply must not count for
+/// CheckQuorum, the lease or the round-trip time.
+void core::on_message(replica_id from, confirm_reply& message) {
+  if (!observe_term(message.term))
+    return;
+  auto* peer = find_progress(from);
+  if (!peer)
+    return;
+  if (const auto& round = leader_state().read_round; round && round->sequence == message.sequence)
+    peer->confirmed_sequence = std::max(peer->confirmed_sequence, round->sequence);
 }
 
 } // namespace troupe::raft

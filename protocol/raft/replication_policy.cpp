@@ -27,7 +27,7 @@ bool expects_all_entries(const leader_view& leader, const progress& peer) {
 bool expects_read_round(const leader_view& leader, const progress& peer) {
   const bool is_on_its_way = peer.expects_response(leader.now, leader.options);
   return !leader.read_round ||
-         (is_on_its_way ? peer.last_sequence : peer.acked_sequence) >= *leader.read_round;
+         (is_on_its_way ? peer.last_sequence : peer.confirmed_sequence) >= *leader.read_round;
 }
 
 bool holds_for_quorum(const leader_view& leader, bool (*holds)(const leader_view&, const progress&)) {
@@ -51,7 +51,7 @@ bool can_advance_quorum(const leader_view& leader, const progress& peer) {
 std::uint64_t turn_of(const leader_view& leader, const progress& peer) {
   return leader.options.replication == replication_mode::minimal_quorum
              ? peer.last_sequence.value
-             : std::numeric_limits<std::uint64_t>::max() - peer.acked_sequence.value;
+             : std::numeric_limits<std::uint64_t>::max() - peer.confirmed_sequence.value;
 }
 
 } // namespace
@@ -106,10 +106,11 @@ class all_followers_policy final : public replication_policy {
     return leader.options.heartbeat_interval;
   }
 
+  /// Even a late follower learns that the entries sent to it are committed: its disk may be slow, and its
+  /// reads wait for the commit index.
   std::optional<replica_id> next_commit_recipient(const leader_view& leader) override {
     for (const auto& peer : leader.followers)
-      if (peer.sent_commit < leader.commit && peer.state != progress_state::snapshot &&
-          streams_to(leader, peer))
+      if (peer.sent_commit < std::min(leader.commit, peer.next - 1) && peer.state != progress_state::snapshot)
         return peer.id;
     return std::nullopt;
   }

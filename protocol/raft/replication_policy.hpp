@@ -26,7 +26,7 @@ struct leader_view {
   duration response_timeout; ///< see core::response_timeout
   log_index commit;
   log_index term_start; ///< the index of this term's no-op
-  /// The first sequence number of the ReadIndex round in progress.
+  /// The first sequence number of the ReadIndex round in progress, if that round uses appends.
   std::optional<sequence_number> read_round;
 };
 

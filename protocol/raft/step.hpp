@@ -151,7 +151,10 @@ struct connection_closed {
 struct apply_progress {
   log_index applied;
   duration max_pause{0}; ///< how long one request may keep the state machine busy, such as the script timeout
-  TROUPE_FIELDS("apply_progress", applied, max_pause);
+  /// The replicas that are known to understand `confirm_request`; sorted. While a voter is missing, ReadIndex
+  /// rounds use appends, whose responses wait for the followers' disks.
+  std::vector<replica_id> confirming = {};
+  TROUPE_FIELDS("apply_progress", applied, max_pause, confirming);
 };
 
 using input =

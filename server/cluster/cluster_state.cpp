@@ -81,6 +81,17 @@ bool cluster_state::all_members_run(std::uint32_t command_version) const {
                      [=](const member& peer) { return peer.version == command_version; });
 }
 
+/// A member's own version is not enough, because it may be downgraded until the cluster version has risen. A
+/// removed node no longer holds that version back, but can still be a voter, so Raft needs the ids.
+std::vector<replica_id> cluster_state::confirming_members() const {
+  constexpr std::uint32_t first_version = 4;
+  std::vector<replica_id> ids;
+  if (version_ >= first_version)
+    for (const auto& node : members_)
+      ids.push_back(node.id);
+  return ids;
+}
+
 // ---- sessions
 
 bool cluster_state::is_next_in_session(const write_id& id) const {

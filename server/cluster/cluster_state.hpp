@@ -68,6 +68,8 @@ class cluster_state {
   std::uint32_t version() const { return version_; }
   /// Whether every member last reported this version.
   bool all_members_run(std::uint32_t command_version) const;
+  /// The members that are certain to understand `confirm_request`; sorted.
+  std::vector<replica_id> confirming_members() const;
 
   /// Whether the write has its session's next sequence number, and so would be applied.
   bool is_next_in_session(const write_id& id) const;

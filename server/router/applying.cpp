@@ -186,7 +186,8 @@ duration core::max_pause() const {
 
 void core::report_progress() {
   reported_max_pause_ = max_pause();
-  effects_.progress = raft::apply_progress{state_.applied(), reported_max_pause_};
+  effects_.progress =
+      raft::apply_progress{state_.applied(), reported_max_pause_, state_.cluster().confirming_members()};
 }
 
 } // namespace troupe::router

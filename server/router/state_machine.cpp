@@ -9,7 +9,8 @@ namespace troupe::router {
 state_machine::state_machine(const std::vector<replica_id>& initial_members,
                              actors::snapshot_options snapshots, std::uint32_t max_version)
     : store_(initial_members, max_version),
-      progress_(store_, snapshots, max_version), configuration_{initial_members, {}} {}
+      progress_(store_, snapshots, store::checksum_version(max_version)), configuration_{initial_members,
+                                                                                         {}} {}
 
 applied_entry state_machine::apply(const raft::entry& entry, const cluster::log_payload* payload,
                                    const store::output_options& options, batch_position position) {

@@ -167,10 +167,14 @@ void server_process::on_link_event(cluster::link_event event) {
 
 void server_process::deliver(cluster::link_event event) {
   router_inputs_ += std::holds_alternative<raft::received>(event) ? 0 : 1;
-  if (const auto* const received = std::get_if<raft::received>(&event))
+  if (const auto* const received = std::get_if<raft::received>(&event)) {
     cluster_.stickiness_checker().on_receive(node_.member, *received);
-  else if (const auto* const closed = std::get_if<cluster::peer_disconnected>(&event))
+    if (machine_.version < 4 && std::holds_alternative<confirm_request>(received->message))
+      cluster_.add_violation(fmt::format("an older node gets no newer message: {} has version {}",
+                                         machine_.name, machine_.version));
+  } else if (const auto* const closed = std::get_if<cluster::peer_disconnected>(&event)) {
     cluster_.stickiness_checker().on_connection_closed(node_.member, closed->peer);
+  }
   std::vector<cluster::link_event> events;
   events.push_back(std::move(event));
   server_->receive(std::move(events));

@@ -153,6 +153,12 @@ TEST_CASE("the encoding of every peer message is stable") {
                                 "0300000000000000"},
       {lease_promise{{4}, {3}}, "0d"
                                 "0400000000000000"
+                                "0300000000000000"},
+      {confirm_request{{4}, {3}}, "0e"
+                                  "0400000000000000"
+                                  "0300000000000000"},
+      {confirm_reply{{4}, {3}}, "0f"
+                                "0400000000000000"
                                 "0300000000000000"}};
   REQUIRE(cases.size() == std::variant_size_v<peer_message>);
   for (std::size_t n = 0; n < cases.size(); ++n) {

@@ -208,6 +208,10 @@ lease_request make(lease_request) { return {*term_from(1), {*at_least(0)}}; }
 
 lease_promise make(lease_promise) { return {*term_from(1), {*at_least(0)}}; }
 
+confirm_request make(confirm_request) { return {*term_from(1), {*at_least(0)}}; }
+
+confirm_reply make(confirm_reply) { return {*term_from(1), {*at_least(0)}}; }
+
 snapshot_chunk make(const snapshot_chunk&) {
   const auto term = *term_from(1);
   const auto members = *configuration();

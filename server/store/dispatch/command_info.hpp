@@ -21,8 +21,14 @@ using arg_span = std::span<const std::string_view>;
 class command_context;
 
 /// The latest command set version. Release 0.3.0 has version 3. Increment it for the first change after a
-/// release that adds a command or changes what a write does.
-inline constexpr std::uint32_t latest_command_version = 3;
+/// release that adds a command or a peer message, or changes what a write does.
+inline constexpr std::uint32_t latest_command_version = 4;
+
+/// Nodes compare their checksums only if this value is equal. Version 4 serializes the state exactly as
+/// version 3 does, so the comparison continues during that upgrade.
+constexpr std::uint32_t checksum_version(std::uint32_t command_version) {
+  return command_version == 4 ? 3 : command_version;
+}
 
 /// Row option: the command set version that introduced the command. The default is 1.
 enum class since : std::uint32_t {};

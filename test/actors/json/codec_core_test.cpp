@@ -68,6 +68,7 @@ void run_with_faults(std::uint64_t seed, round_trip_checker& checker) {
       continue;
     }
     group.step(*leader, raft::propose{{make_put(fmt::format("v{}\n", i))}});
+    group.step(*leader, raft::apply_progress{{}, {}, voters(cluster_size).voters});
     group.step(*leader, raft::renew_lease{static_cast<std::uint64_t>(i)});
     if (chance(5)) {
       group.step(*leader, raft::transfer_leadership{id_of(node_index)});

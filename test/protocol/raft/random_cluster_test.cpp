@@ -140,6 +140,8 @@ class fault_simulation {
 
   void run_workload(std::size_t leader) {
     cluster_.step(leader, raft::propose{{make_put(fmt::format("v{}", ++proposed_))}});
+    if (with_probability(0.1)) // switches between the two kinds of ReadIndex round
+      cluster_.step(leader, raft::apply_progress{{}, {}, voters(with_probability(0.7) ? size_ : 1).voters});
     cluster_.step(leader, raft::read_index{{++last_read_id_}});
     if (with_probability(0.05)) // a burst that takes several appends
       for (int i = 0; i < 40; ++i)
