@@ -69,7 +69,6 @@ echo "$key_counts" | tr , '\n' | sort -Cnu || usage_error "the numbers of --keys
 # shellcheck source=server/test/bench/servers.sh
 . "$here/servers.sh"
 note() { echo "$*" >>"$work_dir/notes"; }
-progress() { echo "scripts/bench: $*" >&2; }
 
 # ---- Systems. Each has a directory, with its client ports and its process ids in the files `ports` and `pids`.
 # Its nodes are named after their ports.
@@ -86,21 +85,6 @@ add_system() {
 add_node() {
   port_of "$1" >>"$directory/ports"
   pid_of "$1" >>"$directory/pids"
-}
-
-find_valkey() {
-  valkey=${VALKEY_SERVER:-$PWD/build/valkey/bin/valkey-server}
-  if [ -z "${VALKEY_SERVER:-}" ] && [ ! -x "$valkey" ]; then
-    progress "looking for Valkey"
-    micromamba create -q -y -p "$PWD/build/valkey" -c conda-forge valkey-server >"$(log_of micromamba)" 2>&1 ||
-      valkey=$(command -v valkey-server || echo "$redis_server")
-  fi
-  version=$("$valkey" --version)
-  version=$(echo "$version" | sed 's/ server v=/ /; s/ sha=.*//')
-  case $version in
-    Valkey*) note "valkey is $version, with appendfsync always." ;;
-    *) note "Valkey is not available: the rows named valkey are $version, with appendfsync always." ;;
-  esac
 }
 
 # start_valkey NAME NODES
@@ -173,7 +157,10 @@ add_other() {
 
 start_systems() {
   is_wanted() { matches "$systems_pattern" "$1"; }
-  if is_wanted valkey || is_wanted valkey-3; then find_valkey; fi
+  if is_wanted valkey || is_wanted valkey-3; then
+    find_valkey
+    note "$valkey_note"
+  fi
   if is_wanted valkey; then
     start_valkey valkey 1
     references=valkey
