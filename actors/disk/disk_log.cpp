@@ -76,10 +76,10 @@ void disk_log::check_initialized(const recovery_result& recovery, bool has_ident
 /// Syncs the recovered tail, which the previous process may have left unsynced, and starts a new segment.
 void disk_log::open(recovery_result recovery) {
   for (const auto& info : recovery.segments)
-    segments_.push_back({info.number, info.last_entry, info.key, info.file_bytes});
+    segments_.push_back({info.number, segment_name(info.number), info.last_entry, info.key, info.file_bytes});
   if (!recovery.segments.empty()) {
     const auto& last = recovery.segments.back();
-    const auto name = segment_name(last.number);
+    const auto& name = segments_.back().name;
     if (recovery.torn_at)
       warnings_.push_back(fmt::format("{}: truncated at byte {}: discarded {} bytes of a torn write",
                                       files_.path_of(name), last.bytes, recovery.torn_bytes));
@@ -245,10 +245,10 @@ void disk_log::append(const batch& pending) {
   // Roll over instead of growing the file: recover.cpp treats growth as damage.
   const auto batch_bytes = batch_record_bytes + records.size();
   if (offset_ + batch_bytes + batch_record_bytes > segments_.back().file_bytes) {
-    files_.sync(segment_name(segments_.back().number)); // only the last segment may have a torn marker
+    files_.sync(segments_.back().name); // only the last segment may have a torn marker
     begin_segment(segments_.back().number + 1, batch_bytes);
   }
-  const auto name = segment_name(segments_.back().number);
+  const auto& name = segments_.back().name;
   std::string bytes;
   bytes.reserve(batch_bytes);
   write_record(batch_record{segments_.back().key, offset_}, bytes);
@@ -265,7 +265,7 @@ void disk_log::append(const batch& pending) {
 void disk_log::clear_torn_tail() {
   if (torn_bytes_ == 0)
     return;
-  const auto name = segment_name(segments_.back().number);
+  const auto& name = segments_.back().name;
   files_.write(name, offset_, std::string(torn_bytes_, '\0'));
   files_.sync(name);
   torn_bytes_ = 0;
@@ -405,7 +405,7 @@ void disk_log::begin_segment(std::uint64_t number, std::size_t batch_bytes) {
   // The seal only helps to detect the loss of the new segment, and any prefix of it is valid.
   if (!segments_.empty())
     try_if_room([&] { files_.write(segment_name(number - 1), sealed_marker_offset, sealed_marker); });
-  segments_.push_back({number, {}, key, file_bytes});
+  segments_.push_back({number, name, {}, key, file_bytes});
 }
 
 /// Writes the next batch's header in advance, without a sync. It proves that the preceding data was durable,
@@ -414,7 +414,7 @@ void disk_log::mark_durable() {
   std::string marker;
   write_record(batch_record{segments_.back().key, offset_}, marker);
   // On a copy-on-write file system, even preallocated space can run out.
-  if (!try_if_room([&] { files_.write(segment_name(segments_.back().number), offset_, marker); }))
+  if (!try_if_room([&] { files_.write(segments_.back().name, offset_, marker); }))
     torn_bytes_ = marker.size();
 }
 
@@ -422,7 +422,7 @@ void disk_log::mark_durable() {
 void disk_log::remove_compacted_segment() {
   failed_ = true; // cleared on success
   index_->remove(segments_.front().number);
-  is_removal_postponed_ = !try_if_room([&] { files_.remove(segment_name(segments_.front().number)); });
+  is_removal_postponed_ = !try_if_room([&] { files_.remove(segments_.front().name); });
   if (!is_removal_postponed_) {
     files_.sync_directory();
     segments_.pop_front();

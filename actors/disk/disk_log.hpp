@@ -133,6 +133,7 @@ class disk_log {
   // The state on disk.
   struct segment {
     std::uint64_t number = 0;
+    std::string name;
     log_index last_entry;
     std::uint64_t key = 0; ///< see batch_record
     std::size_t file_bytes = 0;

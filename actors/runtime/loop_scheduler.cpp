@@ -56,7 +56,8 @@ void loop_scheduler::drain_cross_thread_jobs() {
   if (owner_.load() == std::thread::id())
     return;
   const std::lock_guard lock(mutex_);
-  jobs_.insert(jobs_.end(), cross_thread_jobs_.begin(), cross_thread_jobs_.end());
+  for (auto* const job : cross_thread_jobs_)
+    jobs_.push_back(job);
   cross_thread_jobs_.clear(); // keeps the capacity, so that senders do not allocate
   dequeue_paused();
 }
