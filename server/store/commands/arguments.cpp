@@ -6,6 +6,16 @@
 
 namespace troupe::store {
 
+bool option_cursor::accept_one_of(std::optional<std::size_t>& chosen,
+                                  std::initializer_list<std::string_view> keywords, std::size_t values) {
+  for (const auto keyword : keywords)
+    if ((!chosen || ctx_.arg_is(*chosen, keyword)) && accept(keyword, values)) {
+      chosen = take(values) - 1;
+      return true;
+    }
+  return false;
+}
+
 range rank_range(std::int64_t start, std::int64_t stop, std::size_t size) {
   const auto length = static_cast<std::int64_t>(size);
   start = std::max<std::int64_t>(start < 0 ? start + length : start, 0);
@@ -29,13 +39,11 @@ multi_pop_args::multi_pop_args(const command_context& ctx, std::size_t index) {
 }
 
 std::size_t multi_pop_args::count(const command_context& ctx) const {
-  std::optional<std::size_t> found;
-  for (auto index = end + 1; index < ctx.size(); index += 2) {
-    if (!ctx.arg_is(index, "COUNT") || index + 1 == ctx.size() || found)
-      throw command_error::syntax();
-    found = positive_arg(ctx, index + 1, "count");
-  }
-  return found.value_or(1);
+  option_cursor args(ctx, end + 1);
+  const auto found = args.accept("COUNT", 1) ? positive_arg(ctx, args.take(), "count") : 1;
+  if (!args.at_end())
+    throw command_error::syntax();
+  return found;
 }
 
 std::size_t positive_arg(const command_context& ctx, std::size_t index, std::string_view name) {

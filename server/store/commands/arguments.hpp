@@ -2,6 +2,9 @@
 // Argument parsing shared by several data types.
 
 #include "server/store/dispatch/command_context.hpp"
+#include "server/store/precondition.hpp"
+
+#include <utility>
 
 namespace troupe::store {
 
@@ -10,6 +13,45 @@ struct range {
   std::size_t begin = 0;
   std::size_t end = 0;
   std::size_t size() const { return end - begin; }
+};
+
+/// Reads the options of a command from left to right. A caller tests its own conditions before `accept`,
+/// because that consumes the keyword.
+class option_cursor {
+ public:
+  option_cursor(const command_context& ctx, std::size_t first) : option_cursor(ctx, {first, ctx.size()}) {}
+  option_cursor(const command_context& ctx, range options)
+      : ctx_(ctx), next_(options.begin), end_(std::max(options.begin, options.end)) {}
+
+  std::size_t position() const { return next_; }
+  std::size_t remaining() const { return end_ - next_; }
+  bool at_end() const { return next_ == end_; }
+
+  /// Consumes the next argument if it is this keyword, and if at least that many values follow it.
+  bool accept(std::string_view keyword, std::size_t values = 0) {
+    const bool is_found = remaining() > values && ctx_.arg_is(next_, keyword);
+    next_ += is_found ? 1 : 0;
+    return is_found;
+  }
+  /// Like `accept`, and sets `flag` if it returns true.
+  bool accept_flag(std::string_view keyword, bool& flag) { return accept(keyword) && (flag = true); }
+  /// For options that may be repeated, but exclude each other. Also consumes the values.
+  /// @param chosen  the position of the keyword that has been accepted last
+  bool accept_one_of(std::optional<std::size_t>& chosen, std::initializer_list<std::string_view> keywords,
+                     std::size_t values = 0);
+
+  /// Consumes arguments that are known to exist, and returns the position of the first.
+  std::size_t take(std::size_t count = 1) {
+    expects(count <= remaining());
+    return std::exchange(next_, next_ + count);
+  }
+  std::string_view take_text() { return ctx_[take()]; }
+  std::int64_t take_integer() { return ctx_.integer_arg(take()); }
+
+ private:
+  const command_context& ctx_;
+  std::size_t next_;
+  std::size_t end_;
 };
 
 /// Resolves the inclusive indexes `start` and `stop`, as in LRANGE. Negative indexes count from the end.

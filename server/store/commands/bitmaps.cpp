@@ -245,28 +245,25 @@ struct field_operation {
 std::vector<field_operation> parse_field_operations(const command_context& ctx) {
   std::vector<field_operation> result;
   auto on_overflow = overflow::wrap;
-  for (std::size_t n = 2; n < ctx.size();) {
-    const auto remaining = ctx.size() - n - 1;
-    if (ctx.arg_is(n, "OVERFLOW") && remaining >= 1) {
-      if (ctx.arg_is(n + 1, "WRAP"))
+  for (option_cursor args(ctx, 2); !args.at_end();) {
+    const auto name = ctx[args.position()];
+    if (args.accept("OVERFLOW", 1)) {
+      if (args.accept("WRAP"))
         on_overflow = overflow::wrap;
-      else if (ctx.arg_is(n + 1, "SAT"))
+      else if (args.accept("SAT"))
         on_overflow = overflow::saturate;
-      else if (ctx.arg_is(n + 1, "FAIL"))
+      else if (args.accept("FAIL"))
         on_overflow = overflow::fail;
       else
         throw command_error{"ERR Invalid OVERFLOW type specified"};
-      n += 2;
       continue;
     }
-    const bool is_get = ctx.arg_is(n, "GET") && remaining >= 2;
-    if (!is_get && !((ctx.arg_is(n, "SET") || ctx.arg_is(n, "INCRBY")) && remaining >= 3))
+    const bool is_get = args.accept("GET", 2);
+    if (!is_get && !args.accept("SET", 3) && !args.accept("INCRBY", 3))
       throw command_error::syntax();
-    const field_type type(ctx[n + 1]);
-    const auto offset = bit_offset(ctx[n + 2], type.width);
-    result.push_back(
-        {ascii_upper(ctx[n][0]), type, offset, is_get ? 0 : ctx.integer_arg(n + 3), on_overflow});
-    n += is_get ? 3 : 4;
+    const field_type type(args.take_text());
+    const auto offset = bit_offset(args.take_text(), type.width);
+    result.push_back({ascii_upper(name[0]), type, offset, is_get ? 0 : args.take_integer(), on_overflow});
   }
   return result;
 }

@@ -41,21 +41,17 @@ restore_options parse_restore_options(const command_context& ctx) {
   restore_options options;
   bool has_idle_time = false;
   bool has_frequency = false;
-  for (std::size_t n = 4; n < ctx.size(); ++n) {
-    const bool has_value = n + 1 < ctx.size();
-    if (ctx.arg_is(n, "REPLACE")) {
-      options.replaces = true;
-    } else if (ctx.arg_is(n, "ABSTTL")) {
-      options.is_absolute = true;
-    } else if (ctx.arg_is(n, "IDLETIME") && has_value && !has_frequency) {
+  for (option_cursor args(ctx, 4); !args.at_end();) {
+    if (!has_frequency && args.accept("IDLETIME", 1)) {
       has_idle_time = true;
-      if (ctx.integer_arg(++n) < 0)
+      if (args.take_integer() < 0)
         throw command_error{"ERR Invalid IDLETIME value, must be >= 0"};
-    } else if (ctx.arg_is(n, "FREQ") && has_value && !has_idle_time) {
+    } else if (!has_idle_time && args.accept("FREQ", 1)) {
       has_frequency = true;
-      if (const auto frequency = ctx.integer_arg(++n); frequency < 0 || frequency > UINT8_MAX)
+      if (const auto frequency = args.take_integer(); frequency < 0 || frequency > UINT8_MAX)
         throw command_error{"ERR Invalid FREQ value, must be >= 0 and <= 255"};
-    } else {
+    } else if (!args.accept_flag("REPLACE", options.replaces) &&
+               !args.accept_flag("ABSTTL", options.is_absolute)) {
       throw command_error::syntax();
     }
   }

@@ -28,12 +28,6 @@ wall_time to_expire_time(const command_context& ctx, std::int64_t time, time_uni
 
 } // namespace
 
-bool is_expire_option(const command_context& ctx, std::size_t index, std::optional<std::size_t> previous) {
-  return (ctx.arg_is(index, "EX") || ctx.arg_is(index, "PX") || ctx.arg_is(index, "EXAT") ||
-          ctx.arg_is(index, "PXAT")) &&
-         (!previous || ctx.arg_is(index, ctx[*previous]));
-}
-
 wall_time parse_expire_time(const command_context& ctx, std::size_t index) {
   const auto time = ctx.integer_arg(index + 1);
   if (time <= 0)
@@ -69,18 +63,10 @@ std::int64_t ttl_reply(const command_context& ctx, wall_time expires_at, time_un
 }
 
 void expire_flags::parse(const command_context& ctx, range options) {
-  for (auto n = options.begin; n < options.end; ++n) {
-    if (ctx.arg_is(n, "NX"))
-      if_no_ttl = true;
-    else if (ctx.arg_is(n, "XX"))
-      if_has_ttl = true;
-    else if (ctx.arg_is(n, "GT"))
-      if_greater = true;
-    else if (ctx.arg_is(n, "LT"))
-      if_less = true;
-    else
-      throw command_error{fmt::format("ERR Unsupported option {}", ctx[n])};
-  }
+  for (option_cursor args(ctx, options); !args.at_end();)
+    if (!args.accept_flag("NX", if_no_ttl) && !args.accept_flag("XX", if_has_ttl) &&
+        !args.accept_flag("GT", if_greater) && !args.accept_flag("LT", if_less))
+      throw command_error{fmt::format("ERR Unsupported option {}", args.take_text())};
   if (if_no_ttl && (if_has_ttl || if_greater || if_less))
     throw command_error{"ERR NX and XX, GT or LT options at the same time are not compatible"};
   if (if_greater && if_less)

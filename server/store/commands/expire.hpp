@@ -9,9 +9,10 @@ enum class time_unit : unsigned char { seconds, milliseconds };
 /// The origin of a time in a command or reply.
 enum class time_base : unsigned char { now, unix_epoch };
 
-/// Whether an argument is EX, PX, EXAT or PXAT, and matches the earlier option at position `previous`, if
-/// any.
-bool is_expire_option(const command_context& ctx, std::size_t index, std::optional<std::size_t> previous);
+/// Consumes EX, PX, EXAT or PXAT and its value; see `option_cursor::accept_one_of`.
+inline bool accept_expire_option(option_cursor& args, std::optional<std::size_t>& chosen) {
+  return args.accept_one_of(chosen, {"EX", "PX", "EXAT", "PXAT"}, 1);
+}
 /// Converts an option such as `EX 10`, starting at `index`, to a log time. Throws `command_error` if it is
 /// invalid.
 wall_time parse_expire_time(const command_context& ctx, std::size_t index);

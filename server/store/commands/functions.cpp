@@ -1,5 +1,6 @@
 // Redis Functions: FCALL and FUNCTION.
 
+#include "server/store/commands/arguments.hpp"
 #include "server/store/commands/dump.hpp"
 #include "server/store/dispatch/commands.hpp"
 #include "server/store/keyspace_state.hpp"
@@ -236,15 +237,15 @@ void reply_library(command_context& ctx, const function_libraries::library_tree:
 void list(command_context& ctx) {
   bool with_code = false;
   std::optional<std::string_view> pattern;
-  for (std::size_t n = 2; n < ctx.size(); ++n) {
-    if (ctx.arg_is(n, "WITHCODE") && !with_code)
+  for (option_cursor args(ctx, 2); !args.at_end();) {
+    if (!with_code && args.accept("WITHCODE"))
       with_code = true;
-    else if (!ctx.arg_is(n, "LIBRARYNAME") || pattern)
-      throw command_error{fmt::format("ERR Unknown argument {}", ctx[n])};
-    else if (n + 1 == ctx.size())
+    else if (pattern || !args.accept("LIBRARYNAME"))
+      throw command_error{fmt::format("ERR Unknown argument {}", args.take_text())};
+    else if (args.at_end())
       throw command_error{"ERR library name argument was not given"};
     else
-      pattern = ctx[++n];
+      pattern = args.take_text();
   }
   const auto& libraries = ctx.state().libraries.all();
   const auto matches_pattern = [&](const auto& library) {

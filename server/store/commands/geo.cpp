@@ -66,21 +66,14 @@ void geoadd(command_context& ctx) {
   bool if_missing = false;
   bool if_exists = false;
   bool counts_changes = false;
-  std::size_t first = 2;
-  for (; first < ctx.size(); ++first) {
-    if (ctx.arg_is(first, "NX"))
-      if_missing = true;
-    else if (ctx.arg_is(first, "XX"))
-      if_exists = true;
-    else if (ctx.arg_is(first, "CH"))
-      counts_changes = true;
-    else
-      break;
+  option_cursor args(ctx, 2);
+  while (args.accept_flag("NX", if_missing) || args.accept_flag("XX", if_exists) ||
+         args.accept_flag("CH", counts_changes)) {
   }
-  if (first == ctx.size() || (ctx.size() - first) % 3 != 0 || (if_missing && if_exists))
+  if (args.at_end() || args.remaining() % 3 != 0 || (if_missing && if_exists))
     throw command_error::syntax();
   std::vector<scored_member> elements;
-  for (auto n = first; n < ctx.size(); n += 3)
+  for (auto n = args.position(); n < ctx.size(); n += 3)
     elements.push_back({geo::to_score(position_arg(ctx, n)), ctx[n + 2]});
   auto members = ctx.open_for_write<sorted_set>(ctx[1]);
   std::int64_t count = 0;
@@ -172,8 +165,9 @@ struct search_query {
   }
   /// Parses the remaining arguments.
   void parse_options(const command_context& ctx, std::size_t index) {
-    while (index < ctx.size())
-      index += parse_option(ctx, index);
+    for (option_cursor args(ctx, index); !args.at_end();)
+      if (!parse_flag(args))
+        parse_option(ctx, args);
     validate(ctx);
     if (count && !takes_any && sort_order == order::none)
       sort_order = order::ascending;
@@ -192,52 +186,40 @@ struct search_query {
     unit_metres = unit;
     has_shape = true;
   }
-  void parse_count(const command_context& ctx, std::size_t index) {
-    const auto number = ctx.integer_arg(index);
-    if (number <= 0)
-      throw command_error{"ERR COUNT must be > 0"};
-    count = static_cast<std::size_t>(number);
+
+  bool parse_flag(option_cursor& args) {
+    return args.accept_flag("WITHDIST", with_distance) || args.accept_flag("WITHHASH", with_hash) ||
+           args.accept_flag("WITHCOORD", with_position) || args.accept_flag("ANY", takes_any) ||
+           (syntax == search_syntax::geosearchstore && args.accept_flag("STOREDIST", stores_distance));
   }
 
-  /// Returns the number of arguments that the option takes, including its name.
-  std::size_t parse_option(const command_context& ctx, std::size_t index) {
-    std::size_t length = 0;
-    const auto is = [&](std::string_view name, std::size_t values = 0) {
-      length = 1 + values;
-      return ctx.arg_is(index, name) && index + values < ctx.size();
-    };
+  void parse_option(const command_context& ctx, option_cursor& args) {
+    const auto keyword = args.position();
     const auto allows_shape = [&](geo::search_area::shape kind) {
       return is_geosearch() && (!has_shape || area.kind == kind);
     };
-    if (is("WITHDIST")) {
-      with_distance = true;
-    } else if (is("WITHHASH")) {
-      with_hash = true;
-    } else if (is("WITHCOORD")) {
-      with_position = true;
-    } else if (is("ANY")) {
-      takes_any = true;
-    } else if (is("ASC") || is("DESC")) {
-      sort_order = ctx.arg_is(index, "ASC") ? order::ascending : order::descending;
-    } else if (is("COUNT", 1)) {
-      parse_count(ctx, index + 1);
-    } else if (syntax == search_syntax::georadius && (is("STORE", 1) || is("STOREDIST", 1))) {
-      destination = ctx[index + 1];
-      stores_distance = ctx.arg_is(index, "STOREDIST");
-    } else if (syntax == search_syntax::geosearchstore && is("STOREDIST")) {
-      stores_distance = true;
-    } else if (is_geosearch() && centre_origin != origin::position && is("FROMMEMBER", 1)) {
-      parse_member(ctx, index + 1);
-    } else if (is_geosearch() && centre_origin != origin::member && is("FROMLONLAT", 2)) {
-      parse_position(ctx, index + 1);
-    } else if (allows_shape(geo::search_area::shape::circle) && is("BYRADIUS", 2)) {
-      parse_circle(ctx, index + 1);
-    } else if (allows_shape(geo::search_area::shape::box) && is("BYBOX", 3)) {
-      parse_box(ctx, index + 1);
+    if (args.accept("ASC") || args.accept("DESC")) {
+      sort_order = ctx.arg_is(keyword, "ASC") ? order::ascending : order::descending;
+    } else if (args.accept("COUNT", 1)) {
+      const auto number = args.take_integer();
+      if (number <= 0)
+        throw command_error{"ERR COUNT must be > 0"};
+      count = static_cast<std::size_t>(number);
+    } else if (syntax == search_syntax::georadius &&
+               (args.accept("STORE", 1) || args.accept("STOREDIST", 1))) {
+      destination = args.take_text();
+      stores_distance = ctx.arg_is(keyword, "STOREDIST");
+    } else if (is_geosearch() && centre_origin != origin::position && args.accept("FROMMEMBER", 1)) {
+      parse_member(ctx, args.take());
+    } else if (is_geosearch() && centre_origin != origin::member && args.accept("FROMLONLAT", 2)) {
+      parse_position(ctx, args.take(2));
+    } else if (allows_shape(geo::search_area::shape::circle) && args.accept("BYRADIUS", 2)) {
+      parse_circle(ctx, args.take(2));
+    } else if (allows_shape(geo::search_area::shape::box) && args.accept("BYBOX", 3)) {
+      parse_box(ctx, args.take(3));
     } else {
       throw command_error::syntax();
     }
-    return length;
   }
 
   void validate(const command_context& ctx) const {

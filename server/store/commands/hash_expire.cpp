@@ -22,10 +22,6 @@ command_error wrong_field_count() {
   return {"ERR numfields should be greater than 0 and match the provided number of fields"};
 }
 
-bool is_any_of(const command_context& ctx, std::size_t index, std::initializer_list<std::string_view> words) {
-  return std::ranges::any_of(words, [&](auto word) { return ctx.arg_is(index, word); });
-}
-
 /// Parses `[option ...] FIELDS numfields field ... [option ...]` from the position `first`, and returns the
 /// fields. Calls `options.parse` with each range of options.
 /// @param stride  the number of arguments per field
@@ -125,16 +121,10 @@ class field_options {
   explicit field_options(command parsed) : is_hsetex_(parsed == command::hsetex) {}
 
   void parse(const command_context& ctx, range options) {
-    for (auto n = options.begin; n < options.end; ++n) {
-      if (is_any_of(ctx, n, {"EX", "PX", "EXAT", "PXAT"}) && n + 1 < options.end)
-        choose(ctx, ttl_, n++);
-      else if (ctx.arg_is(n, is_hsetex_ ? "KEEPTTL" : "PERSIST"))
-        choose(ctx, ttl_, n);
-      else if (is_hsetex_ && is_any_of(ctx, n, {"NX", "XX"}))
-        choose(ctx, key_condition_, n);
-      else if (is_hsetex_ && is_any_of(ctx, n, {"FNX", "FXX"}))
-        choose(ctx, field_condition_, n);
-      else
+    for (option_cursor args(ctx, options); !args.at_end();) {
+      const bool is_ttl =
+          accept_expire_option(args, ttl_) || args.accept_one_of(ttl_, {is_hsetex_ ? "KEEPTTL" : "PERSIST"});
+      if (!is_ttl && !(is_hsetex_ && accept_condition(args)))
         throw command_error::syntax();
     }
   }
@@ -162,11 +152,9 @@ class field_options {
   }
 
  private:
-  /// An option may be repeated, but excludes the others of its group.
-  static void choose(const command_context& ctx, std::optional<std::size_t>& group, std::size_t index) {
-    if (group && !ctx.arg_is(index, ctx[*group]))
-      throw command_error::syntax();
-    group = index;
+  bool accept_condition(option_cursor& args) {
+    return args.accept_one_of(key_condition_, {"NX", "XX"}) ||
+           args.accept_one_of(field_condition_, {"FNX", "FXX"});
   }
 
   bool is_hsetex_;

@@ -1,5 +1,6 @@
 // Generic commands for keys of any type.
 
+#include "server/store/commands/arguments.hpp"
 #include "server/store/commands/scan.hpp"
 #include "server/store/dispatch/commands.hpp"
 #include "server/store/keyspace_state.hpp"
@@ -117,12 +118,10 @@ void move(command_context& ctx) {
 void copy(command_context& ctx) {
   auto db_index = ctx.db_index();
   bool replace = false;
-  for (std::size_t n = 3; n < ctx.size(); ++n) {
-    if (ctx.arg_is(n, "REPLACE"))
-      replace = true;
-    else if (ctx.arg_is(n, "DB") && n + 1 < ctx.size())
-      db_index = db_index_arg(ctx, ++n);
-    else
+  for (option_cursor args(ctx, 3); !args.at_end();) {
+    if (args.accept("DB", 1))
+      db_index = db_index_arg(ctx, args.take());
+    else if (!args.accept_flag("REPLACE", replace))
       throw command_error::syntax();
   }
   if (db_index != ctx.db_index())

@@ -1,5 +1,6 @@
 // LCS: the longest common subsequence of two strings.
 
+#include "server/store/commands/arguments.hpp"
 #include "server/store/commands/strings.hpp"
 
 #include <algorithm>
@@ -16,18 +17,12 @@ struct lcs_options {
   std::size_t min_match_length = 0;
 
   explicit lcs_options(const command_context& ctx) {
-    for (std::size_t n = 3; n < ctx.size(); ++n) {
-      if (ctx.arg_is(n, "LEN")) {
-        length_only = true;
-      } else if (ctx.arg_is(n, "IDX")) {
-        with_indexes = true;
-      } else if (ctx.arg_is(n, "WITHMATCHLEN")) {
-        with_match_lengths = true;
-      } else if (ctx.arg_is(n, "MINMATCHLEN") && n + 1 < ctx.size()) {
-        min_match_length = static_cast<std::size_t>(std::max<std::int64_t>(ctx.integer_arg(++n), 0));
-      } else {
+    for (option_cursor args(ctx, 3); !args.at_end();) {
+      if (args.accept("MINMATCHLEN", 1))
+        min_match_length = static_cast<std::size_t>(std::max<std::int64_t>(args.take_integer(), 0));
+      else if (!args.accept_flag("LEN", length_only) && !args.accept_flag("IDX", with_indexes) &&
+               !args.accept_flag("WITHMATCHLEN", with_match_lengths))
         throw command_error::syntax();
-      }
     }
     if (length_only && with_indexes)
       throw command_error{"ERR If you want both the length and indexes, please just use IDX."};

@@ -262,19 +262,17 @@ struct lpos_options {
   std::size_t max_len = 0; ///< 0 means unlimited
 
   explicit lpos_options(const command_context& ctx) {
-    for (std::size_t n = 3; n < ctx.size(); n += 2) {
-      if (n + 1 == ctx.size())
-        throw command_error::syntax();
-      if (ctx.arg_is(n, "RANK")) {
-        rank = negatable_arg(ctx, n + 1);
+    for (option_cursor args(ctx, 3); !args.at_end();) {
+      if (args.accept("RANK", 1)) {
+        rank = negatable_arg(ctx, args.take());
         if (rank == 0)
           throw command_error{
               "ERR RANK can't be zero: use 1 to start from the first match, 2 from the second ... or use "
               "negative to start from the end of the list"};
-      } else if (ctx.arg_is(n, "COUNT")) {
-        count = non_negative_arg(ctx, n + 1, "COUNT");
-      } else if (ctx.arg_is(n, "MAXLEN")) {
-        max_len = non_negative_arg(ctx, n + 1, "MAXLEN");
+      } else if (args.accept("COUNT", 1)) {
+        count = non_negative_arg(ctx, args.take(), "COUNT");
+      } else if (args.accept("MAXLEN", 1)) {
+        max_len = non_negative_arg(ctx, args.take(), "MAXLEN");
       } else {
         throw command_error::syntax();
       }

@@ -1,5 +1,7 @@
 #include "server/store/commands/scan.hpp"
 
+#include "server/store/commands/arguments.hpp"
+
 #include <fmt/format.h>
 
 #include <charconv>
@@ -16,11 +18,12 @@ std::string_view scan_type_arg(const command_context& ctx, std::size_t index) {
 }
 
 /// Whether the argument is `option`. Throws if it is, but the command is not `command_name`.
-bool is_scan_flag(const command_context& ctx, std::size_t index, std::string_view option,
-                  std::string_view command_name) {
-  if (ctx.arg_is(index, option) && !ctx.arg_is(0, command_name))
+bool accept_scan_flag(const command_context& ctx, option_cursor& args, std::string_view option,
+                      std::string_view command_name) {
+  const bool is_found = args.accept(option);
+  if (is_found && !ctx.arg_is(0, command_name))
     throw command_error{fmt::format("ERR {} option can only be used in {}", option, command_name)};
-  return ctx.arg_is(index, option);
+  return is_found;
 }
 
 } // namespace
@@ -37,21 +40,18 @@ scan_options::scan_options(const command_context& ctx, std::size_t first) {
 }
 
 void scan_options::parse_options(const command_context& ctx, std::size_t first) {
-  for (auto n = first; n < ctx.size(); ++n) {
-    if (is_scan_flag(ctx, n, "NOVALUES", "HSCAN") || is_scan_flag(ctx, n, "NOSCORES", "ZSCAN")) {
+  for (option_cursor args(ctx, first); !args.at_end();) {
+    if (accept_scan_flag(ctx, args, "NOVALUES", "HSCAN") ||
+        accept_scan_flag(ctx, args, "NOSCORES", "ZSCAN")) {
       omits_values = true;
-      continue;
-    }
-    if (n + 1 == ctx.size())
-      throw command_error::syntax();
-    if (ctx.arg_is(n, "COUNT")) {
-      count = ctx.integer_arg(++n);
+    } else if (args.accept("COUNT", 1)) {
+      count = args.take_integer();
       if (count < 1)
         throw command_error::syntax();
-    } else if (ctx.arg_is(n, "MATCH")) {
-      pattern = ctx[++n];
-    } else if (ctx.arg_is(n, "TYPE") && ctx.arg_is(0, "SCAN")) {
-      type = scan_type_arg(ctx, ++n);
+    } else if (args.accept("MATCH", 1)) {
+      pattern = args.take_text();
+    } else if (ctx.arg_is(0, "SCAN") && args.accept("TYPE", 1)) {
+      type = scan_type_arg(ctx, args.take());
     } else {
       throw command_error::syntax();
     }

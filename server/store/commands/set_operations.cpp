@@ -88,17 +88,15 @@ struct arguments {
         throw command_error::wrong_type();
       sources.push_back(input);
     }
-    for (auto n = first + 1 + numkeys; n < ctx.size(); ++n) {
-      if (allowed.weights && ctx.arg_is(n, "WEIGHTS") && n + numkeys < ctx.size()) {
+    for (option_cursor args(ctx, first + 1 + numkeys); !args.at_end();) {
+      if (allowed.weights && args.accept("WEIGHTS", numkeys)) {
         for (auto& input : sources)
-          input.weight = parse_weight(ctx[++n]);
-      } else if (allowed.weights && ctx.arg_is(n, "AGGREGATE") && n + 1 < ctx.size()) {
-        aggregation = parse_aggregate(ctx, ++n);
-      } else if (allowed.scores && ctx.arg_is(n, "WITHSCORES")) {
-        with_scores = true;
-      } else if (allowed.limit && ctx.arg_is(n, "LIMIT") && n + 1 < ctx.size()) {
-        limit = non_negative_arg(ctx, ++n, "LIMIT");
-      } else {
+          input.weight = parse_weight(args.take_text());
+      } else if (allowed.weights && args.accept("AGGREGATE", 1)) {
+        aggregation = parse_aggregate(ctx, args.take());
+      } else if (allowed.limit && args.accept("LIMIT", 1)) {
+        limit = non_negative_arg(ctx, args.take(), "LIMIT");
+      } else if (!allowed.scores || !args.accept_flag("WITHSCORES", with_scores)) {
         throw command_error::syntax();
       }
     }

@@ -195,10 +195,10 @@ void sintercard(command_context& ctx) {
   if (numkeys > ctx.size() - 2)
     throw command_error{"ERR Number of keys can't be greater than number of args"};
   std::size_t limit = 0;
-  for (auto n = 2 + numkeys; n < ctx.size(); n += 2) {
-    if (!ctx.arg_is(n, "LIMIT") || n + 1 == ctx.size())
+  for (option_cursor args(ctx, 2 + numkeys); !args.at_end();) {
+    if (!args.accept("LIMIT", 1))
       throw command_error::syntax();
-    limit = non_negative_arg(ctx, n + 1, "LIMIT");
+    limit = non_negative_arg(ctx, args.take(), "LIMIT");
   }
   std::size_t size = 0;
   intersect(ctx.meter(), find_all(ctx, ctx.args_from(2).first(numkeys)),

@@ -37,24 +37,19 @@ struct sort_options {
   std::optional<std::string_view> destination;
 
   sort_options(const command_context& ctx, bool may_store) {
-    for (std::size_t n = 2; n < ctx.size(); ++n) {
-      const auto remaining = ctx.size() - n - 1;
-      if (ctx.arg_is(n, "ASC")) {
+    for (option_cursor args(ctx, 2); !args.at_end();) {
+      if (args.accept("ASC")) {
         is_descending = false;
-      } else if (ctx.arg_is(n, "DESC")) {
-        is_descending = true;
-      } else if (ctx.arg_is(n, "ALPHA")) {
-        is_alpha = true;
-      } else if (ctx.arg_is(n, "LIMIT") && remaining >= 2) {
-        offset = ctx.integer_arg(++n);
-        limit = ctx.integer_arg(++n);
-      } else if (ctx.arg_is(n, "STORE") && remaining >= 1 && may_store) {
-        destination = ctx[++n];
-      } else if (ctx.arg_is(n, "BY") && remaining >= 1) {
-        by_pattern = ctx[++n];
-      } else if (ctx.arg_is(n, "GET") && remaining >= 1) {
-        get_patterns.push_back(ctx[++n]);
-      } else {
+      } else if (args.accept("LIMIT", 2)) {
+        offset = args.take_integer();
+        limit = args.take_integer();
+      } else if (may_store && args.accept("STORE", 1)) {
+        destination = args.take_text();
+      } else if (args.accept("BY", 1)) {
+        by_pattern = args.take_text();
+      } else if (args.accept("GET", 1)) {
+        get_patterns.push_back(args.take_text());
+      } else if (!args.accept_flag("DESC", is_descending) && !args.accept_flag("ALPHA", is_alpha)) {
         throw command_error::syntax();
       }
     }

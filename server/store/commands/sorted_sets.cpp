@@ -21,33 +21,22 @@ struct zadd_options {
   bool if_less = false;
   bool counts_changes = false;
   bool increments = false;
-  std::size_t first_score = 2;
+  std::size_t first_score = 0;
 
   explicit zadd_options(const command_context& ctx) {
-    for (; first_score < ctx.size(); ++first_score) {
-      if (ctx.arg_is(first_score, "NX"))
-        if_missing = true;
-      else if (ctx.arg_is(first_score, "XX"))
-        if_exists = true;
-      else if (ctx.arg_is(first_score, "GT"))
-        if_greater = true;
-      else if (ctx.arg_is(first_score, "LT"))
-        if_less = true;
-      else if (ctx.arg_is(first_score, "CH"))
-        counts_changes = true;
-      else if (ctx.arg_is(first_score, "INCR"))
-        increments = true;
-      else
-        break;
+    option_cursor args(ctx, 2);
+    while (args.accept_flag("NX", if_missing) || args.accept_flag("XX", if_exists) ||
+           args.accept_flag("GT", if_greater) || args.accept_flag("LT", if_less) ||
+           args.accept_flag("CH", counts_changes) || args.accept_flag("INCR", increments)) {
     }
-    const auto remaining_args = ctx.size() - first_score;
-    if (remaining_args == 0 || remaining_args % 2 != 0)
+    first_score = args.position();
+    if (args.at_end() || args.remaining() % 2 != 0)
       throw command_error::syntax();
     if (if_missing && if_exists)
       throw command_error{"ERR XX and NX options at the same time are not compatible"};
     if (if_greater + if_less + if_missing > 1)
       throw command_error{"ERR GT, LT, and/or NX options at the same time are not compatible"};
-    if (increments && remaining_args > 2)
+    if (increments && args.remaining() > 2)
       throw command_error{"ERR INCR option supports a single increment-element pair"};
   }
   bool allow(std::optional<double> old, double score) const {
@@ -178,20 +167,17 @@ struct range_options {
   std::int64_t limit = -1; ///< negative means unlimited
 
   void parse(const command_context& ctx, std::size_t first, bool allows_scores) {
-    for (auto n = first; n < ctx.size(); ++n) {
-      if (ctx.arg_is(n, "WITHSCORES") && allows_scores) {
-        with_scores = true;
-      } else if (ctx.arg_is(n, "LIMIT") && n + 2 < ctx.size()) {
-        offset = ctx.integer_arg(n + 1);
-        limit = ctx.integer_arg(n + 2);
-        n += 2;
-      } else if (ctx.arg_is(n, "REV") && !is_reversed) {
+    for (option_cursor args(ctx, first); !args.at_end();) {
+      if (args.accept("LIMIT", 2)) {
+        offset = args.take_integer();
+        limit = args.take_integer();
+      } else if (!is_reversed && args.accept("REV")) {
         is_reversed = true;
-      } else if (ctx.arg_is(n, "BYLEX") && !kind) {
+      } else if (!kind && args.accept("BYLEX")) {
         kind = range_kind::by_lex;
-      } else if (ctx.arg_is(n, "BYSCORE") && !kind) {
+      } else if (!kind && args.accept("BYSCORE")) {
         kind = range_kind::by_score;
-      } else {
+      } else if (!allows_scores || !args.accept_flag("WITHSCORES", with_scores)) {
         throw command_error::syntax();
       }
     }

@@ -23,15 +23,13 @@ struct group_options {
   std::optional<std::int64_t> entries_read;
 
   group_options(const command_context& ctx, bool allows_mkstream) {
-    for (std::size_t n = 5; n < ctx.size(); ++n) {
-      if (allows_mkstream && ctx.arg_is(n, "MKSTREAM")) {
-        mkstream = true;
-      } else if (ctx.arg_is(n, "ENTRIESREAD") && n + 1 < ctx.size()) {
-        const auto number = ctx.integer_arg(++n);
+    for (option_cursor args(ctx, 5); !args.at_end();) {
+      if (args.accept("ENTRIESREAD", 1)) {
+        const auto number = args.take_integer();
         if (number < -1)
           throw command_error{"ERR value for ENTRIESREAD must be positive or -1"};
         entries_read = number == -1 ? std::nullopt : std::optional(number);
-      } else {
+      } else if (!allows_mkstream || !args.accept_flag("MKSTREAM", mkstream)) {
         throw subcommand_syntax_error(ctx);
       }
     }
@@ -278,54 +276,37 @@ struct claim_options {
   stream_id last_id;
 
   explicit claim_options(const command_context& ctx) : claim{ctx[3], min_idle_arg(ctx, 4), ctx.now()} {
-    std::size_t n = 5;
-    for (; n < ctx.size(); ++n) {
-      const auto id = parse_id(ctx[n], 0);
+    for (const auto word : ctx.args_from(5)) {
+      const auto id = parse_id(word, 0);
       if (!id)
         break;
       ids.push_back(*id);
     }
-    for (; n < ctx.size(); ++n)
-      n += parse_option(ctx, n);
+    for (option_cursor args(ctx, 5 + ids.size()); !args.at_end();)
+      parse_option(ctx, args);
   }
 
  private:
-  /// Returns the number of values consumed after the option name.
-  std::size_t parse_option(const command_context& ctx, std::size_t index) {
-    if (ctx.arg_is(index, "FORCE"))
-      claim.force = true;
-    else if (ctx.arg_is(index, "JUSTID"))
-      claim.just_id = true;
-    else if (index + 1 == ctx.size() || !parse_option_value(ctx, index))
-      throw unknown_option(ctx[index]);
-    else
-      return 1;
-    return 0;
-  }
-  bool parse_option_value(const command_context& ctx, std::size_t index) {
+  void parse_option(const command_context& ctx, option_cursor& args) {
     const auto number = [&](std::string_view option) {
-      if (const auto found = parse_integer(ctx[index + 1]))
+      if (const auto found = parse_integer(args.take_text()))
         return *found;
       throw command_error{fmt::format("ERR Invalid {} option argument for XCLAIM", option)};
     };
-    if (ctx.arg_is(index, "IDLE"))
+    if (args.accept("IDLE", 1))
       set_time(ctx, ctx.offset().to_unix(ctx.now()) - std::max<std::int64_t>(number("IDLE"), 0));
-    else if (ctx.arg_is(index, "TIME"))
+    else if (args.accept("TIME", 1))
       set_time(ctx, number("TIME"));
-    else if (ctx.arg_is(index, "RETRYCOUNT"))
+    else if (args.accept("RETRYCOUNT", 1))
       claim.retry_count = number("RETRYCOUNT");
-    else if (ctx.arg_is(index, "LASTID"))
-      last_id = id_arg(ctx, index + 1);
-    else
-      return false;
-    return true;
+    else if (args.accept("LASTID", 1))
+      last_id = id_arg(ctx, args.take());
+    else if (!args.accept_flag("FORCE", claim.force) && !args.accept_flag("JUSTID", claim.just_id))
+      throw command_error{fmt::format("ERR Unrecognized XCLAIM option '{}'", args.take_text())};
   }
   /// The client's clock may be wrong, so a negative or future time is replaced with the current time.
   void set_time(const command_context& ctx, std::int64_t unix_ms) {
     claim.time = unix_ms < 0 ? ctx.now() : std::min(ctx.now(), ctx.offset().to_log(unix_ms));
-  }
-  static command_error unknown_option(std::string_view option) {
-    return {fmt::format("ERR Unrecognized XCLAIM option '{}'", option)};
   }
 };
 
@@ -359,15 +340,13 @@ struct autoclaim_options {
   explicit autoclaim_options(const command_context& ctx)
       : claim{ctx[3], min_idle_arg(ctx, 4), ctx.now()}, first(range_start_arg(ctx, 5)) {
     constexpr auto max_count = INT64_MAX / 16;
-    for (std::size_t n = 6; n < ctx.size(); ++n) {
-      if (ctx.arg_is(n, "COUNT") && n + 1 < ctx.size()) {
-        const auto requested = parse_integer(ctx[++n]);
+    for (option_cursor args(ctx, 6); !args.at_end();) {
+      if (args.accept("COUNT", 1)) {
+        const auto requested = parse_integer(args.take_text());
         if (!requested || *requested < 1 || *requested > max_count)
           throw command_error{"ERR COUNT must be > 0"};
         count = *requested;
-      } else if (ctx.arg_is(n, "JUSTID")) {
-        claim.just_id = true;
-      } else {
+      } else if (!args.accept_flag("JUSTID", claim.just_id)) {
         throw command_error::syntax();
       }
     }

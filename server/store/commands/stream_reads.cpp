@@ -32,47 +32,37 @@ struct read_options {
   std::size_t streams = 0;
 
   read_options(const command_context& ctx, bool allows_group) {
-    for (std::size_t n = 1; n < ctx.size() && first_key == 0; n += option_length(ctx[n]))
-      parse_option(ctx, n, allows_group);
-    if (first_key == 0)
-      throw command_error::syntax();
+    option_cursor args(ctx, 1);
+    while (!args.accept("STREAMS", 1))
+      parse_option(ctx, args, allows_group);
+    if (args.remaining() % 2 != 0)
+      throw command_error{fmt::format(
+          "ERR Unbalanced '{}' list of streams: for each stream key an ID or '{}' must be specified.",
+          ctx.name(), allows_group ? '>' : '$')};
+    first_key = args.position();
+    streams = args.remaining() / 2;
     if (allows_group && !has_group)
       throw command_error{"ERR Missing GROUP option for XREADGROUP"};
   }
 
  private:
-  void parse_option(const command_context& ctx, std::size_t index, bool allows_group) {
-    const auto remaining = ctx.size() - 1 - index;
-    if (ctx.arg_is(index, "BLOCK") && remaining > 0)
-      return check_timeout(ctx, index + 1);
-    if (ctx.arg_is(index, "COUNT") && remaining > 0) {
-      const auto requested = ctx.integer_arg(index + 1);
+  void parse_option(const command_context& ctx, option_cursor& args, bool allows_group) {
+    if (args.accept("BLOCK", 1)) {
+      check_timeout(ctx, args.take());
+    } else if (args.accept("COUNT", 1)) {
+      const auto requested = args.take_integer();
       count = requested > 0 ? static_cast<std::size_t>(requested) : SIZE_MAX;
-      return;
-    }
-    if (ctx.arg_is(index, "STREAMS") && remaining > 0) {
-      if (remaining % 2 != 0)
-        throw command_error{fmt::format(
-            "ERR Unbalanced '{}' list of streams: for each stream key an ID or '{}' must be specified.",
-            ctx.name(), allows_group ? '>' : '$')};
-      first_key = index + 1;
-      streams = remaining / 2;
-      return;
-    }
-    const bool is_group = ctx.arg_is(index, "GROUP") && remaining > 1;
-    if (!is_group && !ctx.arg_is(index, "NOACK"))
+    } else if (args.accept("GROUP", 2)) {
+      has_group = true;
+      group = args.take_text();
+      consumer = args.take_text();
+    } else if (!args.accept_flag("NOACK", noack)) {
       throw command_error::syntax();
-    if (!allows_group)
+    }
+    if (!allows_group && (has_group || noack))
       throw command_error{
           fmt::format("ERR The {} option is only supported by XREADGROUP. You called XREAD instead.",
-                      is_group ? "GROUP" : "NOACK")};
-    if (!is_group) {
-      noack = true;
-      return;
-    }
-    has_group = true;
-    group = ctx[index + 1];
-    consumer = ctx[index + 2];
+                      has_group ? "GROUP" : "NOACK")};
   }
   static void check_timeout(const command_context& ctx, std::size_t index) {
     const auto timeout_ms = parse_integer(ctx[index]);

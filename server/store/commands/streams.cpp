@@ -26,29 +26,22 @@ struct trim_options {
 
   bool has_strategy() const { return max_len || min_id; }
 
-  /// Parses the trimming option at `index` and advances past it. Returns false if there is none.
-  bool parse_option(const command_context& ctx, std::size_t& index) {
-    if (index + 1 >= ctx.size())
-      return false;
-    if (ctx.arg_is(index, "LIMIT")) {
-      limit = count_arg(ctx, index + 1, "LIMIT");
-      index += 2;
+  /// Returns false if the next argument does not begin a trimming option.
+  bool accept_option(const command_context& ctx, option_cursor& args) {
+    if (args.accept("LIMIT", 1)) {
+      limit = count_arg(ctx, args.take(), "LIMIT");
       return true;
     }
-    const bool is_maxlen = ctx.arg_is(index, "MAXLEN");
-    if (!is_maxlen && !ctx.arg_is(index, "MINID"))
+    const bool is_maxlen = args.accept("MAXLEN", 1);
+    if (!is_maxlen && !args.accept("MINID", 1))
       return false;
     if (has_strategy())
       throw command_error{"ERR syntax error, MAXLEN and MINID options at the same time are not compatible"};
-    ++index;
-    is_approximate = index + 1 < ctx.size() && ctx[index] == "~";
-    if (index + 1 < ctx.size() && (ctx[index] == "~" || ctx[index] == "="))
-      ++index;
+    is_approximate = !args.accept("=", 1) && args.accept("~", 1);
     if (is_maxlen)
-      max_len = count_arg(ctx, index, "MAXLEN");
+      max_len = count_arg(ctx, args.take(), "MAXLEN");
     else
-      min_id = id_arg(ctx, index);
-    ++index;
+      min_id = id_arg(ctx, args.take());
     return true;
   }
   /// Call after all options are parsed.
@@ -134,19 +127,12 @@ bool add_and_trim(command_context& ctx, stream_id id, arg_span fields, const tri
 void xadd(command_context& ctx) {
   trim_options options;
   bool if_exists = false;
-  std::size_t index = 2;
-  while (index < ctx.size() && ctx[index] != "*") {
-    if (options.parse_option(ctx, index))
-      continue;
-    if (!ctx.arg_is(index, "NOMKSTREAM"))
-      break;
-    if_exists = true;
-    ++index;
+  option_cursor args(ctx, 2);
+  while (options.accept_option(ctx, args) || args.accept_flag("NOMKSTREAM", if_exists)) {
   }
-  const id_spec requested_id(index < ctx.size() ? ctx[index] : "*");
+  const id_spec requested_id(args.at_end() ? "*" : args.take_text());
   options.validate();
-  ++index;
-  if (index + 2 > ctx.size() || (ctx.size() - index) % 2 != 0)
+  if (args.at_end() || args.remaining() % 2 != 0)
     throw command_error::wrong_arity(ctx.name());
   if (requested_id.ms == 0 && requested_id.sequence == 0)
     throw command_error{"ERR The ID specified in XADD must be greater than 0-0"};
@@ -155,15 +141,15 @@ void xadd(command_context& ctx) {
     return ctx.out.null();
   const auto id =
       requested_id.resolve(existing ? existing->last_id : stream_id{}, ctx.offset().to_unix(ctx.now()));
-  if (add_and_trim(ctx, id, ctx.args_from(index), options))
+  if (add_and_trim(ctx, id, ctx.args_from(args.position()), options))
     ctx.db().notify(ctx[1], key_change::trimmed);
   ctx.out.bulk(format_id(id));
 }
 
 void xtrim(command_context& ctx) {
   trim_options options;
-  for (std::size_t index = 2; index < ctx.size();)
-    if (!options.parse_option(ctx, index))
+  for (option_cursor args(ctx, 2); !args.at_end();)
+    if (!options.accept_option(ctx, args))
       throw command_error::syntax();
   options.validate();
   if (!options.has_strategy())
@@ -179,10 +165,10 @@ void xlen(command_context& ctx) {
 
 void reply_range(command_context& ctx, id_range ids, bool is_reversed) {
   std::optional<std::int64_t> count;
-  for (std::size_t index = 4; index < ctx.size(); index += 2) {
-    if (!ctx.arg_is(index, "COUNT") || index + 1 == ctx.size())
+  for (option_cursor args(ctx, 4); !args.at_end();) {
+    if (!args.accept("COUNT", 1))
       throw command_error::syntax();
-    count = std::max<std::int64_t>(ctx.integer_arg(index + 1), 0);
+    count = std::max<std::int64_t>(args.take_integer(), 0);
   }
   const auto* const stream_value = ctx.find<stream>(ctx[1]);
   if (!stream_value) {
@@ -221,16 +207,14 @@ void xsetid(command_context& ctx) {
   const auto id = id_arg(ctx, 2);
   std::optional<std::size_t> entries_added;
   stream_id max_deleted_id;
-  for (std::size_t index = 3; index < ctx.size(); index += 2) {
-    if (index + 1 == ctx.size())
-      throw command_error::syntax();
-    if (ctx.arg_is(index, "ENTRIESADDED")) {
-      const auto number = ctx.integer_arg(index + 1);
+  for (option_cursor args(ctx, 3); !args.at_end();) {
+    if (args.accept("ENTRIESADDED", 1)) {
+      const auto number = args.take_integer();
       if (number < 0)
         throw command_error{"ERR entries_added must be positive"};
       entries_added = static_cast<std::size_t>(number);
-    } else if (ctx.arg_is(index, "MAXDELETEDID")) {
-      max_deleted_id = id_arg(ctx, index + 1);
+    } else if (args.accept("MAXDELETEDID", 1)) {
+      max_deleted_id = id_arg(ctx, args.take());
       if (id < max_deleted_id)
         throw command_error{
             "ERR The ID specified in XSETID is smaller than the provided max_deleted_entry_id"};

@@ -35,23 +35,19 @@ struct set_options {
 
   explicit set_options(const command_context& ctx) {
     std::optional<std::size_t> expire_option; // the position of EX, PX, EXAT or PXAT
-    for (std::size_t n = 3; n < ctx.size(); ++n) {
-      const bool has_next = n + 1 < ctx.size();
-      if (ctx.arg_is(n, "NX") && !if_exists && !expected) {
+    for (option_cursor args(ctx, 3); !args.at_end();) {
+      if (!if_exists && !expected && args.accept("NX"))
         if_missing = true;
-      } else if (ctx.arg_is(n, "XX") && !if_missing && !expected) {
+      else if (!if_missing && !expected && args.accept("XX"))
         if_exists = true;
-      } else if (ctx.arg_is(n, "IFEQ") && has_next && !if_missing && !if_exists) {
-        expected = ctx[++n];
-      } else if (ctx.arg_is(n, "GET")) {
+      else if (!if_missing && !if_exists && args.accept("IFEQ", 1))
+        expected = args.take_text();
+      else if (args.accept("GET"))
         returns_old_value = true;
-      } else if (ctx.arg_is(n, "KEEPTTL") && !expire_option) {
+      else if (!expire_option && args.accept("KEEPTTL"))
         keep_ttl = true;
-      } else if (is_expire_option(ctx, n, expire_option) && has_next && !keep_ttl) {
-        expire_option = n++;
-      } else {
+      else if (keep_ttl || !accept_expire_option(args, expire_option))
         throw command_error::syntax();
-      }
     }
     if (expire_option)
       expires_at = parse_expire_time(ctx, *expire_option);
@@ -114,12 +110,10 @@ void getdel(command_context& ctx) {
 void getex(command_context& ctx) {
   std::optional<std::size_t> expire_option;
   bool is_persist = false;
-  for (std::size_t n = 2; n < ctx.size(); ++n) {
-    if (ctx.arg_is(n, "PERSIST") && !expire_option)
+  for (option_cursor args(ctx, 2); !args.at_end();) {
+    if (!expire_option && args.accept("PERSIST"))
       is_persist = true;
-    else if (is_expire_option(ctx, n, expire_option) && n + 1 < ctx.size() && !is_persist)
-      expire_option = n++;
-    else
+    else if (is_persist || !accept_expire_option(args, expire_option))
       throw command_error::syntax();
   }
   const auto* const value = ctx.find<byte_string>(ctx[1]);
