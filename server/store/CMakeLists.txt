@@ -1,97 +1,69 @@
 # The replicated state machine, its commands and its snapshots.
 troupe_library(troupe_store INSTALL
   SOURCES
+    keyspace.cpp
+    operations.cpp
+    precondition.cpp
+    replicated_settings.cpp
+    replicated_store.cpp
+    reply.cpp
     acl/authorization.cpp
     acl/password.cpp
     acl/rules.cpp
     acl/user.cpp
     acl/user_table.cpp
-    commands/users.cpp
     commands/arguments.cpp
     commands/bitmaps.cpp
+    commands/blocking.cpp
     commands/dump.cpp
-    rdb/file_writer.cpp
-    rdb/format.cpp
-    rdb/input.cpp
-    rdb/packed.cpp
-    rdb/payload.cpp
-    rdb/stream_reader.cpp
-    rdb/stream_writer.cpp
-    rdb/value_reader.cpp
-    rdb/value_writer.cpp
-    limits/limits.cpp
-    limits/meter.cpp
-    databases/keyspace_view.cpp
-    dispatch/write_class.cpp
-    dispatch/command_context.cpp
-    commands/set_operations.cpp
-    dispatch/commands.cpp
-    dispatch/command_info.cpp
-    dispatch/command_registry.cpp
-    dispatch/key_spec.cpp
-    databases/database.cpp
-    events/event_collector.cpp
-    events/keyspace_events.cpp
     commands/expire.cpp
-    scripts/function_libraries.cpp
-    databases/lazy_free.cpp
-    text/glob.cpp
+    commands/functions.cpp
     commands/geo.cpp
-    geo/geohash.cpp
-    geo/search.cpp
-    geo/trigonometry.cpp
-    commands/hashes.cpp
     commands/hash_expire.cpp
+    commands/hashes.cpp
     commands/hyperloglogs.cpp
-    databases/hash_expiry_index.cpp
-    databases/item.cpp
-    databases/item_table.cpp
     commands/keys.cpp
-    keyspace.cpp
-    databases/savepoint.cpp
-    scripts/script_cache.cpp
-    scripts/script_effects.cpp
-    commands/lists.cpp
-    snapshots/snapshot_loader.cpp
-    text/long_double.cpp
     commands/lcs.cpp
-    text/numbers.cpp
-    limits/oom.cpp
-    precondition.cpp
-    operations.cpp
+    commands/lists.cpp
     commands/pubsub.cpp
-    replicated_settings.cpp
-    replicated_store.cpp
-    reply.cpp
-    snapshots/snapshot_serializer.cpp
     commands/scan.cpp
+    commands/scripting.cpp
+    commands/set_operations.cpp
     commands/sets.cpp
-    commands/zset_range.cpp
-    commands/sorted_sets.cpp
     commands/sort.cpp
-    types/stream.cpp
+    commands/sorted_sets.cpp
     commands/stream_arguments.cpp
     commands/stream_groups.cpp
-    types/stream_id.cpp
     commands/stream_info.cpp
     commands/stream_reads.cpp
     commands/streams.cpp
     commands/strings.cpp
-    types/byte_string.cpp
-    types/hash.cpp
-    types/listpack.cpp
-    types/quicklist.cpp
-    types/set.cpp
-    types/sorted_set.cpp
-    types/stream_entries.cpp
-    commands/blocking.cpp
+    commands/users.cpp
+    commands/zset_range.cpp
+    databases/database.cpp
+    databases/hash_expiry_index.cpp
+    databases/item.cpp
+    databases/item_table.cpp
+    databases/keyspace_view.cpp
+    databases/lazy_free.cpp
+    databases/savepoint.cpp
     databases/watch_table.cpp
-    commands/functions.cpp
-    commands/scripting.cpp
-    text/digest.cpp
+    dispatch/command_context.cpp
+    dispatch/command_info.cpp
+    dispatch/command_registry.cpp
+    dispatch/commands.cpp
+    dispatch/key_spec.cpp
+    dispatch/write_class.cpp
+    events/event_collector.cpp
+    events/keyspace_events.cpp
+    geo/geohash.cpp
+    geo/search.cpp
+    geo/trigonometry.cpp
+    limits/limits.cpp
+    limits/meter.cpp
+    limits/oom.cpp
     lua/base_library.cpp
     lua/bit_library.cpp
-    lua/code_cache.cpp
     lua/coroutine_library.cpp
     lua/engine.cpp
     lua/json_library.cpp
@@ -107,12 +79,39 @@ troupe_library(troupe_store INSTALL
     lua/table_library.cpp
     lua/values.cpp
     lua/vm.cpp
+    rdb/file_writer.cpp
+    rdb/format.cpp
+    rdb/input.cpp
+    rdb/packed.cpp
+    rdb/payload.cpp
+    rdb/stream_reader.cpp
+    rdb/stream_writer.cpp
+    rdb/value_reader.cpp
+    rdb/value_writer.cpp
+    scripts/function_libraries.cpp
+    scripts/script_cache.cpp
+    scripts/script_effects.cpp
     scripts/script_session.cpp
     slots/ownership.cpp
     slots/shard_operations.cpp
     slots/slot_exporter.cpp
     slots/staging.cpp
+    snapshots/snapshot_loader.cpp
+    snapshots/snapshot_serializer.cpp
     snapshots/value_format.cpp
+    text/digest.cpp
+    text/glob.cpp
+    text/long_double.cpp
+    text/numbers.cpp
+    types/byte_string.cpp
+    types/hash.cpp
+    types/listpack.cpp
+    types/quicklist.cpp
+    types/set.cpp
+    types/sorted_set.cpp
+    types/stream.cpp
+    types/stream_entries.cpp
+    types/stream_id.cpp
   PUBLIC troupe_cluster
   PRIVATE $<BUILD_INTERFACE:troupe_xxhash> ${ISAL_LIBRARY} ${LZF_LIBRARY} ${LUA_LIBRARY} ${OPENSSL_CRYPTO_LIBRARY})
 target_include_directories(troupe_store SYSTEM

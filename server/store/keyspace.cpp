@@ -1,6 +1,7 @@
 #include "server/store/keyspace.hpp"
 
 #include "protocol/overloaded.hpp"
+#include "server/store/dispatch/commands.hpp"
 #include "server/store/limits/oom.hpp"
 #include "server/store/operations.hpp"
 #include "server/store/snapshots/snapshot_loader.hpp"
@@ -89,6 +90,12 @@ class retention_gauge {
   bool is_needed_;
   std::int64_t before_;
 };
+
+/// Scripts, and the BY and GET patterns of SORT_RO.
+bool reads_undeclared_keys(const command& request) {
+  const auto* const info = find_command(request.args());
+  return info && info->has(command_flag::runs_lua | command_flag::follows_patterns);
+}
 
 } // namespace
 
@@ -208,7 +215,32 @@ result keyspace::run(cluster::database_index database, const cluster::operation&
 
 bool keyspace::needs_expiry(cluster::database_index database, const cluster::operation& op,
                             wall_time now) const {
-  return reads_expiring_key(state_, database, op, now);
+  if (state_.shared.earliest_expiry > now || now <= state_.shared.now)
+    return false;
+  const auto* const single = std::get_if<cluster::run_command>(&op);
+  if (single && reads_undeclared_keys(single->command))
+    return std::ranges::any_of(state_.client_databases(),
+                               [&](const auto& db) { return db.next_expiry() <= now; });
+  const auto& db = state_.databases[database];
+  if (db.next_expiry() > now)
+    return false;
+  if (std::holds_alternative<cluster::read_slot>(op))
+    return true;
+  const auto is_expiring = [&](std::string_view key) {
+    const auto* const stored = db.find(key);
+    const auto* const fields = stored ? stored->value.as<hash>() : nullptr;
+    return (stored && stored->expires_at <= now) || (fields && fields->next_expiry(state_.shared.now) <= now);
+  };
+  if (const auto* const watch = std::get_if<cluster::watch_keys>(&op))
+    return std::ranges::any_of(watch->keys.args(), is_expiring);
+  const auto args = single ? single->command.args() : arg_span();
+  const auto* const info = find_command(args);
+  if (!info || !validate_command(info, args).empty())
+    return false;
+  const auto keys = key_positions(*info, args);
+  // A command without keys, such as DBSIZE, depends on all keys.
+  return keys.empty() ||
+         std::ranges::any_of(keys, [&](std::size_t position) { return is_expiring(args[position]); });
 }
 
 wall_time keyspace::next_expiry() const {

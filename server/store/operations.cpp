@@ -33,12 +33,6 @@ bool runs_lua(const command& request) {
   return info && info->has(command_flag::runs_lua);
 }
 
-/// Scripts, and the BY and GET patterns of SORT_RO.
-bool reads_undeclared_keys(const command& request) {
-  const auto* const info = find_command(request.args());
-  return info && info->has(command_flag::runs_lua | command_flag::follows_patterns);
-}
-
 bool are_watched_keys_unchanged(const keyspace_state& state, const cluster::run_transaction& op) {
   return std::ranges::all_of(op.watched, [&](const auto& watched) {
     return state.databases[watched.database].watch_version(watched.key) == watched.version;
@@ -475,36 +469,6 @@ blocking_state execute_operation(keyspace_state& state, cluster::database_index 
     out.error(error.message);
   }
   return end_request(state);
-}
-
-bool reads_expiring_key(const keyspace_state& state, cluster::database_index database,
-                        const cluster::operation& op, wall_time now) {
-  if (state.shared.earliest_expiry > now || now <= state.shared.now)
-    return false;
-  const auto* const single = std::get_if<cluster::run_command>(&op);
-  if (single && reads_undeclared_keys(single->command))
-    return std::ranges::any_of(state.client_databases(),
-                               [&](const auto& db) { return db.next_expiry() <= now; });
-  const auto& db = state.databases[database];
-  if (db.next_expiry() > now)
-    return false;
-  if (std::holds_alternative<cluster::read_slot>(op))
-    return true;
-  const auto is_expiring = [&](std::string_view key) {
-    const auto* const stored = db.find(key);
-    const auto* const fields = stored ? stored->value.as<hash>() : nullptr;
-    return (stored && stored->expires_at <= now) || (fields && fields->next_expiry(state.shared.now) <= now);
-  };
-  if (const auto* const watch = std::get_if<cluster::watch_keys>(&op))
-    return std::ranges::any_of(watch->keys.args(), is_expiring);
-  const auto args = single ? single->command.args() : arg_span();
-  const auto* const info = find_command(args);
-  if (!info || !validate_command(info, args).empty())
-    return false;
-  const auto keys = key_positions(*info, args);
-  // A command without keys, such as DBSIZE, depends on all keys.
-  return keys.empty() ||
-         std::ranges::any_of(keys, [&](std::size_t position) { return is_expiring(args[position]); });
 }
 
 } // namespace troupe::store

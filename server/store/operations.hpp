@@ -21,8 +21,4 @@ cluster::operation evaluate_operation(keyspace_state& state, cluster::database_i
 blocking_state execute_operation(keyspace_state& state, cluster::database_index database,
                                  const cluster::operation& op, bool may_write, reply& out);
 
-/// Whether the read would see a key or hash field that expires at or before `now`.
-bool reads_expiring_key(const keyspace_state& state, cluster::database_index database,
-                        const cluster::operation& op, wall_time now);
-
 } // namespace troupe::store

@@ -2,7 +2,6 @@
 
 #include "server/admin/import/progress.hpp"
 #include "server/admin/import/server_group.hpp"
-#include "server/store/rdb/skipped_key.hpp"
 
 #include <fmt/format.h>
 

@@ -1,5 +1,6 @@
 #include "server/store/commands/arguments.hpp"
 
+#include "server/store/rdb/payload.hpp"
 #include "server/store/text/numbers.hpp"
 
 #include <fmt/format.h>
@@ -66,6 +67,11 @@ std::int64_t negatable_arg(const command_context& ctx, std::size_t index) {
     throw command_error{
         "ERR value is out of range, value must between -9223372036854775807 and 9223372036854775807"};
   return number;
+}
+
+void check_payload_footer(std::string_view payload) {
+  if (!rdb::has_valid_footer(payload))
+    throw command_error{"ERR DUMP payload version or checksum are wrong"};
 }
 
 std::size_t elements_of_pop(arg_span args) {

@@ -68,6 +68,9 @@ std::size_t non_negative_arg(const command_context& ctx, std::size_t index, std:
 /// Parses an argument as an integer other than INT64_MIN.
 std::int64_t negatable_arg(const command_context& ctx, std::size_t index);
 
+/// Throws `command_error` unless the payload of RESTORE has a known version and the right checksum.
+void check_payload_footer(std::string_view payload);
+
 /// `numkeys key [key ...] SIDE [COUNT count]`, as in LMPOP and ZMPOP.
 struct multi_pop_args {
   arg_span keys;

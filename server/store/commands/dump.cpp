@@ -1,17 +1,11 @@
 // DUMP and RESTORE.
 
-#include "server/store/commands/dump.hpp"
-
 #include "server/store/commands/expire.hpp"
 #include "server/store/dispatch/commands.hpp"
 #include "server/store/keyspace_state.hpp"
+#include "server/store/rdb/payload.hpp"
 
 namespace troupe::store {
-
-void check_payload_footer(std::string_view payload) {
-  if (!rdb::has_valid_footer(payload))
-    throw command_error{"ERR DUMP payload version or checksum are wrong"};
-}
 
 namespace dumps {
 

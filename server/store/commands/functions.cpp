@@ -1,9 +1,9 @@
 // Redis Functions: FCALL and FUNCTION.
 
 #include "server/store/commands/arguments.hpp"
-#include "server/store/commands/dump.hpp"
 #include "server/store/dispatch/commands.hpp"
 #include "server/store/keyspace_state.hpp"
+#include "server/store/rdb/payload.hpp"
 #include "server/store/scripts/script_session.hpp"
 #include "server/store/text/digest.hpp"
 #include "server/store/text/numbers.hpp"

@@ -1,6 +1,6 @@
 #include "server/store/lua/engine.hpp"
 
-#include "server/store/lua/code_cache.hpp"
+#include "server/store/lua/lua.hpp"
 #include "server/store/lua/read_only.hpp"
 #include "server/store/lua/script_context.hpp"
 #include "server/store/lua/values.hpp"
@@ -8,8 +8,12 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <iterator>
+#include <list>
 #include <new>
 #include <string>
+#include <string_view>
+#include <unordered_map>
 
 namespace troupe::store::lua {
 
@@ -70,6 +74,59 @@ void call_and_reply(lua_State* lua, int arguments, reply& out) {
 }
 
 } // namespace
+
+/// The compiled scripts and loaded libraries of one Lua state, by the name of their source. Evicts the least
+/// recently used.
+class code_cache {
+ public:
+  static constexpr std::size_t max_entries = 2'000;
+  static constexpr std::size_t max_source_bytes = 16 << 20;
+
+  /// Pushes the cached value, if there is one and it has this Lua type.
+  bool push(lua_State* lua, std::string_view name, int type) {
+    const auto found = by_name_.find(name);
+    if (found == by_name_.end())
+      return false;
+    entries_.splice(entries_.end(), entries_, found->second);
+    lua_rawgeti(lua, LUA_REGISTRYINDEX, found->second->ref);
+    if (lua_type(lua, -1) == type)
+      return true;
+    lua_pop(lua, 1);
+    return false;
+  }
+
+  /// Caches the value on top of the stack without popping it.
+  void insert(lua_State* lua, const source& code) {
+    if (const auto found = by_name_.find(code.name); found != by_name_.end())
+      erase(lua, found->second);
+    const auto bytes = code.name.size() + code.body.size();
+    while (!entries_.empty() && (entries_.size() >= max_entries || bytes_ + bytes > max_source_bytes))
+      erase(lua, entries_.begin());
+    lua_pushvalue(lua, -1);
+    const int ref = luaL_ref(lua, LUA_REGISTRYINDEX);
+    entries_.push_back({std::string(code.name), bytes, ref});
+    by_name_.emplace(entries_.back().name, std::prev(entries_.end()));
+    bytes_ += bytes;
+  }
+
+ private:
+  struct entry {
+    std::string name;
+    std::size_t bytes;
+    int ref; ///< in the registry
+  };
+
+  void erase(lua_State* lua, std::list<entry>::iterator position) {
+    luaL_unref(lua, LUA_REGISTRYINDEX, position->ref);
+    bytes_ -= position->bytes;
+    by_name_.erase(position->name);
+    entries_.erase(position);
+  }
+
+  std::list<entry> entries_; ///< the most recently used is last
+  std::unordered_map<std::string_view, std::list<entry>::iterator> by_name_;
+  std::size_t bytes_ = 0;
+};
 
 /// One Lua state with its libraries and cached code.
 class engine::interpreter {

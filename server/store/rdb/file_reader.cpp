@@ -1,7 +1,6 @@
 #include "server/store/rdb/file_reader.hpp"
 
 #include "server/store/rdb/bytes.hpp"
-#include "server/store/rdb/skipped_key.hpp"
 #include "server/store/rdb/value_reader.hpp"
 
 #include <fmt/format.h>

@@ -14,6 +14,18 @@
 
 namespace troupe::store::rdb {
 
+/// `file_reader::next` has consumed a well-formed key that Troupe cannot store. Unlike after any other
+/// `format_error`, the reader continues with the next key if it is called again.
+class skipped_key : public format_error {
+ public:
+  skipped_key(const std::string& reason, std::uint64_t database_index, std::string name, bool has_data)
+      : format_error(reason), database(database_index), key(std::move(name)), loses_data(has_data) {}
+
+  std::uint64_t database;
+  std::string key;
+  bool loses_data; ///< false for an empty collection
+};
+
 /// Expired keys and hash fields are reported like all others.
 struct key_record {
   std::uint64_t database = 0; ///< may be one that Troupe does not have

@@ -1,6 +1,5 @@
 #include "server/store/rdb/value_reader.hpp"
 
-#include "server/store/rdb/skipped_key.hpp"
 #include "server/store/text/numbers.hpp"
 
 #include <fmt/format.h>

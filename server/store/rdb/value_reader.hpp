@@ -3,10 +3,18 @@
 
 #include "server/store/databases/item.hpp"
 #include "server/store/databases/unix_offset.hpp"
+#include "server/store/rdb/format.hpp"
 #include "server/store/rdb/input.hpp"
 #include "server/store/rdb/packed.hpp"
 
 namespace troupe::store::rdb {
+
+/// A list, set, sorted set or hash without elements. Bugs in old versions of Redis have left such keys in
+/// dump files, and Redis skips them when it loads one.
+class empty_collection : public format_error {
+ public:
+  empty_collection() : format_error("the collection is empty") {}
+};
 
 /// Builds the value through the functions that commands use, so it has the same invariants. Expired hash
 /// fields are kept. Throws as `input` does.
