@@ -87,6 +87,10 @@ struct execution_state {
   /// RNG seed and stream: the position and term of the current write. Arbitrary for reads.
   std::uint64_t rng_seed = 0;
   std::uint64_t rng_stream = 0;
+  /// For requests that are reads. Seeding a generator for each would take longer than the rest of the
+  /// request.
+  random_source read_rng{0, 0};
+  bool is_read = false;       ///< the current request is one
   request_context replicated; ///< for commands that every node executes
   request_context local;      ///< for reads, which only the client's node executes, even in a transaction
   store::meter meter;         ///< runs in reads and trials, but not for the writes of an entry

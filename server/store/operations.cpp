@@ -363,6 +363,7 @@ struct operation_executor {
 void begin_request(keyspace_state& state, bool may_write) {
   state.replicated.reset();
   state.local.reset();
+  state.is_read = !may_write;
   state.is_out_of_memory = may_write && exceeds_maxmemory(state);
 }
 

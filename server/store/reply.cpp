@@ -160,9 +160,15 @@ void reply::boolean(bool value) { append_raw(value ? "#t\r\n" : "#f\r\n"); }
 
 namespace {
 
-/// Precondition: `value` is finite and positive.
+/// Precondition: `value` is finite and positive, and not an integer up to 2^62.
 std::string format_shortest(double value) {
   char buffer[32];
+  if (value >= 0.001 && value < 0x1p53) { // a shortcut for the usual scores
+    const std::string_view plain(
+        buffer, std::to_chars(buffer, std::end(buffer), value, std::chars_format::fixed).ptr);
+    if (value < 10'000 || plain.size() - plain.find('.') <= 7)
+      return std::string(plain);
+  }
   const auto* const end = std::to_chars(buffer, std::end(buffer), value, std::chars_format::scientific).ptr;
   std::string digits(std::cbegin(buffer), end); // 1.25e+03
   const int exponent = std::stoi(digits.substr(digits.find('e') + 1));

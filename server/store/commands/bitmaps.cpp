@@ -5,7 +5,10 @@
 #include "server/store/dispatch/commands.hpp"
 #include "server/store/text/numbers.hpp"
 
+#include <array>
 #include <bit>
+#include <cstring>
+#include <functional>
 
 namespace troupe::store::bitmaps {
 
@@ -91,14 +94,60 @@ struct bit_range {
   }
 };
 
-/// Returns a byte with the bits outside the range cleared.
-unsigned char masked(std::string_view bytes, std::size_t byte, const range& bits) {
-  auto value = static_cast<unsigned char>(bytes[byte]);
-  if (byte * 8 < bits.begin)
-    value = static_cast<unsigned char>(value & 0xFF >> (bits.begin - byte * 8));
-  if (byte * 8 + 8 > bits.end)
-    value = static_cast<unsigned char>(value & 0xFF << (byte * 8 + 8 - bits.end));
-  return value;
+std::uint64_t word_at(const char* bytes) {
+  std::uint64_t word = 0;
+  std::memcpy(&word, bytes, sizeof word);
+  return word;
+}
+
+constexpr std::size_t bytes_per_poll = 64 << 10;
+
+std::size_t count_ones(std::string_view bytes) {
+  std::size_t count = 0;
+  const auto words = bytes.size() / sizeof(std::uint64_t);
+#pragma GCC unroll 4
+  for (std::size_t n = 0; n < words; ++n)
+    count += static_cast<std::size_t>(std::popcount(word_at(bytes.data() + n * sizeof(std::uint64_t))));
+  for (const char byte : bytes.substr(words * sizeof(std::uint64_t)))
+    count += static_cast<std::size_t>(std::popcount(static_cast<unsigned char>(byte)));
+  return count;
+}
+
+#ifdef __x86_64__
+/// The oldest processors lack the instruction, so `std::popcount` is otherwise a function call.
+[[gnu::target("popcnt"), gnu::flatten]] std::size_t count_with_popcnt(std::string_view bytes) {
+  return count_ones(bytes);
+}
+auto fastest_counter() { return __builtin_cpu_supports("popcnt") ? count_with_popcnt : count_ones; }
+#else
+auto fastest_counter() { return count_ones; }
+#endif
+
+/// Precondition: `bits` is not empty.
+std::size_t count_bits(meter& usage, std::string_view text, range bits) {
+  const auto bytes = text.substr(0, (bits.end + 7) / 8).substr(bits.begin / 8);
+  std::size_t count = 0;
+  for (std::size_t n = 0; n < bytes.size(); n += bytes_per_poll) {
+    usage.poll();
+    count += fastest_counter()(bytes.substr(n, bytes_per_poll));
+  }
+  for (auto bit = bits.begin / 8 * 8; bit < bits.begin; ++bit)
+    count -= get_bit(text, bit);
+  for (auto bit = bits.end; bit % 8 != 0; ++bit)
+    count -= get_bit(text, bit);
+  return count;
+}
+
+/// How many bytes at the start have this value.
+std::size_t count_leading(meter& usage, std::string_view bytes, char value) {
+  constexpr std::size_t block_bytes = 128;
+  std::array<char, block_bytes> block;
+  block.fill(value);
+  std::size_t n = 0;
+  for (; bytes.substr(n).starts_with({block.data(), block_bytes}); n += block_bytes)
+    if (n % bytes_per_poll == 0)
+      usage.poll();
+  return std::min(bytes.find_first_not_of(value, n), bytes.size());
 }
 
 void bitcount(command_context& ctx) {
@@ -108,13 +157,7 @@ void bitcount(command_context& ctx) {
   if (!str || (requested.start < 0 && requested.end < requested.start))
     return ctx.out.integer(0);
   const auto bits = requested.resolve(str->size());
-  std::int64_t count = 0;
-  for (auto byte = bits.begin / 8; byte * 8 < bits.end; ++byte) {
-    if (byte % 65'536 == 0)
-      ctx.meter().poll();
-    count += std::popcount(masked(*str, byte, bits));
-  }
-  ctx.out.integer(count);
+  reply_size(ctx, bits.size() == 0 ? 0 : count_bits(ctx.meter(), *str, bits));
 }
 
 void bitpos(command_context& ctx) {
@@ -129,21 +172,28 @@ void bitpos(command_context& ctx) {
   }
   const auto bits = requested.resolve(str->size());
   const char skip_byte = bit == 1 ? '\x00' : '\xFF';
-  for (auto n = bits.begin; n < bits.end;) {
-    if (n % 65'536 == 0)
-      ctx.meter().poll();
-    if (n % 8 == 0 && (*str)[n / 8] == skip_byte) {
-      n += 8; // skip a byte with no matching bit
-    } else if (get_bit(*str, n) == (bit == 1)) {
-      ctx.out.integer(static_cast<std::int64_t>(n));
-      return;
-    } else {
-      ++n;
-    }
+  const auto whole_bytes = str->view().substr(0, bits.end / 8);
+  for (auto n = bits.begin; n < bits.end; ++n) {
+    if (n % 8 == 0)
+      n += 8 * count_leading(ctx.meter(), whole_bytes.substr(n / 8), skip_byte);
+    if (n < bits.end && get_bit(*str, n) == (bit == 1))
+      return reply_size(ctx, n);
   }
   // Without an explicit end, the string is treated as padded with zeros.
   const bool is_in_padding = bit == 0 && ctx.size() < 5 && bits.size() > 0;
   ctx.out.integer(is_in_padding ? static_cast<std::int64_t>(str->size() * 8) : -1);
+}
+
+/// Replaces the start of `target` with the result of `operation` on it and on `other`, which is not longer.
+template <class Operation>
+void combine(char* target, std::string_view other, Operation operation) {
+  std::size_t n = 0;
+  for (; n + sizeof(std::uint64_t) <= other.size(); n += sizeof(std::uint64_t)) {
+    const std::uint64_t word = operation(word_at(target + n), word_at(other.data() + n));
+    std::memcpy(target + n, &word, sizeof word);
+  }
+  for (; n < other.size(); ++n)
+    target[n] = static_cast<char>(operation(target[n], other[n]));
 }
 
 void bitop(command_context& ctx) {
@@ -161,18 +211,19 @@ void bitop(command_context& ctx) {
   byte_string result;
   result.resize(size);
   result.write_at(0, lookup_string(ctx, ctx[3]));
-  const std::span bytes(result.data(), size);
+  char* const bytes = result.data();
   for (const auto key : ctx.args_from(4)) {
     ctx.meter().check();
-    const auto other = lookup_string(ctx, key);
-    for (std::size_t n = 0; n < size; ++n) {
-      const char byte = n < other.size() ? other[n] : '\0';
-      bytes[n] = static_cast<char>(is_and ? bytes[n] & byte : is_xor ? bytes[n] ^ byte : bytes[n] | byte);
+    const auto other = lookup_string(ctx, key); // as if it were padded with zeros
+    if (is_and) {
+      combine(bytes, other, std::bit_and());
+      std::fill(bytes + other.size(), bytes + size, '\0');
+    } else {
+      is_xor ? combine(bytes, other, std::bit_xor()) : combine(bytes, other, std::bit_or());
     }
   }
   if (is_not)
-    for (char& byte : bytes)
-      byte = static_cast<char>(~byte);
+    combine(bytes, result, [](auto bits, auto) { return ~bits; });
   ctx.out.integer(static_cast<std::int64_t>(size));
   if (size == 0)
     ctx.db().erase(ctx[2]);

@@ -37,6 +37,15 @@ constexpr std::size_t max_sparse_bytes = 3000;
 
 using register_array = std::array<unsigned char, register_count>;
 
+/// Loops over all registers take eight at a time.
+constexpr std::size_t group_size = 8;
+
+std::uint64_t word_at(const void* bytes) {
+  std::uint64_t word = 0;
+  std::memcpy(&word, bytes, sizeof word);
+  return word;
+}
+
 std::string header(char encoding) {
   std::string bytes(magic);
   bytes.resize(header_size);
@@ -46,6 +55,8 @@ std::string header(char encoding) {
 }
 
 // ---- Dense encoding: six bits per register, least significant bit first
+
+constexpr std::size_t dense_group_bytes = group_size * register_bits / 8;
 
 unsigned get_dense_register(std::string_view bytes, std::size_t index) {
   const auto bit = index * register_bits;
@@ -69,9 +80,28 @@ void set_dense_register(char* bytes, std::size_t index, unsigned run) {
 std::string encode_dense(const register_array& registers) {
   auto bytes = header(dense);
   bytes.resize(dense_size);
-  for (std::size_t n = 0; n < register_count; ++n)
-    set_dense_register(bytes.data(), n, registers[n]);
+  auto* out = bytes.data() + header_size;
+  for (std::size_t n = 0; n < register_count; n += group_size, out += dense_group_bytes) {
+    auto bits = word_at(&registers[n]); // each step closes the gaps between neighbours
+    bits = (bits & 0x003F'003F'003F'003F) | (bits >> 2 & 0x0FC0'0FC0'0FC0'0FC0);
+    bits = (bits & 0x0000'0FFF'0000'0FFF) | (bits >> 4 & 0x00FF'F000'00FF'F000);
+    bits = (bits & 0xFF'FFFF) | bits >> 32 << 24;
+    std::memcpy(out, &bits, dense_group_bytes);
+  }
   return bytes;
+}
+
+register_array decode_dense(std::string_view bytes) {
+  register_array registers;
+  const auto* in = bytes.data() + header_size;
+  for (std::size_t n = 0; n < register_count; n += group_size, in += dense_group_bytes) {
+    auto bits = word_at(in - 2) >> 16; // a word that begins with the last group would end behind the string
+    bits = (bits & 0xFF'FFFF) | bits >> 24 << 32;
+    bits = (bits & 0x0000'0FFF'0000'0FFF) | (bits << 4 & 0x0FFF'0000'0FFF'0000);
+    bits = (bits & 0x003F'003F'003F'003F) | (bits << 2 & 0x3F00'3F00'3F00'3F00);
+    std::memcpy(&registers[n], &bits, group_size);
+  }
+  return registers;
 }
 
 // ---- Sparse encoding: run-length opcodes
@@ -101,8 +131,8 @@ register_array decode_sparse(std::string_view bytes) {
     }
     if (count > register_count - index)
       throw corrupt_hll_error();
-    std::fill_n(registers.begin() + static_cast<std::ptrdiff_t>(index), count,
-                static_cast<unsigned char>(run));
+    if (run > 0)
+      std::fill_n(&registers[index], count, static_cast<unsigned char>(run));
     index += count;
   }
   if (index != register_count)
@@ -110,13 +140,25 @@ register_array decode_sparse(std::string_view bytes) {
   return registers;
 }
 
-/// Stops early, with an incomplete result, once the size exceeds `max_sparse_bytes`.
-std::string encode_sparse(const register_array& registers) {
+/// A lower bound for the size of the sparse encoding, which is much faster to compute.
+std::size_t count_changes(const register_array& registers) {
+  std::uint16_t changes = 0;
+  for (std::size_t n = 0; n < register_count - 64; ++n) // compilers vectorize only a round number of steps
+    changes += registers[n] != registers[n + 1];
+  return changes;
+}
+
+/// Returns nullopt if a register exceeds `max_sparse_value`, or the size `max_sparse_bytes`.
+std::optional<std::string> encode_sparse(const register_array& registers) {
+  if (count_changes(registers) > max_sparse_bytes)
+    return std::nullopt;
   auto bytes = header(sparse);
-  for (std::size_t n = 0; n < register_count && bytes.size() <= max_sparse_bytes;) {
+  for (std::size_t n = 0; n < register_count;) {
     const auto run = registers[n];
     const auto max_count = run > 0 ? 4 : register_count;
     std::size_t count = 1;
+    while (run == 0 && n + count + group_size <= register_count && word_at(&registers[n + count]) == 0)
+      count += group_size;
     while (count < max_count && n + count < register_count && registers[n + count] == run)
       ++count;
     n += count--;
@@ -128,6 +170,8 @@ std::string encode_sparse(const register_array& registers) {
       bytes += static_cast<char>(0x40 | count >> 8);
       bytes += static_cast<char>(count);
     }
+    if (run > max_sparse_value || bytes.size() > max_sparse_bytes)
+      return std::nullopt;
   }
   return bytes;
 }
@@ -135,10 +179,8 @@ std::string encode_sparse(const register_array& registers) {
 // ---- Both encodings
 
 std::string encode(const register_array& registers) {
-  if (*std::max_element(registers.begin(), registers.end()) <= max_sparse_value)
-    if (auto bytes = encode_sparse(registers); bytes.size() <= max_sparse_bytes)
-      return bytes;
-  return encode_dense(registers);
+  auto bytes = encode_sparse(registers);
+  return bytes ? std::move(*bytes) : encode_dense(registers);
 }
 
 bool is_dense(std::string_view bytes) { return bytes[encoding_offset] == dense; }
@@ -157,12 +199,7 @@ const byte_string* find_hll(const command_context& ctx, std::string_view key) {
 }
 
 register_array decode(std::string_view bytes) {
-  if (!is_dense(bytes))
-    return decode_sparse(bytes);
-  register_array registers;
-  for (std::size_t n = 0; n < register_count; ++n)
-    registers[n] = static_cast<unsigned char>(get_dense_register(bytes, n));
-  return registers;
+  return is_dense(bytes) ? decode_dense(bytes) : decode_sparse(bytes);
 }
 
 /// The register-wise maximum over the keys.
@@ -185,11 +222,8 @@ std::uint64_t murmur(std::string_view bytes) {
   constexpr std::uint64_t factor = 0xC6A4A7935BD1E995;
   const auto mix = [](std::uint64_t bits) { return bits ^ bits >> 47; };
   std::uint64_t hash = seed ^ bytes.size() * factor;
-  for (; bytes.size() >= 8; bytes.remove_prefix(8)) {
-    std::uint64_t word = 0;
-    std::memcpy(&word, bytes.data(), 8);
-    hash = (hash ^ mix(word * factor) * factor) * factor;
-  }
+  for (; bytes.size() >= 8; bytes.remove_prefix(8))
+    hash = (hash ^ mix(word_at(bytes.data()) * factor) * factor) * factor;
   if (!bytes.empty()) {
     std::uint64_t rest = 0;
     std::memcpy(&rest, bytes.data(), bytes.size());
@@ -241,8 +275,15 @@ double tau(double fraction) {
 
 std::int64_t estimate(const register_array& registers) {
   std::array<unsigned, 64> histogram{};
-  for (const auto run : registers)
-    ++histogram[run];
+  unsigned empty_groups = 0;
+  for (std::size_t n = 0; n < register_count; n += group_size) {
+    if (word_at(&registers[n]) == 0)
+      ++empty_groups;
+    else
+      for (const auto run : std::span(&registers[n], group_size))
+        ++histogram[run];
+  }
+  histogram[0] += empty_groups * unsigned{group_size};
   constexpr double m = register_count;
   double sum = m * tau((m - histogram[max_run]) / m);
   for (auto run = max_run - 1; run >= 1; --run)

@@ -4,6 +4,7 @@
 #include "server/store/commands/blocking.hpp"
 #include "server/store/commands/sampling.hpp"
 #include "server/store/dispatch/commands.hpp"
+#include "server/store/text/numbers.hpp"
 
 namespace troupe::store::lists {
 
@@ -175,41 +176,29 @@ void lrange(command_context& ctx) {
       ctx.out.bulk(*element);
 }
 
-/// Whether copying the elements in [begin, end) costs less than erasing all others.
-bool is_cheap_to_copy(const list& elements, std::size_t begin, std::size_t end) {
-  if (end - begin >= elements.size() / 2)
-    return false;
-  std::size_t bytes = 0;
-  for (auto n = begin; n < end; ++n)
-    bytes += elements.at(n).size();
-  constexpr std::size_t bytes_per_erasure = 16;
-  return bytes <= bytes_per_erasure * elements.size();
-}
-
 void ltrim(command_context& ctx) {
   const auto first = ctx.integer_arg(2);
   const auto last = ctx.integer_arg(3);
   auto elements = ctx.open_for_write<list>(ctx[1]);
   if (elements.exists()) {
-    const auto range = rank_range(first, last, elements->size());
+    const auto kept = rank_range(first, last, elements->size());
     auto& changed = elements.mutate();
-    if (is_cheap_to_copy(changed, range.begin, range.end)) {
-      // Copy the few remaining elements to a new list, and free the old one lazily.
-      list rest;
-      for (auto n = range.begin; n < range.end; ++n) {
-        ctx.meter().poll();
-        push(rest, side::right, changed.at(n));
-      }
-      std::swap(changed, rest);
-      ctx.lazy_free(std::move(rest));
-    } else {
-      while (changed.size() > range.end)
-        elements.mutate().erase(changed.size() - 1);
-      for (std::size_t n = 0; n < range.begin; ++n)
-        elements.mutate().erase(0);
-    }
+    if (kept.end < changed.size())
+      ctx.lazy_free(list{changed.trim_back(changed.size() - kept.end)});
+    if (kept.begin > 0)
+      ctx.lazy_free(list{changed.trim_front(kept.begin)});
   }
   ctx.out.ok();
+}
+
+/// However long the list is, each index bounds either the elements that its cut removes or those that remain.
+/// LTRIM copies none of them, but it reads their sizes.
+std::size_t elements_of_ltrim(arg_span args) {
+  constexpr std::int64_t sizes_per_element = 16 << 10;
+  const auto cost_of = [](std::string_view index) {
+    return static_cast<std::size_t>(std::abs(parse_integer(index).value_or(0) / sizes_per_element));
+  };
+  return cost_of(args[2]) + cost_of(args[3]);
 }
 
 /// One comparison of a linear search.
@@ -354,7 +343,7 @@ constexpr command_info command_defs[] = {
     {"LSET", 4, lset, write | denyoom, key_at(1, RW | update), "list", "key index element",
      "Replaces the element at an index.", cheap()},
     {"LTRIM", 4, ltrim, write, key_at(1, RW | delete_), "list", "key start stop",
-     "Trims a list to an index range."},
+     "Trims a list to an index range.", cheap(elements_of_ltrim)},
     {"RPOP", -2, rpop, write | fast, key_at(1, RW | access | delete_), "list", "key [count]",
      "Removes and returns the last elements.", cheap(elements_of_pop)},
     {"RPOPLPUSH", 3, rpoplpush, write | denyoom, key_at(1, RW | access | delete_) + key_at(2, RW | insert),

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include <cmath>
+#include <deque>
 
 namespace troupe::store::set_operations {
 
@@ -17,6 +18,8 @@ struct source {
   const sorted_set* zset = nullptr;
   const set* plain_set = nullptr;
   double weight = 1;
+  /// Otherwise a large input is visited in hash order, in which the lookups in the others are much faster.
+  bool is_visited_by_rank = false;
 
   std::size_t size() const { return zset ? zset->size() : plain_set ? plain_set->size() : 0; }
   /// Returns the weighted score, or nullopt for a non-member. As in Redis, 0 times an infinite weight is NaN
@@ -32,6 +35,9 @@ struct source {
   void for_each(F callback) const {
     if (plain_set)
       plain_set->for_each([&](std::string_view member) { callback(member, weighted(1)); });
+    else if (zset && zset->scan_index() && !is_visited_by_rank)
+      for (const auto& stored : *zset->scan_index())
+        callback(stored.key.view(), weighted(stored.value));
     else if (zset)
       zset->for_each(
           [&](const scored_member& element) { callback(element.member, weighted(element.score)); });
@@ -144,58 +150,56 @@ void intersect(arguments& args, F callback) {
   });
 }
 
-void add_member(meter& usage, sorted_set& result, std::string_view member, double score) {
-  usage.poll();
-  result.put(member, score);
-}
+/// Receives each member of a result once, in any order.
+using member_sink = std::function<void(std::string_view member, double score)>;
+using operation = void(arguments&, const member_sink&);
 
-sorted_set intersection(arguments& args) {
-  sorted_set result;
+void intersection(arguments& args, const member_sink& add) {
   intersect(args, [&](std::string_view member, double score) {
-    add_member(args.usage, result, member, score);
+    add(member, score);
     return true;
   });
-  return result;
 }
 
-sorted_set union_of(arguments& args) {
+void union_of(arguments& args, const member_sink& add) {
   sort_by_size(args.sources);
   member_map<double> scores;
   for (const auto& input : args.sources)
     input.for_each([&](std::string_view member, double score) {
       args.usage.poll();
-      const auto* const other = scores.find(member);
-      scores.put(member, other ? combine(args.aggregation, *other, score) : score);
+      if (const auto* const other = scores.find(member))
+        scores.put(member, combine(args.aggregation, *other, score));
+      else
+        scores.insert(hashed_key(hashed_key_view(member)), score);
     });
-  sorted_set result;
   for (const auto& member : scores.entries())
-    add_member(args.usage, result, member.key.view(), member.value);
-  return result;
+    add(member.key.view(), member.value);
 }
 
-sorted_set difference(arguments& args) {
-  sorted_set result;
+void difference(arguments& args, const member_sink& add) {
   args.sources[0].for_each([&](std::string_view member, double score) {
     const bool is_excluded =
         std::any_of(args.sources.begin() + 1, args.sources.end(),
                     [&](const source& input) { return input.score(args.usage, member); });
     if (!is_excluded)
-      add_member(args.usage, result, member, score);
+      add(member, score);
   });
-  return result;
 }
-
-using operation = sorted_set(arguments&);
 
 void reply_result(command_context& ctx, operation* compute, bool allows_weights) {
   arguments args(ctx, 1, {allows_weights, true, false});
-  const auto result = compute(args);
-  args.with_scores ? ctx.out.pairs(result.size()) : ctx.out.array(result.size());
-  result.for_each([&](const scored_member& element) {
-    ctx.out.bulk(element.member);
-    if (args.with_scores)
-      ctx.out.number(element.score);
+  std::deque<std::pair<double, compact_string>> result; // it grows without a large allocation
+  compute(args, [&](std::string_view member, double score) {
+    args.usage.poll();
+    result.emplace_back(score + 0.0, member); // a sorted set has no -0
   });
+  std::sort(result.begin(), result.end());
+  args.with_scores ? ctx.out.pairs(result.size()) : ctx.out.array(result.size());
+  for (const auto& [score, member] : result) {
+    ctx.out.bulk(member.view());
+    if (args.with_scores)
+      ctx.out.number(score);
+  }
 }
 void zinter(command_context& ctx) { reply_result(ctx, intersection, true); }
 void zunion(command_context& ctx) { reply_result(ctx, union_of, true); }
@@ -203,7 +207,14 @@ void zdiff(command_context& ctx) { reply_result(ctx, difference, false); }
 
 void compute_and_store(command_context& ctx, operation* compute, bool allows_weights) {
   arguments args(ctx, 2, {allows_weights, false, false});
-  store_result(ctx, ctx[1], compute(args));
+  for (auto& input : args.sources) // the order decides the shape of the result's tree; see zset_range.cpp
+    input.is_visited_by_rank = true;
+  sorted_set result;
+  compute(args, [&](std::string_view member, double score) {
+    args.usage.poll();
+    result.put(member, score);
+  });
+  store_result(ctx, ctx[1], std::move(result));
 }
 void zinterstore(command_context& ctx) { compute_and_store(ctx, intersection, true); }
 void zunionstore(command_context& ctx) { compute_and_store(ctx, union_of, true); }

@@ -150,8 +150,8 @@ void remove_range(command_context& ctx, range_kind kind) {
   const zset_range bounds(ctx, kind, 2);
   auto zset = ctx.open_for_write<sorted_set>(ctx[1]);
   const auto removed = bounds.ranks(*zset);
-  for (auto n = removed.begin; n < removed.end; ++n)
-    zset.mutate().erase_at(removed.begin);
+  if (removed.size() > 0)
+    ctx.lazy_free(zset.mutate().erase_range(removed.begin, removed.size(), [&] { ctx.meter().poll(); }));
   reply_size(ctx, removed.size());
 }
 void zremrangebyrank(command_context& ctx) { remove_range(ctx, range_kind::by_rank); }

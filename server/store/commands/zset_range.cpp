@@ -1,5 +1,6 @@
 #include "server/store/commands/zset_range.hpp"
 
+#include "server/store/keyspace_state.hpp"
 #include "server/store/text/numbers.hpp"
 
 namespace troupe::store {
@@ -18,6 +19,7 @@ zset_range::zset_range(const command_context& ctx, range_kind kind, std::size_t 
   case range_kind::by_lex:
     min_lex_ = parse_lex_bound(ctx[lower], false);
     max_lex_ = parse_lex_bound(ctx[upper], true);
+    descends_tree_ = ctx.state().version < 4;
     break;
   }
 }
@@ -38,12 +40,29 @@ zset_range::lex_bound zset_range::parse_lex_bound(std::string_view arg, bool is_
   return {arg.substr(1), is_upper != arg.starts_with('(')};
 }
 
+/// If the scores differ, the members are not in lexicographic order, and the result depends on which of them
+/// the search compares. That must be the same on every node. Before command version 4 the search descended
+/// the tree, whose shape changes when a node loads a snapshot.
+std::size_t zset_range::rank_of(const sorted_set& zset, const lex_bound& bound) const {
+  if (descends_tree_)
+    return zset.count_less(bound);
+  std::size_t low = 0;
+  for (auto high = zset.size(); low < high;) {
+    const auto middle = (low + high) / 2;
+    if (zset.at(middle) < bound)
+      low = middle + 1;
+    else
+      high = middle;
+  }
+  return low;
+}
+
 range zset_range::ranks(const sorted_set& zset) const {
   if (kind_ == range_kind::by_rank)
     return rank_range(start_, stop_, zset.size());
   const auto [begin, end] = kind_ == range_kind::by_score
                                 ? range{zset.count_less(min_score_), zset.count_less(max_score_)}
-                                : range{zset.count_less(min_lex_), zset.count_less(max_lex_)};
+                                : range{rank_of(zset, min_lex_), rank_of(zset, max_lex_)};
   return begin < end ? range{begin, end} : range{};
 }
 

@@ -61,6 +61,8 @@ bool command_context::matches(std::string_view pattern, std::string_view text) {
 std::string command_context::name() const { return display_name(*find_command(args_)); }
 
 std::uint64_t command_context::random(std::uint64_t bound) const {
+  if (state_.is_read)
+    return state_.read_rng.below(bound);
   auto& rng = request_.rng;
   if (!rng) { // the version distinguishes the writes of a script, each of which starts a new sequence
     const auto stream = state_.rng_stream ^ std::rotl(state_.shared.last_version, 32);

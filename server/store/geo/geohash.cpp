@@ -29,11 +29,15 @@ std::uint64_t interleave(std::uint64_t column, std::uint64_t row) {
   return bits;
 }
 
+/// A search decodes every member that it visits. Each step closes the gaps between neighbouring groups of
+/// bits.
 std::uint32_t even_bits(std::uint64_t bits) {
-  std::uint64_t result = 0;
-  for (int bit = 0; bit < 32; ++bit)
-    result |= (bits >> 2 * bit & 1) << bit;
-  return static_cast<std::uint32_t>(result);
+  bits &= 0x5555'5555'5555'5555;
+  bits = (bits | bits >> 1) & 0x3333'3333'3333'3333;
+  bits = (bits | bits >> 2) & 0x0F0F'0F0F'0F0F'0F0F;
+  bits = (bits | bits >> 4) & 0x00FF'00FF'00FF'00FF;
+  bits = (bits | bits >> 8) & 0x0000'FFFF'0000'FFFF;
+  return static_cast<std::uint32_t>(bits | bits >> 16);
 }
 
 double padded_score(std::uint64_t bits, int precision) {

@@ -17,6 +17,20 @@ double meridian_distance(double from_latitude, double to_latitude) {
   return earth_radius * std::abs(to_latitude * radians_per_degree - from_latitude * radians_per_degree);
 }
 
+/// In degrees. Points that differ more from the centre are outside the area, and need no trigonometry. By the
+/// haversine formula, sin(distance / 2) is at least sin(difference / 2) times the cosine of the highest
+/// latitude. The added metres keep this from deciding a case that depends on rounding.
+double max_longitude_difference(const search_area& area) {
+  constexpr double any = 180;
+  const auto highest =
+      std::abs(area.centre.latitude) * radians_per_degree + (area.half_height + 1) / earth_radius;
+  const auto half_angle = (area.half_width + 1) / earth_radius / 2;
+  if (!(highest < 1.5 && half_angle < 1))
+    return any;
+  const auto ratio = sine(half_angle) / cosine(highest);
+  return ratio < 0.9 ? 2 * arcsine(ratio) / radians_per_degree : any;
+}
+
 /// Returns nullopt if the point is outside the area.
 std::optional<double> distance_within(const search_area& area, position point) {
   const bool is_box = area.kind == search_area::shape::box;
@@ -109,18 +123,26 @@ double distance_between(position from, position to) {
 std::vector<search_match> find_in_area(const sorted_set& members, const search_area& area,
                                        std::size_t max_matches, meter& usage) {
   constexpr std::size_t bytes_per_match = 96; // includes spare capacity and a buffer for sorting
+  constexpr std::size_t members_per_poll = 32;
+  const auto max_difference = max_longitude_difference(area);
   std::vector<search_match> matches;
+  const auto visit = [&](const scored_member& element) {
+    const auto point = from_score(element.score);
+    const auto difference = std::abs(point.longitude - area.centre.longitude);
+    if (matches.size() == max_matches || std::min(difference, 360 - difference) > max_difference)
+      return;
+    if (const auto distance = distance_within(area, point)) {
+      if (matches.size() == matches.capacity())
+        usage.announce(matches.size() * bytes_per_match);
+      matches.push_back({element, *distance});
+    }
+  };
   for (const auto& covering : covering_cells(area)) {
     const auto end = members.count_less(scored_member{covering.end_score(), {}});
     for (auto rank = members.count_less(scored_member{covering.min_score(), {}});
-         rank < end && matches.size() < max_matches; ++rank) {
+         rank < end && matches.size() < max_matches; rank += members_per_poll) {
       usage.poll();
-      const auto element = members.at(rank);
-      if (const auto distance = distance_within(area, from_score(element.score))) {
-        if (matches.size() == matches.capacity())
-          usage.announce(matches.size() * bytes_per_match);
-        matches.push_back({element, *distance});
-      }
+      members.for_each(rank, std::min(members_per_poll, end - rank), false, visit);
     }
   }
   return matches;

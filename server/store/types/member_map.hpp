@@ -30,26 +30,33 @@ class member_map {
   /// Inserts or overwrites. Returns whether the member is new.
   bool put(std::string_view member, Value value = {}) {
     const hashed_key_view view(member);
-    heap_bytes_ += heap_bytes_of(value);
     if (auto* const old = entries_.find_mutable(view)) {
+      heap_bytes_ += heap_bytes_of(value);
       heap_bytes_ -= heap_bytes_of(old->value);
       old->value = std::move(value);
       return false;
     }
-    hashed_key stored(view);
-    heap_bytes_ += stored.bytes.heap_bytes();
-    entries_.insert(std::move(stored), std::move(value));
+    insert(hashed_key(view), std::move(value));
     return true;
+  }
+  /// Precondition: the member does not exist.
+  void insert(hashed_key member, Value value) {
+    heap_bytes_ += member.bytes.heap_bytes() + heap_bytes_of(value);
+    entries_.insert(std::move(member), std::move(value));
   }
   /// Returns whether the member existed.
   bool erase(std::string_view member) {
     const hashed_key_view view(member);
-    const auto* const found = entries_.find(view);
-    if (!found)
-      return false;
-    heap_bytes_ -= found->key.bytes.heap_bytes() + heap_bytes_of(found->value);
-    entries_.erase(view);
-    return true;
+    const bool exists = entries_.find(view) != nullptr;
+    if (exists)
+      extract(view);
+    return exists;
+  }
+  /// Erases the member, and returns its value. Precondition: it exists.
+  Value extract(const hashed_key_view& member) {
+    auto erased = entries_.erase(member);
+    heap_bytes_ -= erased.key.bytes.heap_bytes() + heap_bytes_of(erased.value);
+    return std::move(erased.value);
   }
   /// Returns false, and changes nothing, unless the member sorts after all others.
   bool append(std::string_view member, Value value = {}) {

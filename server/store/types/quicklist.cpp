@@ -106,9 +106,8 @@ void quicklist::try_merge(std::size_t boundary) {
 }
 
 quicklist quicklist::trim_front(std::size_t count) {
-  // Iterate over the smaller side.
-  element_bytes_ =
-      count < size() / 2 ? element_bytes_ - bytes_in_range(0, count) : bytes_in_range(count, size());
+  expects(count <= size());
+  element_bytes_ = bytes_in_range(count, size());
   const auto partial = count < size() ? blocks_.locate(count).offset : 0;
   quicklist front;
   front.blocks_ = blocks_.split_front(count - partial);
@@ -117,10 +116,30 @@ quicklist quicklist::trim_front(std::size_t count) {
   return front;
 }
 
+quicklist quicklist::trim_back(std::size_t count) {
+  expects(count <= size());
+  const auto kept = size() - count;
+  element_bytes_ = bytes_in_range(0, kept);
+  if (kept > 0)
+    blocks_.update_at(kept - 1, [](listpack& block, std::size_t last) {
+      if (last + 1 < block.size()) // a change would copy a shared block, which may be a large element
+        block.erase(last + 1, block.size() - last - 1);
+    });
+  quicklist back;
+  back.blocks_ = blocks_.split_front(kept);
+  std::swap(blocks_, back.blocks_);
+  return back;
+}
+
 std::size_t quicklist::bytes_in_range(std::size_t first, std::size_t last) const {
+  if (last - first > size() / 2)
+    return element_bytes_ - bytes_in_range(0, first) - bytes_in_range(last, size());
   std::size_t sum = 0;
-  for (auto element = iterator_at(first); element.rank() < last; ++element)
-    sum += estimated_bytes(*element);
+  while (first < last) {
+    const auto [block, offset] = blocks_.locate(first);
+    for (auto index = offset; index < block.size() && first < last; ++index, ++first)
+      sum += estimated_bytes(block[index]);
+  }
   return sum;
 }
 

@@ -37,8 +37,10 @@ class quicklist {
   /// Precondition: `element` does not point into this sequence.
   void insert(std::size_t index, std::string_view element);
   void erase(std::size_t index);
-  /// Removes the first `count` elements. Returns the blocks that were removed whole, for lazy freeing.
+  /// These remove `count` elements at one end, and return the blocks that were removed whole, for lazy
+  /// freeing. They read the sizes of the removed or of the remaining elements, whichever are fewer.
   quicklist trim_front(std::size_t count);
+  quicklist trim_back(std::size_t count);
 
   /// Valid until the sequence changes.
   class iterator {

@@ -6,13 +6,18 @@
 
 namespace troupe::store {
 
+/// Both trees share a long member's buffer.
 bool sorted_set::trees::put(std::string_view member, double score) {
   const hashed_key_view view(member);
-  if (const auto* const old = scores.entries().find(view))
+  if (const auto* const old = scores.entries().find(view)) {
     ranks.erase(entry_of(*old));
-  const bool is_new = scores.put(member, score);
-  ranks.insert({score, scores.entries().find(view)->key.bytes}); // both trees share a long member's buffer
-  return is_new;
+    ranks.insert({score, old->key.bytes});
+    return scores.put(member, score);
+  }
+  hashed_key added(view);
+  ranks.insert({score, added.bytes});
+  scores.insert(std::move(added), score);
+  return true;
 }
 
 bool sorted_set::trees::erase(std::string_view member) {
@@ -20,7 +25,8 @@ bool sorted_set::trees::erase(std::string_view member) {
   if (!score)
     return false;
   ranks.erase(scored_member{*score, member});
-  return scores.erase(member);
+  scores.extract(hashed_key_view(member));
+  return true;
 }
 
 std::optional<double> sorted_set::score(std::string_view member) const {
@@ -65,10 +71,47 @@ bool sorted_set::erase(std::string_view member) {
 }
 
 void sorted_set::erase_at(std::size_t rank) {
-  if (trees_)
-    trees_->erase(compact_string(trees_->ranks.at(rank).key.member).view());
-  else
-    packed_.erase(rank);
+  if (!trees_)
+    return packed_.erase(rank);
+  trees_->scores.extract(hashed_key_view(at(rank).member));
+  trees_->ranks.erase_at(rank);
+}
+
+sorted_set sorted_set::erase_range(std::size_t first, std::size_t count, const std::function<void()>& poll) {
+  expects(count > 0 && first + count <= size());
+  if (!trees_) {
+    packed_.erase(first, count);
+  } else if (count < size() / 4) {
+    for (; count > 0; --count) {
+      poll();
+      erase_at(first);
+    }
+  } else {
+    return rebuild_without(first, count, poll);
+  }
+  return {};
+}
+
+/// The members of a range of ranks are scattered over `scores`. Erasing one there costs more than copying
+/// several in order.
+sorted_set sorted_set::rebuild_without(std::size_t first, std::size_t count,
+                                       const std::function<void()>& poll) {
+  const auto lowest = at(first);
+  const auto highest = at(first + count - 1);
+  trees kept{trees_->ranks, {}};
+  // Splitting the tree would be faster, but entries before version 4 depend on its shape; see zset_range.cpp.
+  for (; count > 0; --count) {
+    poll();
+    kept.ranks.erase_at(first);
+  }
+  for (const auto& stored : trees_->scores.entries()) {
+    poll();
+    if (const auto element = entry_of(stored); element < lowest || element > highest)
+      kept.scores.insert(stored.key, stored.value);
+  }
+  sorted_set garbage;
+  garbage.trees_ = std::exchange(trees_, boxed(std::move(kept)));
+  return garbage;
 }
 
 void sorted_set::convert_to_trees() {

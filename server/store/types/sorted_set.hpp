@@ -6,6 +6,8 @@
 #include "server/store/types/listpack.hpp"
 #include "server/store/types/member_map.hpp"
 
+#include <functional>
+
 namespace troupe::store {
 
 /// A view of a sorted set element, ordered by score and then lexicographically.
@@ -64,6 +66,10 @@ class sorted_set {
   bool erase(std::string_view member);
   /// Precondition: rank < size().
   void erase_at(std::size_t rank);
+  /// Erases `count` elements from the rank `first`. Returns nodes that are only good for lazy freeing.
+  /// @param poll  is called for each step. If it throws, the set is valid, and may have lost part of the
+  /// range
+  sorted_set erase_range(std::size_t first, std::size_t count, const std::function<void()>& poll);
 
   const score_map::member_tree* scan_index() const { return trees_ ? &trees_->scores.entries() : nullptr; }
   static scored_member entry_of(const score_map::member_tree::entry& stored) {
@@ -108,6 +114,7 @@ class sorted_set {
   std::size_t packed_index(std::string_view member) const { return packed_.find(member, 1, sizeof(double)); }
   void insert_packed(const scored_member& element);
   void convert_to_trees();
+  sorted_set rebuild_without(std::size_t first, std::size_t count, const std::function<void()>& poll);
 
   listpack packed_; ///< in rank order; empty if there are trees
   boxed<trees> trees_;

@@ -95,11 +95,11 @@ class tree {
     const auto* const found = locator.find(node->entries);
     return found ? &node->entries.mutate(static_cast<std::size_t>(found - node->entries.begin())) : nullptr;
   }
-  /// Precondition: the key exists.
+  /// Returns the entry. Precondition: the key exists.
   template <class K>
-  void erase(const K& key) {
+  entry erase(const K& key) {
     by_key<K> locator{key};
-    remove(locator);
+    return remove(locator);
   }
 
   /// A lookup that descends one level per step, and prefetches the next node. Taking turns among several
@@ -516,11 +516,12 @@ class tree {
   }
 
   template <class Locator>
-  void remove(Locator& locator) {
-    remove(root_, locator);
+  entry remove(Locator& locator) {
+    auto removed = remove(root_, locator);
     collapse_root();
     if (root_.count == 0)
       root_ = {};
+    return removed;
   }
   /// Reduces the height while the root has a single child.
   void collapse_root() {
@@ -530,16 +531,17 @@ class tree {
     }
   }
   template <class Locator>
-  static void remove(subtree& node, Locator& locator) {
+  static entry remove(subtree& node, Locator& locator) {
     if (node.children.empty()) {
       const auto index = index_of_existing(node.entries, locator);
       node.count -= weight(node.entries[index]);
+      auto removed = std::move(node.entries.mutate(index));
       node.entries.erase(index);
-      return;
+      return removed;
     }
     const auto index = locator.index_in(node.children);
     node.count -= node.children[index].node.count;
-    remove(node.children.mutate(index).node, locator);
+    auto removed = remove(node.children.mutate(index).node, locator);
     node.count += node.children[index].node.count;
     if (node.children[index].node.count == 0) {
       node.children.erase(index);
@@ -547,6 +549,7 @@ class tree {
       if (!merge(node.children, index) && index > 0)
         merge(node.children, index - 1);
     }
+    return removed;
   }
   /// Merges a child with its right sibling if the result is at most three-quarters full.
   static bool merge(cow_array<child>& children, std::size_t index) {

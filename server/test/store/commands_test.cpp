@@ -292,6 +292,9 @@ TEST_CASE("doubles are written in their shortest form") {
                                  "1.23456789012e+4", "0.30000000000000004", "100000000000000000", "1e+19",
                                  "12345678901230000000", "1e+300", "5e-324", "-inf", "nan"})
     CHECK(store::format_double(std::strtod(text.c_str(), nullptr)) == text);
+  // From 10,000 on, more than six decimals need an exponent.
+  for (const std::string text : {"9999.0000001", "10000.000001", "1.00000000001e+4", "0.001", "9.9999e-4"})
+    CHECK(store::format_double(std::strtod(text.c_str(), nullptr)) == text);
 }
 
 TEST_CASE("a stream entry stays pending for its consumer until acknowledged or claimed") {

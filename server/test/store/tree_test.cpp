@@ -52,8 +52,11 @@ TEST_CASE("a tree matches std::map and copies are isolated from writes") {
       const int key = static_cast<int>(rng.below(range));
       const bool shrinks = step > 3000;
       if (expected.contains(key) && rng.bernoulli(shrinks ? 0.9 : 0.2)) {
+        if (rng.bernoulli(0.5))
+          REQUIRE(actual.erase(key).value == expected[key]);
+        else
+          actual.erase_at(actual.rank(key));
         expected.erase(key);
-        rng.bernoulli(0.5) ? actual.erase(key) : actual.erase_at(actual.rank(key));
       } else if (expected.contains(key)) {
         expected[key] += 'x';
         actual.find_mutable(key)->value += 'x';

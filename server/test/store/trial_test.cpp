@@ -114,11 +114,13 @@ TEST_CASE("a write is cheap only if its arguments bound its cost") {
   for (const auto* const line :
        {"SET k v NX PX 30000", "INCR k", "HSET h f v", "LPUSH l v", "BLMOVE a b LEFT RIGHT 0", "LPOP l 8",
         "DEL a b", "FLUSHALL", "XADD x MAXLEN ~ 9 * f v",
-        "XREADGROUP GROUP g c COUNT 100 BLOCK 0 STREAMS x >", "XACK x g 1", "SETBIT k 7 1", "NOSUCHCOMMAND"})
+        "XREADGROUP GROUP g c COUNT 100 BLOCK 0 STREAMS x >", "XACK x g 1", "SETBIT k 7 1", "LTRIM l 0 99",
+        "LTRIM l -100000 -1", "NOSUCHCOMMAND"})
     CHECK_MESSAGE(!is_tried(line), line);
   for (const auto* const line :
-       {"LPOP l 9", "LMPOP 1 l LEFT COUNT 9", "LREM l 0 v", "ZREMRANGEBYSCORE z 0 1", "COPY a b",
-        "SUNIONSTORE a b", "SETBIT k 9999999 1", "SETRANGE k 9999999 v", "XREADGROUP GROUP g c STREAMS x >",
+       {"LPOP l 9", "LMPOP 1 l LEFT COUNT 9", "LREM l 0 v", "LTRIM l 0 999999",
+        "LTRIM l -9223372036854775808 0", "ZREMRANGEBYSCORE z 0 1", "COPY a b", "SUNIONSTORE a b",
+        "SETBIT k 9999999 1", "SETRANGE k 9999999 v", "XREADGROUP GROUP g c STREAMS x >",
         "XREADGROUP GROUP g c COUNT 1 COUNT 0 STREAMS x >", "XREADGROUP GROUP g c COUNT 1 STREAMS x 0"})
     CHECK_MESSAGE(is_tried(line), line);
   CHECK(!is_tried(multi({"INCR n", "EXPIRE n 9", "GET k", "LPUSH l v", "SADD s v"})));
