@@ -28,6 +28,7 @@ effects core::step(instant now, input in) {
 
 /// Sends what the step has collected, and sets the timers.
 void core::finish_step() {
+  context_.update_time(); // the step may have been slow, and the wait for the leader begins only now
   has_unserved_reads_ |= replication_.send_batches() || context_.busy.must_yield();
   if (responses_.is_due()) {
     const bool was_full = !responses_.has_room();

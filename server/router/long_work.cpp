@@ -59,7 +59,7 @@ void core::run_trials() {
 /// arrive, each piece is followed by a longer rest, so that most of them never wait for one.
 void core::do_background_work() {
   constexpr int rest_per_work = 3;
-  const auto started_at = context_.now();
+  const auto started_at = context_.update_time(); // the exports have had their turn
   if (started_at < background_rest_until_ || !(snapshots_.step() || state_.free_step()))
     return;
   const auto finished_at = context_.update_time();

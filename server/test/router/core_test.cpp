@@ -20,12 +20,12 @@ struct stepped_leader : router_fixture {
   }
 
   /// One batch, in which each command has a client of its own.
-  router::effects submit(const std::vector<std::string>& commands) {
+  router::effects submit(const std::vector<std::string>& commands, duration step_length = {}) {
     resp::request_batch batch;
     for (const auto& line : commands)
       batch.requests.emplace_back(
           cluster::store_request{{++last_client, 1}, 0, cluster::run_command{to_command(line)}});
-    return step_local(std::move(batch));
+    return step_local(std::move(batch), step_length);
   }
   /// Returns the effects of the step that gets the committed entries.
   router::effects commit(const actors::propose& proposal) {
@@ -107,6 +107,13 @@ TEST_CASE_FIXTURE(stepped_leader, "an idle router asks for no further step") {
     CHECK(effects.next_step_at == never);
     CHECK(effects.next_deadline > now());
   }
+}
+
+TEST_CASE_FIXTURE(stepped_leader, "an idle node does not time out a write that a slow step has just sent") {
+  advance(1s); // until no check of the timeouts is pending
+  const auto submitted = submit({"SET k 1"}, request_timeout + 1s);
+  CHECK(replies_in(step_local(router::tick{now()})) == "");
+  CHECK(replies_in(commit(submitted.proposals)) == "OK;");
 }
 
 struct small_window : stepped_leader {

@@ -4,6 +4,7 @@
 #include "server/router/core.hpp"
 
 #include <deque>
+#include <utility>
 
 namespace troupe::test {
 
@@ -71,7 +72,10 @@ class router_fixture {
 
   // ---- for a test that takes the local router's steps by hand, and acts on their effects itself
 
-  router::effects step_local(router::input input) { return local_.core.step(now_, std::move(input)); }
+  /// @param length  the time that passes between the beginning of the step and its first look at the clock
+  router::effects step_local(router::input input, duration length = {}) {
+    return local_.core.step(std::exchange(now_, now_ + length), std::move(input));
+  }
   struct raft_response {
     actors::proposal_outcomes outcomes;
     actors::committed commit;
