@@ -61,7 +61,7 @@ client_network::behavior_type client_network::make_behavior() {
       [this](cluster::from_peer& received) {
         begin_event();
         if (auto* const payload = std::get_if<cluster::to_clients>(&received.message))
-          frontend_.server().peers().on_peer_message(received.from, payload->message);
+          frontend_.on_peer_message(received.from, payload->message);
         end_event();
       },
       [this](cluster::peer_disconnected event) {
@@ -114,8 +114,8 @@ void client_network::end_event() {
       hooks_.on_drained();
   }
   auto deadline = std::min(next_stats_at_, drain_deadline_.value_or(never));
-  if (frontend_.next_deadline() < to_micros(deadline))
-    deadline = {frontend_.next_deadline()};
+  if (const auto next = frontend_.next_deadline(); next < to_micros(deadline))
+    deadline = {next};
   if (timers_.add(deadline))
     send_at(deadline, tick{deadline});
 }

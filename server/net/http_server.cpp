@@ -1,7 +1,7 @@
 #include "server/net/http_server.hpp"
 
 #include "server/net/thread_priority.hpp"
-#include "server/resp/server_state.hpp"
+#include "server/resp/text.hpp"
 #include "server/store/acl/password.hpp"
 #include "server/store/text/ascii.hpp"
 

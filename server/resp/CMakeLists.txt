@@ -1,67 +1,63 @@
 # The Redis protocol: parser, reply encoder and connection state. No socket, thread or clock, and no CAF.
 troupe_library(troupe_resp INSTALL
   SOURCES
-    backend.cpp
     frontend.cpp
-    read_barriers.cpp
     server_state.cpp
     settings.cpp
     text.cpp
-    access/acl_commands.cpp
     access/acl_log.cpp
-    access/client_access.cpp
     access/login.cpp
     access/redaction.cpp
-    access/user_directory.cpp
-    clients/client_admin_commands.cpp
-    clients/client_commands.cpp
-    clients/client_limits.cpp
-    clients/client_operations.cpp
-    clients/disconnections.cpp
-    clients/peer_clients.cpp
+    clients/barrier_waiters.cpp
+    clients/client_list.cpp
+    clients/monitor_feed.cpp
+    clients/role_change_closer.cpp
+    clients/statistics.cpp
+    commands/acl_commands.cpp
     commands/admin_commands.cpp
+    commands/client_commands.cpp
+    commands/client_operations.cpp
     commands/command_commands.cpp
-    commands/command_description.cpp
+    commands/command_table.cpp
     commands/config_commands.cpp
     commands/connection_commands.cpp
     commands/export_commands.cpp
+    commands/pubsub_commands.cpp
+    commands/redis_cluster_commands.cpp
     commands/script_commands.cpp
+    commands/sentinel_commands.cpp
     commands/server_commands.cpp
+    commands/shard_commands.cpp
+    commands/tracking_commands.cpp
     commands/transaction_commands.cpp
     commands/unsupported_commands.cpp
-    connection/client_output.cpp
     connection/connection.cpp
-    connection/dispatch_table.cpp
-    connection/dispatcher.cpp
-    connection/gates.cpp
     connection/output_buffer.cpp
     connection/partial_reply.cpp
-    connection/pending_requests.cpp
     connection/reply_queue.cpp
     connection/transaction.cpp
+    dispatch/client_access.cpp
+    dispatch/dispatcher.cpp
+    dispatch/gates.cpp
+    dispatch/pending_requests.cpp
     monitoring/info.cpp
     monitoring/metrics.cpp
-    monitoring/monitor_feed.cpp
     monitoring/problems.cpp
     monitoring/readiness.cpp
     monitoring/shard_summary.cpp
-    monitoring/slow_log.cpp
-    monitoring/statistics.cpp
+    node/backend.cpp
+    node/disconnections.cpp
+    node/dispatch_table.cpp
+    node/read_barriers.cpp
+    node/user_directory.cpp
+    peers/peer_clients.cpp
+    peers/subscriber_feed.cpp
     pubsub/pubsub.cpp
-    pubsub/pubsub_commands.cpp
-    pubsub/receiver_counts.cpp
-    pubsub/subscriber_feed.cpp
     topology/cluster_layout.cpp
-    topology/redirect_queue.cpp
-    topology/redis_cluster_commands.cpp
-    topology/role_change_closer.cpp
-    topology/sentinel_commands.cpp
-    topology/shard_commands.cpp
     topology/slot_router.cpp
     topology/topology.cpp
-    tracking/invalidation_sender.cpp
+    tracking/redirect_queue.cpp
     tracking/tracking.cpp
-    tracking/tracking_commands.cpp
     tracking/tracking_table.cpp
     wire/parser.cpp
     wire/reply_encoder.cpp

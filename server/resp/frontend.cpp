@@ -1,6 +1,11 @@
 #include "server/resp/frontend.hpp"
 
-#include "server/store/dispatch/commands.hpp"
+#include "protocol/overloaded.hpp"
+#include "server/resp/commands/client_operations.hpp"
+#include "server/resp/commands/command_table.hpp"
+#include "server/resp/dispatch/client_access.hpp"
+#include "server/resp/dispatch/dispatcher.hpp"
+#include "server/resp/dispatch/pending_requests.hpp"
 
 #include <fmt/format.h>
 
@@ -19,18 +24,19 @@ settings for_sentinel(settings config) {
 
 frontend::frontend(const settings& config, client_sockets& sockets, request_sink sink, monotonic_micros now,
                    unix_micros unix_now, std::shared_ptr<actors::running_script> script)
-    : sockets_(sockets), sink_(std::move(sink)), backend_(unix_now - now, std::move(script)),
-      data_(config, store::all_commands(), backend_, now),
-      sentinel_(for_sentinel(config), store::all_commands(), backend_, now) {}
+    : sockets_(sockets), sink_(std::move(sink)), backend_(now, unix_now, std::move(script)),
+      data_(config, all_port_commands(), backend_),
+      sentinel_(for_sentinel(config), all_port_commands(), backend_) {}
 
 void frontend::update_time(monotonic_micros now) {
-  data_.update_time(now);
-  sentinel_.update_time(now);
+  backend_.update_time(now);
+  data_.check_timeouts();
+  sentinel_.check_timeouts();
 }
 
 frontend::client* frontend::find(client_id id) {
   const auto found = clients_.find(id);
-  return found == clients_.end() ? nullptr : found->second.get();
+  return found == clients_.end() ? nullptr : &found->second;
 }
 
 // ---- sockets
@@ -46,12 +52,12 @@ void frontend::on_socket_event(socket_event& event) {
 
 void frontend::on_event(const socket_opened& socket) {
   auto& server = socket.service == service::sentinel ? sentinel_ : data_;
-  auto& added =
-      clients_.emplace(socket.client, std::make_unique<client>(server, socket)).first->second->connection;
-  if (const auto error = server.limits().check_admission(added))
-    added.refuse(*error);
+  auto& added = server.clients().add(socket);
+  clients_.emplace(socket.client, client{server, added});
+  if (const auto error = server.clients().check_admission(added))
+    server.clients().refuse(added, *error);
   else if (is_draining_)
-    added.end_input();
+    server.clients().end_input(added);
 }
 
 void frontend::on_event(const socket_read& input) {
@@ -60,9 +66,9 @@ void frontend::on_event(const socket_read& input) {
     return closer_.on_late_input(input);
   reader->is_reading = false;
   if (!input.bytes.empty())
-    reader->connection.receive(input.bytes);
+    receive(reader->server, reader->connection, input.bytes);
   if (input.is_at_end)
-    reader->connection.end_input();
+    reader->server.clients().end_input(reader->connection);
 }
 
 void frontend::on_event(const socket_written& completion) {
@@ -71,9 +77,9 @@ void frontend::on_event(const socket_written& completion) {
     return;
   writer->is_writing = false;
   if (completion.has_failed)
-    writer->connection.close();
-  else if (!writer->connection.output().has_output())
-    writer->connection.next_output(writer->chunk); // releases the chunk
+    writer->server.clients().close(writer->connection);
+  else if (!writer->connection.output.has_output())
+    next_output(writer->server, writer->connection, writer->chunk); // releases the chunk
 }
 
 // ---- the router
@@ -91,64 +97,89 @@ void frontend::on_responses(response_batch& batch) {
 
 void frontend::on_response(store_reply& reply) {
   if (!receiver_counts_.empty())
-    reply.bytes = reply_with_counts(reply.bytes, std::exchange(receiver_counts_, {}));
+    reply.bytes = with_receiver_counts(reply.bytes);
   if (auto* const receiver = find(reply.key.client)) {
-    receiver->connection.requests().on_reply(reply.key.ticket,
-                                             {std::move(reply.bytes), std::move(reply.outcome)});
+    on_reply(receiver->server, receiver->connection, reply.key.ticket,
+             {std::move(reply.bytes), std::move(reply.outcome)});
     backend_.wake(reply.key.client);
   }
 }
 
+/// @param store_reply  has the replies to the other commands, if the request is a transaction
+std::string frontend::with_receiver_counts(std::string_view store_reply) {
+  const auto counts = std::exchange(receiver_counts_, {});
+  store::reply out;
+  if (counts.front().command.in_transaction)
+    out.array(store::next_token(store_reply).value().elements());
+  std::size_t position = 0;
+  for (const auto& [command, receivers] : counts) {
+    for (; position < command.in_transaction.value_or(0); ++position)
+      out.append_raw(store::next_reply(store_reply));
+    store::next_reply(store_reply);
+    ++position;
+    out.integer(static_cast<std::int64_t>(receivers));
+  }
+  out.append_raw(store_reply);
+  return out.take();
+}
+
+void frontend::check_logins() {
+  if (std::exchange(checked_users_, backend_.users().table()) == backend_.users().table())
+    return;
+  for (auto* const server : {&data_, &sentinel_})
+    for (const auto& [id, connection] : server->connections())
+      on_users_changed(*server, *connection);
+}
+
 void frontend::on_response(users_changed& change) {
   backend_.users().on_applied(std::move(change.users));
-  data_.on_users_changed();
-  sentinel_.on_users_changed();
+  check_logins();
 }
 
 void frontend::set_node_password(std::string_view password) {
   backend_.users().set_node_password(password);
-  data_.on_users_changed();
-  sentinel_.on_users_changed();
+  check_logins();
 }
 
 void frontend::on_response(const read_barrier_ended& barrier) {
   if (barrier.is_passed)
     backend_.users().adopt_applied();
-  data_.on_users_changed();
-  sentinel_.on_users_changed();
+  check_logins();
   backend_.barriers().finish(barrier.is_passed, data_.now());
 }
 
 void frontend::on_response(request_denied& denied) {
   if (auto* const receiver = find(denied.key.client))
-    receiver->connection.access().on_denied(denied.key.ticket, std::move(denied.denial));
+    on_denied(receiver->server, receiver->connection, denied.key.ticket, std::move(denied.denial));
 }
 
 void frontend::on_response(const request_blocked& blocked) {
   if (auto* const receiver = find(blocked.key.client))
-    receiver->connection.requests().on_blocked();
+    on_blocked(receiver->server, receiver->connection);
 }
 
 void frontend::on_response(const export_chunk& chunk) {
   if (auto* const receiver = find(chunk.key.client)) {
-    receiver->connection.requests().on_export_chunk(chunk);
+    on_export_chunk(receiver->server, receiver->connection, chunk);
     backend_.wake(chunk.key.client);
   }
 }
 
 void frontend::on_response(const export_aborted& failure) {
   if (auto* const receiver = find(failure.key.client))
-    disconnect(data_, receiver->connection, client_limit::export_aborted);
+    data_.clients().disconnect(receiver->connection, client_limit::export_aborted);
 }
 
 void frontend::on_response(const status_ready& ready) {
   if (auto* const receiver = find(ready.client)) {
-    receiver->connection.dispatcher().on_status();
+    on_status_ready(receiver->server, receiver->connection);
     backend_.wake(ready.client);
   }
 }
 
-void frontend::on_response(const store::notification& event) { data_.notify(event); }
+void frontend::on_response(const store::notification& event) {
+  data_.channels().notify(event, data_.settings().keyspace_events);
+}
 
 void frontend::on_response(const store::publication& event) {
   const auto kind = event.is_sharded ? subscription_kind::shard_channel : subscription_kind::channel;
@@ -161,22 +192,22 @@ void frontend::on_response(const store::publication& event) {
 void frontend::on_response(const store::messages_dropped& dropped) {
   const auto kind = dropped.is_sharded ? subscription_kind::shard_channel : subscription_kind::channel;
   for (const auto& [id, subscriber] : data_.connections())
-    if (dropped.channel ? subscriber->subscriptions().receives(kind, *dropped.channel)
-                        : !subscriber->subscriptions().is_empty())
-      disconnect(data_, *subscriber, client_limit::missed_messages);
+    if (dropped.channel ? receives(subscriber->subscriptions, kind, *dropped.channel)
+                        : !subscriber->subscriptions.is_empty())
+      data_.clients().disconnect(*subscriber, client_limit::missed_messages);
 }
 
 /// Closing is the only way to tell a subscriber or a MONITOR client of a gap.
 void frontend::on_response(events_skipped) {
   data_.tracking().invalidate_everything();
   for (const auto& [id, listener] : data_.connections())
-    if (!listener->subscriptions().is_empty() || data_.monitors().contains(*listener))
-      disconnect(data_, *listener, client_limit::missed_messages);
+    if (listener->is_listener())
+      data_.clients().disconnect(*listener, client_limit::missed_messages);
 }
 
 /// Tells the subscribers on the Sentinel port when another node has become the primary.
 void frontend::announce_primary() {
-  const topology_view view(sentinel_.settings().topology, backend_.get_cluster_status());
+  const auto view = backend_.get_cluster_status().view(sentinel_.settings().topology);
   if (!view.is_primary_up())
     return;
   const auto& primary = *view.primary();
@@ -188,7 +219,7 @@ void frontend::announce_primary() {
 
 void frontend::on_response(const keyspace_activity& activity) {
   if (auto* const origin = activity.key ? find(activity.key->client) : nullptr)
-    origin->connection.requests().on_activity(activity.key->ticket, activity.events);
+    on_activity(origin->server, origin->connection, activity.key->ticket, activity.events);
   else
     data_.tracking().on_activity(activity.events, nullptr, false);
 }
@@ -199,20 +230,47 @@ void frontend::send_requests() {
     sink_({sent_settings_ = current, backend_.take_requests()});
 }
 
+// ---- the other nodes
+
+void frontend::on_peer_message(replica_id from, cluster::client_message& message) {
+  auto& peers = data_.peers();
+  const overloaded handle{
+      [&](cluster::client_query& query) {
+        const auto change_before = peers.last_change();
+        peers.respond(from, {query.id, run_client_operation(data_, query.operation, nullptr)}, change_before);
+      },
+      [&](cluster::redirected_invalidation& invalidation) {
+        data_.tracking().on_message(from, invalidation);
+      },
+      [&](cluster::invalidation_ack& ack) { data_.tracking().on_message(ack); },
+      [&](auto& other) { peers.on_message(from, other); }};
+  if (peers.admit(from))
+    std::visit(handle, message);
+}
+
+void frontend::flush_peers() {
+  data_.peers().flush();
+  while (auto done = data_.peers().advance_queries())
+    if (auto* const receiver = find(done->first)) {
+      on_peer_result(data_, receiver->connection, std::move(done->second));
+      backend_.wake(done->first);
+    }
+}
+
 // ---- output
 
 void frontend::flush() {
   closer_.advance();
-  for (bool is_done = false; !is_done;) {
-    data_.run_deferred();
-    sentinel_.run_deferred();
-    data_.peers().flush();
+  do {
+    run_deferred(data_);
+    if (!sentinel_.connections().empty())
+      run_deferred(sentinel_);
+    flush_peers();
     send_requests(); // before the writes, so that the router can work meanwhile
-    const auto woken = backend_.take_woken();
-    for (const auto id : woken)
+    backend_.take_woken(woken_);
+    for (const auto id : woken_)
       flush(id);
-    is_done = woken.empty();
-  }
+  } while (!woken_.empty());
   sockets_.set_max_clients(data_.settings().max_clients);
 }
 
@@ -221,17 +279,18 @@ void frontend::flush(client_id id) {
   if (woken == nullptr)
     return;
   auto& connection = woken->connection;
-  while (!woken->is_writing && connection.output().has_output()) {
+  while (!woken->is_writing && connection.output.has_output()) {
     if (data_.router_settings() != sent_settings_) // the router must know of a change before the client does
       send_requests();
-    connection.next_output(woken->chunk);
+    next_output(woken->server, connection, woken->chunk);
     woken->is_writing = !sockets_.write(id, woken->chunk);
-    if (!woken->is_writing && !connection.output().has_output())
-      connection.next_output(woken->chunk); // releases the chunk
+    if (!woken->is_writing && !connection.output.has_output())
+      next_output(woken->server, connection, woken->chunk); // releases the chunk
   }
   closer_.check(connection, woken->is_reading);
   if (connection.is_closed() || (!woken->is_writing && connection.is_finished())) {
     closer_.close_socket(connection, woken->is_reading);
+    woken->server.remove(connection);
     clients_.erase(id);
   } else if (!woken->is_reading && connection.wants_input()) {
     woken->is_reading = true;
@@ -241,16 +300,16 @@ void frontend::flush(client_id id) {
 
 void frontend::begin_drain() {
   is_draining_ = true;
-  for (const auto* server : {&data_, &sentinel_})
+  for (auto* const server : {&data_, &sentinel_})
     for (const auto& [id, connection] : server->connections()) {
-      connection->end_input();
+      server->clients().end_input(*connection);
       backend_.wake(id);
     }
 }
 
 bool frontend::is_idle() const {
   return std::all_of(clients_.begin(), clients_.end(), [](const auto& entry) {
-    return !entry.second->is_writing && entry.second->connection.output().replies().is_empty();
+    return !entry.second.is_writing && entry.second.connection.output.replies.is_empty();
   });
 }
 

@@ -1,9 +1,8 @@
 #pragma once
 // All client connections of a node: the state of the client network actor, without CAF.
 
-#include "server/resp/connection/connection.hpp"
-#include "server/resp/pubsub/receiver_counts.hpp"
-#include "server/resp/topology/role_change_closer.hpp"
+#include "server/resp/clients/role_change_closer.hpp"
+#include "server/resp/server_state.hpp"
 
 #include <functional>
 #include <memory>
@@ -26,12 +25,13 @@ class frontend {
   /// Also ends CLIENT PAUSE and closes idle clients. Call at `next_deadline`, and once per second.
   void update_time(monotonic_micros now);
   monotonic_micros next_deadline() const {
-    return std::min({data_.next_deadline(), sentinel_.next_deadline(), backend_.next_deadline(),
-                     data_.tracking().next_deadline(), closer_.next_deadline()});
+    return std::min({data_.next_deadline(), sentinel_.next_deadline(), backend_.barriers().next_deadline(),
+                     closer_.next_deadline()});
   }
 
   void on_socket_event(socket_event& event);
   void on_responses(response_batch& batch);
+  void on_peer_message(replica_id from, cluster::client_message& message);
   /// See `user_directory::set_node_password`. Clients stay logged in, as after CONFIG SET requirepass.
   void set_node_password(std::string_view password);
   /// Stops reading from all clients, also from those that connect later.
@@ -47,11 +47,18 @@ class frontend {
 
  private:
   struct client {
-    client(server_state& server, const socket_opened& socket) : connection(server, socket) {}
-    resp::connection connection;
-    output_chunk chunk; ///< reused for each write
+    server_state& server;
+    resp::connection& connection;
+    output_chunk chunk{}; ///< reused for each write
     bool is_reading = false;
     bool is_writing = false;
+  };
+
+  /// The reply to PUBLISH or SPUBLISH. The store does not know the subscribers, so the client's node writes
+  /// it (decision 25).
+  struct receiver_count {
+    store::reply_position command;
+    std::size_t receivers = 0;
   };
 
   client* find(client_id id);
@@ -63,19 +70,22 @@ class frontend {
   void on_response(const status_ready& ready);
   void on_response(const export_chunk& chunk);
   void on_response(const export_aborted& failure);
-  void on_response(const remote_script& script) { data_.set_remote_script(script); }
+  void on_response(const remote_script& script) { backend_.set_remote_script(script); }
   void on_response(const settings_changed& changed) { apply_changes(data_.settings(), changed.settings); }
   void on_response(const store::notification& event);
   void on_response(const store::publication& event);
   void on_response(const store::messages_dropped& dropped);
   void on_response(const keyspace_activity& activity);
   void on_response(events_skipped);
-  void on_response(shards_changed& changed) { data_.slots().on_changed(std::move(changed.view)); }
-  void announce_primary();
+  void on_response(shards_changed& changed) { data_.on_shards_changed(std::move(changed.view)); }
   void on_response(users_changed& change);
   void on_response(request_denied& denied);
   void on_response(const read_barrier_ended& barrier);
+  std::string with_receiver_counts(std::string_view store_reply);
+  void check_logins();
+  void announce_primary();
   void send_requests();
+  void flush_peers();
   void flush(client_id id);
 
   client_sockets& sockets_;
@@ -83,8 +93,10 @@ class frontend {
   backend backend_;
   server_state data_;
   server_state sentinel_;
-  role_change_closer closer_{data_, sockets_};
-  std::unordered_map<client_id, std::unique_ptr<client>> clients_;
+  role_change_closer closer_{data_.settings(), backend_, data_.clients(), sockets_};
+  std::unordered_map<client_id, client> clients_;
+  std::vector<client_id> woken_;
+  store::user_table_ptr checked_users_;         ///< that the logins were last checked against
   std::vector<receiver_count> receiver_counts_; ///< for the next reply
   router_settings sent_settings_;
   std::optional<node_endpoint> announced_primary_;

@@ -116,6 +116,11 @@ struct cluster_status {
     std::string from, to;
   };
   std::vector<link> broken_links{};
+
+  topology_view view(resp::topology shape, std::string_view local_address = {}) const {
+    // There are no endpoints until the router has started.
+    return {shape, name, endpoints.empty() ? std::vector{node_endpoint{.id = id}} : endpoints, local_address};
+  }
 };
 
 /// The progress of loading a large snapshot or log.

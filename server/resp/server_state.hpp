@@ -1,141 +1,98 @@
 #pragma once
-// The state shared by all client connections (compare `struct redisServer` in Redis).
+// The state shared by all client connections of one port (compare `struct redisServer` in Redis). It owns the
+// parts, gives each the others that it needs, and makes the changes that concern several. No part refers to
+// it.
 
 #include "server/resp/access/acl_log.hpp"
-#include "server/resp/backend.hpp"
-#include "server/resp/clients/client_limits.hpp"
-#include "server/resp/clients/peer_clients.hpp"
-#include "server/resp/connection/dispatch_table.hpp"
-#include "server/resp/connection/shared_message.hpp"
-#include "server/resp/monitoring/monitor_feed.hpp"
-#include "server/resp/monitoring/statistics.hpp"
-#include "server/resp/pubsub/pubsub.hpp"
-#include "server/resp/settings.hpp"
-#include "server/resp/topology/slot_router.hpp"
+#include "server/resp/clients/barrier_waiters.hpp"
+#include "server/resp/clients/monitor_feed.hpp"
 #include "server/resp/tracking/tracking.hpp"
-
-#include <cstdint>
-#include <map>
-#include <optional>
-#include <span>
-#include <string>
-#include <string_view>
 
 namespace troupe::resp {
 
 class server_state {
  public:
-  /// @param store_commands  the store's command table
-  server_state(resp::settings config, std::span<const store::command_info* const> store_commands,
-               backend& node_backend, monotonic_micros now);
+  server_state(resp::settings config, const port_commands& commands, backend& node_backend);
   ~server_state();
   server_state(const server_state&) = delete;
   server_state& operator=(const server_state&) = delete;
 
-  /// Updates the cached time, which never decreases, and handles timeouts. Call before passing an event to a
-  /// connection, at `next_deadline`, and once per second.
-  void update_time(monotonic_micros now);
+  /// Handles timeouts. Call after `backend::update_time`.
+  void check_timeouts();
   monotonic_micros next_deadline() const {
-    return std::min(pause_ == pause_mode::none ? monotonic_micros::max() : paused_until_,
-                    peers_.next_deadline());
+    return std::min({pause_ == pause_mode::none ? monotonic_micros::max() : paused_until_,
+                     peers_.next_deadline(), tracking_.next_deadline()});
   }
-  /// Resumes the input of the clients passed to `resume_later`. This is deferred because a command can affect
-  /// any client, so it must not run inside another command or a loop over the clients. Call after every
-  /// event.
-  void run_deferred();
-  void resume_later(const connection& client);
-  /// Makes all postponed commands check again whether they can run.
-  void resume_postponed();
-  monotonic_micros now() const { return now_; }
-  /// The time to report to clients. Unlike `now`, it follows clock corrections, so it can jump.
-  unix_micros unix_time() const { return backend_.unix_time(now_); }
-  monotonic_micros uptime() const { return now_ - started_; }
+  monotonic_micros now() const { return backend_.now(); }
+  unix_micros unix_time() const { return backend_.unix_time(); }
+  monotonic_micros uptime() const { return now() - started_; }
   /// Unix time at startup, by this node's clock.
   unix_micros started() const { return started_unix_; }
 
+  // ---- the parts
+
   resp::settings& settings() { return settings_; }
   const resp::settings& settings() const { return settings_; }
-  resp::router_settings router_settings() const;
   backend& node() { return backend_; }
   dispatch_table& commands() { return commands_; }
-  resp::barrier_waiters& barrier_waiters() { return barrier_waiters_; }
-  server_statistics& statistics() { return recorder_.counters(); }
-  statistics_recorder& recorder() { return recorder_; }
-  monitor_feed& monitors() { return monitors_; }
-  const monitor_feed& monitors() const { return monitors_; }
-
-  // ---- access control
-
+  dispatch_table& sentinel_commands() { return sentinel_commands_; }
   resp::acl_log& acl_log() { return acl_log_; }
-  /// Call when `node().users().table()` may have changed.
-  void on_users_changed();
-
-  // ---- connections
-
-  /// By client id. Ids increase and are never reused.
-  const std::map<std::uint64_t, connection*>& connections() const { return connections_; }
-  /// Returns null if this node has no such client.
-  connection* find_connection(client_id id) const;
-  void add(connection& client);
-  void remove(connection& client);
-  client_limits& limits() { return limits_; }
-  message_pool& messages() { return messages_; }
-
+  statistics_recorder& recorder() { return recorder_; }
+  server_statistics& statistics() { return recorder_.counters(); }
+  client_list& clients() { return clients_; }
+  const client_list::by_id& connections() const { return clients_.all(); }
+  monitor_feed& monitors() { return monitors_; }
+  resp::barrier_waiters& barrier_waiters() { return barrier_waiters_; }
+  pubsub& channels() { return channels_; }
   peer_clients& peers() { return peers_; }
-  resp::pubsub& channels() { return channels_; }
-  /// Publishes a keyspace notification, if its class is enabled.
-  void notify(const store::notification& event);
-
-  bool is_shard() const {
-    return settings_.topology == topology::sharded && settings_.service == service::data;
-  }
-  slot_router& slots() { return slots_; }
-
   client_tracking& tracking() { return tracking_; }
-  const client_tracking& tracking() const { return tracking_; }
+
+  // ---- changes that concern several parts
+
+  /// Removes the client from all parts, and destroys it.
+  void remove(connection& client);
+  /// These hold back the client's output until the peers know of the change.
+  void subscribe(connection& client, subscription_kind kind, std::string_view name);
+  void unsubscribe(connection& client, subscription_kind kind, std::string_view name);
+  void unsubscribe_all(connection& client);
+
+  /// Ends the subscriptions and the tracking that depend on a slot that has left.
+  void on_shards_changed(shard_view_ptr view);
+  /// How long the outgoing move has been in the `released` phase; 0 if no move is in that phase.
+  monotonic_micros time_released() const;
 
   /// CLIENT PAUSE.
   void pause(monotonic_micros until, bool writes_only);
   void unpause();
-  void set_remote_script(const remote_script& script) { remote_script_ = script; }
-  /// The kind of script that this node or the leader has been running for longer than `busy-reply-threshold`,
-  /// if any.
-  std::optional<cluster::script_kind> busy_script() const;
   bool is_paused(bool is_write) const { return resp::is_paused(pause_, is_write); }
 
+  resp::router_settings router_settings() const { return {pause_, tracking_.is_active()}; }
+  std::optional<cluster::script_kind> busy_script() const { return backend_.busy_script(settings_); }
+
  private:
-  void confirm_logins();
+  void end_lost_subscriptions(connection& client);
 
   resp::settings settings_;
   backend& backend_;
   dispatch_table commands_;
+  dispatch_table sentinel_commands_; ///< only to check the rules of ACL SETUSER
   resp::acl_log acl_log_;
-  store::user_table_ptr checked_users_; ///< that the logins were last checked against
-  monotonic_micros now_;
-  monotonic_micros started_;
-  unix_micros started_unix_;
+  statistics_recorder recorder_{settings_, backend_};
+  client_list clients_{settings_, backend_, recorder_};
+  monitor_feed monitors_{backend_, clients_};
+  resp::barrier_waiters barrier_waiters_{settings_, backend_, clients_};
+  pubsub channels_{clients_};
+  peer_clients peers_{backend_, clients_, channels_};
+  client_tracking tracking_{settings_, backend_, clients_, peers_};
 
-  std::map<std::uint64_t, connection*> connections_;
-  std::vector<client_id> resumable_;
-
-  message_pool messages_;
-  client_limits limits_{*this};
-  statistics_recorder recorder_{*this};
-  monitor_feed monitors_{*this};
-  resp::barrier_waiters barrier_waiters_{*this};
-  peer_clients peers_{*this};
-  resp::pubsub channels_{*this};
-  client_tracking tracking_{*this};
-  slot_router slots_{*this};
-
-  remote_script remote_script_;
+  monotonic_micros started_ = backend_.now();
+  unix_micros started_unix_ = backend_.unix_time();
+  monotonic_micros sampled_at_ = started_;
   pause_mode pause_ = pause_mode::none;
   monotonic_micros paused_until_{0};
-
-  monotonic_micros sampled_at_;
+  /// As of the last `shards_changed`. The node's status can be ahead of the responses, and skips states.
+  cluster::shard_state_ptr shard_;
+  monotonic_micros released_at_{0};
 };
-
-/// Whether `address`, with or without a port, is a loopback address.
-bool is_loopback(std::string_view address);
 
 } // namespace troupe::resp

@@ -77,6 +77,7 @@ struct settings {
   /// back.
   std::map<std::string, std::string, std::less<>> stored{};
 
+  bool is_shard() const { return topology == resp::topology::sharded && service == resp::service::data; }
   /// `maxmemory-clients` in bytes; 0 means unlimited.
   std::uint64_t client_memory_limit() const {
     constexpr std::uint64_t min_bytes = 128 * kibibyte; // a tiny `maxmemory` must not lock every client out

@@ -1,21 +1,14 @@
 #pragma once
-// ASCII string helpers: case-insensitive comparison and name validation.
+// Helpers for the text that clients send, and the errors that several parts send back.
 
-#include <algorithm>
-#include <string>
-#include <string_view>
+#include "server/store/text/ascii.hpp"
 
 namespace troupe::resp {
 
-constexpr char to_lower(char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c; }
-
-constexpr bool equals_ignore_case(std::string_view a, std::string_view b) {
-  return std::equal(a.begin(), a.end(), b.begin(), b.end(),
-                    [](char x, char y) { return to_lower(x) == to_lower(y); });
-}
+using store::equals_ignore_case;
 
 /// Case-insensitive glob match for the name of a command or parameter. A very long pattern matches nothing.
-/// Precondition: `name` is lowercase.
+/// @param name  in lowercase
 bool matches_ignore_case(std::string_view pattern, std::string_view name);
 
 /// Allows printable ASCII except spaces, which separate the fields of CLIENT LIST.
@@ -24,5 +17,10 @@ constexpr bool is_valid_name(std::string_view text) {
 }
 inline constexpr std::string_view invalid_name_error =
     "ERR Client names cannot contain spaces, newlines or special characters.";
+
+inline constexpr std::string_view loading_error = "LOADING Redis is loading the dataset in memory";
+
+/// Whether `address`, with or without a port, is a loopback address.
+bool is_loopback(std::string_view address);
 
 } // namespace troupe::resp

@@ -1,7 +1,7 @@
 // The random setup and requests of a server chaos run.
 
 #include "server/actors/server.hpp"
-#include "server/resp/connection/dispatch_table.hpp"
+#include "server/resp/commands/command_table.hpp"
 #include "server/sim/command_generator.hpp"
 #include "server/sim/server_chaos.hpp"
 #include "server/store/commands/blocking.hpp"
@@ -104,7 +104,7 @@ struct command_table {
         (is_local(info) ? local : in_store).push_back(&info);
   }
 
-  resp::dispatch_table rows{resp::service::data, store::all_commands()};
+  resp::dispatch_table rows{resp::all_port_commands().data};
   command_list in_store, local;
 };
 

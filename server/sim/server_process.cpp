@@ -1,6 +1,6 @@
 #include "server/sim/server_process.hpp"
 
-#include "server/resp/access/user_directory.hpp"
+#include "server/resp/node/user_directory.hpp"
 #include "server/router/state_machine.hpp"
 #include "server/store/limits/counted_heap.hpp"
 

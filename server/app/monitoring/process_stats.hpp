@@ -8,6 +8,7 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
+#include <chrono>
 #include <fstream>
 
 /// jemalloc's control interface. Null if a sanitizer has replaced the allocator.
@@ -29,19 +30,39 @@ inline resp::node_stats::allocator_stats read_allocator_stats() {
   return {read("stats.allocated"), read("stats.active"), read("stats.resident")};
 }
 
+/// The figures that are expensive to read. Refreshing jemalloc's takes 700,000 instructions.
+struct process_memory {
+  std::uint64_t resident = 0;
+  std::uint64_t system = 0;
+  resp::node_stats::allocator_stats allocator;
+};
+
+/// As in Redis, the figures are up to 100 ms old, because INFO, ROLE and CLUSTER may ask for each command.
+inline const process_memory& recent_process_memory() {
+  thread_local process_memory memory;
+  thread_local std::chrono::steady_clock::time_point valid_until;
+  if (const auto now = std::chrono::steady_clock::now(); now >= valid_until) {
+    valid_until = now + std::chrono::milliseconds(100);
+    std::uint64_t total_pages = 0, resident_pages = 0;
+    std::ifstream("/proc/self/statm") >> total_pages >> resident_pages;
+    const auto page_bytes = static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
+    memory = {resident_pages * page_bytes, static_cast<std::uint64_t>(::sysconf(_SC_PHYS_PAGES)) * page_bytes,
+              read_allocator_stats()};
+  }
+  return memory;
+}
+
 /// Fills in the version, the process id, the operating system, its memory figures and the CPU times.
 inline void read_process_stats(resp::node_stats& stats) {
   stats.version = version;
   stats.process_id = ::getpid();
   stats.dropped_log_lines = common::dropped_log_lines();
-  std::uint64_t total_pages = 0, resident_pages = 0;
-  std::ifstream("/proc/self/statm") >> total_pages >> resident_pages;
-  const auto page_bytes = static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
-  stats.resident_memory = resident_pages * page_bytes;
-  stats.system_memory = static_cast<std::uint64_t>(::sysconf(_SC_PHYS_PAGES)) * page_bytes;
+  const auto& memory = recent_process_memory();
+  stats.resident_memory = memory.resident;
+  stats.system_memory = memory.system;
+  stats.allocator = memory.allocator;
   if (utsname system{}; ::uname(&system) == 0)
     stats.os = std::string(system.sysname) + ' ' + system.release + ' ' + system.machine;
-  stats.allocator = read_allocator_stats();
   rusage usage{};
   ::getrusage(RUSAGE_SELF, &usage);
   const auto seconds = [](const timeval& time) {

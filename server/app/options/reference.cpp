@@ -1,7 +1,7 @@
 #include "server/app/options/reference.hpp"
 
 #include "server/common/reference_page.hpp"
-#include "server/resp/connection/dispatch_table.hpp"
+#include "server/resp/commands/command_table.hpp"
 #include "server/resp/settings.hpp"
 #include "server/store/dispatch/commands.hpp"
 
@@ -90,7 +90,7 @@ command_kind classify(const command_info& command) {
 
 /// The commands of the client port, sorted by name.
 std::vector<const command_info*> commands_of(command_kind kind) {
-  const resp::dispatch_table table(resp::service::data, store::all_commands());
+  const resp::dispatch_table table(resp::all_port_commands().data);
   std::vector<const command_info*> rows;
   for (const auto* command : table.all()) // Only the rows of containers can belong to the table.
     if (!command->info().has(command_flag::container) && classify(command->info()) == kind)

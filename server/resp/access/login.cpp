@@ -1,6 +1,6 @@
 #include "server/resp/access/login.hpp"
 
-#include "server/resp/server_state.hpp"
+#include "server/resp/text.hpp"
 #include "server/store/acl/password.hpp"
 
 namespace troupe::resp {

@@ -1,9 +1,9 @@
 #pragma once
 // Which ACL user a connection is.
 
-#include "server/resp/access/user_directory.hpp"
 #include "server/resp/client_sockets.hpp"
-#include "server/resp/read_barriers.hpp"
+#include "server/resp/node/read_barriers.hpp"
+#include "server/resp/node/user_directory.hpp"
 
 namespace troupe::resp {
 

@@ -1,7 +1,5 @@
 #include "server/resp/access/redaction.hpp"
 
-#include "server/resp/server_state.hpp"
-#include "server/resp/text.hpp"
 #include "server/store/acl/password.hpp"
 #include "server/store/acl/rules.hpp"
 #include "server/store/dispatch/commands.hpp"
@@ -33,21 +31,17 @@ std::string_view validate_command_rule(const store::command_rule& rule, dispatch
   return {};
 }
 
-/// The users also apply to the Sentinel port, which has no ACL command, so rules may name its commands too.
-dispatch_table& commands_for(const store::command_rule& rule, server_state& server) {
-  static dispatch_table sentinel_port(service::sentinel, {});
-  return server.commands().find(rule.command) != nullptr ? server.commands() : sentinel_port;
-}
-
 /// Only the store knows whether a password to remove exists, so the check adds it instead.
-std::string validate_rules(server_state& server, std::vector<std::string> rules) {
+std::string validate_rules(std::vector<std::string> rules, dispatch_table& commands,
+                           dispatch_table& sentinel_commands) {
   for (auto& rule : rules)
     if (rule.starts_with('!') && store::is_password_hash(rule.substr(1)))
       rule[0] = '#';
   store::acl_user scratch;
   return apply_rules(scratch, std::vector<std::string_view>(rules.begin(), rules.end()),
                      [&](const store::command_rule& rule) {
-                       return validate_command_rule(rule, commands_for(rule, server));
+                       return validate_command_rule(rule, commands.find(rule.command) ? commands
+                                                                                      : sentinel_commands);
                      });
 }
 
@@ -62,7 +56,8 @@ troupe::command redact(const store::command_info& command, arg_span args) {
   return troupe::command(shown);
 }
 
-hashed_setuser hash_passwords(server_state& server, arg_span args) {
+hashed_setuser hash_passwords(arg_span args, const user_directory& users, dispatch_table& commands,
+                              dispatch_table& sentinel_commands) {
   const auto name = args[2];
   if (auto error = store::validate_user_name(name); !error.empty())
     return {.error = std::move(error)};
@@ -76,14 +71,14 @@ hashed_setuser hash_passwords(server_state& server, arg_span args) {
                     : rule.starts_with('<') ? '!' + store::hash_password(rule.substr(1))
                                             : std::string(rule));
   // The node's password ends with `nopass`. To keep `>new` from revoking it, the user gets it first.
-  const auto node_password = server.node().users().node_password_in_effect();
+  const auto node_password = users.node_password_in_effect();
   const auto is_password = [](const std::string& rule) {
     return rule.starts_with('#') || rule.starts_with('!');
   };
   if (name == store::user_table::default_name && !node_password.empty() &&
       std::ranges::any_of(rules, is_password))
     rules.insert(rules.begin(), fmt::format("#{}", node_password));
-  if (auto error = validate_rules(server, rules); !error.empty())
+  if (auto error = validate_rules(rules, commands, sentinel_commands); !error.empty())
     return {.error = std::move(error)};
   std::vector<std::string_view> hashed(args.begin(), args.begin() + 3);
   hashed.insert(hashed.end(), rules.begin(), rules.end());

@@ -2,7 +2,8 @@
 // Keeps passwords from leaving the connection that sent them.
 
 #include "protocol/command.hpp"
-#include "server/resp/connection/dispatch_table.hpp"
+#include "server/resp/node/dispatch_table.hpp"
+#include "server/resp/node/user_directory.hpp"
 
 namespace troupe::resp {
 
@@ -17,6 +18,8 @@ struct hashed_setuser {
 
 /// Turns ACL SETUSER into the form for the log, in which `>password` is `#hash` and `<password` is `!hash`.
 /// Rejects invalid rules, which might be mistyped passwords, and commands that this node does not know.
-hashed_setuser hash_passwords(server_state& server, arg_span args);
+/// The users also apply to the Sentinel port, which has no ACL command, so rules may name its commands too.
+hashed_setuser hash_passwords(arg_span args, const user_directory& users, dispatch_table& commands,
+                              dispatch_table& sentinel_commands);
 
 } // namespace troupe::resp

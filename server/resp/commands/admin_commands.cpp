@@ -1,6 +1,6 @@
 // The TROUPE subcommands for cluster administration.
 
-#include "server/resp/connection/connection.hpp"
+#include "server/resp/dispatch/pending_requests.hpp"
 #include "server/store/text/numbers.hpp"
 
 #include <fmt/format.h>
@@ -51,14 +51,12 @@ void remove(local_context& ctx) {
   std::erase_if(voters, [](const auto& member) { return member.role != "voter"; });
   if (voters.size() == 1 && voters.front().name == name)
     return ctx.reply.error("ERR cannot remove the last voter: add two more nodes first");
-  ctx.client.requests().submit(cluster::remove_member{std::string(name)});
+  submit(ctx, cluster::remove_member{std::string(name)});
 }
 
-void backup(local_context& ctx) { ctx.client.requests().begin_export({.is_backup = true}); }
-void checksum(local_context& ctx) { ctx.client.requests().submit(cluster::request_checksum{}); }
-void transfer_leader(local_context& ctx) {
-  ctx.client.requests().submit(cluster::request_transfer{std::string(ctx.args[2])});
-}
+void backup(local_context& ctx) { begin_export(ctx, {.is_backup = true}); }
+void checksum(local_context& ctx) { submit(ctx, cluster::request_checksum{}); }
+void transfer_leader(local_context& ctx) { submit(ctx, cluster::request_transfer{std::string(ctx.args[2])}); }
 
 /// `TROUPE TRACE SECONDS`
 void trace(local_context& ctx) {
@@ -66,8 +64,7 @@ void trace(local_context& ctx) {
   const auto seconds = store::parse_integer(ctx.args[2]);
   if (!seconds || *seconds < 1 || *seconds > max_seconds)
     return ctx.reply.error(fmt::format("ERR duration must be between 1 and {} seconds", max_seconds));
-  ctx.server.node().submit(
-      trace_request{ctx.client.requests().defer_reply(), std::chrono::seconds(*seconds)});
+  ctx.server.node().submit(trace_request{defer_reply(ctx), std::chrono::seconds(*seconds)});
 }
 
 using enum store::command_flag;

@@ -1,7 +1,7 @@
 // COMMAND and its subcommands: introspection of the dispatch table.
 
-#include "server/resp/commands/command_description.hpp"
-#include "server/resp/connection/connection.hpp"
+#include "server/resp/commands/reply_fields.hpp"
+#include "server/resp/dispatch/context.hpp"
 #include "server/resp/limits.hpp"
 #include "server/resp/text.hpp"
 #include "server/store/dispatch/commands.hpp"
@@ -15,10 +15,121 @@ namespace troupe::resp {
 namespace command_handlers {
 namespace {
 
-// ---- INFO
+// ---- INFO, with the names and the order of Redis 7.0
 
-void add_info(store::reply& out, const registered_command& command) {
-  describe_command(out, command.info(), command.subcommands);
+using store::key_spec;
+
+constexpr std::pair<store::command_flag, std::string_view> flag_names[] = {
+    {store::command_flag::write, "write"},
+    {store::command_flag::readonly, "readonly"},
+    {store::command_flag::denyoom, "denyoom"},
+    {store::command_flag::admin, "admin"},
+    {store::command_flag::pubsub, "pubsub"},
+    {store::command_flag::noscript, "noscript"},
+    {store::command_flag::blocking, "blocking"},
+    {store::command_flag::loading, "loading"},
+    {store::command_flag::stale, "stale"},
+    {store::command_flag::skip_monitor, "skip_monitor"},
+    {store::command_flag::skip_slowlog, "skip_slowlog"},
+    {store::command_flag::fast, "fast"},
+    {store::command_flag::no_auth, "no_auth"},
+    {store::command_flag::no_mandatory_keys, "no_mandatory_keys"},
+    {store::command_flag::no_async_loading, "no_async_loading"},
+    {store::command_flag::no_multi, "no_multi"},
+    {store::command_flag::movablekeys, "movablekeys"},
+    {store::command_flag::allow_busy, "allow_busy"},
+};
+
+constexpr std::pair<store::key_flag, std::string_view> key_flag_names[] = {
+    {store::key_flag::RO, "RO"},           {store::key_flag::RW, "RW"},
+    {store::key_flag::OW, "OW"},           {store::key_flag::RM, "RM"},
+    {store::key_flag::access, "access"},   {store::key_flag::update, "update"},
+    {store::key_flag::insert, "insert"},   {store::key_flag::delete_, "delete"},
+    {store::key_flag::not_key, "not_key"}, {store::key_flag::variable_flags, "variable_flags"},
+};
+
+template <class Flag, std::size_t n>
+void add_names(store::reply& out, Flag flags, const std::pair<Flag, std::string_view> (&names)[n]) {
+  const auto is_set = [flags](const auto& entry) { return intersects(flags, entry.first); };
+  out.set(static_cast<std::size_t>(std::ranges::count_if(names, is_set)));
+  for (const auto& entry : names)
+    if (is_set(entry))
+      out.simple(entry.second);
+}
+
+/// Starts one of the two steps of a key specification. The caller appends `field_count` fields.
+void begin_step(store::reply& out, std::string_view type, std::size_t field_count) {
+  out.map(2);
+  add_field(out, "type", type);
+  out.bulk("spec");
+  out.map(field_count);
+}
+
+void add_step(store::reply& out, key_spec::unknown) { begin_step(out, "unknown", 0); }
+
+void add_step(store::reply& out, key_spec::index index) {
+  begin_step(out, "index", 1);
+  add_field(out, "index", index.position);
+}
+
+void add_step(store::reply& out, key_spec::keyword keyword) {
+  begin_step(out, "keyword", 2);
+  add_field(out, "keyword", keyword.word);
+  add_field(out, "startfrom", keyword.start_from);
+}
+
+void add_step(store::reply& out, key_spec::range range) {
+  begin_step(out, "range", 3);
+  add_field(out, "lastkey", range.last_key);
+  add_field(out, "keystep", range.step);
+  add_field(out, "limit", range.limit);
+}
+
+void add_step(store::reply& out, key_spec::keynum) {
+  begin_step(out, "keynum", 3);
+  add_field(out, "keynumidx", 0);
+  add_field(out, "firstkey", 1);
+  add_field(out, "keystep", 1);
+}
+
+void add_key_spec(store::reply& out, const key_spec& spec) {
+  const auto add = [&out](const auto& step) { add_step(out, step); };
+  out.map(3);
+  out.bulk("flags");
+  add_names(out, spec.flags, key_flag_names);
+  out.bulk("begin_search");
+  std::visit(add, spec.begin_search);
+  out.bulk("find_keys");
+  std::visit(add, spec.find_keys);
+}
+
+store::command_flag reported_flags(const store::command_info& command) {
+  if (command.has(store::command_flag::container))
+    return store::command_flag::no_flags;
+  return to_legacy_range(command.keys).has_movable_keys ? command.flags | store::command_flag::movablekeys
+                                                        : command.flags;
+}
+
+/// Appends one element of the reply to COMMAND INFO.
+void describe_command(store::reply& out, const store::command_info& command,
+                      std::span<const store::command_info* const> subcommands) {
+  const auto legacy_keys = to_legacy_range(command.keys);
+  constexpr std::size_t fields = 10;
+  out.array(fields);
+  out.bulk(store::display_name(command));
+  out.integer(command.arity);
+  add_names(out, reported_flags(command), flag_names);
+  out.integer(legacy_keys.first);
+  out.integer(legacy_keys.last);
+  out.integer(legacy_keys.step);
+  add_names(out, acl_categories(command), store::acl_category_names);
+  out.set(0); // command tips
+  out.set(command.keys.size());
+  for (const auto& spec : command.keys)
+    add_key_spec(out, spec);
+  subcommands.empty() ? out.set(0) : out.array(subcommands.size());
+  for (const auto* const subcommand : subcommands)
+    describe_command(out, *subcommand, {});
 }
 
 bool is_subcommand(const registered_command* command) {
@@ -47,13 +158,13 @@ void info(local_context& ctx) {
     const auto result = top_level_commands(ctx.server);
     ctx.reply.array(result.size());
     for (const auto* command : result)
-      add_info(ctx.reply, *command);
+      describe_command(ctx.reply, command->info(), command->subcommands);
     return;
   }
   ctx.reply.array(names.size());
   for (const auto name : names) {
     if (const auto* command = ctx.server.commands().find(name))
-      add_info(ctx.reply, *command);
+      describe_command(ctx.reply, command->info(), command->subcommands);
     else
       ctx.reply.null();
   }
@@ -87,10 +198,8 @@ std::vector<std::string_view> split_arguments(std::string_view text) {
 void add_argument(store::reply& out, std::string_view part) {
   const bool is_optional = part.starts_with('[') && part.ends_with(']');
   out.map(is_optional ? 3 : 2);
-  out.bulk("name");
-  out.bulk(is_optional ? part.substr(1, part.size() - 2) : part);
-  out.bulk("type");
-  out.bulk(part == "key" ? "key" : "string");
+  add_field(out, "name", is_optional ? part.substr(1, part.size() - 2) : part);
+  add_field(out, "type", part == "key" ? "key" : "string");
   if (is_optional) {
     out.bulk("flags");
     out.set(1);
@@ -104,10 +213,8 @@ void add_docs(store::reply& out, const store::command_info& command,
       split_arguments(command.has(store::command_flag::container) ? "" : command.arguments);
   out.bulk(store::display_name(command));
   out.map(2 + (arguments.empty() ? 0 : 1) + (subcommands.empty() ? 0 : 1));
-  out.bulk("summary");
-  out.bulk(command.summary);
-  out.bulk("group");
-  out.bulk(command.group);
+  add_field(out, "summary", command.summary);
+  add_field(out, "group", command.group);
   if (!arguments.empty()) {
     out.bulk("arguments");
     out.array(arguments.size());
@@ -155,9 +262,7 @@ void list(local_context& ctx) {
     if (is_match)
       names.push_back(name);
   }
-  ctx.reply.array(names.size());
-  for (const auto& name : names)
-    ctx.reply.bulk(name);
+  add_array(ctx.reply, names);
 }
 
 bool has_key_arguments(const store::command_info& command) {
@@ -185,7 +290,7 @@ void get_keys(local_context& ctx) {
       ctx.reply.array(2);
     ctx.reply.bulk(args[key.position]);
     if (with_flags)
-      describe_key_flags(ctx.reply, key.flags);
+      add_names(ctx.reply, key.flags, key_flag_names);
   }
 }
 

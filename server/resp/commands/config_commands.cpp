@@ -3,7 +3,8 @@
 
 #include "server/resp/commands/config_commands.hpp"
 
-#include "server/resp/connection/connection.hpp"
+#include "server/resp/commands/reply_fields.hpp"
+#include "server/resp/dispatch/pending_requests.hpp"
 #include "server/resp/text.hpp"
 #include "server/store/replicated_settings.hpp"
 
@@ -19,7 +20,7 @@ namespace {
 /// The cluster-wide settings are part of the data.
 bool reject_if_loading(local_context& ctx) {
   if (ctx.server.node().loading())
-    ctx.reply.error("LOADING Redis is loading the dataset in memory");
+    ctx.reply.error(loading_error);
   return ctx.server.node().loading().has_value();
 }
 
@@ -30,14 +31,13 @@ void reply_with_current_settings(local_context& ctx,
     return write(ctx.reply, ctx.server.settings());
   if (reject_if_loading(ctx))
     return;
-  ctx.client.requests().submit(cluster::get_settings{},
-                               [&server = ctx.server, write](cluster::typed_reply& reply) {
-                                 if (reply.has_failed())
-                                   return;
-                                 store::reply current;
-                                 write(current, server.settings());
-                                 reply = current.take_typed();
-                               });
+  submit(ctx, cluster::get_settings{}, [&server = ctx.server, write](cluster::typed_reply& reply) {
+    if (reply.has_failed())
+      return;
+    store::reply current;
+    write(current, server.settings());
+    reply = current.take_typed();
+  });
 }
 
 void get(local_context& ctx) {
@@ -48,10 +48,8 @@ void get(local_context& ctx) {
       found.push_back(&param);
   const auto write = [found](store::reply& reply, const settings& config) {
     reply.map(found.size());
-    for (const auto* param : found) {
-      reply.bulk(param->name);
-      reply.bulk(param->value(config));
-    }
+    for (const auto* param : found)
+      add_field(reply, param->name, param->value(config));
   };
   if (std::ranges::none_of(found, &parameter::is_replicated))
     return write(ctx.reply, ctx.server.settings()); // needs no quorum
@@ -77,12 +75,11 @@ void set(local_context& ctx) {
   }
   if (reject_if_loading(ctx))
     return;
-  ctx.client.requests().submit(
-      cluster::change_settings{std::move(changes.replicated)},
-      [&server = ctx.server, local = std::move(changes.local)](cluster::typed_reply& reply) {
-        if (!reply.has_failed())
-          apply_changes(server.settings(), local);
-      });
+  submit(ctx, cluster::change_settings{std::move(changes.replicated)},
+         [&server = ctx.server, local = std::move(changes.local)](cluster::typed_reply& reply) {
+           if (!reply.has_failed())
+             apply_changes(server.settings(), local);
+         });
 }
 
 bool follows_password_parameter(arg_span args, std::size_t position) {
@@ -91,7 +88,7 @@ bool follows_password_parameter(arg_span args, std::size_t position) {
 }
 
 void reset_statistics(local_context& ctx) {
-  ctx.server.recorder().reset();
+  ctx.server.recorder().reset(ctx.server.commands());
   ctx.reply.ok();
 }
 
@@ -100,10 +97,8 @@ void rewrite(local_context& ctx) { ctx.reply.error("ERR The server is running wi
 
 void add_limits(store::reply& reply, const settings& config) {
   reply.map(std::size(store::named_limits));
-  for (const auto& limit : store::named_limits) {
-    reply.bulk(limit.name);
-    reply.integer(static_cast<std::int64_t>(config.limits.*limit.value));
-  }
+  for (const auto& limit : store::named_limits)
+    add_field(reply, limit.name, config.limits.*limit.value);
 }
 
 /// `TROUPE LIMITS [NAME VALUE]`: CONFIG for the limits only.

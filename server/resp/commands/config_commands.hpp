@@ -2,6 +2,7 @@
 // What EXEC needs to know about the CONFIG commands of a transaction.
 
 #include "server/resp/connection/transaction.hpp"
+#include "server/resp/settings.hpp"
 
 namespace troupe::resp {
 

@@ -1,8 +1,8 @@
 // Connection commands: PING, AUTH, HELLO, SELECT and others.
 
-#include "server/resp/connection/connection.hpp"
+#include "server/resp/commands/reply_fields.hpp"
+#include "server/resp/dispatch/client_access.hpp"
 #include "server/resp/text.hpp"
-#include "server/resp/version.hpp"
 #include "server/store/text/numbers.hpp"
 
 #include <fmt/format.h>
@@ -41,20 +41,11 @@ void select(local_context& ctx) {
   const auto database = parse_database(ctx.args[1]);
   if (!database)
     return ctx.reply.error("ERR DB index is out of range");
-  ctx.client.session().database = *database;
+  ctx.client.session.database = *database;
   ctx.reply.ok();
 }
 
 // ---- authentication
-
-/// Replies with an error if it returns false.
-bool authenticate(local_context& ctx, std::string_view command, std::string_view user,
-                  std::string_view password) {
-  const auto error = ctx.client.access().authenticate(command, user, password);
-  if (!error.empty())
-    ctx.reply.error(error);
-  return error.empty();
-}
 
 void auth(local_context& ctx) {
   if (ctx.args.size() > 3)
@@ -62,7 +53,7 @@ void auth(local_context& ctx) {
   if (ctx.args.size() == 2 && ctx.server.node().users().table()->default_user()->has_nopass)
     return ctx.reply.error("ERR AUTH <password> called without any password configured for the default user. "
                            "Are you sure your configuration is correct?");
-  if (authenticate(ctx, "AUTH", ctx.args.size() == 3 ? ctx.args[1] : "default", ctx.args.back()))
+  if (authenticate(ctx, ctx.args.size() == 3 ? ctx.args[1] : "default", ctx.args.back()))
     ctx.reply.ok();
 }
 
@@ -70,20 +61,13 @@ void add_hello_reply(local_context& ctx) {
   const auto& config = ctx.server.settings();
   const bool has_role = config.service == service::data;
   ctx.reply.map(has_role ? 7 : 6);
-  ctx.reply.bulk("server");
-  ctx.reply.bulk("redis");
-  ctx.reply.bulk("version");
-  ctx.reply.bulk(redis_version);
-  ctx.reply.bulk("proto");
-  ctx.reply.integer(static_cast<int>(ctx.client.session().protocol));
-  ctx.reply.bulk("id");
-  ctx.reply.integer(static_cast<std::int64_t>(ctx.client.id()));
-  ctx.reply.bulk("mode");
-  ctx.reply.bulk(server_mode(config.service, config.topology));
-  if (has_role) {
-    ctx.reply.bulk("role");
-    ctx.reply.bulk(view_topology(ctx).is_primary() ? "master" : "replica");
-  }
+  add_field(ctx.reply, "server", "redis");
+  add_field(ctx.reply, "version", redis_version);
+  add_field(ctx.reply, "proto", static_cast<int>(ctx.client.session.protocol));
+  add_field(ctx.reply, "id", ctx.client.id());
+  add_field(ctx.reply, "mode", server_mode(config.service, config.topology));
+  if (has_role)
+    add_field(ctx.reply, "role", ctx.view_topology().is_primary() ? "master" : "replica");
   ctx.reply.bulk("modules");
   ctx.reply.array(0);
 }
@@ -91,7 +75,7 @@ void add_hello_reply(local_context& ctx) {
 /// `HELLO [2 | 3 [AUTH user password] [SETNAME name]]`. The name and protocol change only on success.
 void hello(local_context& ctx) {
   const auto args = ctx.args;
-  auto& session = ctx.client.session();
+  auto& session = ctx.client.session;
   auto protocol = session.protocol;
   if (args.size() > 1) {
     const auto version = store::parse_integer(args[1]);
@@ -117,9 +101,9 @@ void hello(local_context& ctx) {
       return ctx.reply.error(fmt::format("ERR Syntax error in HELLO option '{}'", args[n]));
     }
   }
-  if (!credentials.empty() && !authenticate(ctx, "HELLO", credentials[0], credentials[1]))
+  if (!credentials.empty() && !authenticate(ctx, credentials[0], credentials[1]))
     return;
-  if (!ctx.client.access().login().is_authenticated())
+  if (!ctx.client.login.is_authenticated())
     return ctx.reply.error("NOAUTH HELLO must be called with the client already authenticated, otherwise the "
                            "HELLO AUTH <user> <pass> option can be used to authenticate the client and "
                            "select the RESP protocol version at the same time");
@@ -135,15 +119,15 @@ bool is_hello_secret(arg_span args, std::size_t position) {
 }
 
 void reset(local_context& ctx) {
-  ctx.client.transaction().close();
+  ctx.client.transaction.close();
   ctx.server.monitors().remove(ctx.client);
   ctx.server.tracking().disable(ctx.client);
-  ctx.server.channels().unsubscribe(ctx.client);
+  ctx.server.unsubscribe_all(ctx.client);
   session fresh;
-  fresh.library = std::move(ctx.client.session().library); // the library has not changed
-  fresh.library_version = std::move(ctx.client.session().library_version);
-  ctx.client.session() = std::move(fresh);
-  ctx.client.access().reset_login();
+  fresh.library = std::move(ctx.client.session.library); // the library has not changed
+  fresh.library_version = std::move(ctx.client.session.library_version);
+  ctx.client.session = std::move(fresh);
+  reset_login(ctx.client);
   ctx.reply.simple("RESET");
 }
 
@@ -172,13 +156,6 @@ constexpr store::command_info table[] = {
 
 } // namespace
 } // namespace connection_handlers
-
-std::optional<int> parse_database(std::string_view index) {
-  const auto parsed = store::parse_integer(index);
-  if (!parsed || *parsed < 0 || *parsed >= static_cast<std::int64_t>(database_count))
-    return std::nullopt;
-  return static_cast<int>(*parsed);
-}
 
 std::span<const store::command_info> connection_commands() { return connection_handlers::table; }
 

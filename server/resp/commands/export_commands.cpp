@@ -1,6 +1,6 @@
 // REPLCONF, SYNC and PSYNC, as far as `redis-cli --rdb` needs them: they send a dump file, but no writes.
 
-#include "server/resp/connection/connection.hpp"
+#include "server/resp/dispatch/pending_requests.hpp"
 #include "server/resp/text.hpp"
 #include "server/store/text/numbers.hpp"
 
@@ -37,24 +37,24 @@ void replconf(local_context& ctx) {
   if (ctx.args.size() % 2 == 0)
     return ctx.reply.error("ERR syntax error");
   for (std::size_t n = 1; n < ctx.args.size(); n += 2)
-    if (const auto error = set_option(ctx.client.session().exports, ctx.args[n], ctx.args[n + 1]);
+    if (const auto error = set_option(ctx.client.session.exports, ctx.args[n], ctx.args[n + 1]);
         !error.empty())
       return ctx.reply.error(error);
   ctx.reply.ok();
 }
 
 void sync(local_context& ctx) {
-  const auto& options = ctx.client.session().exports;
+  const auto& options = ctx.client.session.exports;
   if (!options.is_rdb_only)
     return ctx.reply.error(
         "ERR Redis replication is not supported: Troupe replicates with Raft. To get a dump "
         "file, use redis-cli --rdb (6.2 or later).");
   if (!options.accepts_eof_mark)
     return ctx.reply.error("ERR The size of the file is not known in advance: send REPLCONF capa eof first.");
-  ctx.client.requests().begin_export(
-      {.dialect = options.is_valkey_9 ? store::rdb::dialect::valkey : ctx.server.settings().rdb_dialect,
-       .is_functions_only = options.is_functions_only,
-       .is_psync = ctx.args.size() > 1});
+  begin_export(
+      ctx, {.dialect = options.is_valkey_9 ? store::rdb::dialect::valkey : ctx.server.settings().rdb_dialect,
+            .is_functions_only = options.is_functions_only,
+            .is_psync = ctx.args.size() > 1});
 }
 
 using enum store::command_flag;

@@ -2,19 +2,13 @@
 
 #include "server/resp/commands/script_commands.hpp"
 
-#include "server/resp/connection/connection.hpp"
-
-#include <fmt/format.h>
+#include "server/resp/commands/reply_fields.hpp"
+#include "server/resp/dispatch/pending_requests.hpp"
 
 namespace troupe::resp {
 
 using cluster::kill_result;
 using cluster::script_kind;
-
-std::string busy_error(script_kind running) {
-  return fmt::format("BUSY Redis is busy running a script. You can only call {} KILL.",
-                     running == script_kind::function ? "FUNCTION" : "SCRIPT");
-}
 
 cluster::typed_reply kill_reply(script_kind requested, kill_result result) {
   if (result == kill_result::killed)
@@ -33,24 +27,22 @@ namespace {
 /// Tries this node first, which runs its clients' read-only scripts, and then the leader.
 template <script_kind kind>
 void kill(local_context& ctx) {
-  auto origin = store::make_origin(ctx.client.access().login().caller(), ctx.command);
+  auto origin = store::make_origin(ctx.client.login.caller(), ctx.command);
   const auto result = ctx.server.node().script().kill(kind, origin);
   if (result != kill_result::not_busy || ctx.is_in_transaction)
     return ctx.reply.append(kill_reply(kind, result));
-  ctx.server.node().submit(kill_request{ctx.client.requests().defer_reply(), kind, std::move(origin)});
+  ctx.server.node().submit(kill_request{defer_reply(ctx), kind, std::move(origin)});
 }
 
 void reply_running_function(local_context& ctx, const actors::running_script::description& function) {
   const auto elapsed = ctx.server.now() - function.started_at.since_start;
   ctx.reply.map(3);
-  ctx.reply.bulk("name");
-  ctx.reply.bulk(function.command[1]);
+  add_field(ctx.reply, "name", function.command[1]);
   ctx.reply.bulk("command");
   ctx.reply.array(function.command.size());
   for (const auto arg : function.command.args())
     ctx.reply.bulk(arg);
-  ctx.reply.bulk("duration_ms");
-  ctx.reply.integer(elapsed / std::chrono::milliseconds(1));
+  add_field(ctx.reply, "duration_ms", elapsed / std::chrono::milliseconds(1));
 }
 
 void function_stats(local_context& ctx) {
@@ -65,10 +57,8 @@ void function_stats(local_context& ctx) {
   ctx.reply.map(1);
   ctx.reply.bulk("LUA");
   ctx.reply.map(2);
-  ctx.reply.bulk("libraries_count");
-  ctx.reply.integer(static_cast<std::int64_t>(ctx.server.node().get_stats().libraries));
-  ctx.reply.bulk("functions_count");
-  ctx.reply.integer(static_cast<std::int64_t>(ctx.server.node().get_stats().functions));
+  add_field(ctx.reply, "libraries_count", ctx.server.node().get_stats().libraries);
+  add_field(ctx.reply, "functions_count", ctx.server.node().get_stats().functions);
 }
 
 using enum store::command_flag;

@@ -1,6 +1,7 @@
 // Server management commands: INFO, SLOWLOG, MEMORY and others.
 
-#include "server/resp/connection/connection.hpp"
+#include "server/resp/commands/reply_fields.hpp"
+#include "server/resp/dispatch/context.hpp"
 #include "server/resp/monitoring/info.hpp"
 #include "server/resp/monitoring/readiness.hpp"
 #include "server/resp/text.hpp"
@@ -36,7 +37,7 @@ void slowlog_get(local_context& ctx) {
   const auto count = ctx.args.size() > 2 ? store::parse_integer(ctx.args[2]) : default_count;
   if (!count || *count < -1)
     return ctx.reply.error("ERR count should be greater than or equal to -1");
-  const auto& entries = ctx.server.recorder().slow_log().entries;
+  const auto& entries = ctx.server.recorder().slow_log();
   const auto size =
       *count == -1 ? entries.size() : std::min(entries.size(), static_cast<std::size_t>(*count));
   ctx.reply.array(size);
@@ -47,20 +48,18 @@ void slowlog_get(local_context& ctx) {
     ctx.reply.integer(static_cast<std::int64_t>(entry.id));
     ctx.reply.integer(seconds(entry.timestamp));
     ctx.reply.integer(entry.latency.count());
-    ctx.reply.array(entry.args.size());
-    for (const auto& arg : entry.args)
-      ctx.reply.bulk(arg);
+    add_array(ctx.reply, entry.args);
     ctx.reply.bulk(entry.client_address);
     ctx.reply.bulk(entry.client_name);
   }
 }
 
 void slowlog_len(local_context& ctx) {
-  ctx.reply.integer(static_cast<std::int64_t>(ctx.server.recorder().slow_log().entries.size()));
+  ctx.reply.integer(static_cast<std::int64_t>(ctx.server.recorder().slow_log().size()));
 }
 
 void slowlog_reset(local_context& ctx) {
-  ctx.server.recorder().slow_log().entries.clear();
+  ctx.server.recorder().slow_log().clear();
   ctx.reply.ok();
 }
 
@@ -72,8 +71,7 @@ void add_latency_histogram(store::reply& reply, const histogram& latency) {
         count > (buckets.empty() ? 0 : buckets.back().second))
       buckets.emplace_back(exponent, count);
   reply.map(2);
-  reply.bulk("calls");
-  reply.integer(static_cast<std::int64_t>(latency.count()));
+  add_field(reply, "calls", latency.count());
   reply.bulk("histogram_usec");
   reply.map(buckets.size());
   for (const auto& [exponent, count] : buckets) {
@@ -143,10 +141,8 @@ void memory_stats(local_context& ctx) {
       {"allocator.resident", stats.resident_memory},
   };
   ctx.reply.map(std::size(fields));
-  for (const auto& [name, value] : fields) {
-    ctx.reply.bulk(name);
-    ctx.reply.integer(static_cast<std::int64_t>(value));
-  }
+  for (const auto& [name, value] : fields)
+    add_field(ctx.reply, name, value);
 }
 
 void malloc_stats(local_context& ctx) {

@@ -1,7 +1,8 @@
 // MULTI, EXEC, DISCARD, WATCH and UNWATCH.
 
 #include "server/resp/commands/config_commands.hpp"
-#include "server/resp/connection/connection.hpp"
+#include "server/resp/dispatch/client_access.hpp"
+#include "server/resp/dispatch/pending_requests.hpp"
 
 namespace troupe::resp {
 
@@ -9,14 +10,14 @@ namespace transaction_handlers {
 namespace {
 
 void multi(local_context& ctx) {
-  ctx.client.transaction().open();
+  ctx.client.transaction.open();
   ctx.reply.ok();
 }
 
 void discard(local_context& ctx) {
-  if (!ctx.client.transaction().is_open())
+  if (!ctx.client.transaction.is_open())
     return ctx.reply.error("ERR DISCARD without MULTI");
-  ctx.client.transaction().close();
+  ctx.client.transaction.close();
   ctx.reply.ok();
 }
 
@@ -24,9 +25,7 @@ void discard(local_context& ctx) {
 std::optional<cluster::outcomes::failed> run_queued(local_context ctx) {
   const auto& info = ctx.command;
   const auto before = ctx.reply.begin_command();
-  if (const auto error = ctx.client.access().authorize_queued(info, ctx.args); !error.empty())
-    ctx.reply.error(error);
-  else
+  if (authorize_queued(ctx))
     info.local_handler(ctx);
   ctx.reply.end_command(before);
   ctx.server.monitors().show(ctx.client, info, ctx.args);
@@ -65,27 +64,28 @@ void finish_exec(connection& client, server_state& server, const transaction& tx
 
 void exec(local_context& ctx) {
   auto& client = ctx.client;
-  if (!client.transaction().is_open())
+  if (!client.transaction.is_open())
     return ctx.reply.error("ERR EXEC without MULTI");
-  if (client.transaction().is_dirty()) {
-    client.transaction().close();
+  if (client.transaction.is_dirty()) {
+    client.transaction.close();
     return ctx.reply.error("EXECABORT Transaction discarded because of previous errors.");
   }
-  const auto txn = std::exchange(client.transaction(), {});
-  client.output().count_with_next_reply(txn);
+  const auto txn = std::exchange(client.transaction, {});
+  for (const auto& queued : txn.commands())
+    client.output.executed.push_back(queued.command);
   if (!txn.needs_store() && !uses_settings(txn)) {
     cluster::typed_reply reply{"*0\r\n", cluster::outcomes::transaction_executed{}};
     finish_exec(client, ctx.server, txn, reply);
     return ctx.reply.append(std::move(reply));
   }
-  auto& tracking = client.session().tracking;
+  auto& tracking = client.session.tracking;
   if (tracking.mode == tracking_mode::opt_in && txn.has(store::command_flag::sets_caching))
     tracking.has_caching_command = true;
-  auto operation = txn.make_operation(client.session().database);
+  auto operation = txn.make_operation(client.session.database);
   operation.settings = replicated_changes(ctx.server.settings(), txn);
-  operation.report = client.requests().wanted_report();
+  operation.report = wanted_report(ctx.server, client);
   if (txn.is_store_only() && ctx.server.monitors().is_empty())
-    return client.requests().submit(std::move(operation));
+    return submit(ctx, std::move(operation));
   // If the transaction turns tracking on, its reads come too early to be remembered.
   const bool has_untracked_reads =
       !tracking.tracks_next_command() && txn.has(store::command_flag::sets_tracking);
@@ -94,7 +94,7 @@ void exec(local_context& ctx) {
     if (has_untracked_reads)
       server.tracking().invalidate_all(client);
   };
-  client.requests().submit(std::move(operation), finish, txn.has(store::command_flag::needs_status));
+  submit(ctx, std::move(operation), finish, txn.has(store::command_flag::needs_status));
 }
 
 /// Records the key versions from the store's reply, and replaces that reply with OK.
@@ -103,7 +103,7 @@ void record_versions(connection& client, const troupe::command& keys, cluster::t
   if (found == nullptr)
     return;
   for (std::size_t n = 0; n < keys.size(); ++n)
-    client.transaction().watch(client.session().database, keys[n], found->versions.at(n));
+    client.transaction.watch(client.session.database, keys[n], found->versions.at(n));
   reply = cluster::typed_reply::ok();
 }
 
@@ -114,23 +114,23 @@ bool lacks_versions(const cluster::typed_reply& reply) {
 
 /// Reads the version of each key, for EXEC to compare. An absent key needs a write to get a version.
 void watch(local_context& ctx) {
-  if (!ctx.client.transaction().can_watch(ctx.args.subspan(1)))
+  if (!ctx.client.transaction.can_watch(ctx.args.subspan(1)))
     return ctx.reply.error("ERR Too many keys are watched: the limit is 16 MB");
   const troupe::command keys(ctx.args.subspan(1));
   const auto record = [&client = ctx.client, keys](cluster::typed_reply& reply) {
     record_versions(client, keys, reply);
   };
-  ctx.client.requests().submit(cluster::watch_keys{keys},
-                               [&client = ctx.client, keys, record](cluster::typed_reply& reply) {
-                                 if (!lacks_versions(reply))
-                                   record(reply);
-                                 else
-                                   client.requests().resubmit(cluster::watch_keys{keys, true}, record);
-                               });
+  submit(ctx, cluster::watch_keys{keys},
+         [&node = ctx.server.node(), &client = ctx.client, keys, record](cluster::typed_reply& reply) {
+           if (!lacks_versions(reply))
+             record(reply);
+           else
+             resubmit(node, client, cluster::watch_keys{keys, true}, record);
+         });
 }
 
 void unwatch(local_context& ctx) {
-  ctx.client.transaction().unwatch();
+  ctx.client.transaction.unwatch();
   ctx.reply.ok();
 }
 

@@ -1,6 +1,6 @@
 // Redis commands that Troupe does not support. They return an explanation instead of "unknown command".
 
-#include "server/resp/connection/connection.hpp"
+#include "server/resp/dispatch/context.hpp"
 
 namespace troupe::resp {
 

@@ -1,130 +1,93 @@
 #include "server/resp/connection/connection.hpp"
 
-#include "server/resp/limits.hpp"
+#include "server/store/dispatch/commands.hpp"
 
-#include <algorithm>
-#include <utility>
+#include <fmt/format.h>
 
 namespace troupe::resp {
 
-connection::connection(resp::server_state& server, const socket_opened& socket)
-    : server_(server), socket_(socket), usage_{server.now(), server.now()} {
-  server_.add(*this);
+namespace {
+
+std::string client_flag_letters(const connection& client) {
+  const auto& session = client.session;
+  const std::pair<bool, char> all[] = {
+      {client.is_monitor, 'O'},
+      {!client.subscriptions.is_empty(), 'P'},
+      {client.transaction.is_open(), 'x'},
+      {client.requests.is_blocked() || client.input.is_paused(), 'b'},
+      {session.tracking.is_on(), 't'},
+      {session.tracking.is_redirect_broken, 'R'},
+      {session.tracking.mode == tracking_mode::broadcast, 'B'},
+      {client.is_finished(), 'c'},
+      {session.is_readonly, 'r'},
+      {session.no_evict, 'e'},
+      {session.no_touch, 'T'},
+  };
+  std::string result;
+  for (const auto& [is_set, letter] : all)
+    if (is_set)
+      result += letter;
+  return result.empty() ? "N" : result;
 }
 
-connection::~connection() {
-  server_.limits().update_memory(reported_bytes_, 0);
-  server_.remove(*this);
+} // namespace
+
+connection::connection(const socket_opened& opened, const backend& node)
+    : socket(opened), usage{node.now(), node.now()}, login(node.users(), node.barriers(), opened) {}
+
+bool connection::is_finished() const {
+  const bool is_input_done =
+      phase == connection_phase::closing || (phase == connection_phase::input_ended && !input.has_unparsed);
+  return is_closed() || (is_input_done && output.replies.is_empty() && !output.buffer.is_held());
 }
 
-// ---- input
-
-void connection::receive(std::string_view bytes) {
-  server_.statistics().input_bytes += bytes.size();
-  usage_.input_bytes += bytes.size();
-  usage_.last_used_at = server_.now();
-  if (!is_open())
-    return;
-  dispatcher_.on_input();
-  access_.on_input();
-  parser_.feed(bytes);
-  process_input();
-  if (buffered_input_bytes() + transaction_.bytes() > server_.settings().max_query_buffer_bytes)
-    disconnect(server_, *this, client_limit::query_buffer);
-  report_memory();
-}
-
-void connection::end_input() {
-  lifecycle_ = std::max(lifecycle_, lifecycle::input_ended);
-  requests_.release_if_input_ended();
+bool connection::can_process_input() const {
+  return phase < connection_phase::closing && input.wait == wait_reason::none && !requests.holds_input() &&
+         !output.replies.is_full() && output.bytes() < output_soft_limit;
 }
 
 /// A blocked client's socket is still read, to detect a disconnect. Otherwise a dead client would consume an
 /// element.
 bool connection::wants_input() const {
-  return is_open() && !output_.is_held() &&
+  return is_open() && !output.buffer.is_held() &&
          (can_process_input() ||
-          (requests_.is_in_blocking_command() && buffered_input_bytes() < max_pending_bytes));
+          (requests.is_in_blocking_command() && input.parser.buffered_bytes() < max_pending_bytes));
 }
 
-bool connection::can_process_input() const {
-  return lifecycle_ < lifecycle::closing && !dispatcher_.is_waiting() && !requests_.holds_input() &&
-         !output_.replies().is_full() && output_.bytes() < output_soft_limit;
+std::size_t connection::own_memory() const {
+  if (is_closed())
+    return 0;
+  return input.parser.buffered_bytes() + session.bytes() + transaction.bytes() + subscriptions.bytes() +
+         requests.partial_reply.bytes() + output.replies.request_bytes() + output.replies.ready_bytes() +
+         output.buffer.own_memory();
 }
 
-void connection::process_input() {
-  has_unparsed_input_ = true;
-  parser_.set_max_bulk_bytes(server_.settings().max_bulk_bytes);
-  while (has_unparsed_input_ && can_process_input()) {
-    const auto command = parser_.next(access_.may_send_large_commands());
-    if (!command)
-      has_unparsed_input_ = false;
-    else if (dispatcher_.dispatch(*command) == verdict::wait)
-      parser_.put_back();
-  }
-  if (!parser_.error().empty() && lifecycle_ < lifecycle::closing) {
-    if (parser_.is_over_limit())
-      record_disconnection(server_, *this, client_limit::request_size);
-    output_.begin_command();
-    refuse("ERR Protocol error: " + parser_.error());
-  }
-  parser_.buffer_remaining();
-  dispatcher_.trim_buffer();
-}
-
-void connection::resume() {
-  dispatcher_.retry_postponed();
-  if (has_unparsed_input_)
-    process_input();
-}
-
-// ---- output
-
-void connection::next_output(output_chunk& chunk) {
-  output_.next_chunk(chunk);
-  server_.statistics().output_bytes += chunk.bytes().size();
-  usage_.output_bytes += chunk.bytes().size();
-  requests_.on_output_taken();
-  if (has_unparsed_input_)
-    process_input();
-  report_memory();
-}
-
-std::size_t connection::memory_usage() const {
-  return is_closed()
-             ? 0
-             : buffered_input_bytes() + session_.bytes() + transaction_.bytes() + subscriptions_.bytes() +
-                   requests_.bytes() + output_.own_memory() + output_.shared_bytes();
-}
-
-void connection::report_memory() {
-  const auto before = std::exchange(reported_bytes_, memory_usage() - output_.shared_bytes());
-  if (before != reported_bytes_)
-    server_.limits().update_memory(before, reported_bytes_);
-}
-
-// ---- closing
-
-bool connection::is_finished() const {
-  const bool is_input_done =
-      lifecycle_ == lifecycle::closing || (lifecycle_ == lifecycle::input_ended && !has_unparsed_input_);
-  return is_closed() || (is_input_done && output_.replies().is_empty() && !output_.is_held());
-}
-
-void connection::refuse(std::string_view error) {
-  close_after_reply();
-  output_.add_error(error);
-}
-
-void connection::close_after_reply() { lifecycle_ = std::max(lifecycle_, lifecycle::closing); }
-
-void connection::close() {
-  requests_.cancel();
-  dispatcher_.stop_waiting();
-  lifecycle_ = lifecycle::closed;
-  output_.discard();
-  report_memory();
-  server_.node().wake(id());
+/// Clients parse the fields that have no meaning here, such as `fd` and `rbs`, so these have fixed values.
+std::string describe_client(const connection& client, monotonic_micros now) {
+  const auto seconds = [&](monotonic_micros since) {
+    return std::chrono::duration_cast<std::chrono::seconds>(now - since).count();
+  };
+  const auto subscription_count = [&](subscription_kind kind) {
+    return client.subscriptions.of(kind).size();
+  };
+  const auto& txn = client.transaction;
+  const auto queued = txn.is_open() ? static_cast<int>(txn.commands().size()) : -1;
+  return fmt::format(
+      "id={} addr={} laddr={} fd=-1 name={} age={} idle={} flags={} db={} sub={} psub={} ssub={} multi={} "
+      "watch={} qbuf={} qbuf-free=0 argv-mem=0 multi-mem={} rbs=0 rbp=0 obl=0 oll={} omem={} tot-mem={} "
+      "events={} cmd={} user={} redir={} resp={} lib-name={} lib-ver={} tot-net-in={} tot-net-out={} "
+      "tot-cmds={}\n",
+      client.id(), client.address(), client.local_address(), client.session.name,
+      seconds(client.usage.connected_at), seconds(client.usage.last_used_at), client_flag_letters(client),
+      client.session.database, subscription_count(subscription_kind::channel),
+      subscription_count(subscription_kind::pattern), subscription_count(subscription_kind::shard_channel),
+      queued, txn.watched_count(), client.input.parser.buffered_bytes(), txn.bytes(),
+      client.output.replies.size(), client.output.bytes(), client.memory_usage(),
+      client.output.has_output() ? "rw" : "r",
+      client.usage.last_command == nullptr ? "NULL" : store::display_name(client.usage.last_command->info()),
+      client.login.user().name, client.session.tracking.reported_redirect(),
+      static_cast<int>(client.session.protocol), client.session.library, client.session.library_version,
+      client.usage.input_bytes, client.usage.output_bytes, client.usage.commands);
 }
 
 } // namespace troupe::resp

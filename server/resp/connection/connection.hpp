@@ -1,19 +1,14 @@
 #pragma once
-// The protocol state of one Redis client. It performs no I/O. See ../README.md for how the parts cooperate.
+// The state of one Redis client (compare `struct client` in Redis). It refers to no other client and sends
+// nothing: `client_list` closes it and adds to its output, and dispatch/ runs its commands.
 
-#include "server/resp/access/client_access.hpp"
-#include "server/resp/connection/client_output.hpp"
-#include "server/resp/connection/dispatcher.hpp"
-#include "server/resp/connection/pending_requests.hpp"
+#include "server/resp/access/login.hpp"
+#include "server/resp/connection/output_buffer.hpp"
+#include "server/resp/connection/partial_reply.hpp"
+#include "server/resp/connection/reply_queue.hpp"
 #include "server/resp/connection/session.hpp"
 #include "server/resp/connection/transaction.hpp"
-#include "server/resp/pubsub/pubsub.hpp"
-#include "server/resp/server_state.hpp"
 #include "server/resp/wire/parser.hpp"
-
-#include <cstdint>
-#include <string>
-#include <string_view>
 
 namespace troupe::resp {
 
@@ -27,103 +22,159 @@ struct client_usage {
   std::uint64_t commands = 0;
 };
 
-/// Parses the input and passes each command to the dispatcher. Applies backpressure: input is paused while
-/// too many commands are pending or too much output is unread.
-class connection {
- public:
-  connection(resp::server_state& server, const socket_opened& socket);
-  ~connection();
+/// What ends the wait of a command.
+enum class wait_reason : unsigned char {
+  none,
+  retry,        ///< any resumption: after a reply, for example, or when the users are current
+  unpause,      ///< the end of CLIENT PAUSE
+  status,       ///< `status_ready`
+  read_barrier, ///< see `barrier_waiters::add_for_messages`
+  query,        ///< the result of `submit_query`, which pauses the input by itself
+};
+
+/// What the gates have already waited for.
+struct gate_progress {
+  bool has_status = false;       ///< it has just arrived; valid for one attempt
+  bool has_read_barrier = false; ///< one has passed since the last input arrived
+  bool has_memory_flag = false;  ///< `backend::is_out_of_memory` has been refreshed for this command
+  std::optional<bool> are_scripts_read_only; ///< those of this command; empty until the store has been asked
+  bool has_slot_table = false;               ///< a shard's node has caught up, to find out whether it has one
+  std::optional<std::chrono::microseconds> move_deadline; ///< the command waits for a move until then
+  barrier_id users_barrier = 0; ///< one that began after the current command had arrived; 0: none
+  bool has_new_input = false;   ///< commands have arrived that `users_barrier` does not cover
+};
+
+/// The commands that have not run yet.
+struct client_input {
+  resp::parser parser;
+  bool has_unparsed = false;            ///< the parser may hold commands that have not been dispatched
+  wait_reason wait = wait_reason::none; ///< why a gate holds back the next command
+  bool is_repeated = false;             ///< the next command has been dispatched before
+  gate_progress progress;
+
+  /// Whether a command is waiting for CLIENT PAUSE to end.
+  bool is_paused() const { return wait == wait_reason::unpause; }
+  /// Whether a command waits that tries again whenever the client is resumed.
+  bool is_postponed() const { return wait == wait_reason::retry || is_paused(); }
+};
+
+enum class request_state : unsigned char {
+  pipelined,     ///< later commands run meanwhile
+  exclusive,     ///< it has a `reply_hook`, waits for peers, or changes the users or the shards
+  may_block,     ///< it is a blocking command
+  blocked,       ///< the blocking command has found no data
+  unblocked,     ///< an `unblock_request` has been sent
+  export_chunk,  ///< it is an export, and the router owes a chunk
+  export_output, ///< the socket has not taken that chunk yet
+};
+
+/// The commands whose replies come later: from the router, or from the other nodes. Any number of plain
+/// requests can be pending. One that affects the commands after it pauses the input.
+struct client_requests {
+  request_state last = request_state::pipelined;
+  resp::partial_reply partial_reply; ///< to the last command
+  /// For MONITOR: what the scripts of the command that is being completed have called, by position.
+  std::vector<store::command_executed> script_calls;
+
+  /// Whether the next command must wait for the last request.
+  bool holds_input() const { return last != request_state::pipelined; }
+  bool is_in_blocking_command() const {
+    return last == request_state::may_block || last == request_state::blocked ||
+           last == request_state::unblocked;
+  }
+  /// Whether the client waits in a command such as BLPOP.
+  bool is_blocked() const { return last == request_state::blocked; }
+  bool is_exporting() const {
+    return last == request_state::export_chunk || last == request_state::export_output;
+  }
+};
+
+/// Replies in the order of their commands, and push messages among them.
+struct client_output {
+  /// The command whose reply CLIENT REPLY SKIP suppresses.
+  enum class skip : unsigned char { none, next, current };
+
+  reply_queue replies;
+  output_buffer buffer; ///< while it is held, the socket is not read either, but buffered commands still run
+  store::reply scratch; ///< the reply of the local command that is running
+  skip skipped = skip::none;
+  std::vector<registered_command*> executed; ///< by EXEC; the statistics count them with the next reply
+  std::uint64_t last_executed_ticket = 0;
+  std::optional<monotonic_micros> above_soft_limit_since;
+
+  bool has_output() const { return buffer.has_output(); }
+  /// The size of all unsent replies, including the buffer that is being written to the socket.
+  std::size_t bytes() const { return buffer.bytes() + replies.ready_bytes() + replies.shared_bytes(); }
+  /// The part of `bytes` that is in shared messages.
+  std::size_t shared_bytes() const { return buffer.shared_bytes() + replies.shared_bytes(); }
+
+  /// Call before each command, and `undo_begin_command` if that has to wait.
+  void begin_command() { skipped = skipped == skip::next ? skip::current : skip::none; }
+  void undo_begin_command() { skipped = skipped == skip::current ? skip::next : skip::none; }
+  /// The store has executed the command with this ticket.
+  void on_executed(std::uint64_t ticket) { last_executed_ticket = std::max(last_executed_ticket, ticket); }
+};
+
+/// Only moves forward.
+enum class connection_phase : unsigned char {
+  open,
+  input_ended, ///< buffered commands still run
+  closing,     ///< pending replies are still sent
+  closed,
+};
+
+struct connection {
+  connection(const socket_opened& opened, const backend& node);
   connection(const connection&) = delete;
   connection& operator=(const connection&) = delete;
 
-  // ---- the socket
+  const socket_opened socket;
+  connection_phase phase = connection_phase::open;
+  client_usage usage;
+  resp::login login;
+  std::uint64_t first_ticket_of_login = 0; ///< the replies to earlier commands say nothing about the login
+  resp::session session;
+  resp::transaction transaction;
+  resp::subscriptions subscriptions;
+  bool is_monitor = false;
+  client_input input;
+  client_requests requests;
+  client_output output;
+  std::size_t reported_bytes = 0; ///< `own_memory`, as `client_list` knows it
 
-  client_id id() const { return socket_.client; }
-  const std::string& address() const { return socket_.address; }
-  const std::string& local_address() const { return socket_.local_address; }
-  /// Processes input, which may be split anywhere. Stop reading the socket while `wants_input` is false.
-  void receive(std::string_view bytes);
-  /// The client has half-closed the connection. It may still read, as `printf 'GET a\r\n' | nc ...` does.
-  void end_input();
-  bool wants_input() const;
-  /// Replaces the contents of `chunk`, which must have been sent, with the next output.
-  void next_output(output_chunk& chunk);
-  /// Resumes processing of buffered input. Inside a command, use `server_state::resume_later`.
-  void resume();
+  client_id id() const { return socket.client; }
+  const std::string& address() const { return socket.address; }
+  const std::string& local_address() const { return socket.local_address; }
+  /// The key of the request for the latest command.
+  cluster::request_key last_key() const { return {id(), output.replies.last_ticket()}; }
 
-  // ---- closing
-
-  /// Replies with an error and closes the connection, without reading any command.
-  void refuse(std::string_view error);
-  void close_after_reply();
-  /// Closes immediately and discards unsent output.
-  void close();
   /// Whether further input is accepted.
-  bool is_open() const { return lifecycle_ == lifecycle::open; }
+  bool is_open() const { return phase == connection_phase::open; }
+  bool is_closed() const { return phase == connection_phase::closed; }
+  void close_after_reply() { phase = std::max(phase, connection_phase::closing); }
   /// Whether no further output will be produced. Close the socket once the remaining output is sent. Closing
   /// with unread input causes a TCP reset, which can discard the last replies.
   bool is_finished() const;
-  /// Whether `close` was called.
-  bool is_closed() const { return lifecycle_ == lifecycle::closed; }
-
-  // ---- the parts
-
-  resp::session& session() { return session_; }
-  const resp::session& session() const { return session_; }
-  resp::transaction& transaction() { return transaction_; }
-  const resp::transaction& transaction() const { return transaction_; }
-  resp::subscriptions& subscriptions() { return subscriptions_; }
-  const resp::subscriptions& subscriptions() const { return subscriptions_; }
-  client_access& access() { return access_; }
-  const client_access& access() const { return access_; }
-  resp::dispatcher& dispatcher() { return dispatcher_; }
-  const resp::dispatcher& dispatcher() const { return dispatcher_; }
-  pending_requests& requests() { return requests_; }
-  const pending_requests& requests() const { return requests_; }
-  client_output& output() { return output_; }
-  const client_output& output() const { return output_; }
-  client_usage& usage() { return usage_; }
-  const client_usage& usage() const { return usage_; }
+  /// False while too many commands are pending or too much output is unread, or while a command waits.
+  bool can_process_input() const;
+  /// Whether to read the socket.
+  bool wants_input() const;
 
   /// Whether the client is restricted to Pub/Sub commands (RESP2 only).
-  bool is_subscriber_mode() const {
-    return session_.protocol == protocol::resp2 && !subscriptions_.is_empty();
+  bool is_subscriber_mode() const { return session.protocol == protocol::resp2 && !subscriptions.is_empty(); }
+  /// Whether the client waits for Pub/Sub or MONITOR messages.
+  bool is_listener() const { return is_monitor || !subscriptions.is_empty(); }
+  /// Whether CLIENT REPLY suppresses the reply to the current command.
+  bool is_reply_suppressed() const {
+    return session.reply_off || output.skipped == client_output::skip::current;
   }
-  /// Whether the parser may hold commands that have not been dispatched.
-  bool has_unparsed_input() const { return has_unparsed_input_; }
-  std::size_t buffered_input_bytes() const { return parser_.buffered_bytes(); }
-  /// In bytes, including the messages that it shares with other clients.
-  std::size_t memory_usage() const;
-  /// Call when `memory_usage` may have changed. This can evict any client.
-  void report_memory();
 
- private:
-  /// Only moves forward.
-  enum class lifecycle : unsigned char {
-    open,
-    input_ended, ///< buffered commands still run
-    closing,     ///< pending replies are still sent
-    closed,
-  };
-
-  bool can_process_input() const;
-  void process_input();
-
-  resp::server_state& server_;
-  socket_opened socket_;
-  lifecycle lifecycle_ = lifecycle::open;
-  parser parser_;
-  bool has_unparsed_input_ = false;
-  std::size_t reported_bytes_ = 0; ///< the part of `memory_usage` that is not shared, as the server knows it
-
-  client_usage usage_;
-  resp::session session_;
-  resp::transaction transaction_;
-  resp::subscriptions subscriptions_;
-  client_output output_{*this, server_};
-  client_access access_{*this, server_, socket_};
-  pending_requests requests_{*this, server_, output_};
-  resp::dispatcher dispatcher_{*this, server_};
+  /// In bytes, without the messages that it shares with other clients.
+  std::size_t own_memory() const;
+  std::size_t memory_usage() const { return own_memory() + output.shared_bytes(); }
 };
+
+/// The line of CLIENT LIST and CLIENT INFO.
+std::string describe_client(const connection& client, monotonic_micros now);
 
 } // namespace troupe::resp

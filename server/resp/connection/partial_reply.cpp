@@ -1,5 +1,7 @@
 #include "server/resp/connection/partial_reply.hpp"
 
+#include "protocol/invariant.hpp"
+
 #include <algorithm>
 #include <iterator>
 #include <utility>
@@ -37,6 +39,7 @@ void partial_reply::set_reply(cluster::typed_reply reply) {
 }
 
 void partial_reply::fill(cluster::client_result remote, std::size_t max_bytes) {
+  require(is_waiting(), "a result has arrived for a reply without a gap");
   auto next = std::move(gaps_[filled_++]);
   complete_.append(incomplete_, copied_, next.offset - copied_);
   copied_ = next.offset + gap_placeholder.size();
@@ -57,6 +60,7 @@ void partial_reply::fill(cluster::client_result remote, std::size_t max_bytes) {
 }
 
 cluster::typed_reply partial_reply::take() {
+  require(!is_waiting(), "the reply still has a gap");
   auto done = std::exchange(*this, {});
   return {std::move(done.complete_.append(done.incomplete_, done.copied_)), std::move(done.outcome_)};
 }

@@ -28,10 +28,10 @@ class partial_reply {
   void add_gap(store::reply& out, std::size_t position, cluster::client_result local,
                result_formatter format);
   void set_reply(cluster::typed_reply reply);
-  /// Fills the next gap. Precondition: is_waiting().
+  /// Fills the next gap.
   /// @param max_bytes  a gap that would make the reply longer gets an error
   void fill(cluster::client_result remote, std::size_t max_bytes);
-  /// Returns the whole reply, and resets this object. Precondition: !is_waiting().
+  /// Returns the whole reply, and resets this object.
   cluster::typed_reply take();
 
  private:

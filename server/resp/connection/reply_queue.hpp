@@ -1,9 +1,10 @@
 #pragma once
 // Puts the replies of one connection in command order, although the store completes requests in any order.
 
-#include "server/resp/backend.hpp"
 #include "server/resp/connection/shared_message.hpp"
 #include "server/resp/limits.hpp"
+#include "server/resp/node/backend.hpp"
+#include "server/resp/node/dispatch_table.hpp"
 #include "server/resp/wire/reply_encoder.hpp"
 
 #include <functional>
@@ -11,8 +12,6 @@
 #include <vector>
 
 namespace troupe::resp {
-
-struct registered_command;
 
 /// Post-processes the store's reply before it is sent.
 using reply_hook = std::function<void(cluster::typed_reply& reply)>;

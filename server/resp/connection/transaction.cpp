@@ -1,6 +1,8 @@
 #include "server/resp/connection/transaction.hpp"
 
 #include "server/resp/limits.hpp"
+#include "server/resp/node_status.hpp"
+#include "server/store/text/numbers.hpp"
 
 #include <algorithm>
 #include <cstdint>
@@ -20,6 +22,13 @@ std::size_t encoded_size(arg_span args) {
 }
 
 } // namespace
+
+std::optional<int> parse_database(std::string_view index) {
+  const auto parsed = store::parse_integer(index);
+  if (!parsed || *parsed < 0 || *parsed >= static_cast<std::int64_t>(database_count))
+    return std::nullopt;
+  return static_cast<int>(*parsed);
+}
 
 bool transaction::add(registered_command& command, arg_span args) {
   const auto added = encoded_size(args);

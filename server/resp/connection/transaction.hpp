@@ -2,7 +2,7 @@
 // A client's MULTI state: the queued commands and the watched keys.
 
 #include "server/cluster/log_payload.hpp"
-#include "server/resp/connection/dispatch_table.hpp"
+#include "server/resp/node/dispatch_table.hpp"
 
 #include <cstdint>
 #include <map>
@@ -12,6 +12,9 @@
 #include <vector>
 
 namespace troupe::resp {
+
+/// Parses the argument of SELECT. Returns nullopt if it is not a valid database index.
+std::optional<int> parse_database(std::string_view index);
 
 class transaction {
  public:

@@ -1,14 +1,13 @@
 #include "server/resp/monitoring/info.hpp"
-#include "server/store/dispatch/commands.hpp"
 
 #include "protocol/host_port.hpp"
-#include "server/resp/connection/connection.hpp"
 #include "server/resp/limits.hpp"
 #include "server/resp/monitoring/problems.hpp"
 #include "server/resp/monitoring/readiness.hpp"
 #include "server/resp/monitoring/shard_summary.hpp"
+#include "server/resp/server_state.hpp"
 #include "server/resp/text.hpp"
-#include "server/resp/version.hpp"
+#include "server/store/dispatch/commands.hpp"
 
 #include <fmt/format.h>
 
@@ -44,7 +43,7 @@ struct info_source {
   server_state* server; ///< null in a script, which runs in the router
   resp::service service = server ? server->settings().service : service::data;
   resp::topology topology = server ? server->settings().topology : cluster.topology;
-  topology_view view{topology, cluster};
+  topology_view view = cluster.view(topology);
 };
 
 void server_section(const info_source& source, section_writer add) {
@@ -101,7 +100,7 @@ void memory_section(const info_source& source, section_writer add) {
   add("maxmemory_policy", "noeviction");
   add_allocator_fields(stats, add);
   if (source.server != nullptr)
-    add("mem_clients_normal", source.server->limits().memory());
+    add("mem_clients_normal", source.server->clients().memory());
   add("number_of_cached_scripts", stats.scripts)("number_of_functions", stats.functions);
   add("number_of_libraries", stats.libraries)("lazyfree_pending_objects", stats.lazy_free_objects);
 }

@@ -1,8 +1,8 @@
 #include "server/resp/monitoring/metrics.hpp"
 
-#include "server/resp/connection/connection.hpp"
 #include "server/resp/monitoring/readiness.hpp"
 #include "server/resp/monitoring/shard_summary.hpp"
+#include "server/resp/server_state.hpp"
 #include "server/store/dispatch/commands.hpp"
 
 #include <fmt/format.h>
@@ -95,7 +95,7 @@ void add_clients(metrics_writer& out, server_state& server) {
   const auto& counters = server.statistics();
   out.gauge("connected_clients", "Number of client connections.")(server.connections().size());
   out.gauge("client_memory_bytes",
-            "Memory used by client input and output buffers.")(server.limits().memory());
+            "Memory used by client input and output buffers.")(server.clients().memory());
   out.counter("connections_total", "Total client connections received.")(counters.connections);
   out.counter("rejected_connections_total",
               "Total client connections rejected.")(counters.rejected_connections);
@@ -250,7 +250,7 @@ std::string metrics(server_state& server) {
   add_cluster(writer, status);
   add_peers(writer, status);
   add_log(writer, status);
-  if (server.is_shard()) {
+  if (server.settings().is_shard()) {
     add_shards(writer, server.node().shards().get());
     add_own_shard(writer, own_shard_state(server.node().shards().get()));
   }

@@ -1,8 +1,8 @@
 #include "server/resp/monitoring/problems.hpp"
 
-#include "server/resp/connection/connection.hpp"
 #include "server/resp/monitoring/readiness.hpp"
 #include "server/resp/monitoring/shard_summary.hpp"
+#include "server/resp/server_state.hpp"
 
 #include <fmt/format.h>
 
@@ -88,7 +88,7 @@ void add_shard_problems(server_state& server, std::vector<problem>& problems) {
   for (std::size_t n = 1; view && n < view->shards.size(); ++n)
     if (!view->shards[n].is_reachable)
       problems.push_back({fmt::format("shard {} is unreachable or has no leader", view->shards[n].name)});
-  if (state.outgoing && server.slots().time_released() >= problem_window)
+  if (state.outgoing && server.time_released() >= problem_window)
     problems.push_back(
         {fmt::format("slot {} is unavailable until shard {} confirms that it has taken it over",
                      state.outgoing->slot, state.outgoing->target),
@@ -120,7 +120,7 @@ std::vector<problem> find_problems(server_state& server) {
   auto problems = find_problems(server.node().get_cluster_status(), server.node().loading().has_value());
   if (server.settings().is_draining)
     problems.push_back({std::string(draining_reason)});
-  if (server.is_shard() && !server.node().loading())
+  if (server.settings().is_shard() && !server.node().loading())
     add_shard_problems(server, problems);
   if (server.is_paused(true))
     problems.push_back({"CLIENT PAUSE holds back writes", write_failure::paused});

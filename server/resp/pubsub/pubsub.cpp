@@ -1,6 +1,5 @@
 #include "server/resp/pubsub/pubsub.hpp"
 
-#include "server/resp/connection/connection.hpp"
 #include "server/store/text/glob.hpp"
 
 #include <fmt/format.h>
@@ -12,9 +11,6 @@
 namespace troupe::resp {
 
 namespace {
-
-constexpr subscription_kind all_subscription_kinds[] = {
-    subscription_kind::channel, subscription_kind::pattern, subscription_kind::shard_channel};
 
 /// The message for the subscribers of one channel or pattern. It is encoded when the first one needs it.
 class push_message {
@@ -88,59 +84,24 @@ void append_bulk(std::string& out, std::string_view text) {
 
 std::string format_confirmation(const connection& client, std::string_view event,
                                 std::optional<std::string_view> name, subscription_kind kind) {
-  const auto version = client.session().protocol;
+  const auto version = client.session.protocol;
   auto line = push_header(version, 3);
   append_bulk(line, event);
   if (name)
     append_bulk(line, *name);
   else
     line += version == protocol::resp2 ? "$-1\r\n" : "_\r\n";
-  line += fmt::format(":{}\r\n", client.subscriptions().count(kind));
+  line += fmt::format(":{}\r\n", client.subscriptions.count(kind));
   return line;
 }
 
-// ---- subscriptions
-
-std::size_t subscriptions::count(subscription_kind kind) const {
-  return kind == subscription_kind::shard_channel
-             ? of(kind).size()
-             : of(subscription_kind::channel).size() + of(subscription_kind::pattern).size();
-}
-
-namespace {
-
-/// The estimated memory use of one subscription, including its container nodes.
-std::size_t subscription_bytes(std::string_view name) {
-  constexpr std::size_t overhead = 250;
-  return name.size() + overhead;
-}
-
-} // namespace
-
-bool subscriptions::receives(subscription_kind kind, std::string_view channel) const {
-  channel_matcher matcher(channel, of(subscription_kind::pattern).size());
+bool receives(const subscriptions& subscribed, subscription_kind kind, std::string_view channel) {
+  const auto& patterns = subscribed.of(subscription_kind::pattern);
+  channel_matcher matcher(channel, patterns.size());
   const auto matches = [&](const std::string& pattern) { return matcher.matches(pattern).value_or(true); };
-  return of(kind).contains(channel) ||
-         (kind == subscription_kind::channel && std::ranges::any_of(of(subscription_kind::pattern), matches));
+  return subscribed.of(kind).contains(channel) ||
+         (kind == subscription_kind::channel && std::ranges::any_of(patterns, matches));
 }
-
-bool subscriptions::add(subscription_kind kind, std::string_view name) {
-  const bool is_new = names_[static_cast<std::size_t>(kind)].emplace(name).second;
-  bytes_ += is_new ? subscription_bytes(name) : 0;
-  return is_new;
-}
-
-bool subscriptions::remove(subscription_kind kind, std::string_view name) {
-  auto& subscribed = names_[static_cast<std::size_t>(kind)];
-  const auto found = subscribed.find(name);
-  if (found == subscribed.end())
-    return false;
-  bytes_ -= subscription_bytes(name);
-  subscribed.erase(found);
-  return true;
-}
-
-// ---- pubsub
 
 std::size_t pubsub::clients::size() const {
   auto sum = local.size();
@@ -161,10 +122,10 @@ std::size_t pubsub::publish(subscription_kind kind, std::string_view channel, st
     if (subscribers.local.empty())
       return;
     if (!body)
-      body = server_.messages().make(encode_body(channel, message));
-    push_message push(server_.messages(), header, body);
+      body = clients_.messages().make(encode_body(channel, message));
+    push_message push(clients_.messages(), header, body);
     for (const auto& [id, client] : subscribers.local)
-      client->output().push_after_executed(push.encoded(client->session().protocol));
+      clients_.push_after_executed(*client, push.encoded(client->session.protocol));
   };
   const bool is_shard = kind == subscription_kind::shard_channel;
   if (const auto found = of(kind).find(channel); found != of(kind).end())
@@ -176,49 +137,41 @@ std::size_t pubsub::publish(subscription_kind kind, std::string_view channel, st
     const auto is_match = matcher.matches(pattern);
     if (!is_match.has_value()) // a subscriber must not miss messages unknowingly
       for (const auto& [id, client] : subscribers.local)
-        disconnect(server_, *client, client_limit::pattern_matching);
+        clients_.disconnect(*client, client_limit::pattern_matching);
     else if (*is_match)
       deliver(subscribers, {"pmessage", pattern});
   }
   return count;
 }
 
-void pubsub::subscribe(connection& client, subscription_kind kind, std::string_view name) {
-  if (!client.subscriptions().add(kind, name))
+void pubsub::notify(const store::notification& event, std::string_view enabled_classes) {
+  const auto is_enabled = [&](char kind) { return enabled_classes.find(kind) != std::string_view::npos; };
+  if (is_empty() || !is_enabled(static_cast<char>(event.event_class)))
     return;
+  const int database = event.database;
+  if (is_enabled('K'))
+    publish(subscription_kind::channel, fmt::format("__keyspace@{}__:{}", database, event.key), event.name);
+  if (is_enabled('E'))
+    publish(subscription_kind::channel, fmt::format("__keyevent@{}__:{}", database, event.name), event.key);
+}
+
+std::optional<std::size_t> pubsub::add(connection& client, subscription_kind kind, std::string_view name) {
+  if (!client.subscriptions.add(kind, name))
+    return std::nullopt;
   auto& local = of(kind)[std::string(name)].local;
   local.emplace(client.id(), &client);
-  server_.peers().on_subscription_changed(client, kind, name, local.size());
+  return local.size();
 }
 
-void pubsub::unsubscribe(connection& client, subscription_kind kind, std::string_view name) {
+std::optional<std::size_t> pubsub::remove(connection& client, subscription_kind kind, std::string_view name) {
+  if (!client.subscriptions.remove(kind, name))
+    return std::nullopt;
   const auto found = of(kind).find(name);
-  if (!client.subscriptions().remove(kind, name))
-    return;
   found->second.local.erase(client.id());
-  server_.peers().on_subscription_changed(client, kind, found->first, found->second.local.size());
+  const auto count = found->second.local.size();
   if (found->second.size() == 0)
     of(kind).erase(found);
-}
-
-void pubsub::unsubscribe(connection& client) {
-  for (const auto kind : all_subscription_kinds)
-    while (!client.subscriptions().of(kind).empty())
-      unsubscribe(client, kind, std::string(*client.subscriptions().of(kind).begin()));
-}
-
-void pubsub::end_shard_subscriptions(const std::function<bool(std::string_view)>& has_left) {
-  constexpr auto kind = subscription_kind::shard_channel;
-  std::vector<std::pair<std::string, connection*>> ended;
-  for (const auto& [name, subscribers] : of(kind))
-    if (has_left(name))
-      for (const auto& [id, client] : subscribers.local)
-        ended.emplace_back(name, client);
-  for (const auto& [name, client] : ended) {
-    unsubscribe(*client, kind, name);
-    client->output().push_after_executed(
-        server_.messages().make(format_confirmation(*client, "sunsubscribe", name, kind)));
-  }
+  return count;
 }
 
 std::vector<cluster::subscriber_count> pubsub::local_counts() const {

@@ -1,64 +1,33 @@
 #pragma once
 // The Pub/Sub subscriptions of this node's clients, and the number of subscribers on the other nodes.
 
-#include "protocol/types.hpp"
-#include "server/cluster/client_messages.hpp"
-#include "server/resp/wire/reply_encoder.hpp"
+#include "server/resp/clients/client_list.hpp"
 
 #include <array>
-#include <cstddef>
-#include <cstdint>
-#include <functional>
 #include <map>
 #include <optional>
-#include <set>
-#include <string>
-#include <string_view>
-#include <vector>
 
 namespace troupe::resp {
 
-class connection;
-class server_state;
+inline constexpr subscription_kind all_subscription_kinds[] = {
+    subscription_kind::channel, subscription_kind::pattern, subscription_kind::shard_channel};
 
-using cluster::subscription_kind;
-
-/// The subscriptions of one client.
-class subscriptions {
- public:
-  using names = std::set<std::string, std::less<>>;
-
-  const names& of(subscription_kind kind) const { return names_[static_cast<std::size_t>(kind)]; }
-  /// The count that SUBSCRIBE reports: channels and patterns are counted together.
-  std::size_t count(subscription_kind kind) const;
-  /// Whether a message on this channel or shard channel reaches the client, by name or by pattern.
-  bool receives(subscription_kind kind, std::string_view channel) const;
-  bool is_empty() const { return bytes_ == 0; }
-  std::size_t bytes() const { return bytes_; }
-
-  /// Returns false if already subscribed.
-  bool add(subscription_kind kind, std::string_view name);
-  /// Returns false if not subscribed.
-  bool remove(subscription_kind kind, std::string_view name);
-
- private:
-  std::array<names, 3> names_;
-  std::size_t bytes_ = 0;
-};
+/// Whether a message on this channel or shard channel reaches the subscriber, by name or by pattern.
+bool receives(const subscriptions& subscribed, subscription_kind kind, std::string_view channel);
 
 class pubsub {
  public:
-  explicit pubsub(server_state& server) : server_(server) {}
+  explicit pubsub(client_list& connections) : clients_(connections) {}
 
   /// Delivers to this node's clients. Returns the number of deliveries on all nodes.
   std::size_t publish(subscription_kind kind, std::string_view channel, std::string_view message);
+  /// Publishes a keyspace notification, if its class is in `settings::keyspace_events`.
+  void notify(const store::notification& event, std::string_view enabled_classes);
 
-  void subscribe(connection& client, subscription_kind kind, std::string_view name);
-  void unsubscribe(connection& client, subscription_kind kind, std::string_view name);
-  /// Removes all subscriptions of the client.
-  void unsubscribe(connection& client);
-  /// Unsubscribes all clients from the shard channels that have left, and tells them.
-  void end_shard_subscriptions(const std::function<bool(std::string_view)>& has_left);
+  /// Returns the new number of subscribers on this node, or nullopt if the client was subscribed already.
+  std::optional<std::size_t> add(connection& client, subscription_kind kind, std::string_view name);
+  /// Returns the new number of subscribers on this node, or nullopt if the client was not subscribed.
+  std::optional<std::size_t> remove(connection& client, subscription_kind kind, std::string_view name);
 
   /// This node's counts, for a peer.
   std::vector<cluster::subscriber_count> local_counts() const;
@@ -92,7 +61,7 @@ class pubsub {
     return subscribers_[static_cast<std::size_t>(kind)];
   }
 
-  server_state& server_;
+  client_list& clients_;
   std::array<clients_by_name, 3> subscribers_;
 };
 

@@ -9,7 +9,7 @@ namespace troupe::resp {
 namespace {
 
 listed_shard list_own_shard(topology shape, const cluster_status& status, std::string_view local_address) {
-  const topology_view view(shape, status, local_address);
+  const auto view = status.view(shape, local_address);
   // Clients must learn who has the slots of a shard, even while that has no leader.
   const auto* const master = view.primary() || shape != topology::sharded ? view.primary() : &view.self();
   auto nodes = view.replicas();

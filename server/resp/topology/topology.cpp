@@ -1,16 +1,14 @@
 #include "server/resp/topology/topology.hpp"
 
 #include "protocol/host_port.hpp"
-#include "server/resp/node_status.hpp"
 
 #include <fmt/format.h>
 
 namespace troupe::resp {
 
-topology_view::topology_view(topology shape, const cluster_status& status, std::string_view local_address)
-    : topology_(shape), cluster_name_(status.name), nodes_(status.endpoints) {
-  if (nodes_.empty()) // the router has not started
-    nodes_.push_back({.id = status.id});
+topology_view::topology_view(topology shape, std::string cluster_name, std::vector<node_endpoint> nodes,
+                             std::string_view local_address)
+    : topology_(shape), cluster_name_(std::move(cluster_name)), nodes_(std::move(nodes)) {
   if (auto& host = nodes_.front().host; !self().is_advertised && !local_address.empty())
     host = host_part(local_address);
   else if (host.empty())

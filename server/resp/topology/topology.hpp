@@ -10,8 +10,6 @@
 
 namespace troupe::resp {
 
-struct cluster_status;
-
 enum class service : unsigned char {
   data,
   sentinel ///< serves Redis Sentinel discovery
@@ -37,6 +35,10 @@ constexpr std::string_view topology_name(topology shape) {
 constexpr bool is_redis_cluster(topology shape) {
   return shape == topology::cluster || shape == topology::sharded;
 }
+
+/// The Redis version that Troupe is compatible with. Clients use it for feature detection. Valkey reports the
+/// same.
+inline constexpr std::string_view redis_version = "7.2.4";
 
 /// Clients use this error to tell a standalone server from a cluster.
 inline constexpr std::string_view cluster_disabled_error = "ERR This instance has cluster support disabled";
@@ -74,8 +76,10 @@ struct node_endpoint {
 /// The cluster as a primary and its replicas.
 class topology_view {
  public:
+  /// @param nodes  see `cluster_status::endpoints`; not empty
   /// @param local_address  where the client has reached this node, if known; used unless it advertises a host
-  topology_view(topology shape, const cluster_status& status, std::string_view local_address = {});
+  topology_view(topology shape, std::string cluster_name, std::vector<node_endpoint> nodes,
+                std::string_view local_address);
 
   const node_endpoint& self() const { return nodes_.front(); }
   /// In `standalone`, this node. Otherwise the leader, or during an election the previous one. Null if this

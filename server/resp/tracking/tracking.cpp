@@ -1,6 +1,6 @@
 #include "server/resp/tracking/tracking.hpp"
 
-#include "server/resp/connection/connection.hpp"
+#include "protocol/invariant.hpp"
 #include "server/store/dispatch/commands.hpp"
 
 #include <fmt/format.h>
@@ -12,37 +12,98 @@ namespace troupe::resp {
 namespace {
 
 /// Returns null unless the client is connected to this node, and can still receive messages.
-connection* find_target(const server_state& server, client_id id) {
-  auto* const target = server.find_connection(id);
+connection* find_target(const client_list& clients, client_id id) {
+  auto* const target = clients.find(id);
   return target != nullptr && !target->is_finished() ? target : nullptr;
+}
+
+/// The keys to which the client's user has this access; nullopt if matching them takes too long.
+std::optional<key_list> permitted_keys(const connection& client, arg_span keys, store::key_flag access) {
+  constexpr std::uint64_t steps_per_byte = 256;
+  std::uint64_t steps_left = 100'000;
+  key_list permitted;
+  if (!client.login.is_authenticated()) // its user has been deleted
+    return permitted;
+  for (const auto key : keys) {
+    steps_left += steps_per_byte * (key.size() + 1);
+    if (store::can_access_key(client.login.user(), key, access, steps_left))
+      permitted.push_back(key);
+    else if (steps_left == 0)
+      return std::nullopt;
+  }
+  return permitted;
 }
 
 } // namespace
 
+/// Sends the invalidations of one change. Clients that get the same keys share the memory for them.
+class client_tracking::invalidation_sender {
+ public:
+  explicit invalidation_sender(client_list& receivers) : receivers_(receivers) {}
+
+  /// A RESP2 client can receive invalidations only as Pub/Sub messages for another client.
+  /// @param keys  empty: all keys. Their text must outlive this object.
+  void send(connection& receiver, const key_list& keys) {
+    if (receiver.session.protocol == protocol::resp3)
+      push(receiver, ">2\r\n$10\r\ninvalidate\r\n", keys);
+  }
+
+  /// For the target of REDIRECT. If its user may not know one of the keys, it is told to drop all keys.
+  void redirect(connection& target, const key_list& keys) {
+    const key_list all_keys;
+    const auto& shown = permitted_keys(target, keys, store::key_flag::access) == keys ? keys : all_keys;
+    if (target.is_subscriber_mode())
+      push(target, "*3\r\n$7\r\nmessage\r\n$20\r\n__redis__:invalidate\r\n", shown);
+    else
+      send(target, shown);
+  }
+
+ private:
+  void push(connection& receiver, std::string header, const key_list& keys) {
+    if (keys.empty()) {
+      header += receiver.session.protocol == protocol::resp3 ? "_\r\n" : "$-1\r\n";
+      return receivers_.push_after_executed(receiver, receivers_.messages().make(std::move(header)));
+    }
+    auto& body = encoded_keys_[keys];
+    if (!body) {
+      auto text = fmt::format("*{}\r\n", keys.size());
+      for (const auto key : keys)
+        append_bulk(text, key);
+      text.shrink_to_fit();
+      body = receivers_.messages().make(std::move(text));
+    }
+    receivers_.push_after_executed(receiver, receivers_.messages().make(std::move(header), body));
+  }
+
+  client_list& receivers_;
+  std::map<key_list, message_ptr> encoded_keys_;
+};
+
 std::size_t client_tracking::prefix_count() const {
   std::set<std::string_view> prefixes;
   for (const auto& [id, client] : broadcast_clients_)
-    for (const auto& prefix : client->session().tracking.prefixes.all())
+    for (const auto& prefix : client->session.tracking.prefixes.all())
       prefixes.insert(prefix);
   return prefixes.size();
 }
 
 void client_tracking::enable(connection& client, tracking_options options) {
+  require(options.is_on(), "tracking is enabled without a mode");
   if (!is_active()) {
-    current_as_of_ = server_.now();
-    next_barrier_at_ = server_.now() + barrier_interval;
+    current_as_of_ = node_.now();
+    next_barrier_at_ = node_.now() + barrier_interval;
   }
   clients_.emplace(client.id(), &client);
   if (options.mode == tracking_mode::broadcast)
     broadcast_clients_.emplace(client.id(), &client);
-  client.session().tracking = std::move(options);
+  client.session.tracking = std::move(options);
 }
 
 void client_tracking::disable(connection& client) {
   if (clients_.erase(client.id()) == 0)
     return;
   broadcast_clients_.erase(client.id());
-  client.session().tracking = {};
+  client.session.tracking = {};
   if (clients_.size() == broadcast_clients_.size())
     table_ = {};
 }
@@ -57,7 +118,7 @@ void client_tracking::remove(connection& client) {
 
 void client_tracking::remember_reads(const connection& reader, arg_span args) {
   const auto* const info = store::find_command(args);
-  if (!reader.session().tracking.is_on() || info == nullptr || !info->has(store::command_flag::readonly) ||
+  if (!reader.session.tracking.is_on() || info == nullptr || !info->has(store::command_flag::readonly) ||
       info->has(store::command_flag::calls_script) || !store::validate_command(info, args).empty())
     return;
   for (const auto position : store::key_positions(*info, args))
@@ -76,18 +137,18 @@ void client_tracking::on_activity(const std::vector<store::event>& events, conne
       invalidate_all(*origin);
     else if (std::holds_alternative<store::all_keys_modified>(event))
       return invalidate_everything();
-  invalidation_sender sender(server_.messages());
+  invalidation_sender sender(connections_);
   for (const auto& [id, client] : broadcast_clients_)
     broadcast(sender, *client, events, origin);
 }
 
 void client_tracking::invalidate_readers(std::string_view key, const connection* writer) {
-  invalidation_sender sender(server_.messages());
+  invalidation_sender sender(connections_);
   for (const auto id : table_.take(key)) {
     const auto found = clients_.find(id);
     if (found == clients_.end())
       continue;
-    const auto& options = found->second->session().tracking;
+    const auto& options = found->second->session.tracking;
     if (options.mode != tracking_mode::broadcast && !(options.no_loop && found->second == writer))
       invalidate(sender, *found->second, {&key, 1});
   }
@@ -96,7 +157,7 @@ void client_tracking::invalidate_readers(std::string_view key, const connection*
 /// Sends one message for each prefix, as Redis does.
 void client_tracking::broadcast(invalidation_sender& sender, connection& client,
                                 const std::vector<store::event>& events, const connection* origin) {
-  const auto& options = client.session().tracking;
+  const auto& options = client.session.tracking;
   const bool skips_writes = options.no_loop && &client == origin;
   std::map<std::string_view, std::set<std::string_view>> keys_by_prefix;
   for (const auto& event : events)
@@ -117,19 +178,19 @@ void client_tracking::invalidate_everything() {
 // ---- delivery
 
 void client_tracking::invalidate_all(connection& client) {
-  invalidation_sender sender(server_.messages());
+  invalidation_sender sender(connections_);
   deliver(sender, client, {});
 }
 
 /// The client may have cached keys of whose changes it will no longer be told.
 void client_tracking::on_user_changed(connection& client) {
-  if (std::ranges::none_of(client.access().login().user().selectors, &store::acl_selector::has_all_keys))
+  if (std::ranges::none_of(client.login.user().selectors, &store::acl_selector::has_all_keys))
     invalidate_all(client);
 }
 
 /// Outside BCAST, the client has named the key itself. Commands such as EXISTS need no permission to read it.
 void client_tracking::invalidate(invalidation_sender& sender, connection& client, arg_span keys) {
-  const bool is_broadcast = client.session().tracking.mode == tracking_mode::broadcast;
+  const bool is_broadcast = client.session.tracking.mode == tracking_mode::broadcast;
   const auto permitted =
       permitted_keys(client, keys, is_broadcast ? store::key_flag::access : store::key_flag::RO);
   if (!permitted)
@@ -139,39 +200,38 @@ void client_tracking::invalidate(invalidation_sender& sender, connection& client
 }
 
 void client_tracking::deliver(invalidation_sender& sender, connection& client, const key_list& keys) {
-  const auto& options = client.session().tracking;
+  const auto& options = client.session.tracking;
   if (!options.is_on())
     return;
   if (options.redirect == 0)
     sender.send(client, keys);
   else if (options.redirect_node)
     redirects_.add(*options.redirect_node, options.redirect, keys);
-  else if (auto* const target = find_target(server_, options.redirect))
+  else if (auto* const target = find_target(connections_, options.redirect))
     sender.redirect(*target, keys);
   else
     break_redirect(client);
 }
 
 void client_tracking::break_redirect(connection& client) {
-  auto& session = client.session();
+  auto& session = client.session;
   session.tracking.is_redirect_broken = true;
   if (session.protocol == protocol::resp2)
     return;
   auto message = push_header(session.protocol, 2);
   append_bulk(message, "tracking-redir-broken");
-  client.output().push_after_executed(
-      server_.messages().make(message + fmt::format(":{}\r\n", session.tracking.redirect)));
+  connections_.push_after_executed(
+      client, connections_.messages().make(message + fmt::format(":{}\r\n", session.tracking.redirect)));
 }
 
 void client_tracking::on_message(replica_id from, const cluster::redirected_invalidation& message) {
-  auto* const target = find_target(server_, message.target);
-  server_.node().send_to_peer(from, cluster::invalidation_ack{message.id, message.target, target != nullptr});
+  auto* const target = find_target(connections_, message.target);
+  node_.send_to_peer(from, cluster::invalidation_ack{message.id, message.target, target != nullptr});
   if (target == nullptr)
     return;
   sources_[from].targets.insert(message.target);
   if (message.is_for_all_keys || !message.keys.empty())
-    invalidation_sender(server_.messages())
-        .redirect(*target, key_list(message.keys.begin(), message.keys.end()));
+    invalidation_sender(connections_).redirect(*target, key_list(message.keys.begin(), message.keys.end()));
 }
 
 void client_tracking::on_message(const cluster::invalidation_ack& ack) {
@@ -179,7 +239,7 @@ void client_tracking::on_message(const cluster::invalidation_ack& ack) {
   if (ack.is_delivered)
     return;
   for (const auto& [id, client] : clients_)
-    if (auto& options = client->session().tracking; options.redirect == ack.target && options.redirect_node) {
+    if (auto& options = client->session.tracking; options.redirect == ack.target && options.redirect_node) {
       options.redirect_node.reset(); // like a local target that has gone
       break_redirect(*client);
     }
@@ -189,10 +249,10 @@ void client_tracking::on_message(const cluster::invalidation_ack& ack) {
 /// RESP2 client.
 void client_tracking::on_redirect_timeout(client_id target) {
   for (const auto& [id, client] : clients_) {
-    if (client->session().tracking.redirect != target)
+    if (client->session.tracking.redirect != target)
       continue;
-    if (client->session().protocol == protocol::resp2)
-      disconnect(server_, *client, client_limit::redirect_timeout);
+    if (client->session.protocol == protocol::resp2)
+      connections_.disconnect(*client, client_limit::redirect_timeout);
     else
       break_redirect(*client);
   }
@@ -205,15 +265,16 @@ void client_tracking::advance() {
     evict_keys();
     check_staleness();
   }
-  if (!sources_.empty() && server_.now() >= next_source_check_at_)
+  if (!sources_.empty() && node_.now() >= next_source_check_at_)
     check_sources();
-  for (const auto target : redirects_.advance(server_.node(), server_.now()))
-    on_redirect_timeout(target);
+  if (!redirects_.is_empty())
+    for (const auto target : redirects_.advance(node_))
+      on_redirect_timeout(target);
 }
 
 void client_tracking::check_staleness() {
-  const auto now = server_.now();
-  current_as_of_ = std::max(current_as_of_, server_.node().barriers().current_as_of());
+  const auto now = node_.now();
+  current_as_of_ = std::max(current_as_of_, node_.barriers().current_as_of());
   // Repeated while the node is cut off, because a BCAST client may read through other nodes.
   if (now >= current_as_of_ + max_staleness) {
     current_as_of_ = now;
@@ -221,7 +282,7 @@ void client_tracking::check_staleness() {
   }
   if (now >= next_barrier_at_) {
     next_barrier_at_ = now + barrier_interval;
-    server_.node().barriers().request();
+    node_.barriers().request();
   }
 }
 
@@ -229,12 +290,12 @@ void client_tracking::check_staleness() {
 /// fails together with the tracking ones, so it must do so here too.
 void client_tracking::check_sources() {
   constexpr int max_missed_checks = 4;
-  next_source_check_at_ = server_.now() + peer_clients::tick_interval;
+  next_source_check_at_ = node_.now() + peer_clients::tick_interval;
   for (auto& [node, sender] : sources_) {
-    sender.missed_checks = server_.peers().is_responsive(node) ? 0 : sender.missed_checks + 1;
+    sender.missed_checks = peers_.is_responsive(node) ? 0 : sender.missed_checks + 1;
     if (sender.missed_checks == max_missed_checks)
       for (const auto id : std::exchange(sender.targets, {}))
-        disconnect(server_, *server_.find_connection(id), client_limit::redirect_timeout);
+        connections_.disconnect(*connections_.find(id), client_limit::redirect_timeout);
   }
   std::erase_if(sources_, [](const auto& entry) { return entry.second.targets.empty(); });
 }
@@ -247,7 +308,7 @@ monotonic_micros client_tracking::next_deadline() const {
 }
 
 void client_tracking::evict_keys() {
-  const auto max_keys = server_.settings().max_tracked_keys;
+  const auto max_keys = settings_.max_tracked_keys;
   while ((max_keys > 0 && table_.key_count() > max_keys) || table_.bytes() > max_tracking_table_bytes)
     invalidate_readers(table_.next_victim(), nullptr);
 }

@@ -2,15 +2,13 @@
 // CLIENT TRACKING: tells clients when the keys that they may have cached change. See
 // docs/decisions/0030-client-tracking.md.
 
-#include "server/resp/topology/redirect_queue.hpp"
-#include "server/resp/tracking/invalidation_sender.hpp"
-#include "server/resp/tracking/tracking_options.hpp"
+#include "server/resp/peers/peer_clients.hpp"
+#include "server/resp/tracking/redirect_queue.hpp"
 #include "server/resp/tracking/tracking_table.hpp"
 
 namespace troupe::resp {
 
-class connection;
-class server_state;
+using key_list = std::vector<std::string_view>;
 
 /// Sees replies and changes in the order in which this node has executed them.
 class client_tracking {
@@ -19,7 +17,8 @@ class client_tracking {
   /// If the node cannot confirm for this long that it has seen all writes, it invalidates all keys.
   static constexpr monotonic_micros max_staleness = std::chrono::seconds(3);
 
-  explicit client_tracking(server_state& server) : server_(server) {}
+  client_tracking(const settings& config, backend& node, client_list& connections, const peer_clients& peers)
+      : settings_(config), node_(node), connections_(connections), peers_(peers) {}
 
   /// Whether any client of this node has tracking on.
   bool is_active() const { return !clients_.empty(); }
@@ -28,7 +27,6 @@ class client_tracking {
   /// The number of distinct prefixes.
   std::size_t prefix_count() const;
 
-  /// Precondition: `options.is_on()`.
   void enable(connection& client, tracking_options options);
   void disable(connection& client);
   /// Call when a client has disconnected.
@@ -55,6 +53,7 @@ class client_tracking {
   monotonic_micros next_deadline() const;
 
  private:
+  class invalidation_sender;
   using clients = std::map<client_id, connection*>;
   /// Another node that sends invalidations to clients of this one.
   struct source {
@@ -75,7 +74,10 @@ class client_tracking {
   void check_staleness();
   void check_sources();
 
-  server_state& server_;
+  const settings& settings_;
+  backend& node_;
+  client_list& connections_;
+  const peer_clients& peers_;
   clients clients_;
   clients broadcast_clients_; ///< a subset of `clients_`
   tracking_table table_;

@@ -1,5 +1,7 @@
 #include "server/resp/tracking/tracking_table.hpp"
 
+#include "protocol/invariant.hpp"
+
 #include <algorithm>
 
 namespace troupe::resp {
@@ -37,6 +39,7 @@ tracking_table::readers tracking_table::take(std::string_view key) {
 }
 
 std::string tracking_table::next_victim() {
+  require(!keys_.empty(), "no tracked key is left to evict");
   const auto next = keys_.upper_bound(last_victim_);
   return last_victim_ = (next == keys_.end() ? keys_.begin() : next)->first;
 }

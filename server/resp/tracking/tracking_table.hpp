@@ -25,7 +25,7 @@ class tracking_table {
   void add(std::string_view key, client_id reader, const std::function<bool(client_id)>& is_gone);
   /// Removes the key, and returns its readers.
   readers take(std::string_view key);
-  /// The key to evict next. All keys take turns. Precondition: there is a key.
+  /// The key to evict next. All keys take turns.
   std::string next_victim();
 
  private:

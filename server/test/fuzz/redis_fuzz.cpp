@@ -2,8 +2,9 @@
 // not depend on the chunking, and must be valid RESP even if the backend's replies are not.
 
 #include "protocol/overloaded.hpp"
-#include "server/resp/connection/connection.hpp"
-#include "server/store/dispatch/commands.hpp"
+#include "server/resp/commands/command_table.hpp"
+#include "server/resp/dispatch/dispatcher.hpp"
+#include "server/resp/dispatch/pending_requests.hpp"
 #include "server/store/text/ascii.hpp"
 #include "test/fuzz/fuzz.hpp"
 
@@ -17,18 +18,19 @@ namespace {
 const store::command_info* const commands[] = {store::find_command("GET"), store::find_command("SET")};
 
 /// Replies to each command with its last argument as raw RESP.
-void respond(resp::backend& backend, resp::connection& client) {
+void respond(resp::server_state& server, resp::connection& client) {
+  auto& backend = server.node();
   const overloaded handle{[&](const cluster::store_request& request) {
                             const auto* const run = std::get_if<cluster::run_command>(&request.operation);
-                            client.requests().on_reply(
-                                request.key.ticket,
+                            resp::on_reply(
+                                server, client, request.key.ticket,
                                 run ? cluster::typed_reply{std::string(run->command.args().back()) + "\r\n"}
                                     : cluster::typed_reply::error("ERR not a command"));
                           },
                           [&](const resp::read_barrier_request&) { backend.barriers().finish(true, {}); },
-                          [&](const resp::status_request&) { client.dispatcher().on_status(); },
+                          [&](const resp::status_request&) { resp::on_status_ready(server, client); },
                           [&](const resp::trace_request& request) {
-                            client.requests().on_reply(request.key.ticket, cluster::typed_reply::ok());
+                            resp::on_reply(server, client, request.key.ticket, cluster::typed_reply::ok());
                           },
                           [](const auto&) {}};
   for (const auto& request : backend.take_requests())
@@ -36,19 +38,19 @@ void respond(resp::backend& backend, resp::connection& client) {
 }
 
 std::string output_for(std::string_view input, std::size_t chunk_size) {
-  resp::backend backend({});
-  resp::server_state server({}, commands, backend, {});
-  resp::connection client(server, {1, "127.0.0.1:1", "127.0.0.1:2"});
+  resp::backend backend({}, {});
+  resp::server_state server({}, resp::all_port_commands(commands), backend);
+  auto& client = server.clients().add({1, "127.0.0.1:1", "127.0.0.1:2"});
   std::string output;
   resp::output_chunk chunk;
   for (; !input.empty(); input.remove_prefix(std::min(chunk_size, input.size()))) {
     const auto copy = std::make_unique<std::string>(input.substr(0, chunk_size));
-    client.receive(*copy);
+    resp::receive(server, client, *copy);
     do {
-      server.run_deferred();
-      respond(backend, client);
-      server.run_deferred(); // resumes the commands that waited for a barrier
-      client.next_output(chunk);
+      resp::run_deferred(server);
+      respond(server, client);
+      resp::run_deferred(server); // resumes the commands that waited for a barrier
+      resp::next_output(server, client, chunk);
       output += chunk.bytes();
     } while (!chunk.bytes().empty() || backend.has_requests());
   }

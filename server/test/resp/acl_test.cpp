@@ -1,6 +1,7 @@
 // ACL on one node: the rule language, enforcement, and the users in snapshots.
 
 #include "server/resp/access/redaction.hpp"
+#include "server/resp/commands/command_table.hpp"
 #include "server/sim/command_generator.hpp"
 #include "server/store/acl/password.hpp"
 #include "server/store/acl/rules.hpp"
@@ -293,7 +294,7 @@ TEST_CASE_FIXTURE(acl_fixture, "the node's password stands in for nopass, and ad
 }
 
 TEST_CASE("MONITOR and SLOWLOG get no passwords") {
-  resp::dispatch_table table(resp::service::data, store::all_commands());
+  resp::dispatch_table table(resp::all_port_commands().data);
   for (const auto* const line : {"auth u hunter2", "HELLO 3 auth u hunter2 SETNAME n",
                                  "ACL SETUSER u >hunter2", "CONFIG SET timeout 0 REQUIREPASS hunter2"}) {
     const auto command = test::to_command(line);

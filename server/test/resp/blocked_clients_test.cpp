@@ -17,7 +17,7 @@ struct held_node : test::node_fixture {
   void block(client from, const std::string& command) {
     send(from, command);
     step();
-    REQUIRE(connection(from).requests().is_blocked());
+    REQUIRE(connection(from).requests.is_blocked());
   }
 };
 
@@ -37,14 +37,14 @@ TEST_CASE_FIXTURE(held_node, "a blocked client submits a write only when its key
   send(first, "SELECT 3;BLPOP p q 0");
   CHECK(in_flight() == "1: db3 probe BLPOP p q 0");
   step();
-  CHECK(connection(first).requests().is_blocked());
+  CHECK(connection(first).requests.is_blocked());
   apply_remote("RPUSH q a");
   CHECK(in_flight() == "");
   apply_remote("RPUSH q a", 3);
   CHECK(in_flight() == "1: db3 retry BLPOP p q 0");
   step();
   CHECK(read(first) == element_a);
-  CHECK_FALSE(connection(first).requests().is_blocked());
+  CHECK_FALSE(connection(first).requests.is_blocked());
 }
 
 TEST_CASE_FIXTURE(held_node, "a blocked XREAD waits for entries after the resolved ids") {
@@ -78,7 +78,7 @@ TEST_CASE_FIXTURE(held_node, "deleting a stream unblocks XREADGROUP but not XREA
   apply_remote("DEL x");
   step();
   CHECK(read(first).starts_with("NOGROUP"));
-  CHECK(connection(second).requests().is_blocked());
+  CHECK(connection(second).requests.is_blocked());
 }
 
 TEST_CASE_FIXTURE(held_node, "a stream that is replaced during a retry unblocks XREADGROUP but not XREAD") {
@@ -91,7 +91,7 @@ TEST_CASE_FIXTURE(held_node, "a stream that is replaced during a retry unblocks 
   step();
   step();
   CHECK(read(first).starts_with("WRONGTYPE"));
-  CHECK(connection(second).requests().is_blocked());
+  CHECK(connection(second).requests.is_blocked());
 }
 
 TEST_CASE_FIXTURE(held_node, "BLPOP on a non-empty list needs no probe") {
@@ -119,7 +119,7 @@ TEST_CASE_FIXTURE(three_blocked_clients, "one client retries per element, in FIF
   step_all();
   CHECK(read(first) == element_a);
   CHECK(read(second) == element_b);
-  CHECK(connection(third).requests().is_blocked());
+  CHECK(connection(third).requests.is_blocked());
   CHECK(in_flight() == "");
 }
 

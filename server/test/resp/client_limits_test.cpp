@@ -52,14 +52,14 @@ TEST_CASE_FIXTURE(limits_fixture, "a message for many clients counts once toward
     for (int n = 0; n < 30; ++n)
       listeners.push_back(stalled_client(fmt::format(fmt::runtime(listen), n)));
     send(second, command);
-    CHECK(server().limits().memory() > text.size());
+    CHECK(server().clients().memory() > text.size());
     for (const auto id : listeners) {
       REQUIRE_FALSE(is_closed(id));
       resume_reading(id);
       CHECK(read_bytes(id).find(text) != std::string::npos);
       receive(id, "", true);
     }
-    CHECK(server().limits().memory() < 1'000);
+    CHECK(server().clients().memory() < 1'000);
   }
 }
 
@@ -74,7 +74,7 @@ TEST_CASE_FIXTURE(limits_fixture, "shared messages and replies keep their order"
   }
   resume_reading(id);
   CHECK((read_bytes(id) == expected));
-  CHECK(connection(id).output().bytes() == 0);
+  CHECK(connection(id).output.bytes() == 0);
 }
 
 TEST_CASE_FIXTURE(limits_fixture,

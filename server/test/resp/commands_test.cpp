@@ -114,7 +114,7 @@ TEST_CASE_FIXTURE(redis_fixture, "TIME returns the server's cached time") {
 // ---- other clients
 
 TEST_CASE_FIXTURE(redis_fixture, "CLIENT LIST has a line for each client") {
-  const resp::connection other(server, socket());
+  connect();
   advance(std::chrono::seconds(5));
   const auto list = send("CLIENT SETNAME me\r\nSELECT 4\r\nCLIENT LIST\r\n");
   CHECK(list.find(
@@ -128,7 +128,7 @@ TEST_CASE_FIXTURE(redis_fixture, "CLIENT LIST has a line for each client") {
 
 TEST_CASE_FIXTURE(redis_fixture,
                   "CLIENT KILL closes other clients immediately, and the caller after the reply") {
-  resp::connection other(server, socket());
+  resp::connection& other = connect();
   CHECK(send("CLIENT KILL TYPE normal\r\n") == ":1\r\n");
   CHECK(other.is_finished());
   CHECK(was_woken(other));
@@ -138,7 +138,7 @@ TEST_CASE_FIXTURE(redis_fixture,
 }
 
 TEST_CASE_FIXTURE(redis_fixture, "MONITOR shows the commands of other clients, but no passwords") {
-  resp::connection other(server, socket());
+  resp::connection& other = connect();
   CHECK(send("MONITOR\r\n") == "+OK\r\n");
   send(other, "SELECT 3\r\nset a \"b \\x01\\n\"\r\nAUTH x y\r\nHELLO 2 AUTH default x\r\n");
   CHECK(was_woken(client));
@@ -151,7 +151,7 @@ TEST_CASE_FIXTURE(redis_fixture, "MONITOR shows the commands of other clients, b
 }
 
 TEST_CASE_FIXTURE(redis_fixture, "CLIENT PAUSE delays data commands and preserves their order") {
-  resp::connection other(server, socket());
+  resp::connection& other = connect();
   send("CLIENT PAUSE 100 WRITE\r\n");
   CHECK(send(other, "GET a\r\nSET a 1\r\nPING\r\n") == "");
   CHECK(submitted() == "GET a\n");
@@ -198,7 +198,7 @@ TEST_CASE_FIXTURE(redis_fixture, "idle clients are closed after the configured t
 TEST_CASE_FIXTURE(redis_fixture, "a paused client is not idle") {
   send("CONFIG SET timeout 60\r\nCLIENT PAUSE 100000\r\nGET a\r\n");
   advance(std::chrono::seconds(61));
-  CHECK(client.dispatcher().is_paused());
+  CHECK(client.input.is_paused());
 }
 
 // ---- statistics
@@ -281,7 +281,7 @@ TEST_CASE("commands: TROUPE TRACE delays its reply and later ones until the trac
   CHECK(fixture.send("TROUPE TRACE 5\r\nPING\r\n") == "");
   REQUIRE(fixture.traces.size() == 1);
   CHECK(fixture.traces[0].length == std::chrono::seconds(5));
-  fixture.client.requests().on_reply(fixture.traces[0].key.ticket, {"*0\r\n"});
+  resp::on_reply(fixture.server, fixture.client, fixture.traces[0].key.ticket, {"*0\r\n"});
   CHECK(fixture.read(fixture.client) == "*0\r\n+PONG\r\n");
 }
 

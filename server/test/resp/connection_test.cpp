@@ -32,8 +32,8 @@ TEST_CASE_FIXTURE(redis_fixture, "SELECT and HELLO affect only later commands in
 TEST_CASE_FIXTURE(redis_fixture, "a command that reads the node's status gets a fresh one each time") {
   for (const std::uint64_t keys : {1U, 2U}) {
     stats.keyspace[0].keys = keys;
-    client.receive("INFO keyspace\r\nPING\r\n");
-    CHECK_FALSE(client.output().has_output());
+    resp::receive(server, client, "INFO keyspace\r\nPING\r\n");
+    CHECK_FALSE(client.output.has_output());
     const auto output = read(client);
     CHECK(output.find("db0:keys=" + std::to_string(keys)) != std::string::npos);
     CHECK(output.ends_with("+PONG\r\n"));
@@ -57,7 +57,7 @@ TEST_CASE_FIXTURE(redis_fixture, "a protocol error follows the earlier replies a
 
 TEST_CASE_FIXTURE(redis_fixture, "a half-closed client still gets its replies") {
   CHECK(send("GET a\r\n") == "");
-  client.end_input();
+  server.clients().end_input(client);
   CHECK_FALSE(client.is_finished());
   CHECK(reply(":1\r\n") == ":1\r\n");
   CHECK(client.is_finished());
@@ -146,15 +146,15 @@ TEST_CASE_FIXTURE(redis_fixture, "input is paused while the pending commands are
 TEST_CASE_FIXTURE(redis_fixture, "input is paused above the soft output limit") {
   const auto large_reply = "$" + std::to_string(resp::output_soft_limit) + "\r\n" +
                            std::string(resp::output_soft_limit, 'x') + "\r\n";
-  client.receive("GET a\r\nGET a\r\n");
-  client.requests().on_reply(1, {large_reply});
-  client.receive("GET b\r\n");
+  resp::receive(server, client, "GET a\r\nGET a\r\n");
+  resp::on_reply(server, client, 1, {large_reply});
+  resp::receive(server, client, "GET b\r\n");
   CHECK(pending_count() == 2); // only the first two requests
   CHECK_FALSE(client.wants_input());
   resp::output_chunk buffer;
-  client.next_output(buffer);
+  resp::next_output(server, client, buffer);
   CHECK_FALSE(client.wants_input()); // it is being sent
-  client.next_output(buffer);
+  resp::next_output(server, client, buffer);
   CHECK(client.wants_input());
   CHECK(pending_count() == 3);
 }
@@ -165,20 +165,20 @@ TEST_CASE_FIXTURE(redis_fixture, "a client is disconnected above the hard output
   const auto limit = resp::output_hard_limit / resp::max_command_bytes + 1;
   const auto first = warm_up_with_small_replies(*this);
   for (std::size_t n = 0; n < 2 * limit; ++n)
-    client.receive("GET a\r\n");
+    resp::receive(server, client, "GET a\r\n");
   std::size_t replies = 0;
   for (; !client.is_finished(); ++replies)
-    client.requests().on_reply(first + replies, {large_reply});
+    resp::on_reply(server, client, first + replies, {large_reply});
   CHECK(replies == limit);
-  CHECK(client.output().bytes() == 0);
-  client.requests().on_reply(first + replies, {large_reply});
-  CHECK_FALSE(client.output().has_output());
+  CHECK(client.output.bytes() == 0);
+  resp::on_reply(server, client, first + replies, {large_reply});
+  CHECK_FALSE(client.output.has_output());
 }
 
 TEST_CASE("the largest client is evicted above maxmemory-clients") {
   redis_fixture fixture({.max_client_memory = 1'000'000});
-  resp::connection largest(fixture.server, fixture.socket("127.0.0.1:2"));
-  resp::connection exempt(fixture.server, fixture.socket("127.0.0.1:3"));
+  resp::connection& largest = fixture.connect("127.0.0.1:2");
+  resp::connection& exempt = fixture.connect("127.0.0.1:3");
   fixture.send(exempt, "CLIENT NO-EVICT on\r\n");
   const auto send_partial = [&](resp::connection& connection, std::size_t bytes) {
     fixture.send(connection, "*1\r\n$10000000\r\n" + std::string(bytes, 'x'));
@@ -212,7 +212,7 @@ TEST_CASE("commands require authentication when a password is set") {
 
 TEST_CASE("a client with a certificate needs no password, even after RESET") {
   redis_fixture fixture({.password = "secret"});
-  resp::connection client(fixture.server, fixture.socket("10.0.0.1:5", true));
+  resp::connection& client = fixture.connect("10.0.0.1:5", true);
   CHECK(fixture.send(client, "PING\r\nRESET\r\nPING\r\n") == "+PONG\r\n+RESET\r\n+PONG\r\n");
 }
 
@@ -221,8 +221,10 @@ namespace {
 /// The error for a new client from `address`; nullopt if it is accepted.
 std::optional<std::string_view> admission_error(redis_fixture& fixture, const std::string& address,
                                                 bool has_certificate = false) {
-  const resp::connection client(fixture.server, fixture.socket(address, has_certificate));
-  return fixture.server.limits().check_admission(client);
+  auto& client = fixture.connect(address, has_certificate);
+  const auto error = fixture.server.clients().check_admission(client);
+  fixture.server.remove(client);
+  return error;
 }
 
 } // namespace
@@ -247,10 +249,10 @@ TEST_CASE("at maxclients, a connection that never sent a command is evicted firs
   redis_fixture fixture({.max_clients = 2});
   fixture.send("PING\r\n");
   CHECK_FALSE(admission_error(fixture, "127.0.0.1:5"));
-  resp::connection idle(fixture.server, fixture.socket("127.0.0.1:5"));
+  resp::connection& idle = fixture.connect("127.0.0.1:5");
   CHECK_FALSE(admission_error(fixture, "127.0.0.1:6"));
   CHECK(idle.is_finished());
-  resp::connection busy(fixture.server, fixture.socket("127.0.0.1:7"));
+  resp::connection& busy = fixture.connect("127.0.0.1:7");
   fixture.send(busy, "PING\r\n");
   CHECK(admission_error(fixture, "127.0.0.1:8") == "ERR max number of clients reached");
   CHECK_FALSE(busy.is_finished());

@@ -1,7 +1,7 @@
 // The flags that the gates act on, and the read barriers that they wait for.
 
-#include "server/resp/read_barriers.hpp"
-#include "server/store/dispatch/commands.hpp"
+#include "server/resp/commands/command_table.hpp"
+#include "server/resp/node/read_barriers.hpp"
 #include "server/test/resp/redis_fixture.hpp"
 
 #include <doctest/doctest.h>
@@ -15,7 +15,7 @@ using store::command_flag;
 TEST_SUITE_BEGIN("redis: gates");
 
 TEST_CASE("every subcommand of TROUPE and CLIENT has the flags of its family") {
-  const resp::dispatch_table table(resp::service::data, store::all_commands());
+  const resp::dispatch_table table(resp::all_port_commands().data);
   for (const auto* const command : table.all()) {
     const auto& info = command->info();
     CAPTURE(info.name);

@@ -70,15 +70,15 @@ TEST_CASE_FIXTURE(node_fixture, "a pipeline does not resume in the middle of a w
   apply_remote(create_group);
   send(first, read_group + ";SUBSCRIBE news");
   CHECK(send(second, "MULTI;DEL q;PUBLISH news x;EXEC").ends_with("[1 0]"));
-  CHECK(!connection(first).subscriptions().is_empty());
+  CHECK(!connection(first).subscriptions.is_empty());
 }
 
 TEST_CASE_FIXTURE(node_fixture, "a pipeline does not resume inside another client's command") {
   send(first, "BLPOP k 0;CLIENT SETNAME resumed");
   send(second, "CLIENT PAUSE 1000;GET k;CLIENT SETNAME resumed");
   CHECK(send(third, "CLIENT UNPAUSE;CLIENT UNBLOCK 1;CLIENT LIST").find("resumed") == std::string::npos);
-  CHECK(connection(first).session().name == "resumed");
-  CHECK(connection(second).session().name == "resumed");
+  CHECK(connection(first).session.name == "resumed");
+  CHECK(connection(second).session.name == "resumed");
 }
 
 TEST_CASE_FIXTURE(node_fixture, "a blocked consumer does not see the intermediate state of a transaction") {

@@ -55,7 +55,7 @@ TEST_CASE_FIXTURE(counting_node, "an aborted transaction runs no local command, 
     send(first, "MULTI;CLIENT SETNAME changed;" + command);
     receive(first, "EXEC\n");
     CHECK(read_bytes(first) == "*-1\r\n");
-    CHECK(connection(first).session().name.empty());
+    CHECK(connection(first).session.name.empty());
   }
   CHECK(errors().empty());
 }

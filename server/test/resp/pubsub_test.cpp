@@ -19,7 +19,7 @@ std::string array(std::initializer_list<std::string> parts) {
 /// A subscriber and a second client.
 class two_clients : public redis_fixture {
  public:
-  resp::connection other{server, socket()};
+  resp::connection& other = connect();
 };
 
 } // namespace
@@ -86,11 +86,10 @@ TEST_CASE_FIXTURE(two_clients, "CLIENT REPLY OFF suppresses replies but not mess
 
 TEST_CASE_FIXTURE(two_clients, "PUBSUB reports the subscriptions on this node") {
   send("SUBSCRIBE ab b\r\nPSUBSCRIBE x* y*\r\nSSUBSCRIBE s\r\n");
-  {
-    resp::connection short_lived(server, socket("127.0.0.1:50003"));
-    send(short_lived, "SUBSCRIBE b c\r\nPSUBSCRIBE x*\r\n");
-    CHECK(send(other, "PUBSUB NUMSUB b\r\n") == array({"b", ":2"}));
-  }
+  auto& short_lived = connect("127.0.0.1:50003");
+  send(short_lived, "SUBSCRIBE b c\r\nPSUBSCRIBE x*\r\n");
+  CHECK(send(other, "PUBSUB NUMSUB b\r\n") == array({"b", ":2"}));
+  server.remove(short_lived);
   CHECK(send(other, "PUBSUB CHANNELS\r\nPUBSUB CHANNELS a*\r\nPUBSUB NUMSUB b c\r\nPUBSUB NUMPAT\r\n") ==
         array({"ab", "b"}) + array({"ab"}) + array({"b", ":1", "c", ":0"}) + ":2\r\n");
   CHECK(send(other, "PUBSUB SHARDCHANNELS\r\nPUBSUB SHARDNUMSUB s b\r\n") ==
@@ -101,13 +100,13 @@ TEST_CASE_FIXTURE(two_clients, "PUBSUB reports the subscriptions on this node") 
 
 TEST_CASE_FIXTURE(two_clients, "keyspace notifications follow notify-keyspace-events") {
   send("PSUBSCRIBE *\r\n");
-  server.notify({2, "l", 'l', "lpush"});
+  server.channels().notify({2, "l", 'l', "lpush"}, server.settings().keyspace_events);
   CHECK(read(client) == "");
   CHECK(send(other, "CONFIG SET notify-keyspace-events lKE\r\n") == "+OK\r\n");
-  server.notify({2, "l", 'l', "lpush"});
+  server.channels().notify({2, "l", 'l', "lpush"}, server.settings().keyspace_events);
   CHECK(read(client) == array({"pmessage", "*", "__keyspace@2__:l", "lpush"}) +
                             array({"pmessage", "*", "__keyevent@2__:lpush", "l"}));
-  server.notify({2, "l", 'g', "del"});
+  server.channels().notify({2, "l", 'g', "del"}, server.settings().keyspace_events);
   CHECK(read(client) == "");
   for (const auto& [set, shown] : {std::pair("KA", "AK"), std::pair("$lshzxeKE", "$lshzxeKE"),
                                    std::pair("gKE", "gKE"), std::pair("KEAn", "AKE"), std::pair("''", "")}) {

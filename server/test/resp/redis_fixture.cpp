@@ -1,8 +1,7 @@
 #include "server/test/resp/redis_fixture.hpp"
 
 #include "protocol/overloaded.hpp"
-
-#include "server/store/dispatch/commands.hpp"
+#include "server/resp/commands/command_table.hpp"
 
 #include <fmt/format.h>
 
@@ -70,8 +69,7 @@ cluster::outcome outcome_of(const cluster::operation& operation, std::string_vie
 }
 
 redis_fixture::redis_fixture(resp::settings config)
-    : server(std::move(config), fake_store_commands(), backend_, std::chrono::seconds(1'700'000'000)),
-      client(server, socket("127.0.0.1:50001")) {}
+    : server(std::move(config), resp::all_port_commands(fake_store_commands()), backend_) {}
 
 void redis_fixture::report_status() {
   resp::response_batch batch;
@@ -84,10 +82,8 @@ bool redis_fixture::answer_settings(const cluster::store_request& request) {
     resp::apply_changes(server.settings(), change->settings);
   else if (!std::holds_alternative<cluster::get_settings>(request.operation))
     return false;
-  server.connections()
-      .at(request.key.client)
-      ->requests()
-      .on_reply(request.key.ticket, cluster::typed_reply::ok());
+  resp::on_reply(server, *server.connections().at(request.key.client), request.key.ticket,
+                 cluster::typed_reply::ok());
   return true;
 }
 
@@ -101,12 +97,12 @@ void redis_fixture::run() {
       },
       [&](const resp::status_request& request) {
         report_status();
-        server.connections().at(request.client)->dispatcher().on_status();
+        resp::on_status_ready(server, *server.connections().at(request.client));
       },
       [&](const resp::read_barrier_request&) { backend_.barriers().finish(true, server.now()); },
       [&](const resp::trace_request& request) { traces.push_back(request); },
       [&](const auto& other) { submitted_ += std::string(other.type_name) + "\n"; }};
-  for (server.run_deferred(); backend_.has_requests(); server.run_deferred())
+  for (resp::run_deferred(server); backend_.has_requests(); resp::run_deferred(server))
     for (const auto& request : backend_.take_requests())
       std::visit(handle, request);
 }
@@ -114,7 +110,7 @@ void redis_fixture::run() {
 std::string redis_fixture::send(resp::connection& connection, std::string_view bytes) {
   // A temporary copy lets ASan detect any use of the input after this call.
   const auto copy = std::make_unique<std::string>(bytes);
-  connection.receive(*copy);
+  resp::receive(server, connection, *copy);
   return read(connection);
 }
 
@@ -123,7 +119,7 @@ std::string redis_fixture::read(resp::connection& connection) {
   resp::output_chunk chunk;
   do {
     run();
-    connection.next_output(chunk);
+    resp::next_output(server, connection, chunk);
     result += chunk.bytes();
   } while (!chunk.bytes().empty() || backend_.has_requests());
   return result;
@@ -139,12 +135,15 @@ std::string redis_fixture::reply_nth(std::size_t index, std::string_view text) {
   const auto request = pending_.at(index);
   pending_.erase(pending_.begin() + static_cast<std::ptrdiff_t>(index));
   auto& receiver = *server.connections().at(request.key.client);
-  receiver.requests().on_reply(request.key.ticket, {std::string(text), outcome_of(request.operation, text)});
+  resp::on_reply(server, receiver, request.key.ticket,
+                 {std::string(text), outcome_of(request.operation, text)});
   return read(receiver);
 }
 
 bool redis_fixture::was_woken(const resp::connection& connection) {
-  return std::ranges::count(backend_.take_woken(), connection.id()) > 0;
+  std::vector<resp::client_id> woken;
+  backend_.take_woken(woken);
+  return std::ranges::count(woken, connection.id()) > 0;
 }
 
 } // namespace troupe::test

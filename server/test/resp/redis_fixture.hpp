@@ -1,7 +1,8 @@
 #pragma once
 // The Redis protocol layer, with the test acting as sockets, router and clock.
 
-#include "server/resp/connection/connection.hpp"
+#include "server/resp/dispatch/dispatcher.hpp"
+#include "server/resp/dispatch/pending_requests.hpp"
 
 #include <deque>
 #include <string>
@@ -24,9 +25,10 @@ class redis_fixture {
  public:
   explicit redis_fixture(resp::settings config = {});
 
-  /// A new socket, with the next client id.
-  resp::socket_opened socket(std::string address = "127.0.0.1:50002", bool has_certificate = false) {
-    return {++last_client_, std::move(address), "127.0.0.1:6379", resp::service::data, has_certificate};
+  /// A new client, with the next id.
+  resp::connection& connect(std::string address = "127.0.0.1:50002", bool has_certificate = false) {
+    return server.clients().add(
+        {++last_client_, std::move(address), "127.0.0.1:6379", resp::service::data, has_certificate});
   }
 
   /// Sends input and returns the immediate output.
@@ -45,7 +47,8 @@ class redis_fixture {
     return pending_.size();
   }
   void advance(std::chrono::microseconds time) {
-    server.update_time(server.now() + time);
+    backend_.update_time(server.now() + time);
+    server.check_timeouts();
     run();
   }
   /// Whether the connection was woken since the last call.
@@ -65,7 +68,7 @@ class redis_fixture {
   resp::client_id last_client_ = 0;
   std::deque<cluster::store_request> pending_;
   std::string submitted_;
-  resp::backend backend_{{}};
+  resp::backend backend_{std::chrono::seconds(1'700'000'000), std::chrono::seconds(1'700'000'000)};
 
  public:
   resp::node_stats stats;
@@ -74,7 +77,7 @@ class redis_fixture {
   bool answers_settings = true; ///< requests for the cluster-wide settings succeed at once
   std::vector<resp::trace_request> traces;
   resp::server_state server;
-  resp::connection client;
+  resp::connection& client = connect("127.0.0.1:50001");
 };
 
 } // namespace troupe::test

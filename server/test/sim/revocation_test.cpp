@@ -1,6 +1,6 @@
 // Revoked credentials on a node that has missed the revocation.
 
-#include "server/resp/connection/dispatch_table.hpp"
+#include "server/resp/commands/command_table.hpp"
 #include "server/sim/command_generator.hpp"
 #include "server/sim/wire.hpp"
 #include "server/store/dispatch/commands.hpp"
@@ -198,7 +198,7 @@ std::optional<std::string> harmful_argument(const store::command_info& info, std
 }
 
 void attack_whole_table(stale_cluster& cluster, std::uint64_t seed) {
-  resp::dispatch_table table(resp::service::data, store::all_commands());
+  resp::dispatch_table table(resp::all_port_commands().data);
   testkit::command_generator generator(seed, harmful_argument);
   for (const auto* const row : table.all()) {
     const auto& info = row->info();

@@ -1,0 +1,233 @@
+#include "server/resp/clients/client_list.hpp"
+
+#include "protocol/invariant.hpp"
+
+#include <algorithm>
+
+namespace troupe::resp {
+
+connection* client_list::find(client_id id) const {
+  const auto found = connections_.find(id);
+  return found == connections_.end() ? nullptr : found->second.get();
+}
+
+connection& client_list::add(const socket_opened& socket) {
+  ++recorder_.counters().connections;
+  return *connections_.emplace(socket.client, std::make_unique<connection>(socket, node_)).first->second;
+}
+
+void client_list::erase(connection& client) {
+  own_memory_ -= client.reported_bytes;
+  connections_.erase(client.id());
+}
+
+// ---- input
+
+void client_list::resume_later(const connection& client) {
+  if (resumable_.empty() || resumable_.back() != client.id())
+    resumable_.push_back(client.id());
+}
+
+void client_list::resume_postponed() {
+  for (const auto& [id, client] : connections_)
+    if (client->input.is_postponed())
+      resume_later(*client);
+}
+
+/// As in Redis, a blocked client that half-closes counts as disconnected.
+void client_list::end_input(connection& client) {
+  client.phase = std::max(client.phase, connection_phase::input_ended);
+  if (!client.requests.is_blocked())
+    return;
+  client.close_after_reply();
+  unblock(client, false);
+}
+
+void client_list::unblock(connection& client, bool with_error) {
+  require(client.requests.is_blocked(), "client {} is not blocked", client.id());
+  client.requests.last = request_state::unblocked;
+  node_.submit(unblock_request{client.last_key(), with_error});
+}
+
+// ---- output
+
+pending_reply& client_list::add_pending(connection& client, registered_command* command, troupe::command args,
+                                        std::size_t request_bytes) {
+  auto& pending = client.output.replies.push(std::max(request_bytes, args.size() + args.total_bytes()));
+  pending.command = command;
+  pending.args = std::move(args);
+  pending.transaction.swap(client.output.executed);
+  pending.started_at = node_.now();
+  pending.protocol = client.session.protocol;
+  pending.is_suppressed = client.is_reply_suppressed();
+  return pending;
+}
+
+void client_list::complete(connection& client, pending_reply& pending, cluster::typed_reply&& reply) {
+  const auto reply_bytes = reply.bytes.size();
+  client.output.replies.complete(pending, std::move(reply));
+  client.output.replies.pop_ready([&](pending_reply& ready) {
+    client.usage.last_used_at = node_.now(); // the time that a command has waited is not idle time
+    client.usage.commands += ready.command == nullptr ? 0 : 1 + ready.transaction.size();
+    recorder_.record_reply(client, ready);
+    if (!ready.is_suppressed)
+      client.output.buffer.append_reply(std::move(ready.reply.bytes), ready.protocol);
+    for (const auto& message : ready.followed_by)
+      client.output.buffer.append(message);
+  });
+  if (reply_bytes > 0) // the end of an export adds nothing
+    check_output_limits(client, reply_bytes);
+}
+
+void client_list::add_error(connection& client, std::string_view error) {
+  store::reply out;
+  out.error(error);
+  complete(client, add_pending(client), out.take_typed());
+}
+
+void client_list::take_output(connection& client, output_chunk& chunk) {
+  auto& output = client.output;
+  output.buffer.next_chunk(chunk);
+  if (output.above_soft_limit_since && output.bytes() < output_limit_of(client).soft_bytes)
+    output.above_soft_limit_since.reset();
+  recorder_.counters().output_bytes += chunk.bytes().size();
+  client.usage.output_bytes += chunk.bytes().size();
+}
+
+void client_list::push_after(connection& client, std::uint64_t ticket, const message_ptr& message) {
+  if (client.is_closed() || client.requests.is_exporting()) // a message would corrupt the exported file
+    return;
+  if (!client.output.replies.append_after(ticket, message)) {
+    if (!client.output.has_output())
+      node_.wake(client.id());
+    client.output.buffer.append(message);
+  }
+  check_output_limits(client, 0);
+  report_memory(client);
+}
+
+// ---- closing
+
+void client_list::refuse(connection& client, std::string_view error) {
+  client.close_after_reply();
+  add_error(client, error);
+}
+
+void client_list::close(connection& client) {
+  const bool may_be_withheld = settings_.is_shard() && !client.output.replies.is_empty();
+  if (client.requests.is_in_blocking_command() || client.requests.is_exporting() || may_be_withheld)
+    node_.submit(cancel_request{client.last_key()});
+  client.requests.last = request_state::pipelined;
+  client.input.wait = wait_reason::none;
+  client.phase = connection_phase::closed;
+  client.output.buffer.discard();
+  client.output.replies.discard_messages();
+  report_memory(client);
+  node_.wake(client.id());
+}
+
+void client_list::disconnect(connection& client, client_limit limit) {
+  if (client.is_closed())
+    return;
+  record_disconnection(client, limit);
+  close(client);
+}
+
+void client_list::record_disconnection(const connection& client, client_limit limit) {
+  ++recorder_.counters().disconnections[static_cast<std::size_t>(limit)];
+  node_.disconnections().add(
+      limit, fmt::format("id={} addr={} name={} tot-mem={}", client.id(), client.address(),
+                         client.session.name.substr(0, max_name_bytes), client.memory_usage()));
+}
+
+// ---- limits
+
+std::optional<std::string_view> client_list::check_admission(const connection& new_client) {
+  std::string_view error;
+  if (const auto& user = *node_.users().table()->default_user();
+      user.is_enabled && user.has_nopass && !new_client.login.is_trusted())
+    error = "DENIED No password is set, so only loopback connections are accepted. To accept remote "
+            "clients, use CONFIG SET requirepass, or start the server with TROUPE_PASSWORD, with "
+            "--password-file, or with --tls-cert, --tls-key and --tls-ca.";
+  else if (connections_.size() > settings_.max_clients && !evict_unused_connection(new_client)) {
+    error = "ERR max number of clients reached";
+    record_disconnection(new_client, client_limit::max_clients);
+  } else
+    return std::nullopt;
+  ++recorder_.counters().rejected_connections;
+  return error;
+}
+
+/// Closes the oldest connection that has never sent a command, so that idle ones cannot lock out new clients.
+/// Returns false if there is none.
+bool client_list::evict_unused_connection(const connection& new_client) {
+  for (const auto& [id, client] : connections_)
+    if (client.get() != &new_client && client->usage.last_command == nullptr && !client->is_finished()) {
+      disconnect(*client, client_limit::max_clients);
+      return true;
+    }
+  return false;
+}
+
+/// A shared message is freed only when all its receivers have gone, so one eviction may not be enough.
+void client_list::report_memory(connection& client) {
+  const auto before = std::exchange(client.reported_bytes, client.own_memory());
+  own_memory_ += client.reported_bytes - before;
+  const auto limit = client.reported_bytes > before ? settings_.client_memory_limit() : 0;
+  for (bool is_repeated = false; limit > 0 && memory() > limit && evict_largest_client(is_repeated);)
+    is_repeated = true;
+}
+
+/// Returns whether it has evicted one.
+/// @param must_share  spares the largest client if it holds no shared message
+bool client_list::evict_largest_client(bool must_share) {
+  connection* largest = nullptr;
+  for (const auto& [id, client] : connections_)
+    if (!client->session.no_evict && (largest == nullptr || client->memory_usage() > largest->memory_usage()))
+      largest = client.get();
+  if (largest == nullptr || largest->memory_usage() == 0 ||
+      (must_share && largest->output.shared_bytes() == 0))
+    return false;
+  disconnect(*largest, client_limit::client_memory);
+  return true;
+}
+
+void client_list::check_timeouts() {
+  const std::chrono::seconds timeout(settings_.idle_timeout_s);
+  for (const auto& [id, client] : connections_) {
+    const bool is_idle =
+        client->output.replies.is_empty() && !client->input.is_postponed() && !client->is_listener();
+    if (is_idle && timeout.count() > 0 && node_.now() - client->usage.last_used_at > timeout)
+      disconnect(*client, client_limit::idle_time);
+    check_soft_limit(*client);
+  }
+}
+
+/// One reply may exceed a hard limit that has not been lowered, so that `max-reply-size` alone decides how
+/// large a value can be read.
+/// @param reply_bytes  the size of the reply that has just been added, if any
+void client_list::check_output_limits(connection& client, std::size_t reply_bytes) {
+  // The limit is durable, so an operator must always be able to log in and raise it.
+  constexpr std::uint64_t min_hard_bytes = 16 * kibibyte;
+  const auto& limit = output_limit_of(client);
+  const auto default_bytes = client.is_listener() ? pubsub_output_limit : output_hard_limit;
+  const auto exempt_bytes = limit.hard_bytes >= default_bytes ? reply_bytes : 0;
+  if (limit.hard_bytes > 0 &&
+      client.output.bytes() > std::max(limit.hard_bytes, min_hard_bytes) + exempt_bytes)
+    disconnect(client, client_limit::output_buffer);
+  else if (limit.soft_bytes > 0)
+    check_soft_limit(client);
+}
+
+void client_list::check_soft_limit(connection& client) {
+  const auto& limit = output_limit_of(client);
+  auto& since = client.output.above_soft_limit_since;
+  if (limit.soft_bytes == 0 || client.output.bytes() < limit.soft_bytes || client.requests.is_exporting())
+    since.reset();
+  else if (!since)
+    since = node_.now();
+  else if (std::cmp_greater((node_.now() - *since) / std::chrono::seconds(1), limit.soft_seconds))
+    disconnect(client, client_limit::output_buffer);
+}
+
+} // namespace troupe::resp

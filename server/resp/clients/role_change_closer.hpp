@@ -1,0 +1,58 @@
+#pragma once
+// Redis Sentinel closes the connections of a node whose role it changes, and some clients notice a failover
+// in no other way. Many clients resend what is unanswered when a connection closes, so a connection must not
+// close with a command that has been executed but not answered.
+
+#include "server/resp/clients/client_list.hpp"
+
+#include <map>
+#include <optional>
+
+namespace troupe::resp {
+
+/// Acts only in the `sentinel` topology. A connection goes through three steps:
+/// 1. It is served until it has no request in progress. From then on, nothing is executed for it.
+/// 2. Its replies are written, and its socket is half-closed.
+/// 3. Its input is discarded until the client closes. Closing a socket with unread input would reset the
+///    connection, which can destroy replies that the client has not read yet.
+class role_change_closer {
+ public:
+  /// A connection that is never idle for this long is not read any further.
+  static constexpr monotonic_micros max_busy_time = std::chrono::seconds(2);
+  /// How long the third step may take.
+  static constexpr monotonic_micros max_linger_time = std::chrono::seconds(30);
+
+  role_change_closer(const settings& config, backend& node, client_list& clients, client_sockets& sockets)
+      : settings_(config), node_(node), clients_(clients), sockets_(sockets) {}
+
+  /// Call when the node's status has arrived.
+  void on_status();
+  /// Call after every event, and at `next_deadline`.
+  void advance();
+  monotonic_micros next_deadline() const { return next_check_at_; }
+
+  /// Ends the first step if it is due. Call after the connection's output has been passed to its socket.
+  /// @param is_reading  the socket is being read, so no input is waiting in it
+  void check(connection& client, bool is_reading) {
+    if (!serve_until_.empty())
+      stop_if_idle(client, is_reading);
+  }
+  /// Closes the socket of a connection that has finished, or half-closes it if the role has changed.
+  void close_socket(const connection& client, bool is_reading);
+  /// For input that belongs to no connection.
+  void on_late_input(const socket_read& input);
+
+ private:
+  void stop_if_idle(connection& client, bool is_reading);
+
+  const settings& settings_;
+  backend& node_;
+  client_list& clients_;
+  client_sockets& sockets_;
+  std::optional<bool> was_primary_;
+  std::map<client_id, monotonic_micros> serve_until_;  ///< the connections in the first two steps
+  std::map<client_id, monotonic_micros> linger_until_; ///< the half-closed sockets
+  monotonic_micros next_check_at_ = monotonic_micros::max();
+};
+
+} // namespace troupe::resp

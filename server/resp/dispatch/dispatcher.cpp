@@ -1,0 +1,213 @@
+#include "server/resp/dispatch/dispatcher.hpp"
+
+#include "server/resp/dispatch/client_access.hpp"
+#include "server/resp/dispatch/gates.hpp"
+#include "server/resp/dispatch/pending_requests.hpp"
+#include "server/resp/text.hpp"
+
+#include <fmt/format.h>
+
+namespace troupe::resp {
+
+namespace {
+
+/// Resets the state that applies to one command.
+/// @param command  null if it was not executed
+void end_command(connection& client, const registered_command* command) {
+  auto& progress = client.input.progress;
+  progress.has_memory_flag = false;
+  progress.are_scripts_read_only.reset();
+  progress.has_slot_table = false;
+  progress.move_deadline.reset();
+  auto& tracking = client.session.tracking;
+  if (tracking.has_caching_command && !client.transaction.is_open())
+    tracking.has_caching_command =
+        command != nullptr && command->info().has(store::command_flag::keeps_caching);
+}
+
+/// @param command  null if it is unknown
+void reject_command(client_list& clients, connection& client, registered_command* command,
+                    std::string_view error) {
+  client.transaction.flag_dirty();
+  end_command(client, nullptr);
+  if (command != nullptr)
+    ++command->statistics.rejected;
+  if (command == nullptr || !command->info().has(store::command_flag::runs_transaction))
+    return clients.add_error(client, error);
+  if (constexpr std::string_view generic_code = "ERR "; error.starts_with(generic_code))
+    error.remove_prefix(generic_code.size());
+  clients.add_error(client, fmt::format("EXECABORT Transaction discarded because of: {}", error));
+  client.transaction.close();
+}
+
+/// Closes the connection on cross-protocol scripting, where a web page makes a browser POST commands to a
+/// local server.
+verdict reject_unknown(client_list& clients, connection& client, arg_span args, std::string_view error) {
+  if (equals_ignore_case(args[0], "post") || equals_ignore_case(args[0], "host:"))
+    clients.close(client);
+  else
+    reject_command(clients, client, nullptr, error);
+  return verdict::reject;
+}
+
+void postpone_command(connection& client, wait_reason reason) {
+  client.input.wait = reason == wait_reason::query ? wait_reason::none : reason;
+  client.input.is_repeated = true;
+  client.output.undo_begin_command();
+}
+
+void queue_command(client_list& clients, connection& client, registered_command& command, arg_span args) {
+  if (!client.transaction.add(command, args))
+    return reject_command(clients, client, &command, "ERR The transaction is too long: the limit is 16 MB");
+  end_command(client, nullptr);
+  clients.complete(client, clients.add_pending(client), {"+QUEUED\r\n"});
+}
+
+/// Sends the reply of a local command, as soon as it has no gap for the results of other nodes.
+void finish_local(client_list& clients, connection& client, registered_command& command, arg_span args,
+                  store::reply& out) {
+  if (client.requests.partial_reply.is_waiting()) {
+    client.requests.partial_reply.set_reply(out.take_typed());
+    clients.add_pending(client, &command, troupe::command(args));
+    client.requests.last = request_state::exclusive;
+  } else if (!out.bytes().empty()) { // CLIENT REPLY OFF, for example, has no reply
+    clients.complete(client, clients.add_pending(client, &command, troupe::command(args)),
+                     {out.bytes(), out.take_outcome()});
+  }
+}
+
+void run_local(server_state& server, connection& client, registered_command& command, arg_span args) {
+  auto& replies = client.output.replies;
+  const auto ticket_before = replies.last_ticket();
+  auto& out = client.output.scratch;
+  out.truncate(0);
+  local_context ctx{client, server, command.info(), args, out};
+  // A low limit must not lock an operator out of INFO and CONFIG. EXEC applies the limit per command.
+  out.set_limit(std::max(server.settings().limits.reply_bytes, store::reply::default_limit));
+  if (!command.info().has(store::command_flag::not_queued))
+    out.begin_command();
+  command.info().local_handler(ctx);
+  out.end_command(0);
+  if (replies.last_ticket() == ticket_before) // otherwise the command replies asynchronously
+    finish_local(server.clients(), client, command, args, out);
+  if (server.monitors().is_empty())
+    return;
+  const auto* const deferred = replies.find(ticket_before + 1);
+  if (deferred == nullptr || deferred->command == nullptr) // otherwise it is shown with its reply
+    server.monitors().show(client, command.info(), args);
+}
+
+void run_command(server_state& server, connection& client, registered_command& command, arg_span args) {
+  client.usage.last_command = &command;
+  if (is_local(command.info()))
+    run_local(server, client, command, args);
+  else
+    submit_command(server, client, command, args);
+  end_command(client, &command);
+}
+
+/// After `verdict::wait`, the next call must pass the same command again.
+verdict dispatch(server_state& server, connection& client, arg_span args) {
+  auto& progress = client.input.progress;
+  if (!std::exchange(client.input.is_repeated, false) && std::exchange(progress.has_new_input, false))
+    progress.users_barrier = 0;
+  client.output.begin_command();
+  std::string error;
+  auto* const command = server.commands().find(args, error);
+  if (command == nullptr)
+    return reject_unknown(server.clients(), client, args, error);
+  command_attempt attempt{client, server, *command, args};
+  const bool is_queued = client.transaction.is_open() && !attempt.has(store::command_flag::not_queued);
+  const auto result = is_queued ? pass_gates_to_queue(attempt) : pass_gates_to_run(attempt);
+  progress.has_status = false;
+  if (result == verdict::wait)
+    postpone_command(client, attempt.reason);
+  else if (result == verdict::reject)
+    reject_command(server.clients(), client, command, attempt.error);
+  else if (is_queued)
+    queue_command(server.clients(), client, *command, attempt.args);
+  else
+    run_command(server, client, *command, attempt.args);
+  return result;
+}
+
+void process_input(server_state& server, connection& client) {
+  auto& parser = client.input.parser;
+  parser.set_max_bulk_bytes(server.settings().max_bulk_bytes);
+  while (client.input.has_unparsed && client.can_process_input()) {
+    const auto command = parser.next(may_send_large_commands(server.node(), client));
+    if (!command)
+      client.input.has_unparsed = false;
+    else if (dispatch(server, client, *command) == verdict::wait)
+      parser.put_back();
+  }
+  if (!parser.error().empty() && client.phase < connection_phase::closing) {
+    if (parser.is_over_limit())
+      server.clients().record_disconnection(client, client_limit::request_size);
+    client.output.begin_command();
+    server.clients().refuse(client, "ERR Protocol error: " + parser.error());
+  }
+  parser.buffer_remaining();
+  if (client.output.scratch.bytes().capacity() > retained_buffer_bytes)
+    client.output.scratch.take();
+}
+
+void resume(server_state& server, connection& client) {
+  if (client.input.is_postponed())
+    client.input.wait = wait_reason::none;
+  if (client.input.has_unparsed)
+    process_input(server, client);
+}
+
+} // namespace
+
+void receive(server_state& server, connection& client, std::string_view bytes) {
+  server.statistics().input_bytes += bytes.size();
+  client.usage.input_bytes += bytes.size();
+  client.usage.last_used_at = server.now();
+  if (!client.is_open())
+    return;
+  auto& input = client.input;
+  input.progress.has_read_barrier = false; // an earlier barrier does not cover the new commands
+  input.progress.has_new_input = true;
+  input.parser.feed(bytes);
+  input.has_unparsed = true;
+  process_input(server, client);
+  if (input.parser.buffered_bytes() + client.transaction.bytes() > server.settings().max_query_buffer_bytes)
+    server.clients().disconnect(client, client_limit::query_buffer);
+  server.clients().report_memory(client);
+}
+
+void next_output(server_state& server, connection& client, output_chunk& chunk) {
+  server.clients().take_output(client, chunk);
+  if (client.requests.last == request_state::export_output && !client.output.has_output()) {
+    client.requests.last = request_state::export_chunk;
+    server.node().submit(continue_export{client.last_key()});
+  }
+  if (client.input.has_unparsed)
+    process_input(server, client);
+  server.clients().report_memory(client);
+}
+
+void on_status_ready(server_state& server, connection& client) {
+  if (client.input.wait != wait_reason::status)
+    return;
+  client.input.wait = wait_reason::none;
+  client.input.progress.has_status = true;
+  resume(server, client);
+  server.clients().report_memory(client);
+}
+
+void run_deferred(server_state& server) {
+  server.barrier_waiters().release();
+  for (const auto id : server.clients().take_resumable())
+    if (auto* const client = server.clients().find(id)) {
+      resume(server, *client);
+      server.node().wake(id);
+    }
+  server.tracking().advance();
+  if (server.node().barriers().start(server.now()))
+    server.node().submit(read_barrier_request{});
+}
+
+} // namespace troupe::resp

@@ -1,0 +1,214 @@
+#include "server/resp/dispatch/pending_requests.hpp"
+
+#include "protocol/invariant.hpp"
+#include "server/resp/dispatch/client_access.hpp"
+#include "server/resp/topology/slot_router.hpp"
+#include "server/store/acl/authorization.hpp"
+#include "server/store/commands/blocking.hpp"
+
+namespace troupe::resp {
+
+namespace {
+
+/// Names the client and its current command in the operation, for the store to check.
+void attribute(cluster::operation& operation, const connection& client) {
+  store::attribute(operation, client.login.caller(), client.usage.last_command->info());
+}
+
+/// A read after WATCH must be current, or a transaction could commit what it has derived from an older value.
+bool accepts_stale_reply(const settings& config, const connection& client, const store::command_info& info) {
+  return client.session.is_readonly && config.allows_stale_reads && !changes_state(info) &&
+         !info.has(store::command_flag::admin) && client.transaction.watched_count() == 0;
+}
+
+void send_to_store(backend& node, const connection& client, cluster::operation&& operation,
+                   bool needs_status = false, bool may_be_stale = false) {
+  const auto database = static_cast<cluster::database_index>(client.session.database);
+  node.submit(
+      cluster::store_request{client.last_key(), database, std::move(operation), needs_status, may_be_stale});
+}
+
+/// As in Redis, the command counts as rejected, and MONITOR does not show it.
+void redirect(const backend& node, const connection& client, pending_reply& pending,
+              cluster::typed_reply& reply) {
+  const auto [slot, retries_here] = std::get<cluster::outcomes::misdirected>(reply.outcome);
+  reply = cluster::typed_reply::error(redirection(slot, node.shards().get(), node.get_cluster_status(),
+                                                  client.local_address(), retries_here));
+  pending.tracks_reads = false;
+  if (pending.command != nullptr)
+    ++std::exchange(pending.command, nullptr)->statistics.rejected;
+}
+
+/// Returns whether the reply is final.
+bool run_hook(connection& client, pending_reply& pending, cluster::typed_reply& reply) {
+  std::exchange(pending.hook, nullptr)(reply);
+  if (pending.hook) // the hook called `resubmit`
+    return false;
+  pending.is_suppressed = client.is_reply_suppressed() || reply.bytes.empty();
+  pending.protocol = client.session.protocol;
+  if (!client.requests.partial_reply.is_waiting())
+    return true;
+  client.requests.partial_reply.set_reply(std::move(reply));
+  return false;
+}
+
+void show_once(monitor_feed& monitors, const connection& client, pending_reply& pending) {
+  if (!std::exchange(pending.is_monitored, true) && pending.command != nullptr)
+    monitors.show(client, pending.command->info(), pending.args.args());
+}
+
+} // namespace
+
+// ---- requests
+
+cluster::command_report wanted_report(server_state& server, const connection& client) {
+  if (!server.monitors().is_empty())
+    return cluster::command_report::all;
+  return client.session.tracking.tracks_next_command() ? cluster::command_report::reads
+                                                       : cluster::command_report::none;
+}
+
+void submit_command(server_state& server, connection& client, registered_command& command, arg_span args) {
+  const auto& info = command.info();
+  cluster::operation operation =
+      cluster::run_command{.command = troupe::command(args), .caller = client.login.caller()};
+  auto& run = std::get<cluster::run_command>(operation);
+  if (info.has(store::command_flag::calls_script))
+    run.report = wanted_report(server, client);
+  if (info.has(store::command_flag::admin)) // the next command must see the new users
+    client.requests.last = request_state::exclusive;
+  if (store::can_block(info, args)) {
+    run.phase = cluster::blocking_phase::first_attempt;
+    client.requests.last = request_state::may_block;
+  }
+  auto& pending = server.clients().add_pending(client, &command, run.command, cluster::size_of(operation));
+  pending.tracks_reads = client.session.tracking.tracks_next_command();
+  pending.may_be_stale = run.phase == cluster::blocking_phase::non_blocking &&
+                         accepts_stale_reply(server.settings(), client, info);
+  send_to_store(server.node(), client, std::move(operation), false, pending.may_be_stale);
+}
+
+void submit(local_context& ctx, cluster::operation operation, reply_hook hook, bool needs_status) {
+  auto& client = ctx.client;
+  attribute(operation, client);
+  if (hook)
+    client.requests.last = request_state::exclusive;
+  auto& pending = ctx.server.clients().add_pending(client, client.usage.last_command,
+                                                   troupe::command(ctx.args), cluster::size_of(operation));
+  pending.tracks_reads = client.session.tracking.tracks_next_command();
+  pending.hook = std::move(hook);
+  send_to_store(ctx.server.node(), client, std::move(operation), needs_status);
+}
+
+void resubmit(backend& node, connection& client, cluster::operation operation, reply_hook hook) {
+  attribute(operation, client);
+  client.output.replies.find(client.last_key().ticket)->hook = std::move(hook);
+  send_to_store(node, client, std::move(operation));
+}
+
+verdict submit_query(command_attempt& attempt, cluster::operation read, reply_hook hook) {
+  attempt.client.requests.last = request_state::exclusive;
+  attempt.server.clients().add_pending(attempt.client).hook =
+      [hook = std::move(hook)](cluster::typed_reply& reply) {
+        hook(reply);
+        reply = {};
+      };
+  send_to_store(attempt.server.node(), attempt.client, std::move(read));
+  return attempt.wait_for(wait_reason::query);
+}
+
+cluster::request_key defer_reply(local_context& ctx) {
+  ctx.server.clients().add_pending(ctx.client);
+  return ctx.client.last_key();
+}
+
+void submit_shard_command(local_context& ctx, decltype(shard_request::command) command) {
+  ctx.client.requests.last = request_state::exclusive;
+  ctx.server.clients().add_pending(ctx.client, ctx.client.usage.last_command, troupe::command(ctx.args));
+  ctx.server.node().submit(shard_request{ctx.client.last_key(), std::move(command)});
+}
+
+void begin_export(local_context& ctx, export_request wanted) {
+  wanted.key = defer_reply(ctx);
+  ctx.client.requests.last = request_state::export_chunk;
+  ctx.server.node().submit(wanted);
+}
+
+// ---- events
+
+void on_reply(server_state& server, connection& client, std::uint64_t ticket, cluster::typed_reply reply) {
+  if (client.is_closed())
+    return;
+  auto& requests = client.requests;
+  auto* const pending = client.output.replies.find(ticket);
+  require(pending != nullptr, "client {} has no pending reply with ticket {}", client.id(), ticket);
+  if (std::holds_alternative<cluster::outcomes::misdirected>(reply.outcome))
+    redirect(server.node(), client, *pending, reply);
+  confirm_login(server.node(), client, ticket, *pending, reply);
+  client.output.on_executed(ticket);
+  if (pending->tracks_reads)
+    server.tracking().remember_reads(client, pending->args.args());
+  if (pending->hook && !run_hook(client, *pending, reply))
+    return;
+  if (requests.holds_input() && ticket == client.output.replies.last_ticket()) {
+    if (requests.last == request_state::blocked || requests.last == request_state::unblocked)
+      pending->started_at = server.now(); // time spent blocked does not count as latency
+    requests.last = request_state::pipelined;
+  }
+  if (!server.monitors().is_empty())
+    show_once(server.monitors(), client, *pending);
+  if (!requests.script_calls.empty())
+    requests.script_calls = std::vector<store::command_executed>();
+  if (client.is_closed()) // it was a monitor, and has exceeded a limit
+    return;
+  client.output.replies.observe_reply_size(reply.bytes.size());
+  server.clients().complete(client, *pending, std::move(reply));
+  if (client.input.has_unparsed)
+    server.clients().resume_later(client);
+  server.clients().report_memory(client);
+}
+
+void on_activity(server_state& server, connection& client, std::uint64_t ticket,
+                 const std::vector<store::event>& events) {
+  client.output.on_executed(ticket);
+  const auto* const pending = client.output.replies.find(ticket);
+  server.tracking().on_activity(events, &client, pending != nullptr && pending->tracks_reads);
+  if (server.monitors().is_empty())
+    return;
+  for (const auto& event : events)
+    if (const auto* const call = std::get_if<store::command_executed>(&event); call && call->is_from_script)
+      client.requests.script_calls.push_back(*call);
+}
+
+void on_blocked(server_state& server, connection& client) {
+  if (client.requests.last == request_state::may_block) {
+    client.requests.last = request_state::blocked;
+    show_once(server.monitors(), client, *client.output.replies.find(client.last_key().ticket));
+  }
+  if (!client.is_open()) // it has half-closed while the first attempt was in flight
+    server.clients().end_input(client);
+}
+
+void on_export_chunk(server_state& server, connection& client, const export_chunk& chunk) {
+  if (client.is_closed())
+    return;
+  client.output.buffer.append_encoded(chunk.bytes);
+  client.requests.last = request_state::export_output;
+  if (!chunk.is_last)
+    return server.clients().report_memory(client);
+  client.close_after_reply();
+  client.output.replies.find(chunk.key.ticket)->is_suppressed = true; // the chunks were the reply
+  on_reply(server, client, chunk.key.ticket, {});
+}
+
+void on_peer_result(server_state& server, connection& client, cluster::client_result result) {
+  if (client.is_closed())
+    return;
+  auto& reply = client.requests.partial_reply;
+  reply.fill(std::move(result), std::max(server.settings().limits.reply_bytes, store::reply::default_limit));
+  if (!reply.is_waiting())
+    on_reply(server, client, client.last_key().ticket, reply.take());
+  server.clients().report_memory(client);
+}
+
+} // namespace troupe::resp
