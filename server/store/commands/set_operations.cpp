@@ -193,7 +193,13 @@ void reply_result(command_context& ctx, operation* compute, bool allows_weights)
     args.usage.poll();
     result.emplace_back(score + 0.0, member); // a sorted set has no -0
   });
-  std::sort(result.begin(), result.end());
+  constexpr std::size_t comparisons_per_poll = 32;
+  std::size_t comparisons = 0;
+  std::sort(result.begin(), result.end(), [&](const auto& left, const auto& right) {
+    if (++comparisons % comparisons_per_poll == 0)
+      args.usage.poll();
+    return left < right;
+  });
   args.with_scores ? ctx.out.pairs(result.size()) : ctx.out.array(result.size());
   for (const auto& [score, member] : result) {
     ctx.out.bulk(member.view());

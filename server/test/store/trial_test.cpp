@@ -255,6 +255,13 @@ TEST_CASE("commands that amplify work are rejected without effect") {
       1, {"SADD s" + members});
 }
 
+TEST_CASE("sorting the reply of ZDIFF counts towards the time limit") {
+  std::string add = "SADD s";
+  for (int n = 0; n < 9'000; ++n) // collecting them takes just under a millisecond of `poll_time`
+    add += fmt::format(" m{}", n);
+  check_rejected("max-request-time-ms", {"ZDIFF 1 s"}, 1, {add});
+}
+
 TEST_CASE("the plain commands beside a script are metered, and are no stall of the interpreter") {
   struct lua_tracking_host final : store::step_counting_host {
     void set_in_lua(bool is_active) override { is_in_lua = is_active; }
