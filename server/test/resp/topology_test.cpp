@@ -85,6 +85,35 @@ TEST_CASE("during an election, the previous leader is reported as down") {
       {{"SENTINEL GET-MASTER-ADDR-BY-NAME mymaster", R"(["b" "2"])"}, {"SENTINEL MASTERS", "s_down"}});
 }
 
+TEST_CASE("only the discovery commands of Redis Cluster use an older status, and for at most 100 ms") {
+  follower node(topology::cluster);
+  auto& leader = node.status.endpoints[1];
+  leader.is_online = false;
+  node.advance(std::chrono::milliseconds(100));
+  node.expect({{"CLUSTER INFO", "cluster_state:ok"}});
+  node.advance(std::chrono::milliseconds(1));
+  node.expect({{"CLUSTER INFO", "cluster_state:fail"}});
+  leader.is_online = true;
+  node.expect({{"ROLE", "connected"}});
+  leader.is_leader = leader.was_leader = false;
+  CHECK(node.call("CLUSTER REPLICAS " + resp::cluster_node_id("", "2")) ==
+        "ERR The specified node is not a master");
+}
+
+TEST_CASE("CLUSTER NODES shows a new leader at once, without asking the router") {
+  node_fixture node({.topology = topology::cluster});
+  node.send(node.first, "ROLE"); // fetches a status
+  node.on_requests = [](const resp::request_batch& batch) {
+    for (const auto& request : batch.requests)
+      CHECK_FALSE(std::holds_alternative<resp::status_request>(request));
+  };
+  for (const bool is_leader : {true, false, true}) {
+    node.set_leader(is_leader);
+    const auto nodes = node.send(node.first, "CLUSTER NODES");
+    CHECK_MESSAGE(nodes.find(is_leader ? "myself,master" : "myself,slave") != std::string::npos, nodes);
+  }
+}
+
 TEST_CASE("SENTINEL CKQUORUM and FAILOVER count only reachable voters") {
   follower node(topology::sentinel, service::sentinel);
   auto& members = node.status.members;
