@@ -150,6 +150,37 @@ TEST_CASE_FIXTURE(stepped_leader, "a step that ends in a fatal error returns no 
   CHECK(!effects.responses);
 }
 
+/// A follower that has just started, and has asked for the read index of a GET.
+struct reading_follower {
+  explicit reading_follower(std::string session)
+      : node({.self = {{1}, "alpha", ""},
+              .session = std::move(session),
+              .initial_members = {{1}, {2}},
+              .script = std::make_shared<actors::running_script>()},
+             host, {.clock = [] { return instant{}; }}) {
+    node.step({}, actors::role_changed{{.role = raft::role_kind::follower, .term = {1}, .leader = {2}}});
+    resp::request_batch batch;
+    batch.requests.emplace_back(cluster::store_request{{1, 1}, 0, cluster::run_command{to_command("GET k")}});
+    for (const auto& sent : node.step({}, std::move(batch)).to_peers)
+      if (const auto* const request = std::get_if<cluster::read_index_request>(&sent.message))
+        request_id = request->id;
+  }
+  std::string respond(std::uint64_t id) {
+    return replies_in(node.step({}, cluster::from_peer{{2}, cluster::read_index_response{id, {}}}));
+  }
+
+  actors::host host{.log = [](actors::log_level, const std::string&) {}, .fatal = nullptr};
+  router::core node;
+  std::uint64_t request_id = 0;
+};
+
+TEST_CASE("a read index that was requested before a restart releases no later read") {
+  const reading_follower before("first");
+  reading_follower after("second");
+  CHECK(after.respond(before.request_id) == "");
+  CHECK(after.respond(after.request_id) == "nil;");
+}
+
 TEST_SUITE_END();
 
 } // namespace troupe::test::router_core_test
