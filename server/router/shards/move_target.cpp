@@ -96,8 +96,10 @@ void move_target::on_chunk_applied(const std::string& source, cluster::move_id i
 void move_target::propose_chunks(const std::string& source, arriving_stream& arriving) {
   if (const auto& reason = monitor_.own_status().write_refusal; !reason.empty() && !arriving.chunks.empty())
     return refuse(arriving, reason);
+  const auto* const applied = monitor_.state();
+  require(applied != nullptr, "only a shard can import a slot");
   while (!arriving.chunks.empty() && proposed_chunks_ < chunk_window) {
-    const auto& state = proposed_chunks_ == 0 ? *monitor_.state() : projected_;
+    const auto& state = proposed_chunks_ == 0 ? *applied : projected_;
     const auto& [number, chunk] = *arriving.chunks.begin();
     if (const auto& staged = state.incoming; staged && staged->source == source &&
                                              staged->id == arriving.id && staged->stream == arriving.stream &&
