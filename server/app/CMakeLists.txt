@@ -3,7 +3,7 @@ add_compile_options($<$<CONFIG:Release>:-O1> $<$<CONFIG:RelWithDebInfo>:-O0>)
 
 # A separate target, because a test reads made-up control groups with it.
 troupe_library(troupe_resources
-  SOURCES process/resources.cpp
+  SOURCES process/control_group.cpp process/resources.cpp
   PUBLIC troupe_store)
 if(TROUPE_SANITIZE) # sanitizers replace the allocator
   target_link_libraries(troupe_resources PRIVATE troupe_counted_heap)

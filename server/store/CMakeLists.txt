@@ -60,6 +60,7 @@ troupe_library(troupe_store INSTALL
     geo/search.cpp
     geo/trigonometry.cpp
     limits/limits.cpp
+    limits/memory_budget.cpp
     limits/meter.cpp
     limits/oom.cpp
     lua/base_library.cpp

@@ -3,6 +3,7 @@
 // Measures the memory and time that one request really uses. See docs/decisions/0036-trials.md.
 
 #include "server/store/limits/limits.hpp"
+#include "server/store/limits/memory_budget.hpp"
 
 #include <chrono>
 #include <cstddef>
@@ -17,6 +18,8 @@ struct resource_gauges {
   std::int64_t (*heap_bytes)() = [] { return std::int64_t{0}; };
   /// A monotonic clock. If it is null, each poll counts as `poll_time`, which is repeatable.
   std::chrono::nanoseconds (*clock)() = nullptr;
+  /// Never null, and must outlive the store.
+  memory_budget* budget = &memory_budget::unlimited();
 
   static constexpr std::chrono::nanoseconds poll_time{100};
 };

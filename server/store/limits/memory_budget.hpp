@@ -1,0 +1,33 @@
+#pragma once
+
+// How close this process is to the memory limit that would end it. See docs/decisions/0053-exhaustion.md.
+
+#include <cstdint>
+
+namespace troupe::store {
+
+/// The last part of a process's memory is a reserve for what it cannot refuse: committed entries, and the
+/// messages of its peers.
+enum class memory_level : std::uint8_t {
+  ok,      ///< the reserve is untouched
+  low,     ///< it is in use: views are dropped, and large requests wait
+  critical ///< half of it is gone: large reads and trials fail, and the largest clients are disconnected
+};
+
+/// The one measurement on which all parts of a node act. Nodes read different values, so the result of an
+/// entry must not depend on it. Only the thread of the router and the client network actor may use it.
+class memory_budget {
+ public:
+  virtual ~memory_budget() = default;
+
+  /// The level that the process would have after allocating `bytes` more. It is cheap enough to call for each
+  /// command and each read from a socket. Freed memory counts at once, but memory that was only handed to
+  /// another thread or to a queue does not.
+  virtual memory_level level_after(std::uint64_t bytes) = 0;
+  memory_level level() { return level_after(0); }
+
+  /// A budget whose level is always `ok`.
+  static memory_budget& unlimited();
+};
+
+} // namespace troupe::store
