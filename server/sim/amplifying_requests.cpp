@@ -349,8 +349,9 @@ std::optional<std::string> amplifying_requests::number(const store::command_info
     return std::nullopt;
   if (placeholder == "encoding")
     return choose_from({"u8", "i64"});
-  if (placeholder == "offset")
-    return choose_from({"0", "0", "7", "70000", "8000000", "60000000", "536870000", "4294967200"});
+  if (placeholder == "offset") // 14335 is the last byte of a string's first page, and 114687 its last bit
+    return choose_from(
+        {"0", "0", "7", "14335", "114687", "70000", "8000000", "60000000", "536870000", "4294967200"});
   if (is_among(placeholder, {"count", "limit", "len", "radius", "width", "height"}))
     return choose_from({"1", "100", "10000", "1000000", "2000000000", "-1000", "-3000000", "-2000000000"});
   if (placeholder == "increment" && info.name.ends_with("FLOAT"))

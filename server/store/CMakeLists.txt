@@ -47,6 +47,7 @@ troupe_library(troupe_store INSTALL
     databases/keyspace_view.cpp
     databases/lazy_free.cpp
     databases/savepoint.cpp
+    databases/undo_log.cpp
     databases/watch_table.cpp
     dispatch/command_context.cpp
     dispatch/command_info.cpp

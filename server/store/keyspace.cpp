@@ -289,6 +289,12 @@ void keyspace::load_snapshot(raft::snapshot_reader& reader) {
 }
 
 void keyspace::discard_keys() {
+  for (auto* const view : state_.shared.views) {
+    view->add_retained(INT64_MAX / 2);
+    view->make_room(0);
+  }
+  state_.scripts = {};
+  state_.libraries = {};
   for (auto& database : state_.databases)
     database.clear();
 }

@@ -77,7 +77,8 @@ class keyspace final : public snapshottable {
   std::unique_ptr<snapshot_writer> take_backup();
   std::unique_ptr<raft::snapshot_reader> make_snapshot_reader() const override;
   void load_snapshot(raft::snapshot_reader& reader) override;
-  /// Makes room for a snapshot. No command may run until it is loaded.
+  /// Makes room for a snapshot, and drops the views, which would keep the old keys alive. No command may run
+  /// until it is loaded.
   void discard_keys();
   /// Frees about a millisecond's worth of deleted data. Returns false if there was none.
   bool free_step();

@@ -1,5 +1,7 @@
 #include "server/store/reply.hpp"
 
+#include "server/store/types/byte_string.hpp"
+
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -58,12 +60,17 @@ std::string reply::take() {
   return std::move(buffer_);
 }
 
+bool reply::reserve(std::size_t bytes) {
+  if (!expect(bytes))
+    return false;
+  if (bytes > buffer_.capacity()) // the CRLF after a long value must not double the buffer
+    buffer_.reserve(buffer_.size() + bytes + 2);
+  return true;
+}
+
 void reply::append_raw(std::string_view encoded) {
-  if (!expect(encoded.size()))
-    return;
-  if (encoded.size() > buffer_.capacity()) // the CRLF after a long value must not double the buffer
-    buffer_.reserve(buffer_.size() + encoded.size() + 2);
-  buffer_ += encoded;
+  if (reserve(encoded.size()))
+    buffer_ += encoded;
 }
 
 void reply::append_error(std::string_view encoded) {
@@ -140,6 +147,13 @@ void reply::integer(std::int64_t value) {
 void reply::bulk(std::string_view bytes) {
   header('$', bytes.size());
   append_raw(bytes);
+  append_raw("\r\n");
+}
+
+void reply::bulk(const byte_string& bytes, std::size_t offset, std::size_t count) {
+  header('$', count);
+  if (reserve(count))
+    bytes.for_each_piece(offset, count, [this](std::string_view piece) { buffer_ += piece; });
   append_raw("\r\n");
 }
 

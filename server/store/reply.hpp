@@ -13,6 +13,8 @@
 
 namespace troupe::store {
 
+class byte_string;
+
 /// Builds a reply. The caller must write as many elements as each array, map or set header declares.
 class reply {
  public:
@@ -43,6 +45,8 @@ class reply {
   void map(std::size_t count) { header('%', count); }   ///< header for `count` key-value pairs
   /// Header for `count` pairs: nested arrays in RESP3, one flat array in RESP2.
   void pairs(std::size_t count) { header('&', count); }
+  /// A bulk string with a part of a stored one. Precondition: offset + count <= bytes.size().
+  void bulk(const byte_string& bytes, std::size_t offset, std::size_t count);
   void ok() { append_raw("+OK\r\n"); }
 
   /// Appends bytes that are already encoded. They do not count as an error.
@@ -93,6 +97,8 @@ class reply {
 
  private:
   void header(char kind, std::size_t count);
+  /// Like `expect`, but also allocates the room.
+  bool reserve(std::size_t bytes);
 
   std::string buffer_;
   cluster::outcome outcome_;

@@ -47,8 +47,12 @@ struct value_digester {
   std::int64_t horizon_ms;
 
   void operator()(const store::byte_string& bytes) const {
-    const auto canonical = store::canonical_hyperloglog(bytes);
-    digest.value = hash_of(canonical ? std::string_view(*canonical) : bytes.view());
+    stable_hasher hasher;
+    if (const auto canonical = store::canonical_hyperloglog(bytes))
+      hasher.add_chunk(*canonical);
+    else
+      bytes.for_each_piece(0, bytes.size(), [&](std::string_view piece) { hasher.add_chunk(piece); });
+    digest.value = hasher.value();
   }
   void operator()(const store::list& elements) const {
     stable_hasher hasher;

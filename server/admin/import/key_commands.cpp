@@ -55,7 +55,11 @@ struct value_chunks {
   const std::string& key;
   const command_sink& sink;
 
-  void operator()(const store::byte_string& bytes) const { write_string("SET", key, bytes, sink); }
+  void operator()(const store::byte_string& bytes) const {
+    write_string("SET", key, bytes.substr(0, string_chunk_bytes), sink);
+    for (auto offset = string_chunk_bytes; offset < bytes.size(); offset += string_chunk_bytes)
+      write_string("APPEND", key, bytes.substr(offset, string_chunk_bytes), sink);
+  }
   void operator()(const store::list& elements) const {
     chunk_writer out({"RPUSH", key}, sink);
     for (const auto element : elements)

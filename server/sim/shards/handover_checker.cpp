@@ -12,7 +12,7 @@ const cluster::import_chunk* as_first_chunk(const cluster::operation& op) {
 
 std::string content_of(const store::item& data) {
   if (const auto* const text = data.value.as<store::byte_string>())
-    return std::string(text->view());
+    return text->substr(0);
   return fmt::format("{} of {}", type_name(data.value), store::element_count(data.value));
 }
 

@@ -19,17 +19,20 @@ bool get_bit(std::string_view bytes, std::size_t index) {
          (static_cast<unsigned char>(bytes[index / 8]) >> (7 - index % 8) & 1) != 0;
 }
 
-/// Precondition: the string is long enough.
-void set_bit(byte_string& bytes, std::size_t index, bool bit) {
-  expects(index / 8 < bytes.size());
-  const auto mask = static_cast<unsigned char>(0x80 >> index % 8);
-  const auto old = static_cast<unsigned char>(bytes[index / 8]);
-  bytes[index / 8] = static_cast<char>(bit ? old | mask : old & ~mask);
+bool get_bit(const byte_string& str, std::size_t index) {
+  return get_bit(str.piece_at(index / 8), index % 8);
 }
 
-std::string_view lookup_string(const command_context& ctx, std::string_view key) {
+char with_bit(char byte, std::size_t index, bool bit) {
+  const auto mask = static_cast<unsigned char>(0x80 >> index % 8);
+  const auto old = static_cast<unsigned char>(byte);
+  return static_cast<char>(bit ? old | mask : old & ~mask);
+}
+
+const byte_string& lookup_string(const command_context& ctx, std::string_view key) {
+  static const byte_string empty;
   const auto* const str = ctx.find<byte_string>(key);
-  return str ? std::string_view(*str) : std::string_view();
+  return str ? *str : empty;
 }
 
 /// @param width  the field width that `#N` is multiplied by; 0 disallows that syntax
@@ -54,7 +57,8 @@ void setbit(command_context& ctx) {
   if (old != bit || offset / 8 >= value->size()) {
     auto& bytes = value.mutate_range(offset / 8, 1);
     bytes.extend(offset / 8 + 1);
-    set_bit(bytes, offset, bit);
+    auto& byte = bytes.mutable_piece_at(offset / 8).front();
+    byte = with_bit(byte, offset, bit);
   }
   ctx.out.integer(old);
 }
@@ -100,8 +104,6 @@ std::uint64_t word_at(const char* bytes) {
   return word;
 }
 
-constexpr std::size_t bytes_per_poll = 64 << 10;
-
 std::size_t count_ones(std::string_view bytes) {
   std::size_t count = 0;
   const auto words = bytes.size() / sizeof(std::uint64_t);
@@ -124,13 +126,12 @@ auto fastest_counter() { return count_ones; }
 #endif
 
 /// Precondition: `bits` is not empty.
-std::size_t count_bits(meter& usage, std::string_view text, range bits) {
-  const auto bytes = text.substr(0, (bits.end + 7) / 8).substr(bits.begin / 8);
+std::size_t count_bits(meter& usage, const byte_string& text, range bits) {
   std::size_t count = 0;
-  for (std::size_t n = 0; n < bytes.size(); n += bytes_per_poll) {
+  text.for_each_piece(bits.begin / 8, (bits.end + 7) / 8 - bits.begin / 8, [&](std::string_view piece) {
     usage.poll();
-    count += fastest_counter()(bytes.substr(n, bytes_per_poll));
-  }
+    count += fastest_counter()(piece);
+  });
   for (auto bit = bits.begin / 8 * 8; bit < bits.begin; ++bit)
     count -= get_bit(text, bit);
   for (auto bit = bits.end; bit % 8 != 0; ++bit)
@@ -139,15 +140,27 @@ std::size_t count_bits(meter& usage, std::string_view text, range bits) {
 }
 
 /// How many bytes at the start have this value.
-std::size_t count_leading(meter& usage, std::string_view bytes, char value) {
+std::size_t count_leading(std::string_view bytes, char value) {
   constexpr std::size_t block_bytes = 128;
   std::array<char, block_bytes> block;
   block.fill(value);
   std::size_t n = 0;
-  for (; bytes.substr(n).starts_with({block.data(), block_bytes}); n += block_bytes)
-    if (n % bytes_per_poll == 0)
-      usage.poll();
+  while (bytes.substr(n).starts_with({block.data(), block_bytes}))
+    n += block_bytes;
   return std::min(bytes.find_first_not_of(value, n), bytes.size());
+}
+
+/// The offset of the first of these bytes that has another value, or their end.
+std::size_t skip_bytes(meter& usage, const byte_string& str, range bytes, char value) {
+  while (bytes.begin < bytes.end) {
+    usage.poll();
+    const auto piece = str.piece_at(bytes.begin).substr(0, bytes.size());
+    const auto skipped = count_leading(piece, value);
+    bytes.begin += skipped;
+    if (skipped < piece.size())
+      break;
+  }
+  return bytes.begin;
 }
 
 void bitcount(command_context& ctx) {
@@ -172,10 +185,9 @@ void bitpos(command_context& ctx) {
   }
   const auto bits = requested.resolve(str->size());
   const char skip_byte = bit == 1 ? '\x00' : '\xFF';
-  const auto whole_bytes = str->view().substr(0, bits.end / 8);
   for (auto n = bits.begin; n < bits.end; ++n) {
     if (n % 8 == 0)
-      n += 8 * count_leading(ctx.meter(), whole_bytes.substr(n / 8), skip_byte);
+      n = 8 * skip_bytes(ctx.meter(), *str, {n / 8, bits.end / 8}, skip_byte);
     if (n < bits.end && get_bit(*str, n) == (bit == 1))
       return reply_size(ctx, n);
   }
@@ -196,6 +208,15 @@ void combine(char* target, std::string_view other, Operation operation) {
     target[n] = static_cast<char>(operation(target[n], other[n]));
 }
 
+/// The same for strings, whose pages begin at the same offsets.
+template <class Operation>
+void combine(byte_string& target, const byte_string& other, Operation operation) {
+  for (std::size_t offset = 0; offset < other.size(); offset += byte_string::page_bytes) {
+    char* const page = target.mutable_piece_at(offset).data(); // first, because `other` may be the target
+    combine(page, other.piece_at(offset), operation);
+  }
+}
+
 void bitop(command_context& ctx) {
   const bool is_and = ctx.arg_is(1, "AND");
   const bool is_not = ctx.arg_is(1, "NOT");
@@ -208,22 +229,24 @@ void bitop(command_context& ctx) {
   for (const auto key : ctx.args_from(3))
     size = std::max(size, lookup_string(ctx, key).size());
   ctx.meter().announce(allocation_size(size));
-  byte_string result;
-  result.resize(size);
-  result.write_at(0, lookup_string(ctx, ctx[3]));
-  char* const bytes = result.data();
+  auto result = lookup_string(ctx, ctx[3]);
+  result.extend(size);
+  auto common_size = size;
   for (const auto key : ctx.args_from(4)) {
     ctx.meter().check();
-    const auto other = lookup_string(ctx, key); // as if it were padded with zeros
-    if (is_and) {
-      combine(bytes, other, std::bit_and());
-      std::fill(bytes + other.size(), bytes + size, '\0');
-    } else {
-      is_xor ? combine(bytes, other, std::bit_xor()) : combine(bytes, other, std::bit_or());
-    }
+    const auto& other = lookup_string(ctx, key); // as if it were padded with zeros
+    common_size = std::min(common_size, other.size());
+    if (is_and)
+      combine(result, other, std::bit_and());
+    else
+      is_xor ? combine(result, other, std::bit_xor()) : combine(result, other, std::bit_or());
+  }
+  if (is_and) { // the padding clears the rest
+    result.resize(common_size);
+    result.extend(size);
   }
   if (is_not)
-    combine(bytes, result, [](auto bits, auto) { return ~bits; });
+    combine(result, result, [](auto bits, auto) { return ~bits; });
   ctx.out.integer(static_cast<std::int64_t>(size));
   if (size == 0)
     ctx.db().erase(ctx[2]);
@@ -256,16 +279,24 @@ struct field_type {
     return is_signed ? static_cast<std::int64_t>(bits << shift) >> shift
                      : static_cast<std::int64_t>(bits << shift >> shift);
   }
-  std::int64_t read(std::string_view bytes, std::size_t offset) const {
+  /// The number of bytes that a field at this bit offset touches.
+  std::size_t bytes_at(std::size_t offset) const { return (offset % 8 + width + 7) / 8; }
+  std::int64_t read(const byte_string& str, std::size_t offset) const {
+    const auto bytes = str.substr(offset / 8, bytes_at(offset));
     std::uint64_t bits = 0;
     for (unsigned bit = 0; bit < width; ++bit)
-      bits = bits << 1 | std::uint64_t{get_bit(bytes, offset + bit)};
+      bits = bits << 1 | std::uint64_t{get_bit(bytes, offset % 8 + bit)};
     return wrapped(bits);
   }
   /// Precondition: the string is long enough.
-  void write(byte_string& bytes, std::size_t offset, std::int64_t bits) const {
-    for (unsigned bit = 0; bit < width; ++bit)
-      set_bit(bytes, offset + bit, (static_cast<std::uint64_t>(bits) >> (width - 1 - bit) & 1) != 0);
+  void write(byte_string& str, std::size_t offset, std::int64_t bits) const {
+    auto bytes = str.substr(offset / 8, bytes_at(offset));
+    expects(bytes.size() == bytes_at(offset));
+    for (unsigned bit = 0; bit < width; ++bit) {
+      auto& byte = bytes[(offset % 8 + bit) / 8];
+      byte = with_bit(byte, offset + bit, (static_cast<std::uint64_t>(bits) >> (width - 1 - bit) & 1) != 0);
+    }
+    str.write_at(offset / 8, bytes);
   }
 };
 
@@ -335,7 +366,7 @@ void bitfield(command_context& ctx) {
     const auto updated = operation.kind == 'G' ? old : operation.result(old);
     if (operation.kind != 'G' && updated)
       operation.type.write(
-          value.mutate_range(operation.offset / 8, (operation.offset % 8 + operation.type.width + 7) / 8),
+          value.mutate_range(operation.offset / 8, operation.type.bytes_at(operation.offset)),
           operation.offset, *updated);
     if (updated)
       ctx.out.integer(operation.kind == 'S' ? old : *updated);
@@ -349,7 +380,7 @@ void bitfield_ro(command_context& ctx) {
   for (const auto& operation : operations)
     if (operation.kind != 'G')
       throw command_error{"ERR BITFIELD_RO only supports the GET subcommand"};
-  const auto bytes = lookup_string(ctx, ctx[1]);
+  const auto& bytes = lookup_string(ctx, ctx[1]);
   ctx.out.array(operations.size());
   for (const auto& operation : operations)
     ctx.out.integer(operation.type.read(bytes, operation.offset));

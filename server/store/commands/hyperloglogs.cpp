@@ -32,6 +32,7 @@ constexpr std::size_t encoding_offset = 4;
 constexpr char dense = 0;
 constexpr char sparse = 1;
 constexpr std::size_t dense_size = header_size + register_count * register_bits / 8;
+static_assert(dense_size <= byte_string::page_bytes, "the dense encoding is contiguous");
 /// The Redis default for `hll-sparse-max-bytes`.
 constexpr std::size_t max_sparse_bytes = 3000;
 
@@ -183,11 +184,12 @@ std::string encode(const register_array& registers) {
   return bytes ? std::move(*bytes) : encode_dense(registers);
 }
 
-bool is_dense(std::string_view bytes) { return bytes[encoding_offset] == dense; }
+bool is_dense(const byte_string& str) { return str.first_page()[encoding_offset] == dense; }
 
-bool has_valid_header(std::string_view bytes) {
+bool has_valid_header(const byte_string& str) {
+  const auto bytes = str.first_page();
   return bytes.size() >= header_size && bytes.starts_with(magic) &&
-         (is_dense(bytes) ? bytes.size() == dense_size : bytes[encoding_offset] == sparse);
+         (is_dense(str) ? str.size() == dense_size : bytes[encoding_offset] == sparse);
 }
 
 /// Returns null if the key does not exist. Throws WRONGTYPE if the value is not a HyperLogLog.
@@ -198,8 +200,12 @@ const byte_string* find_hll(const command_context& ctx, std::string_view key) {
   return str;
 }
 
-register_array decode(std::string_view bytes) {
-  return is_dense(bytes) ? decode_dense(bytes) : decode_sparse(bytes);
+register_array decode(const byte_string& str) {
+  if (is_dense(str))
+    return decode_dense(str.first_page());
+  if (str.size() > header_size + 2 * register_count) // an opcode has two bytes at most
+    throw corrupt_hll_error();
+  return decode_sparse(str.substr(0));
 }
 
 /// The register-wise maximum over the keys.
@@ -294,19 +300,33 @@ std::int64_t estimate(const register_array& registers) {
 
 // ---- Commands
 
+/// Returns whether a register has changed.
+bool add_to_dense(write_guard<byte_string>& value, arg_span elements) {
+  constexpr std::size_t max_patches = 32; // more of them would be larger than a copy
+  const auto mutate = [&](std::size_t offset, std::size_t size) {
+    auto& str = elements.size() <= max_patches ? value.mutate_range(offset, size) : value.mutate();
+    return str.mutable_piece_at(0).data();
+  };
+  bool is_changed = false;
+  for (const auto element : elements)
+    if (const register_update update(element);
+        get_dense_register(value->first_page(), update.index) < update.run) {
+      set_dense_register(mutate(header_size + update.index * register_bits / 8, 2), update.index, update.run);
+      is_changed = true;
+    }
+  if (is_changed) // invalidates a cardinality that Redis cached
+    mutate(header_size - 1, 1)[header_size - 1] |= '\x80';
+  return is_changed;
+}
+
 void pfadd(command_context& ctx) {
   const auto* const found = find_hll(ctx, ctx[1]);
   auto value = ctx.open_for_write<byte_string>(ctx[1]);
   bool is_changed = !found;
   if (found && is_dense(*found)) {
-    for (const auto element : ctx.args_from(2))
-      if (const register_update update(element); get_dense_register(*value, update.index) < update.run) {
-        set_dense_register(value.mutate().data(), update.index, update.run);
-        value.mutate()[header_size - 1] |= '\x80'; // invalidates a cardinality that Redis cached
-        is_changed = true;
-      }
+    is_changed = add_to_dense(value, ctx.args_from(2));
   } else {
-    auto registers = found ? decode_sparse(*found) : register_array{};
+    auto registers = found ? decode(*found) : register_array{};
     for (const auto element : ctx.args_from(2))
       if (const register_update update(element); registers[update.index] < update.run) {
         registers[update.index] = static_cast<unsigned char>(update.run);
@@ -345,7 +365,7 @@ constexpr command_info command_defs[] = {
 
 namespace troupe::store {
 
-std::optional<std::string> canonical_hyperloglog(std::string_view bytes) {
+std::optional<std::string> canonical_hyperloglog(const byte_string& bytes) {
   if (!hyperloglogs::has_valid_header(bytes))
     return std::nullopt;
   try {

@@ -208,7 +208,7 @@ void object_encoding(command_context& ctx) {
     return ctx.out.null();
   ctx.out.bulk(stored->value.visit([&]<class T>(const T& typed) -> std::string_view {
     if constexpr (std::is_same_v<T, byte_string>)
-      return string_encoding(ctx[2], typed, stored->expires_at != max_wall_time);
+      return string_encoding(ctx[2], typed.first_page(), stored->expires_at != max_wall_time);
     else if constexpr (std::is_same_v<T, list>)
       return list_encoding(typed);
     else

@@ -39,12 +39,16 @@ struct lcs_match {
 /// The dynamic programming table: the LCS length for each pair of prefixes.
 class lcs_table {
  public:
-  lcs_table(std::string_view left, std::string_view right, meter& usage) : width_(right.size() + 1) {
-    const auto cells = (left.size() + 1) * width_;
+  /// Throws `command_error` if the strings are too long.
+  static std::size_t cells_for(std::size_t left_size, std::size_t right_size) {
+    const auto cells = (left_size + 1) * (right_size + 1);
     if (cells > max_string_bytes / sizeof(std::uint32_t))
       throw command_error{"ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len"};
-    usage.announce(cells * sizeof(std::uint32_t));
-    lengths_.resize(cells);
+    return cells;
+  }
+
+  lcs_table(std::string_view left, std::string_view right, meter& usage) : width_(right.size() + 1) {
+    lengths_.resize(cells_for(left.size(), right.size()));
     for (std::size_t i = 1; i <= left.size(); ++i) {
       usage.poll();
       for (std::size_t j = 1; j <= right.size(); ++j)
@@ -86,7 +90,7 @@ void reply_range(reply& out, std::size_t begin, std::size_t size) {
   out.integer(static_cast<std::int64_t>(begin + size - 1));
 }
 
-std::string_view lookup_string(const command_context& ctx, std::string_view key) {
+byte_string lookup_string(const command_context& ctx, std::string_view key) {
   const auto* const stored = ctx.db().find(key);
   if (!stored)
     return {};
@@ -99,9 +103,13 @@ std::string_view lookup_string(const command_context& ctx, std::string_view key)
 } // namespace
 
 void lcs(command_context& ctx) {
-  const auto left = lookup_string(ctx, ctx[1]);
-  const auto right = lookup_string(ctx, ctx[2]);
+  const auto stored_left = lookup_string(ctx, ctx[1]);
+  const auto stored_right = lookup_string(ctx, ctx[2]);
   const lcs_options options(ctx);
+  const auto cells = lcs_table::cells_for(stored_left.size(), stored_right.size());
+  ctx.meter().announce(cells * sizeof(std::uint32_t) + stored_left.size() + stored_right.size());
+  const auto left = stored_left.substr(0);
+  const auto right = stored_right.substr(0);
   const lcs_table lengths(left, right, ctx.meter());
   const auto length = lengths.at(left.size(), right.size());
   if (options.length_only) {
@@ -112,7 +120,7 @@ void lcs(command_context& ctx) {
   if (!options.with_indexes) {
     std::string subsequence;
     for (auto match = matches.rbegin(); match != matches.rend(); ++match)
-      subsequence += left.substr(match->left_offset, match->size);
+      subsequence.append(left, match->left_offset, match->size);
     ctx.out.bulk(subsequence);
     return;
   }

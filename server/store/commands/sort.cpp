@@ -8,6 +8,7 @@
 
 #include <bit>
 #include <cmath>
+#include <map>
 
 namespace troupe::store::sort_command {
 
@@ -85,10 +86,29 @@ std::vector<std::string_view> collect_elements(const command_context& ctx, const
   return result;
 }
 
+/// Gives contiguous views of stored strings, by copying those that have several pages.
+class string_copies {
+ public:
+  /// Valid as long as this object and the string are.
+  std::string_view view(meter& usage, const byte_string& str) {
+    if (str.page_count() == 0)
+      return str.first_page();
+    auto& copy = copies_[&str];
+    if (copy.empty()) {
+      usage.announce(str.size());
+      copy = str.substr(0);
+    }
+    return copy;
+  }
+
+ private:
+  std::map<const byte_string*, std::string> copies_;
+};
+
 /// Substitutes the element for `*` in a pattern such as `weight_*` or `user_*->name`, and looks up that key
 /// or hash field. `#` yields the element itself.
 std::optional<std::string_view> lookup_by_pattern(const command_context& ctx, std::string_view pattern,
-                                                  std::string_view element) {
+                                                  std::string_view element, string_copies& copies) {
   ctx.meter().poll();
   if (pattern == "#")
     return element;
@@ -105,7 +125,7 @@ std::optional<std::string_view> lookup_by_pattern(const command_context& ctx, st
     return {};
   if (!has_field) {
     const auto* const str = stored->value.as<byte_string>();
-    return str ? std::optional<std::string_view>(*str) : std::nullopt;
+    return str ? std::optional(copies.view(ctx.meter(), *str)) : std::nullopt;
   }
   const auto* const fields = stored->value.as<hash>();
   if (!fields)
@@ -123,9 +143,10 @@ struct sort_entry {
 void sort(const command_context& ctx, const sort_options& options, std::vector<std::string_view>& elements) {
   std::vector<sort_entry> entries;
   entries.reserve(elements.size());
+  string_copies copies;
   for (const auto element : elements) {
-    sort_entry entry{element,
-                     options.by_pattern ? lookup_by_pattern(ctx, *options.by_pattern, element) : element};
+    sort_entry entry{
+        element, options.by_pattern ? lookup_by_pattern(ctx, *options.by_pattern, element, copies) : element};
     ctx.meter().poll();
     if (!options.is_alpha && entry.text) {
       const auto number = parse_double_lenient(*entry.text);
@@ -164,8 +185,10 @@ void emit(command_context& ctx, const sort_options& options, arg_span elements) 
   for (const auto element : elements) {
     if (options.get_patterns.empty())
       add(element);
-    for (const auto pattern : options.get_patterns)
-      add(lookup_by_pattern(ctx, pattern, element));
+    for (const auto pattern : options.get_patterns) {
+      string_copies copies;
+      add(lookup_by_pattern(ctx, pattern, element, copies));
+    }
   }
   if (options.destination)
     store_result(ctx, *options.destination, std::move(stored));

@@ -19,7 +19,7 @@ namespace strings {
 namespace {
 
 void reply_value(command_context& ctx, const byte_string* value) {
-  value ? ctx.out.bulk(*value) : ctx.out.null();
+  value ? ctx.out.bulk(*value, 0, value->size()) : ctx.out.null();
 }
 
 void get(command_context& ctx) { reply_value(ctx, ctx.find<byte_string>(ctx[1])); }
@@ -64,7 +64,7 @@ void set(command_context& ctx) {
     ctx.find<byte_string>(ctx[1]); // throws WRONGTYPE for other types
   bool is_set = true;
   if (options.expected)
-    is_set = old && old->value.as<byte_string>()->view() == *options.expected;
+    is_set = old && *old->value.as<byte_string>() == *options.expected;
   else if (options.if_missing || options.if_exists)
     is_set = options.if_exists == (old != nullptr);
 
@@ -125,7 +125,7 @@ void getex(command_context& ctx) {
 
 void delifeq(command_context& ctx) {
   const auto* const value = ctx.find<byte_string>(ctx[1]);
-  ctx.out.integer(value && value->view() == ctx[2] && ctx.db().erase(ctx[1]));
+  ctx.out.integer(value && *value == ctx[2] && ctx.db().erase(ctx[1]));
 }
 
 void mget(command_context& ctx) {
@@ -178,7 +178,7 @@ void getrange(command_context& ctx) {
   const auto* const value = ctx.find<byte_string>(ctx[1]);
   const bool is_backwards = start < 0 && end < 0 && start > end;
   const auto slice = value && !is_backwards ? byte_range(start, end, value->size()) : range();
-  ctx.out.bulk(value ? std::string_view(*value).substr(slice.begin, slice.size()) : "");
+  value ? ctx.out.bulk(*value, slice.begin, slice.size()) : ctx.out.bulk("");
 }
 
 void setrange(command_context& ctx) {
@@ -194,9 +194,12 @@ void setrange(command_context& ctx) {
   reply_size(ctx, value->size());
 }
 
+/// A full page is already too long for a number, so the other pages do not matter.
+std::string_view number_text(const byte_string& value) { return value.first_page(); }
+
 void incr_generic(command_context& ctx, std::int64_t delta) {
   auto value = ctx.open_for_write<byte_string>(ctx[1]);
-  const auto old = value.exists() ? parse_integer(*value) : 0;
+  const auto old = value.exists() ? parse_integer(number_text(*value)) : 0;
   if (!old)
     throw command_error::not_an_integer();
   std::int64_t sum = 0;
@@ -217,7 +220,7 @@ void decrby(command_context& ctx) {
 
 void incrbyfloat(command_context& ctx) {
   auto value = ctx.open_for_write<byte_string>(ctx[1]);
-  const auto sum = add_long_doubles(value.exists() ? std::string_view(*value) : "0", ctx[2]);
+  const auto sum = add_long_doubles(value.exists() ? number_text(*value) : "0", ctx[2]);
   if (!sum)
     throw command_error::not_a_float();
   if (sum->empty())

@@ -1,5 +1,4 @@
 #include "server/store/databases/database.hpp"
-#include "server/store/databases/keyspace_view.hpp"
 
 namespace troupe::store {
 
@@ -65,7 +64,9 @@ void database::put(std::string_view key, value val, wall_time expires_at) {
 
 void database::put_string(std::string_view key, std::string_view bytes, wall_time expires_at) {
   replace(key, expires_at, [&](value& old) {
-    if (auto* const buffer = old.as<byte_string>())
+    // Truncating a much longer string would free its pages all at once.
+    if (auto* const buffer = old.as<byte_string>();
+        buffer && buffer->size() <= byte_string::page_bytes + 2 * bytes.size())
       buffer->assign(bytes);
     else
       shared_->lazy_free.add(std::exchange(old, byte_string(bytes)));
@@ -169,26 +170,15 @@ void database::swap_with(database& other) {
 }
 
 void database::set_expire(std::string_view key, wall_time expires_at) {
-  auto& data = begin_patch(key);
-  prepare_patch(key, data, 0, 0);
+  const auto view = hashed(key);
+  const bool is_patched = can_patch(key, 0);
+  auto& data = is_patched ? begin_patch(key) : begin_write(key);
+  if (is_patched)
+    prepare_patch(key, data, 0, 0);
   data.expires_at = expires_at;
-  data.version = ++shared_->last_version;
-  track(items_.find(hashed(key))->key, data);
+  renew_version(view, data);
+  track(items_.find(view)->key, data);
   notify(key, expires_at == max_wall_time ? key_change::persisted : key_change::expire_set);
-}
-
-/// A collection needs nothing like this, because a write copies only the nodes that it changes.
-std::size_t database::prepare_string_write(std::string_view key) {
-  const auto is_shared = [&] {
-    const auto& stored = existing(items_.find_mutable(hashed(key))).value;
-    return stored.is_shared() || existing(stored->value.as<byte_string>()).is_shared();
-  };
-  if (!is_shared())
-    return 0;
-  const auto bytes = value_bytes(find(key)->value);
-  for (auto* const view : shared_->views)
-    view->make_room(bytes);
-  return is_shared() ? bytes : 0;
 }
 
 item& database::begin_write(std::string_view key) {
@@ -198,29 +188,30 @@ item& database::begin_write(std::string_view key) {
   return slot.value.mutate();
 }
 
+bool database::can_patch(std::string_view key, std::size_t offset) {
+  if (!shared_->undo.is_active())
+    return false;
+  auto& stored = existing(items_.find_mutable(hashed(key))).value;
+  return !stored.is_shared() && shared_->undo.may_patch_string(*stored) &&
+         !stored.mutate().value.as<byte_string>()->is_shared_at(offset);
+}
+
 item& database::begin_patch(std::string_view key) {
   auto& slot = existing(items_.find_mutable(hashed(key)));
-  // An item that is shared has to be replaced anyway.
-  if (slot.value.is_shared() || !shared_->undo.protects_in_place(*slot.value))
-    save_for_undo(slot);
   untrack(slot.key, *slot.value);
   return slot.value.mutate();
 }
 
 void database::prepare_patch(std::string_view key, const item& data, std::size_t offset, std::size_t size) {
-  if (!shared_->undo.protects_in_place(data))
-    return;
-  const auto bytes = data.value.as<byte_string>()->view();
-  offset = std::min(offset, bytes.size());
-  shared_->undo.add_in_place(undo_log::patched_string{index_, items_.find(hashed(key))->key, data.expires_at,
-                                                      data.version, bytes.size(), offset,
-                                                      std::string(bytes.substr(offset, size))},
-                             shared_->last_version + 1);
+  const auto& bytes = existing(data.value.as<byte_string>());
+  shared_->undo.add_patch({index_, items_.find(hashed(key))->key, data.expires_at, data.version, bytes.size(),
+                           std::min(offset, bytes.size()), bytes.substr(offset, size)},
+                          shared_->last_version + 1);
 }
 
 void database::end_write(std::string_view key, item& data, key_change kind) {
   const auto view = hashed(key);
-  data.version = ++shared_->last_version;
+  renew_version(view, data);
   track(items_.find(view)->key, data);
   const bool became_empty = is_empty(data.value) || (has_field_expiries(data) && is_expired(data));
   if (became_empty)
@@ -427,7 +418,19 @@ void database::save_for_undo(const item_table::entry& slot) {
     shared_->undo.add(undo_log::replaced_item{index_, slot.key, slot.value});
 }
 
+void database::renew_version(const hashed_key_view& key, item& data) {
+  const auto version = ++shared_->last_version;
+  if (shared_->undo.is_active())
+    shared_->undo.shrink_record(index_, key, data, version);
+  data.version = version;
+}
+
 void database::undo(undo_log::replaced_item& change) {
+  if (change.patch) {
+    auto& newer = existing(items_.find_mutable(change.key)).value.mutate().value;
+    existing(packed_elements(change.old.value().mutate().value)) =
+        change.patch->restore(existing(packed_elements(newer)));
+  }
   if (items_.find(change.key))
     extract(change.key); // freeing it costs no more than the changes did
   if (change.old)
@@ -441,8 +444,7 @@ void database::undo(undo_log::patched_string& change) {
   data.version = change.version;
   auto& bytes = existing(data.value.as<byte_string>());
   bytes.resize(change.size);
-  if (!change.bytes.empty()) // reverting a TTL must not copy a shared string
-    bytes.write_at(change.offset, change.bytes);
+  bytes.write_at(change.offset, change.bytes);
   insert(change.key, std::move(stored));
 }
 

@@ -98,11 +98,11 @@ class database {
 
   /// Returns the item for modification. The caller must then call `end_write`. Precondition: the key exists.
   item& begin_write(std::string_view key);
-  /// Call before modifying a string that may be long. Drops the views that cannot afford a copy of it, and
-  /// returns the size of the copy that is still needed, or 0. Precondition: the key holds a string.
-  std::size_t prepare_string_write(std::string_view key);
-
-  /// Like `begin_write` for a string, but the caller must call `prepare_patch` before each change.
+  /// Whether a savepoint exists, and can revert a change at this offset of a string with a patch; see
+  /// undo_log.hpp. Precondition: the key exists.
+  bool can_patch(std::string_view key, std::size_t offset);
+  /// Like `begin_write`, but the caller must call `prepare_patch` before each change. Precondition:
+  /// `can_patch`.
   item& begin_patch(std::string_view key);
   /// Declares that these bytes will be overwritten or appended.
   void prepare_patch(std::string_view key, const item& data, std::size_t offset, std::size_t size);
@@ -171,6 +171,8 @@ class database {
   void remove_expired_hash(const hashed_key& key, const item& data);
   /// Call before the item is replaced, copied for modification, or removed.
   void save_for_undo(const item_table::entry& slot);
+  /// Call when a change to the item is complete.
+  void renew_version(const hashed_key_view& key, item& data);
   /// Removes the entry, and returns its item.
   shared_item extract(const hashed_key_view& key);
   /// Precondition: the key does not exist.

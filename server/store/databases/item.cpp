@@ -70,12 +70,21 @@ std::size_t element_count(const value& val) {
   return visit_collection(val, [](const auto& collection) { return collection.size(); });
 }
 
+std::size_t parts_to_free(const value& val) {
+  const auto* const str = val.as<byte_string>();
+  return str ? str->page_count() : element_count(val);
+}
+
 std::size_t free_step(value& val) {
-  return val.visit([](auto& typed) -> std::size_t {
-    if constexpr (std::is_same_v<decltype(typed), byte_string&>)
-      return 0;
+  return val.visit([](auto& typed) { return typed.free_step(); });
+}
+
+listpack* packed_elements(value& val) {
+  return val.visit([](auto& typed) -> listpack* {
+    if constexpr (requires { typed.packed_elements(); })
+      return typed.packed_elements();
     else
-      return typed.free_step();
+      return nullptr;
   });
 }
 

@@ -85,8 +85,12 @@ std::size_t value_bytes(const value& val);
 bool is_empty(const value& val);
 /// The number of elements in a collection; 0 for a string.
 std::size_t element_count(const value& val);
-/// Frees some elements; see tree::free_step.
+/// The number of elements, or of a long string's pages, that `free_step` has yet to free.
+std::size_t parts_to_free(const value& val);
+/// Frees some of them; see tree::free_step.
 std::size_t free_step(value& val);
+/// The listpack of a packed hash, set or sorted set, and otherwise null. For the undo log.
+listpack* packed_elements(value& val);
 
 struct item {
   [[no_unique_address]] store::value value; ///< its padding holds the next member

@@ -35,10 +35,10 @@ void item_table::prefetch_entries(std::span<const entry* const> entries) {
     stored->key.bytes.prefetch();
     store::prefetch(&*stored->value, sizeof(item));
   }
-  constexpr std::size_t max_string_bytes = 512; // the hardware notices a longer sequential access
+  constexpr std::size_t max_prefetched_bytes = 512; // the hardware notices a longer sequential access
   for (const auto* const stored : entries)
     if (const auto* const text = stored->value->value.as<byte_string>())
-      store::prefetch(text->data(), std::min(text->size(), max_string_bytes));
+      store::prefetch(text->first_page().data(), std::min(text->size(), max_prefetched_bytes));
 }
 
 void item_table::prefetch_group(bucket::iterator next, const bucket& entries) {

@@ -4,13 +4,13 @@ namespace troupe::store {
 
 namespace {
 
-/// Values with at most this many elements are freed immediately.
+/// Values with at most this many elements or pages are freed immediately.
 constexpr std::size_t lazy_free_threshold = 64;
 
 } // namespace
 
 void lazy_free_queue::add(value val) {
-  if (element_count(val) > lazy_free_threshold)
+  if (parts_to_free(val) > lazy_free_threshold)
     values_.push_back(std::move(val));
 }
 
@@ -27,7 +27,7 @@ void lazy_free_queue::drain(std::size_t elements) {
   while (freed < elements && !empty()) {
     if (!values_.empty()) {
       freed += cost_of(free_step(values_.back()));
-      if (element_count(values_.back()) == 0)
+      if (parts_to_free(values_.back()) == 0)
         values_.pop_back();
     } else if (!tables_.empty()) {
       freed += cost_of(tables_.back().free_step([this](shared_item& stored) { add(std::move(stored)); }));

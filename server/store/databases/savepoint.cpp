@@ -18,7 +18,7 @@ savepoint::~savepoint() {
   auto& undo = state_.shared.undo;
   undo.base_version_ = enclosing_version_;
   is_released_ ? merge_into_enclosing() : roll_back();
-  if (!undo.is_active() && !undo.changed_in_place_.empty())
+  if (!undo.is_active() && !undo.patch_bytes_.empty())
     undo = {};
 }
 
@@ -53,16 +53,6 @@ void savepoint::merge_into_enclosing() {
         !undo.is_active() && replaced && replaced->old)
       state_.shared.lazy_free.add(*std::exchange(replaced->old, std::nullopt));
   undo.records_.erase(std::remove_if(first, undo.records_.end(), is_obsolete), undo.records_.end());
-}
-
-void undo_log::add(record change) {
-  if (is_active())
-    records_.push_back(std::move(change));
-}
-
-void undo_log::add_in_place(record change, std::uint64_t version) {
-  records_.push_back(std::move(change));
-  changed_in_place_.insert(version);
 }
 
 } // namespace troupe::store

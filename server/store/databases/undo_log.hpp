@@ -7,15 +7,19 @@
 
 #include <deque>
 #include <optional>
-#include <unordered_set>
+#include <unordered_map>
 #include <variant>
 #include <vector>
 
 namespace troupe::store {
 
-/// A record keeps a reference to the old item, so the write that follows copies it. For a collection that
-/// costs O(log n); see tree.hpp. A large string is instead changed in place, and only the overwritten bytes
-/// are kept.
+/// A record keeps a reference to the old item, so the write that follows copies what it changes: a path of a
+/// tree, a page of a string, or a whole packed collection. The last two are too much for a transaction that
+/// makes small changes to thousands of keys, so they get a patch, which has the size of the change.
+///
+/// A patch reverts only one change, so the next change needs a record again. Once the patches of a key have
+/// cost as much as its value, the value is kept instead. It is also kept if a view shares it: the rollback
+/// must restore that sharing, because no view is charged for what a trial copies.
 class undo_log {
  public:
   /// The key was created, overwritten, modified or deleted.
@@ -23,8 +27,10 @@ class undo_log {
     std::size_t database;
     hashed_key key;
     std::optional<shared_item> old; ///< empty if the key did not exist
+    /// If this is set, `old` is a packed collection whose listpack has been freed.
+    std::optional<listpack_difference> patch{};
   };
-  /// A large string, or its expiry time, was changed in place.
+  /// A string, or its expiry time, was changed in place.
   struct patched_string {
     std::size_t database;
     hashed_key key;
@@ -58,27 +64,39 @@ class undo_log {
   /// Whether a change to this item needs a record. It does not if the item has replaced another one since the
   /// innermost savepoint, because that record already reverts everything that happens to the key.
   bool protects(const item& data) const {
-    return is_active() && (data.version <= *base_version_ || changed_in_place_.contains(data.version));
+    return is_active() && (data.version <= *base_version_ || patch_bytes_.contains(data.version));
   }
-  /// Whether a change to this item needs a `patched_string`.
-  bool protects_in_place(const item& data) const {
+  /// Whether a change to this item needs a record, and that may be a `patched_string`.
+  bool may_patch_string(const item& data) const {
     const auto* const bytes = data.value.as<byte_string>();
-    return bytes && bytes->size() >= min_large_string_bytes && protects(data);
+    return bytes && protects(data) && patch_bytes_of(data.version) + record_bytes <= bytes->size();
   }
 
   /// Does nothing unless a savepoint exists.
   void add(record change);
-  /// @param version  of the item after the change. It is new, but no `replaced_item` covers the item.
-  void add_in_place(record change, std::uint64_t version);
+  /// @param new_version  of the item after the change
+  void add_patch(patched_string change, std::uint64_t new_version);
+  /// Call after a change, while the item still has its old version. If it is a packed collection, this turns
+  /// the `replaced_item` of that change into a patch.
+  void shrink_record(std::size_t database, const hashed_key_view& key, item& changed,
+                     std::uint64_t new_version);
 
  private:
   friend class savepoint;
 
-  static constexpr std::size_t min_large_string_bytes = 256;
+  /// About what a patch costs without its data.
+  static constexpr std::size_t record_bytes = 256;
+
+  std::size_t patch_bytes_of(std::uint64_t version) const {
+    const auto found = patch_bytes_.find(version);
+    return found == patch_bytes_.end() ? 0 : found->second;
+  }
+  replaced_item& last_record_of(std::size_t database, const hashed_key_view& key);
 
   std::deque<record> records_; ///< grows without a large allocation, which no meter would be told of
   std::optional<std::uint64_t> base_version_; ///< the highest item version at the innermost savepoint
-  std::unordered_set<std::uint64_t> changed_in_place_; ///< item versions
+  /// Has the version of each item that a patch has led to, with the cost of its key's patches so far.
+  std::unordered_map<std::uint64_t, std::size_t> patch_bytes_;
 };
 
 } // namespace troupe::store

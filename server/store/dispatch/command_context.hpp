@@ -130,21 +130,26 @@ class write_guard {
   /// Reports the modification as something other than `written`.
   void report_as(key_change change) { change_ = change; }
   /// Like `mutate`, for a caller that only overwrites or appends these bytes of a string. Such a change can
-  /// be undone without a copy of the string. Use only one of the two functions on a guard.
+  /// be undone without a copy of its page. Use only one of the two functions on a guard.
   T& mutate_range(std::size_t offset, std::size_t size) {
-    constexpr std::size_t min_announced_bytes = 16 << 10;
     meter_.poll();
-    if (const auto new_size = std::max((*this)->size(), offset + size); new_size >= min_announced_bytes) {
-      const bool is_copied = value_ && !item_ && db_.prepare_string_write(key_) > 0;
-      if (is_copied || (*this)->reallocates_for(new_size))
-        meter_.announce_stored(allocation_size(new_size));
-    }
-    auto& bytes = open(&database::begin_patch);
-    db_.prepare_patch(key_, *item_, offset, size);
+    if (offset + size > (*this)->size())
+      announce_growth((*this)->size(), offset + size);
+    if (!item_)
+      is_patched_ = value_ && db_.can_patch(key_, offset);
+    auto& bytes = open(is_patched_ ? &database::begin_patch : &database::begin_write);
+    if (is_patched_)
+      db_.prepare_patch(key_, *item_, offset, size);
     return bytes;
   }
 
  private:
+  /// The heap grows by pages, and `used_memory` by size classes.
+  void announce_growth(std::size_t old_size, std::size_t new_size) {
+    const auto bytes = std::max(new_size - old_size, allocation_size(new_size) - allocation_size(old_size));
+    if (bytes > byte_string::page_bytes)
+      meter_.announce_stored(bytes);
+  }
   T& open(item& (database::*begin)(std::string_view)) {
     if (!item_) {
       if (!value_)
@@ -160,6 +165,7 @@ class write_guard {
   std::string_view key_;
   const T* value_;
   item* item_ = nullptr;
+  bool is_patched_ = false;
   key_change change_ = key_change::written;
 };
 

@@ -7,8 +7,8 @@
 namespace troupe::store {
 
 /// A request is cheap if the command table says so of each command, and the request stays within these bounds
-/// and `max_stored_elements`. During a snapshot, a command can copy a whole packed collection, and an
-/// argument a tree's path or a list's block.
+/// and `max_stored_elements`. During a snapshot, a command can copy a packed collection or a page of a
+/// string, and an argument a tree's path or a list's block.
 inline constexpr std::size_t max_cheap_commands = 256;
 inline constexpr std::size_t max_cheap_arguments = 4'096;
 

@@ -43,7 +43,7 @@ class meter {
   void check();
   /// Call before a single allocation that may be large.
   void announce(std::uint64_t bytes);
-  /// Like `announce`, for a string that will be stored. It may also use the room below `maxmemory`.
+  /// Like `announce`, for the growth of a stored string. It may also use the room below `maxmemory`.
   void announce_stored(std::uint64_t bytes);
   /// Checks how much `used_memory` has grown. A COPY shares its data, but not after a restart.
   void check_data_growth(std::uint64_t bytes);

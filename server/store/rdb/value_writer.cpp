@@ -11,23 +11,23 @@ namespace {
 
 class string_writer final : public value_writer {
  public:
-  explicit string_writer(std::string_view text) : text_(text) {}
+  explicit string_writer(const byte_string& text) : text_(text) {}
 
   bool write_next(std::string& out) override {
-    constexpr std::size_t chunk_bytes = 64 << 10;
-    if (text_.size() <= chunk_bytes) {
-      put_string(out, text_);
+    if (text_.page_count() == 0) {
+      put_string(out, text_.first_page());
       return true;
     }
     if (written_ == 0)
       put_length(out, text_.size());
-    out += text_.substr(written_, chunk_bytes);
-    written_ += chunk_bytes;
-    return written_ >= text_.size();
+    const auto page = text_.piece_at(written_);
+    out += page;
+    written_ += page.size();
+    return written_ == text_.size();
   }
 
  private:
-  std::string_view text_;
+  const byte_string& text_;
   std::size_t written_ = 0;
 };
 
@@ -136,7 +136,7 @@ std::unique_ptr<value_writer> make_writer(const value& val, const write_options&
     return std::make_unique<collection_writer<hash>>(*fields, type, options);
   if (const auto* const entries = val.as<stream>())
     return make_stream_writer(*entries, type, options.offset);
-  return std::make_unique<string_writer>(val.as<byte_string>()->view());
+  return std::make_unique<string_writer>(*val.as<byte_string>());
 }
 
 } // namespace troupe::store::rdb

@@ -33,7 +33,7 @@ type_code type_of(const value& val, const write_options& options);
 class value_writer {
  public:
   virtual ~value_writer() = default;
-  /// Appends at most one element, or about 64 KiB. Returns true when the value is complete.
+  /// Appends at most one element, or a page of a string. Returns true when the value is complete.
   virtual bool write_next(std::string& out) = 0;
 };
 

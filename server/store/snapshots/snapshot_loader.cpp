@@ -3,7 +3,6 @@
 #include "protocol/encoding.hpp"
 #include "server/store/keyspace_state.hpp"
 #include "server/store/slots/staging.hpp"
-#include "server/store/snapshots/value_format.hpp"
 
 namespace troupe::store {
 
@@ -96,6 +95,7 @@ void snapshot_loader::begin_item(std::string_view type) {
   key_ = hashed_key(key);
   database_ = database;
   item_ = std::move(loaded);
+  verifier_ = {};
   members_left_ = members;
   if (members_left_ == 0)
     finish_item();
@@ -136,7 +136,11 @@ void snapshot_loader::read_script() {
   const auto sequence = in_.number();
   const auto sha1 = in_.text();
   const auto body = in_.text();
-  if (!in_.stopped() && !state_.scripts.restore(sha1, {compact_string(body), sequence}))
+  if (in_.stopped())
+    return;
+  if (mode_ == mode::verify && state_.scripts.used_bytes() > value_verifier::window_bytes)
+    state_.scripts = {};
+  if (!state_.scripts.restore(sha1, {compact_string(body), sequence}))
     in_.fail("duplicate script");
 }
 
@@ -151,8 +155,10 @@ void snapshot_loader::read_library() {
     return;
   if (const auto& loaded = state_.libraries.all();
       !loaded.empty() && loaded.at(loaded.size() - 1).key.view() >= name)
-    in_.fail("library out of order");
-  else if (!state_.libraries.put(name, std::move(library)))
+    return in_.fail("library out of order");
+  if (mode_ == mode::verify && state_.libraries.used_bytes() > value_verifier::window_bytes)
+    state_.libraries = {};
+  if (!state_.libraries.put(name, std::move(library)))
     in_.fail("duplicate function");
 }
 
@@ -195,9 +201,8 @@ void snapshot_loader::read_settings() {
 }
 
 void snapshot_loader::read_member() {
-  const bool is_skipped = mode_ == mode::verify && item_.value.as<byte_string>();
-  members_left_ -=
-      is_skipped ? in_.text_part(members_left_).size() : read_value_members(item_.value, in_, members_left_);
+  members_left_ -= mode_ == mode::verify ? verifier_.read_members(item_.value, in_, members_left_)
+                                         : read_value_members(item_.value, in_, members_left_);
   if (members_left_ == 0)
     finish_item();
 }

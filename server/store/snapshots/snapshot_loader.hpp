@@ -4,6 +4,7 @@
 #include "protocol/raft/snapshot_reader.hpp"
 #include "protocol/snapshot_format.hpp"
 #include "server/store/keyspace_state.hpp"
+#include "server/store/snapshots/value_format.hpp"
 
 namespace troupe::store {
 
@@ -11,7 +12,11 @@ class snapshot_loader final : public raft::snapshot_reader {
  public:
   enum class mode {
     load,
-    verify ///< discards each key once it is parsed
+    /// Runs beside a node's data, and so keeps only the most recent members, scripts and libraries. It
+    /// therefore misses some duplicates that lie far apart: of a sorted set's member, a script or a function.
+    /// Only a bug can write those, because damage fails a checksum. Loading then stops the node with an
+    /// error.
+    verify
   };
 
   explicit snapshot_loader(mode purpose = mode::load) : mode_(purpose) {}
@@ -46,6 +51,7 @@ class snapshot_loader final : public raft::snapshot_reader {
   std::size_t database_ = 0; ///< the database of the current or most recent item
   std::optional<hashed_key> key_;
   item item_;
+  value_verifier verifier_;        ///< of `item_`
   std::uint64_t members_left_ = 0; ///< of a string: its bytes
 };
 

@@ -29,7 +29,7 @@ bool value_serializer::write_part(const byte_string& str, std::string& out, std:
     write_number(out, str.size());
   const auto available = end - std::min(end, out.size());
   const auto length = std::min(str.size() - offset_, std::max(available, std::size_t{1}));
-  out.append(str.data() + offset_, length);
+  str.for_each_piece(offset_, length, [&out](std::string_view piece) { out += piece; });
   offset_ += length;
   return offset_ == str.size();
 }
@@ -79,6 +79,34 @@ std::uint64_t read_value_members(value& target, snapshot_parser& in, std::uint64
       return in.stopped() ? 0 : 1;
     }
   });
+}
+
+std::uint64_t value_verifier::read_members(value& target, snapshot_parser& in, std::uint64_t members_left) {
+  return target.visit([&]<class Value>(Value& typed) -> std::uint64_t {
+    if constexpr (std::is_same_v<Value, byte_string>) {
+      return in.text_part(members_left).size();
+    } else {
+      read_member(typed, in);
+      return in.stopped() ? 0 : 1;
+    }
+  });
+}
+
+template <class Collection>
+void value_verifier::read_member(Collection& target, snapshot_parser& in) {
+  if (target.bytes() > kept_bytes_ + window_bytes) {
+    target.keep_last();
+    kept_bytes_ = target.bytes();
+  }
+  target.read(in);
+}
+
+void value_verifier::read_member(stream& target, snapshot_parser& in) {
+  if (target.bytes() > kept_bytes_ + window_bytes) {
+    target.keep_last(dropped_consumers_);
+    kept_bytes_ = target.bytes();
+  }
+  target.read(in, dropped_consumers_);
 }
 
 } // namespace troupe::store

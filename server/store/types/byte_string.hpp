@@ -3,21 +3,29 @@
 
 #include "server/store/types/allocation.hpp"
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
+#include <span>
+#include <string>
 #include <string_view>
 #include <utility>
 
 namespace troupe::store {
 
-/// A mutable byte string, shorter than 4 GiB. Compared to std::string, it is smaller, stores up to 23 bytes
-/// inline, and grows by size class instead of doubling, so that its memory follows from its size.
+/// A mutable byte string, shorter than 4 GiB. It stores up to 23 bytes inline, and up to `page_bytes` in one
+/// buffer, which grows by size class instead of doubling. A longer string is a tree of pages, each of which
+/// is such a short string. It is therefore read in pieces, and no change reallocates more than a page.
 ///
-/// Copies of a long string share its buffer until one is modified, so that a new TTL or name never copies the
-/// value. The reference count is not thread-safe.
+/// Copying is O(1). Copies share a buffer or a page until one of them modifies it. The reference counts are
+/// not thread-safe.
 class byte_string {
  public:
+  /// The largest of jemalloc's small size classes; each larger allocation costs 4 KiB more than its class.
+  /// What the larger classes leave after whole pages is again a class, so `heap_bytes` covers the pages.
+  static constexpr std::size_t page_bytes = 14 << 10;
+
   byte_string() = default;
   explicit byte_string(std::string_view bytes) { assign(bytes); }
   byte_string(const byte_string& other);
@@ -32,25 +40,38 @@ class byte_string {
   }
 
   std::size_t size() const { return is_inline() ? rep_.size : heap().size; }
-  std::size_t capacity() const { return capacity_for(size()); }
-  const char* data() const { return is_inline() ? rep_.data : heap().data; }
-  char* data() {
-    if (is_shared())
-      *this = byte_string(view());
-    return is_inline() ? rep_.data : heap().data;
-  }
-  char operator[](std::size_t index) const { return data()[index]; }
-  char& operator[](std::size_t index) { return data()[index]; }
-  std::string_view view() const { return {data(), size()}; }
-  operator std::string_view() const { return view(); } // NOLINT(google-explicit-constructor): as std::string
-  /// Estimated heap usage.
+  /// The share of `used_memory`, which is that of a single allocation. It is part of the log's semantics.
   std::size_t heap_bytes() const { return size() <= max_inline_size ? 0 : allocation_size(size()); }
 
-  bool is_shared() const { return !is_inline() && heap().ref_count != nullptr && *heap().ref_count > 1; }
-  /// Whether `resize` needs a larger or smaller buffer.
-  bool reallocates_for(std::size_t new_size) const { return capacity_for(new_size) != capacity(); }
+  /// The bytes from `offset` to the end of their page. Empty if the string is not longer than `offset`.
+  std::string_view piece_at(std::size_t offset) const {
+    if (offset >= size())
+      return {};
+    return is_paged() ? page_at(offset).flat().substr(offset % page_bytes) : flat().substr(offset);
+  }
+  /// The whole string, unless it is longer than `page_bytes`.
+  std::string_view first_page() const { return piece_at(0); }
+  /// Calls `callback` with the pieces that make up `count` bytes from `offset`, or the rest of the string.
+  template <class F>
+  void for_each_piece(std::size_t offset, std::size_t count, F callback) const {
+    while (count > 0 && offset < size()) {
+      const auto piece = piece_at(offset).substr(0, count);
+      callback(piece);
+      offset += piece.size();
+      count -= piece.size();
+    }
+  }
+  /// A contiguous copy. A command must announce a large one to its meter.
+  std::string substr(std::size_t offset, std::size_t count = std::string::npos) const;
+  bool operator==(std::string_view bytes) const;
 
-  /// Reuses the buffer if the size class stays the same. Precondition: `bytes` is not part of this string.
+  /// Like `piece_at`, but copies the page first if it is shared. Precondition: offset < size().
+  std::span<char> mutable_piece_at(std::size_t offset);
+  /// Whether a write at `offset`, or at the end if that comes first, would copy a buffer or a page. It may
+  /// copy a path of the tree to find that out.
+  bool is_shared_at(std::size_t offset);
+
+  /// Reuses the buffer or the pages if possible. Precondition: `bytes` is not part of this string.
   void assign(std::string_view bytes);
   /// Truncates, or pads with zeros.
   void resize(std::size_t new_size);
@@ -59,13 +80,22 @@ class byte_string {
   /// Overwrites bytes from `offset`, and extends the string as needed.
   void write_at(std::size_t offset, std::string_view bytes);
 
+  /// 0 for a short string.
+  std::size_t page_count() const { return is_paged() ? pages_for(size()) : 0; }
+  /// Frees some pages from the end, and returns their number; see tree::free_step.
+  std::size_t free_step();
+
  private:
   static constexpr std::size_t max_inline_size = 23;
-  static constexpr unsigned char heap_tag = 255;
+  static constexpr unsigned char paged_tag = 254;
+  static constexpr unsigned char buffer_tag = 255;
+
+  /// Has at least two pages, and all but the last are full.
+  struct page_table;
 
   struct heap_buffer {
-    char* data;
-    std::uint32_t* ref_count; ///< null until the first copy, so that other strings fill their size class
+    void* data;               ///< the bytes, or a `page_table` that only this string owns
+    std::uint32_t* ref_count; ///< null until the first copy, so that the bytes fill their size class
     std::uint32_t size;
   };
 
@@ -73,27 +103,51 @@ class byte_string {
   static constexpr std::size_t heap_buffer_bytes = offsetof(heap_buffer, size) + sizeof(std::uint32_t);
   struct representation {
     alignas(heap_buffer) char data[max_inline_size] = {}; ///< the bytes, or a `heap_buffer`
-    unsigned char size = 0;
+    unsigned char size = 0;                               ///< or a tag
   };
 
   static std::size_t capacity_for(std::size_t size) {
     return size <= max_inline_size ? max_inline_size : allocation_size(size);
   }
-  /// The contents are unspecified.
+  static std::size_t pages_for(std::size_t size) { return (size + page_bytes - 1) / page_bytes; }
+  /// The contents are unspecified. Precondition: size <= page_bytes.
   static byte_string with_size(std::size_t size);
-  bool is_inline() const { return rep_.size != heap_tag; }
+
+  bool is_inline() const { return rep_.size <= max_inline_size; }
+  bool is_paged() const { return rep_.size == paged_tag; }
   heap_buffer heap() const {
     heap_buffer buffer{};
     std::memcpy(&buffer, rep_.data, heap_buffer_bytes);
     return buffer;
   }
-  void set_heap(heap_buffer buffer) const {
+  void set_heap(heap_buffer buffer, unsigned char tag) const {
     std::memcpy(rep_.data, &buffer, heap_buffer_bytes);
-    rep_.size = heap_tag;
+    rep_.size = tag;
   }
-  /// Precondition: the buffer has the capacity for this size.
+  /// Precondition: the buffer or the pages have this size.
   void set_size(std::size_t new_size);
+  /// Like `resize`, but leaves the new bytes unspecified.
+  void resize_for_overwrite(std::size_t new_size);
+  void fill_with_zeros(std::size_t begin, std::size_t end);
   void release();
+
+  // ---- For a string that is not paged
+
+  char* flat_data() const { return is_inline() ? rep_.data : static_cast<char*>(heap().data); }
+  std::string_view flat() const { return {flat_data(), size()}; }
+  bool is_shared() const { return !is_inline() && heap().ref_count != nullptr && *heap().ref_count > 1; }
+  bool can_reuse_buffer(std::size_t new_size) const {
+    return capacity_for(new_size) == capacity_for(size()) && !is_shared();
+  }
+  void resize_buffer(std::size_t new_size);
+  void become_first_page();
+
+  // ---- For a paged string
+
+  page_table& pages() const;
+  const byte_string& page_at(std::size_t offset) const;
+  byte_string& mutable_page_at(std::size_t offset);
+  void resize_pages(std::size_t new_size);
 
   mutable representation rep_; ///< the first copy adds the reference count
 };

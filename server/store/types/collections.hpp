@@ -3,13 +3,13 @@
 //
 // - `write_header` and `read_header` serialize the encoding for snapshots, `write` and `read` one element.
 // - `bytes` estimates heap usage, and is equal on all nodes.
+// - `keep_last` drops what `read` does not need to check the next element. Precondition: it is not empty.
 // - `free_step` frees incrementally.
 // - `encoding` serves OBJECT ENCODING. A list has only one, so it has no such function.
 //
 // Hashes, sets and sorted sets start as a listpack. One that outgrows it converts to trees, and never
-// converts back. `scan_index` returns the hash-ordered tree, or null while the collection is packed.
-// See
-// docs/decisions/0022-compact-encodings.md.
+// converts back. `scan_index` returns the hash-ordered tree, or null while the collection is packed;
+// `packed_elements` returns the listpack, or null afterwards. See docs/decisions/0022-compact-encodings.md.
 
 #include "server/store/types/hash.hpp"
 #include "server/store/types/list.hpp"

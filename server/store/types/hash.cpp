@@ -153,6 +153,14 @@ void hash::read(snapshot_parser& in) {
   }
 }
 
+void hash::keep_last() {
+  if (!unpacked())
+    return;
+  unpack().fields->keep_last();
+  if (has_expiries()) // the index must stay, because it tells `read` that each field has a time
+    *unpack().expiries = {};
+}
+
 wall_time field_expiries::find(const hashed_key_view& field) const {
   const auto* const found = by_field_.find(field);
   return found ? found->value : max_wall_time;

@@ -97,6 +97,7 @@ class hash {
     return {stored.key.view(), stored.value.view(),
             has_expiries() ? expiries()->find(stored.key) : max_wall_time};
   }
+  listpack* packed_elements() { return std::get_if<listpack>(&storage_); }
   std::size_t bytes() const;
   std::size_t free_step();
   std::string_view encoding() const { return unpacked() ? "hashtable" : "listpack"; }
@@ -104,6 +105,7 @@ class hash {
   void write(std::size_t index, std::string& out) const;
   void read_header(snapshot_parser& in);
   void read(snapshot_parser& in);
+  void keep_last();
 
  private:
   static constexpr std::size_t stride = 2; ///< listpack elements per field: its name, then its value

@@ -23,6 +23,7 @@ class list : public quicklist {
     if (!in.stopped())
       insert(size(), element);
   }
+  void keep_last() { *this = {}; }
 };
 
 } // namespace troupe::store

@@ -89,4 +89,42 @@ void listpack::splice(std::size_t index, std::size_t removed, std::span<const st
   size_ = static_cast<std::uint16_t>(new_size);
 }
 
+listpack_difference::listpack_difference(const listpack& old, const listpack& newer) {
+  std::vector<std::string_view> removed;
+  std::size_t next = 0; // where the current run of `newer` would continue
+  for (std::size_t index = 0; index < old.size(); ++index) {
+    const auto element = old[index];
+    const auto found = next < newer.size() && newer[next] == element ? next : newer.find(element);
+    if (found < newer.size()) {
+      add(false, found);
+      next = found + 1;
+    } else {
+      add(true, removed.size());
+      removed.push_back(element);
+    }
+  }
+  removed_.insert(0, removed);
+}
+
+void listpack_difference::add(bool is_removed, std::size_t index) {
+  if (auto* const last = runs_.empty() ? nullptr : &runs_.back();
+      last && last->is_removed == is_removed && std::size_t{last->first} + last->count == index)
+    ++last->count;
+  else
+    runs_.push_back({is_removed, static_cast<std::uint16_t>(index), 1});
+}
+
+listpack listpack_difference::restore(const listpack& newer) const {
+  if (runs_.size() == 1 && !runs_.front().is_removed && runs_.front().count == newer.size())
+    return newer; // a view may share it too
+  std::vector<std::string_view> elements;
+  elements.reserve(newer.size() + removed_.size());
+  for (const auto& [is_removed, first, count] : runs_)
+    for (std::size_t n = 0; n < count; ++n)
+      elements.push_back((is_removed ? removed_ : newer)[first + n]);
+  listpack old;
+  old.insert(0, elements);
+  return old;
+}
+
 } // namespace troupe::store

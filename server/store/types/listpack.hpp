@@ -9,6 +9,7 @@
 #include <span>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 namespace troupe::store {
 
@@ -44,6 +45,8 @@ class listpack {
   /// The total size of the elements.
   std::size_t data_bytes() const { return data_bytes_; }
   std::size_t heap_bytes() const { return size_ == 0 ? 0 : allocation_size(packed_size(size_, data_bytes_)); }
+  bool is_shared() const { return header_ && header_->ref_count > 1; }
+  bool shares_with(const listpack& other) const { return header_ == other.header_; }
   std::string_view operator[](std::size_t index) const {
     expects(index < size());
     const std::size_t begin = offsets()[index];
@@ -99,6 +102,30 @@ class listpack {
   header* header_ = nullptr; ///< null if there are no elements
   std::uint32_t data_bytes_ = 0;
   std::uint16_t size_ = 0;
+};
+
+/// What it takes to get an old listpack back from a newer one. After a few changes it is small, because it
+/// stores only the elements that the newer one lacks.
+class listpack_difference {
+ public:
+  listpack_difference(const listpack& old, const listpack& newer);
+
+  /// Returns the old listpack. Precondition: `newer` has the same elements as in the constructor.
+  listpack restore(const listpack& newer) const;
+  std::size_t heap_bytes() const { return runs_.capacity() * sizeof(run) + removed_.heap_bytes(); }
+
+ private:
+  /// Consecutive elements of the newer listpack, or of `removed_`.
+  struct run {
+    bool is_removed;
+    std::uint16_t first;
+    std::uint16_t count;
+  };
+
+  void add(bool is_removed, std::size_t index);
+
+  std::vector<run> runs_; ///< together they are the old listpack
+  listpack removed_;
 };
 
 } // namespace troupe::store

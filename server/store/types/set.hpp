@@ -59,6 +59,7 @@ class set {
 
   const table::member_tree* scan_index() const { return table_ ? &table_->entries() : nullptr; }
   static std::string_view entry_of(const table::member_tree::entry& stored) { return stored.key.view(); }
+  listpack* packed_elements() { return table_ ? nullptr : &packed_; }
   std::size_t bytes() const { return table_ ? table_.heap_bytes + table_->bytes() : packed_.heap_bytes(); }
   std::size_t free_step();
   std::string_view encoding() const { return table_ ? "hashtable" : is_intset_ ? "intset" : "listpack"; }
@@ -66,6 +67,10 @@ class set {
   void write(std::size_t index, std::string& out) const { write_text(out, at(index)); }
   void read_header(snapshot_parser& in);
   void read(snapshot_parser& in);
+  void keep_last() {
+    if (table_)
+      table_->keep_last();
+  }
 
  private:
   /// Returns the size of the listpack if not found.

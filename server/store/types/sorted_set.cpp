@@ -159,6 +159,15 @@ void sorted_set::read(snapshot_parser& in) {
     in.fail("member does not fit the encoding");
 }
 
+void sorted_set::keep_last() {
+  if (!trees_)
+    return;
+  const auto last = at(size() - 1);
+  trees kept;
+  kept.put(last.member, last.score);
+  *trees_ = std::move(kept);
+}
+
 std::size_t sorted_set::rank(std::string_view member) const {
   const auto found = score(member);
   expects(found.has_value());

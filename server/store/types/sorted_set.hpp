@@ -75,6 +75,7 @@ class sorted_set {
   static scored_member entry_of(const score_map::member_tree::entry& stored) {
     return {stored.value, stored.key.view()};
   }
+  listpack* packed_elements() { return trees_ ? nullptr : &packed_; }
   std::size_t bytes() const;
   std::size_t free_step();
   std::string_view encoding() const { return trees_ ? "skiplist" : "listpack"; }
@@ -82,6 +83,7 @@ class sorted_set {
   void write(std::size_t index, std::string& out) const;
   void read_header(snapshot_parser& in);
   void read(snapshot_parser& in);
+  void keep_last();
 
  private:
   struct rank_key {

@@ -133,17 +133,32 @@ void consumer_group::read_consumer(snapshot_parser& in) {
     set_active_time(name, active_time);
 }
 
-void consumer_group::read_delivery(snapshot_parser& in) {
+void consumer_group::read_delivery(snapshot_parser& in, std::size_t dropped_consumers) {
   const auto id = read_id(in);
   const auto consumer_rank = in.number();
   const auto time = read_time(in);
   const auto count = in.number(INT64_MAX);
   if (in.stopped())
     return;
-  if (consumer_rank >= consumers_.size() || (!pending_.empty() && pending_.at(pending_.size() - 1).key >= id))
+  const auto rank = consumer_rank - std::min<std::uint64_t>(consumer_rank, dropped_consumers);
+  if (rank >= consumers_.size() || (!pending_.empty() && pending_.at(pending_.size() - 1).key >= id))
     in.fail(record_out_of_order);
   else
-    deliver(id, compact_string(consumers_.at(consumer_rank).key), time, static_cast<std::int64_t>(count));
+    deliver(id, compact_string(consumers_.at(rank).key), time, static_cast<std::int64_t>(count));
+}
+
+std::size_t consumer_group::keep_last() {
+  if (consumers_.empty())
+    return 0;
+  const auto dropped = consumers_.size() - 1;
+  const auto name = consumers_.at(dropped).key;
+  consumer_group kept;
+  kept.name_bytes_ = name.heap_bytes();
+  kept.consumers_.insert(name);
+  if (!pending_.empty())
+    kept.deliver(pending_.at(pending_.size() - 1).key, name, {}, 0);
+  *this = std::move(kept);
+  return dropped;
 }
 
 // ---- stream
@@ -279,20 +294,39 @@ void stream::read_header(snapshot_parser& in) {
 }
 
 void stream::read(snapshot_parser& in) {
+  std::size_t dropped_consumers = 0;
+  read(in, dropped_consumers);
+}
+
+void stream::read(snapshot_parser& in, std::size_t& dropped_consumers) {
   const auto kind =
       in.number(static_cast<std::uint64_t>(stream_record_kind::delivery), "unknown stream record type");
   if (in.stopped())
     return;
   if (kind == static_cast<std::uint64_t>(stream_record_kind::entry))
     return read_entry(in);
-  if (kind == static_cast<std::uint64_t>(stream_record_kind::group))
+  if (kind == static_cast<std::uint64_t>(stream_record_kind::group)) {
+    dropped_consumers = 0;
     return read_group(in);
+  }
   if (groups_.empty())
     return in.fail(record_out_of_order);
   update_group(groups_.at(groups_.size() - 1).key.view(), [&](consumer_group& group) {
-    kind == static_cast<std::uint64_t>(stream_record_kind::consumer) ? group.read_consumer(in)
-                                                                     : group.read_delivery(in);
+    kind == static_cast<std::uint64_t>(stream_record_kind::consumer)
+        ? group.read_consumer(in)
+        : group.read_delivery(in, dropped_consumers);
   });
+}
+
+void stream::keep_last(std::size_t& dropped_consumers) {
+  if (groups_.empty()) {
+    entries_.trim_front(entries_.size() - 1);
+    return;
+  }
+  auto last = groups_.at(groups_.size() - 1);
+  dropped_consumers += last.value.keep_last();
+  *this = {};
+  add_group(last.key.view(), std::move(last.value));
 }
 
 void stream::read_entry(snapshot_parser& in) {

@@ -65,7 +65,10 @@ class consumer_group {
   std::size_t free_step();
   void write(std::size_t index, std::string& out) const;
   void read_consumer(snapshot_parser& in);
-  void read_delivery(snapshot_parser& in);
+  /// @param dropped_consumers  the sum of what `keep_last` has returned
+  void read_delivery(snapshot_parser& in, std::size_t dropped_consumers);
+  /// Returns the number of consumers that it has dropped.
+  std::size_t keep_last();
 
  private:
   tree<stream_id, delivery> pending_;
@@ -134,6 +137,10 @@ class stream {
   void write(snapshot_cursor& cursor, std::string& out) const;
   void read_header(snapshot_parser& in);
   void read(snapshot_parser& in);
+  /// A pending entry names its consumer by rank. So a caller of `keep_last` holds the number of consumers
+  /// that the last group has lost, which starts at 0.
+  void read(snapshot_parser& in, std::size_t& dropped_consumers);
+  void keep_last(std::size_t& dropped_consumers);
 
  private:
   void track(const consumer_group& group);

@@ -188,7 +188,7 @@ TEST_CASE("limits: BGSAVE takes a snapshot on its own node, also without new wri
 TEST_CASE("limits: a snapshot finishes although every write would drop its view") {
   loaded_cluster cluster(
       {.min_view_allowance = 0, .snapshot_after_bytes = 2'000, .snapshot_chunk_bytes = 200});
-  cluster.call(node_a, "SETRANGE filter 99999 x");
+  cluster.call(node_a, "SETRANGE filter 13999 x"); // each write copies all of it
   std::vector<client_id> clients;
   for (int bit = 0; bit < 400 && cluster.snapshot_index(node_a) == log_index{}; ++bit) {
     clients.push_back(cluster.submit(node_a, fmt::format("SETBIT filter {} 1", bit)));

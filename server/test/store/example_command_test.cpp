@@ -17,8 +17,10 @@ using enum key_flag;
 void reverse(command_context& ctx) {
   auto value = ctx.open_for_write<byte_string>(ctx[1]);
   if (value.exists()) {
-    auto& bytes = value.mutate();
-    std::reverse(bytes.data(), bytes.data() + bytes.size());
+    ctx.meter().announce(value->size());
+    auto bytes = value->substr(0);
+    std::ranges::reverse(bytes);
+    value.mutate().assign(bytes);
   }
   reply_size(ctx, value->size());
 }
@@ -46,7 +48,7 @@ TEST_CASE("the example command REVERSE reverses a string") {
   };
   state.databases[0].put_string("k", "abc");
   CHECK(run({"REVERSE", "k"}) == "3");
-  CHECK(state.databases[0].find("k")->value.as<byte_string>()->view() == "cba");
+  CHECK(state.databases[0].find("k")->value.as<byte_string>()->substr(0) == "cba");
   CHECK(run({"REVERSE", "missing"}) == "0");
 }
 

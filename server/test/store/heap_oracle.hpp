@@ -55,18 +55,16 @@ class heap_oracle {
   verdict check(const request& commands) {
     const auto op = to_operation(commands);
     const auto by_arguments = argument_bound(commands);
-    const auto by_values = value_bound(commands);
     const auto usage = run(op);
     // A limit is noticed at the next poll. A reply's buffer doubles, and the old one is still there
     // meanwhile.
     const auto by_limits = request_limit + 3 * reply_limit + (runs_lua(commands) ? 2 * request_limit : 0);
     const bool is_cheap = !usage.is_tried && !store::is_read_only(op) && has_write(commands);
-    const auto bound = by_arguments + by_values + (is_cheap ? 3 * usage.reply_bytes : by_limits);
+    const auto bound = by_arguments + (is_cheap ? 3 * usage.reply_bytes : by_limits);
     verdict result{{}, static_cast<double>(usage.peak) / static_cast<double>(bound), usage.is_refused};
     if (usage.peak > bound)
       result.violation = fmt::format("the heap grew by {} bytes, but its bound is {}", usage.peak, bound);
-    else if (is_cheap &&
-             usage.reply_bytes > by_arguments + by_values + store::max_stored_elements * 2 * mebibyte)
+    else if (is_cheap && usage.reply_bytes > by_arguments + store::max_stored_elements * 2 * mebibyte)
       result.violation = fmt::format("a cheap reply has {} bytes", usage.reply_bytes);
     else if (!is_cheap && usage.data_growth > request_limit)
       result.violation = fmt::format("the data grew by {} bytes", usage.data_growth);
@@ -146,7 +144,8 @@ class heap_oracle {
     return has_flag(commands, store::command_flag::write | store::command_flag::may_replicate);
   }
 
-  /// A few copies of the request, and a block or a tree's path for each of the first commands and arguments.
+  /// A few copies of the request, and a block, a page or a tree's path for each of the first commands and
+  /// arguments.
   std::size_t argument_bound(const request& commands) const {
     std::size_t bytes = 0, count = 0;
     for (const auto& args : commands) {
@@ -157,16 +156,6 @@ class heap_oracle {
     const auto copied_paths = snapshot_ ? std::min<std::size_t>(count, 64) * 16 * kibibyte : 0;
     return 160 * kibibyte + 4 * bytes + 256 * count +
            std::min<std::size_t>(commands.size(), 16) * 32 * kibibyte + copied_paths;
-  }
-
-  /// A command that changes a string in place may have to reallocate it.
-  std::size_t value_bound(const request& commands) const {
-    std::size_t largest = 0;
-    for (const auto& args : commands)
-      if (const auto* const stored = args.size() > 1 ? state.state().databases[0].find(args[1]) : nullptr;
-          stored && stored->value.as<store::byte_string>())
-        largest = std::max(largest, store::value_bytes(stored->value));
-    return 2 * largest;
   }
 
   /// A node does this between requests.

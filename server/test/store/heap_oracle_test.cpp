@@ -83,7 +83,9 @@ TEST_CASE("the oracle notices a meter that ignores the undo log") {
     auto& args = hashes.emplace_back(std::vector<std::string>{"HSET", std::to_string(key), "n", "0"});
     for (int field = 0; field < 250; ++field)
       args.insert(args.end(), {fmt::format("{:060}", field), std::string(60, 'v')});
-    increments.push_back({"HINCRBY", std::to_string(key), "n", "1"});
+    // After a new name, the undo log keeps the whole hash.
+    increments.push_back({"RENAME", std::to_string(key), fmt::format("h{}", key)});
+    increments.push_back({"HINCRBY", fmt::format("h{}", key), "n", "1"});
   }
   heap_oracle oracle(hashes);
   CHECK(oracle.check(increments).violation == "");

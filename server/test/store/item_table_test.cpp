@@ -16,7 +16,7 @@ namespace {
 using table_model = std::map<store::hashed_key, std::string>;
 
 std::string_view string_value(const store::shared_item& stored) {
-  return *stored->value.as<store::byte_string>();
+  return stored->value.as<store::byte_string>()->first_page();
 }
 
 /// Checks iteration and all lookups against the model.

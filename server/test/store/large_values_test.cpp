@@ -7,6 +7,7 @@
 #include <doctest/doctest.h>
 #include <fmt/format.h>
 
+#include <bitset>
 #include <cmath>
 #include <set>
 
@@ -48,9 +49,11 @@ std::pair<std::size_t, std::size_t> random_range(random_source& rng, std::size_t
   return {first, first + count};
 }
 
-/// Mostly long runs of one byte.
+/// Mostly long runs of one byte. A few have several pages.
 std::string random_bitmap(random_source& rng) {
-  std::string bytes(1 + rng.below(700), rng.bernoulli(0.5) ? '\0' : '\xFF');
+  const std::size_t max_size = rng.bernoulli(0.04) ? 3 * store::byte_string::page_bytes : 700;
+  const auto size = 1 + rng.below(max_size);
+  std::string bytes(size, rng.bernoulli(0.5) ? '\0' : '\xFF');
   for (auto changes = rng.pick(std::vector<int>{0, 1, 3, 900}); changes > 0; --changes)
     bytes[rng.below(bytes.size())] = static_cast<char>(rng.below(256));
   return bytes;
@@ -59,7 +62,7 @@ std::string random_bitmap(random_source& rng) {
 std::string to_bits(std::string_view bytes) {
   std::string bits;
   for (const char byte : bytes)
-    bits += fmt::format("{:08b}", static_cast<unsigned char>(byte));
+    bits += std::bitset<8>(static_cast<unsigned char>(byte)).to_string();
   return bits;
 }
 

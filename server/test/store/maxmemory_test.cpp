@@ -99,7 +99,7 @@ TEST_CASE("a write that replaces a large value frees the old one") {
   CHECK(node.state.state().shared.lazy_free.empty());
 }
 
-TEST_CASE("a write reports the copy of a string that a snapshot holds") {
+TEST_CASE("a write reports the copy of a page that a snapshot holds") {
   keyspace_fixture node;
   const auto allocated_by = [&](std::string_view line) {
     return node.submit(cluster::run_command{to_command(line)}).allocated_bytes;
@@ -107,7 +107,7 @@ TEST_CASE("a write reports the copy of a string that a snapshot holds") {
   CHECK(allocated_by("SETRANGE k 99999 x") >= 100'000);
   CHECK(allocated_by("SETBIT k 0 1") == 0);
   const auto snapshot = node.state.take_snapshot();
-  CHECK(allocated_by("SETBIT k 1 1") >= 100'000);
+  CHECK(allocated_by("SETBIT k 1 1") >= store::byte_string::page_bytes);
   CHECK(allocated_by("RENAME k l") < 1'000);
 }
 
@@ -179,7 +179,7 @@ TEST_CASE_FIXTURE(limited_store, "above the hard limit, only commands that canno
 TEST_CASE_FIXTURE(limited_store, "a rollback returns the memory of a string that has grown") {
   run("SETRANGE k 999 v");
   CHECK(run(multi({"APPEND k " + large, "COPY k l"})).starts_with("ERR request exceeds max-request-memory"));
-  CHECK(state.state().databases[0].find("k")->value.as<store::byte_string>()->capacity() == 1'024);
+  CHECK(state.state().databases[0].find("k")->value.as<store::byte_string>()->heap_bytes() == 1'024);
 }
 
 TEST_SUITE_END();

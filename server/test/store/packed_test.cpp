@@ -158,6 +158,27 @@ TEST_CASE("stream entries are found by ID across blocks") {
   CHECK(entries.rank(store::max_stream_id) == 5'000);
 }
 
+TEST_CASE("a difference restores the old listpack") {
+  random_source rng(1, 0);
+  const auto contents = [](const store::listpack& packed) {
+    std::vector<std::string_view> elements;
+    for (std::size_t index = 0; index < packed.size(); ++index)
+      elements.push_back(packed[index]);
+    return elements;
+  };
+  store::listpack newer;
+  for (int step = 0; step < 1'000; ++step) {
+    const auto old = newer;
+    for (auto changes = rng.below(5); changes > 0; --changes)
+      if (rng.below(40) < newer.size())
+        newer.erase(rng.below(newer.size()));
+      else
+        newer.insert(newer.size() / 2, std::string(rng.below(20), 'x')); // often a duplicate
+    const auto restored = store::listpack_difference(old, newer).restore(newer);
+    REQUIRE(contents(restored) == contents(old));
+  }
+}
+
 TEST_CASE("a byte_string matches std::string") {
   random_source rng(1, 0);
   store::byte_string actual;
@@ -175,7 +196,7 @@ TEST_CASE("a byte_string matches std::string") {
       expected.resize(std::max(expected.size(), offset + bytes.size()));
       expected.replace(offset, bytes.size(), bytes);
     }
-    REQUIRE(actual.view() == expected);
+    REQUIRE(actual.substr(0) == expected);
     REQUIRE(store::byte_string(actual).heap_bytes() == actual.heap_bytes());
   }
 }

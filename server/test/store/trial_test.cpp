@@ -152,7 +152,7 @@ TEST_CASE("a cheap write between two trials is metered too, and ends their batch
     const raft::entry logged{{1}, ++index, request(std::move(op)), {}};
     leader.apply(logged, cluster::decode_writes(logged).data(), {});
   };
-  for (int n = 0; n < 20; ++n) {
+  for (int n = 0; n < 60; ++n) {
     apply(cluster::run_command{to_command(fmt::format("SETRANGE a{} 99999 x", n))});
     lines.insert(lines.end(), {fmt::format("RENAME a{0} b{0}", n), fmt::format("APPEND b{} x", n)});
   }
@@ -212,7 +212,8 @@ TEST_CASE("the undo log counts, although the data does not grow") {
     for (int field = 0; field < 100; ++field)
       line += fmt::format(" {} {}", field, repeat("v", 60));
     nodes.run(line);
-    increments.insert(increments.end(), 6, fmt::format("HINCRBY h{} n 1", key));
+    increments.push_back(fmt::format("RENAME h{0} g{0}", key)); // so that the undo log keeps the whole hash
+    increments.insert(increments.end(), 6, fmt::format("HINCRBY g{} n 1", key));
   }
   nodes.apply(set_limit("max-request-memory", 200'000));
   CHECK(nodes.apply(multi(increments)).starts_with("ERR request exceeds max-request-memory"));
@@ -385,15 +386,16 @@ TEST_CASE("LTRIM does not copy a large element") {
   CHECK(nodes.run("LLEN l") == "1");
 }
 
-TEST_CASE("extending a large string by one byte does not double its allocation") {
+TEST_CASE("extending a large string by one byte reallocates at most a page") {
   for (const auto* const line :
-       {"APPEND s x", "SETRANGE s 2000000 x", "SETBIT s 16000000 1", "BITFIELD s SET u8 16000000 1"}) {
+       {"APPEND s x", "SETRANGE s 2097152 x", "SETBIT s 16777216 1", "BITFIELD s SET u8 16777216 1"}) {
     keyspace_fixture fixture;
-    fixture.run("SETRANGE s 1999999 x");
+    fixture.run("SETRANGE s 2097151 x"); // fills its size class
+    store::counted_heap::take_peak();
+    const auto before = store::counted_heap::bytes();
     fixture.run(line);
-    const auto& value = *fixture.state.state().databases[0].find("s")->value.as<store::byte_string>();
-    CHECK(value.size() == 2'000'001);
-    CHECK(value.capacity() < 2'500'000);
+    CHECK(store::counted_heap::take_peak() - before < 20'000);
+    CHECK(fixture.run("STRLEN s") == "2097153");
   }
 }
 

@@ -40,6 +40,8 @@ class random_writes {
     const auto other_key = fmt::format("s{}", rng.below(3));
     const std::vector<cluster::operation> favourites{
         cluster::run_command{{"SETRANGE", key, std::to_string(rng.below(600)), "large"}},
+        cluster::run_command{{"SETRANGE", key, std::to_string(page_bytes - 10 + rng.below(20)), "paged"}},
+        fill_packed(),
         cluster::run_command{{"RENAME", key, other_key}},
         cluster::run_command{{"PEXPIRE", key, std::to_string(rng.below(50))}},
         cluster::run_command{{"HSETEX", "h0", "PX", std::to_string(rng.below(50)), "FIELDS", "1", key, "v"}},
@@ -62,6 +64,15 @@ class random_writes {
   std::vector<const store::command_info*> commands;
 
  private:
+  static constexpr auto page_bytes = store::byte_string::page_bytes;
+
+  /// Makes a packed collection so large that the undo log patches it.
+  cluster::operation fill_packed() {
+    auto args = split_args(rng().pick(std::vector<std::string>{"HSET h1", "SADD t1", "ZADD z1"}));
+    for (std::int64_t n = 0; n < 120; ++n)
+      args.push_back(std::to_string(1'000'000'000'000'000 + n));
+    return cluster::run_command{to_command(args)};
+  }
   cluster::database_index random_database() {
     return static_cast<cluster::database_index>(rng().bernoulli(0.8) ? 0 : rng().below(3));
   }
@@ -171,13 +182,12 @@ TEST_CASE("memory usage and OOM verdicts depend on neither snapshots, rollbacks 
 TEST_CASE("a savepoint copies neither a large string nor the untouched parts of a collection") {
   keyspace_fixture node;
   node.run("SETRANGE s 100000 x");
-  node.run("APPEND s x"); // leaves spare capacity
   for (int n = 0; n < 1'000; ++n)
     node.run("RPUSH l element");
   const auto& database = node.state.state().databases[0];
   const auto address_of = [&](std::string_view key) -> const void* {
     const auto& value = database.find(key)->value;
-    return value.as<store::byte_string>() ? value.as<store::byte_string>()->data()
+    return value.as<store::byte_string>() ? value.as<store::byte_string>()->first_page().data()
                                           : value.as<store::list>()->at(0).data();
   };
   const auto *const string = address_of("s"), *const first_element = address_of("l");

@@ -94,13 +94,13 @@ TEST_CASE_FIXTURE(keyspace_fixture,
   CHECK(bytes == expected);
 }
 
-TEST_CASE_FIXTURE(keyspace_fixture,
-                  "a view is dropped before a write would copy a string beyond its allowance") {
+TEST_CASE_FIXTURE(keyspace_fixture, "a small write to a long string copies one page for a view") {
   state.set_min_view_allowance(0);
-  run("SETRANGE k 999999 x");
+  run("SETRANGE k 9999999 x");
   const auto writer = state.take_snapshot();
-  CHECK(heap_growth_of([this] { run("SETBIT k 0 1"); }) < 10'000);
-  CHECK(writer->is_abandoned());
+  for (const auto* const line : {"SETBIT k 0 1", "SETRANGE k 5000000 x", "APPEND k x"})
+    CHECK_MESSAGE(heap_growth_of([&] { run(line); }) < 25'000, line);
+  CHECK(!writer->is_abandoned());
 }
 
 TEST_CASE_FIXTURE(keyspace_fixture, "a snapshot names a consumer once, however many entries it has pending") {
