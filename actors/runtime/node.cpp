@@ -4,15 +4,35 @@
 
 namespace troupe::actors {
 
+namespace {
+
+/// The index of the last entry after the snapshot that matches, or 0.
+log_index find_last(const raft::stored_state& stored, bool (*matches)(const raft::entry&)) {
+  for (auto entry = stored.entries.rbegin(); entry != stored.entries.rend(); ++entry)
+    if (matches(**entry))
+      return (*entry)->index;
+  log_index found;
+  if (stored.has_evicted_entries())
+    for (auto next = stored.snapshot_index() + 1; next < stored.entries.front()->index;)
+      for (const auto& entry : stored.source->read_entries(next)) {
+        found = matches(*entry) ? entry->index : found;
+        next = entry->index + 1;
+      }
+  return found;
+}
+
+} // namespace
+
 node::node(caf::actor_system& system, std::shared_ptr<consensus_handles> handles, raft_setup raft,
-           storage& disk, host& node_host)
+           storage& disk, host& node_host, bool (*is_checksum)(const raft::entry&))
     : consensus_(std::move(handles)) {
   node_host.self = raft.self;
   // Both of these may throw, so they come before any other actor is spawned.
   raft.recovered = disk.load();
   const auto& stored = raft.recovered;
   startup_ = {stored.snapshot ? stored.snapshot->data->size() : 0, stored.snapshot_index(),
-              std::max(stored.commit, stored.snapshot_index())};
+              std::max(stored.commit, stored.snapshot_index()),
+              is_checksum ? find_last(stored, is_checksum) : log_index{}};
   consensus_->raft = spawn<raft_runner>(system, actor_kind::raft, consensus_, std::move(raft), node_host);
   consensus_->log_store = spawn<log_store>(system, actor_kind::log_store, consensus_, &disk, node_host);
 }

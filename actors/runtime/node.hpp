@@ -48,9 +48,10 @@ class node {
   /// Spawns the raft and log store actors. The subclass then spawns the others, and calls `start`.
   /// @param raft  `recovered` is loaded from `disk`
   /// @param node_host  completed for this node; pass it to the other actors
+  /// @param is_checksum  finds `startup_work::last_checksum`; may be null
   /// @throws invariant_violation if the stored state is inconsistent; storage exceptions propagate
   node(caf::actor_system& system, std::shared_ptr<consensus_handles> handles, raft_setup raft, storage& disk,
-       host& node_host);
+       host& node_host, bool (*is_checksum)(const raft::entry&) = nullptr);
 
   /// Spawns an actor that exits with this node.
   template <class Actor, class... Args>

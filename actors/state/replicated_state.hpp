@@ -16,8 +16,10 @@ namespace troupe::actors {
 /// What the router will load from storage when the node starts.
 struct startup_work {
   std::uint64_t snapshot_bytes = 0;
-  log_index snapshot_index;
-  log_index commit; ///< the entries up to here follow the snapshot
+  log_index snapshot_index = {};
+  log_index commit = {}; ///< the entries up to here follow the snapshot
+  /// The last stored entry that asks for a checksum, also if it is not known to be committed. 0: none.
+  log_index last_checksum = {};
 };
 
 struct snapshot_options {
@@ -89,10 +91,10 @@ class replicated_state {
   /// Starts a snapshot that also computes the state checksum. Aborts any snapshot in progress.
   void begin_checksum();
   bool is_snapshotting() const { return pending_.has_value(); }
+  /// Whether the snapshot in progress still reads the state.
+  bool has_parts_left() const { return pending_ && pending_->writer; }
   /// Whether parts remain, and the log store can take another.
-  bool can_write_part() const {
-    return pending_ && pending_->writer && parts_in_flight_ < max_parts_in_flight;
-  }
+  bool can_write_part() const { return has_parts_left() && parts_in_flight_ < max_parts_in_flight; }
   /// Whether the next part should precede further entries. Every value that is overwritten during a snapshot
   /// exists twice, so the snapshot must outrun the writes.
   bool is_part_overdue() const { return can_write_part() && pending_->offset < pending_->due_offset; }
@@ -101,7 +103,7 @@ class replicated_state {
   bool is_far_behind() const {
     constexpr std::uint64_t max_overdue_parts = 256;
     constexpr unsigned max_abandoned = 2;
-    return pending_ && pending_->writer &&
+    return has_parts_left() &&
            (abandoned_in_a_row_ >= max_abandoned ||
             pending_->due_offset > pending_->offset + max_overdue_parts * options_.snapshot_chunk_bytes);
   }

@@ -56,6 +56,15 @@ raft_setup make_raft_setup(const server_setup& setup) {
   return raft;
 }
 
+/// This looks at every stored entry, so it rules most of them out without decoding them.
+bool is_checksum_request(const raft::entry& entry) {
+  constexpr std::size_t max_bytes = 4 << 10; // it has no argument but its caller
+  const auto* const data = std::get_if<raft::entry_data>(&entry.payload);
+  const auto header = data && data->size() <= max_bytes ? cluster::decode_header(*data) : std::nullopt;
+  const auto payload = header && header->writes == 1 ? cluster::decode_payload(*data) : std::nullopt;
+  return payload && std::holds_alternative<cluster::request_checksum>(payload->operation);
+}
+
 host& with_traced_payloads(host& node_host) {
   node_host.pack_entry = trace::pack_log_payload;
   return node_host;
@@ -79,7 +88,8 @@ troupe::router::node_setup make_router_setup(const server_setup& setup, const st
 } // namespace
 
 server::server(server_systems systems, server_setup& setup, std::shared_ptr<server_handles> handles)
-    : node(systems.consensus, handles, make_raft_setup(setup), *setup.disk, with_traced_payloads(setup.host)),
+    : node(systems.consensus, handles, make_raft_setup(setup), *setup.disk, with_traced_payloads(setup.host),
+           is_checksum_request),
       handles_(std::move(handles)) {
   handles_->peers = spawn<peer_network>(systems.consensus, actor_kind::peer_network, handles_, setup.link,
                                         setup.script, setup.hooks, setup.host);

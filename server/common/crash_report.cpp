@@ -27,6 +27,7 @@ namespace {
 constinit thread_local std::atomic<std::uint64_t> applying_index = 0; ///< 0: none
 constinit thread_local std::atomic<std::uint64_t> applying_term = 0;
 constinit thread_local std::atomic<std::size_t> applying_offset = 0;
+constinit thread_local std::atomic<bool> is_replaying = false;
 
 struct fatal_signal {
   int number;
@@ -119,7 +120,7 @@ void on_fatal_signal(int number, siginfo_t* info, void*) {
 
 void on_failed_allocation() {
   flush_log();
-  if (applying_index.load(std::memory_order_relaxed) == 0) {
+  if (!is_applying_entry()) {
     if (previous_new_handler == nullptr)
       throw std::bad_alloc();
     set_exit_deadline(2); // That handler writes a message and exits.
@@ -143,13 +144,16 @@ void install_crash_report(const std::string& data_dir) {
     __sanitizer_set_death_callback([] { report_crash("sanitizer error"); });
 }
 
-void set_applying_entry(const raft::entry* entry, std::size_t offset) {
+void set_applying_entry(const raft::entry* entry, std::size_t offset, bool is_replay) {
   thread_local const signal_stack stack;
   if (entry != nullptr)
     applying_term.store(entry->term.value, std::memory_order_relaxed);
   applying_offset.store(offset, std::memory_order_relaxed);
+  is_replaying.store(is_replay, std::memory_order_relaxed);
   applying_index.store(entry != nullptr ? entry->index.value : 0, std::memory_order_release);
 }
+
+bool is_applying_entry() { return applying_index.load(std::memory_order_relaxed) != 0; }
 
 void report_crash(std::string_view cause) {
   const auto index = applying_index.exchange(0);
@@ -162,7 +166,9 @@ void report_crash(std::string_view cause) {
   line.append(" error: crashed while applying entry ");
   line.append_position(index, offset);
   line.append(" of term {} ({})", term, cause);
-  if (!crashed_data_dir.empty()) {
+  if (!crashed_data_dir.empty() && !is_replaying.load()) {
+    line.append(". Restart this node: it then applies the entry with nothing else in progress");
+  } else if (!crashed_data_dir.empty()) {
     line.append(". If every node crashes at this entry, the last resort is: "
                 "troupe-admin recover {} NEWDIR --before ",
                 crashed_data_dir);

@@ -16,7 +16,11 @@ void install_crash_report(const std::string& data_dir);
 
 /// Records the entry that the calling thread is applying; null: none.
 /// @param offset  the number of the entry's writes that are already applied
-void set_applying_entry(const raft::entry* entry, std::size_t offset = 0);
+/// @param is_replay  nothing else needs memory meanwhile. Only then can a crash show that the entry is at
+/// fault,
+///   so only then does the report suggest leaving it out.
+void set_applying_entry(const raft::entry* entry, std::size_t offset = 0, bool is_replay = true);
+bool is_applying_entry();
 
 /// If the calling thread is applying an entry, logs it to standard error, once. Async-signal-safe.
 void report_crash(std::string_view cause);

@@ -23,6 +23,8 @@ std::optional<proposer::rejection> proposer::on_forward_request(replica_id from,
     auto header = cluster::decode_header(write);
     if (!header)
       continue;
+    if (header->id.sequence != 0 && context_.is_catching_up) // the leader's own session comes first
+      return reject(from, request.round);
     const auto verdict = header->id.sequence == 0
                              ? admission_result::admitted
                              : term_.admission.admit(header->id, context_.applied.cluster, header->writes);

@@ -23,16 +23,19 @@ void core::handle(actors::committed& commit) {
 
 bool core::can_apply() const {
   return !backlog_.empty() && !effects_.fatal_error && !state_.loading() && responses_.has_room() &&
-         !state_.snapshots().is_far_behind();
+         !snapshots_.pauses_applying();
 }
 
-/// Applies as many entries as possible, and then serves the requests that have waited for them.
+/// Applies entries for a short while, and then serves the requests that have waited for them. The others
+/// follow in later steps, so that a long replay does not keep the node from answering.
 void core::apply_committed() {
+  constexpr duration max_time = std::chrono::milliseconds(20);
   const auto started_at = context_.now();
   const auto applied_before = state_.applied();
   std::size_t bytes = 0;
-  for (; can_apply(); backlog_.pop_front()) {
+  for (; can_apply() && context_.now() < started_at + max_time; backlog_.pop_front()) {
     apply_entry(*backlog_.front());
+    context_.update_time();
     bytes += raft::encoded_bytes(backlog_.front()->payload);
   }
   if (effects_.fatal_error)
@@ -42,7 +45,10 @@ void core::apply_committed() {
   else // a follower may acknowledge a write that a read would not see here
     replication_.reads.lease().revoke();
   if (state_.applied() != applied_before) {
-    apply_latency_.add(context_.update_time() - started_at);
+    const auto time = context_.now() - started_at;
+    apply_latency_.add(time);
+    snapshots_.add_replay_time(time);
+    loading_.add_work(time);
     clients_.on_batch_applied();
     replication_.leader.on_applied(bytes);
     disk_.on_applied(bytes);
@@ -69,10 +75,12 @@ void core::apply_write(const raft::entry& entry, const cluster::log_payload* pay
   // A crash report names the entry, but not for the reads around it, which a restart does not repeat.
   const auto& on_applying = context_.setup.hooks.on_applying;
   if (on_applying)
-    on_applying(&entry, position.offset);
+    on_applying(&entry, position.offset, context_.is_catching_up);
   auto applied = state_.apply(entry, payload, options, position);
   if (on_applying)
-    on_applying(nullptr, 0);
+    on_applying(nullptr, 0, false);
+  if (applied.is_checksum_requested && !is_checksum_obsolete(entry.index))
+    state_.begin_checksum(std::get<cluster::request_checksum>(payload->operation));
   if (payload && !applied.is_skipped)
     clients_.relay().on_applied(payload->operation, applied.result.events);
   shards_.on_applied();
@@ -82,6 +90,12 @@ void core::apply_write(const raft::entry& entry, const cluster::log_payload* pay
     fail_on_unsupported_version();
   if (context_.is_leader() && entry.term == context_.soft_state.term)
     act_as_leader(applied);
+}
+
+/// A node that catches up pauses for each checksum that it computes, and only the last one is compared.
+bool core::is_checksum_obsolete(log_index index) const {
+  return context_.is_catching_up &&
+         index < std::max(context_.setup.startup.last_checksum, monitor_.last_peer_checksum());
 }
 
 void core::act_as_leader(const applied_entry& applied) {
@@ -147,6 +161,8 @@ void core::update_loading() {
 /// Called at startup, after a batch of entries, and after a snapshot.
 void core::on_state_changed() {
   context_.gate.on_configuration(state_.configuration());
+  if (context_.is_catching_up)
+    context_.is_catching_up = !context_.has_session() && !state_.cluster().was_removed(context_.self());
   if (!replication_.writes.update_session())
     stop_soon("another node is using this node's identity: was the data directory copied?");
   if (max_pause() != reported_max_pause_) // before a script makes use of a longer timeout

@@ -216,7 +216,9 @@ void core::do_housekeeping() {
   monitor_.propose_initial_settings();
   if (replication_.leader.is_ready())
     monitor_.propose_node_memory();
+  state_.limit_views();
   snapshots_.update();
+  update_loading();
   tracer_.check_timeout();
   scripts_.check_kill_timeouts();
   clients_.exports().check_timeouts();

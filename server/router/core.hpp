@@ -88,6 +88,7 @@ class core {
   void apply_entry(const raft::entry& entry);
   /// @param payload  null if the entry has no write
   void apply_write(const raft::entry& entry, const cluster::log_payload* payload, batch_position position);
+  bool is_checksum_obsolete(log_index index) const;
   void act_as_leader(const applied_entry& applied);
   void load_snapshot_chunk();
   void update_loading();
@@ -120,8 +121,8 @@ class core {
   snapshot_scheduler snapshots_{context_, state_, replication_.writes, monitor_, disk_};
   shard_coordinator shards_{context_, state_, monitor_, disk_, replication_.time, clients_};
 
-  /// Committed entries wait here while a snapshot loads, the front end has no room for their events, or the
-  /// snapshot in progress has fallen behind. Raft gets its credit back when none is left (decision 8).
+  /// Committed entries wait here while a snapshot loads, the front end has no room for their events, or a
+  /// snapshot or checksum must come first. Raft gets its credit back when none is left (decision 8).
   std::deque<raft::entry_ptr> backlog_;
   unsigned owed_credits_ = 0;
   histogram apply_latency_;        ///< per batch of committed entries

@@ -15,7 +15,8 @@ struct hooks {
   /// With an entry just before the state machine applies each of its writes, and with null afterwards. If
   /// the write throws, the second call is omitted, so that `host::fatal` can name it.
   /// @param offset  the number of writes that precede it in the entry
-  std::function<void(const raft::entry* entry, std::size_t offset)> on_applying = nullptr;
+  /// @param is_replay  the node is catching up, and so does nothing else that needs memory
+  std::function<void(const raft::entry* entry, std::size_t offset, bool is_replay)> on_applying = nullptr;
   /// The members in the applied state, once the stored log is replayed and after each change. They exclude
   /// this node while it applies the entries that precede its join.
   std::function<void(const std::vector<cluster::peer_info>& members)> on_members_changed = nullptr;

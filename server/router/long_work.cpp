@@ -63,7 +63,12 @@ void core::do_background_work() {
   if (started_at < background_rest_until_ || !(snapshots_.step() || state_.free_step()))
     return;
   const auto finished_at = context_.update_time();
-  if (std::exchange(has_had_requests_, false) && !state_.snapshots().is_far_behind())
+  const bool is_pausing = snapshots_.pauses_applying();
+  if (is_pausing && !backlog_.empty()) {
+    loading_.add_work(finished_at - started_at);
+    update_loading();
+  }
+  if (std::exchange(has_had_requests_, false) && !is_pausing)
     background_rest_until_ = finished_at + rest_per_work * (finished_at - started_at);
 }
 

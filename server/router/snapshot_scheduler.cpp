@@ -38,9 +38,24 @@ bool snapshot_scheduler::step() {
   return true;
 }
 
+bool snapshot_scheduler::pauses_applying() const {
+  const auto& snapshots = context_.state.snapshots();
+  if (context_.is_catching_up) // the view might be what has crashed this node
+    return snapshots.has_parts_left() || snapshots.is_hashing();
+  if (!snapshots.has_parts_left())
+    return false;
+  // Once a replay would be long, the snapshot gets as much time as the entries, or slow ones would starve it.
+  return snapshots.is_far_behind() ||
+         (current_ &&
+          replay_time_ > std::max(current_->replay_time, max_replay_time()) + current_->work_time);
+}
+
 void snapshot_scheduler::write_step() {
+  const auto started_at = context_.read_clock();
   if (auto part = state_.snapshots().write_step(step_bytes))
     context_.out.snapshot_parts.push_back(std::move(*part));
+  if (current_)
+    current_->work_time += context_.read_clock() - started_at;
 }
 
 void snapshot_scheduler::begin_if_due() {
@@ -48,10 +63,12 @@ void snapshot_scheduler::begin_if_due() {
     return;
   if (state_.is_snapshotting()) {
     if (!current_) // TROUPE CHECKSUM has begun it
-      current_ = {.used_bytes = state_.keyspace().used_bytes()};
+      current_ = {.used_bytes = state_.keyspace().used_bytes(), .replay_time = replay_time_};
     return;
   }
   current_.reset();
+  if (state_.applied() < context_.setup.startup.commit) // replaying the stored log needs no space
+    return;
   const bool is_low = disk_.level_of(context_.self()) != cluster::disk_level::ok;
   // A node that skipped commands of a newer version must not persist the resulting state.
   if (state_.is_version_unsupported() || !(is_requested_ || (is_low && would_free_space()) || has_turn()))
@@ -67,7 +84,7 @@ void snapshot_scheduler::begin_if_due() {
   // A leader then keeps up to a segment for its followers.
   const auto tight_bytes = disk_.segment_bytes() / raft::compact::follower_retention_factor;
   state_.snapshots().begin_snapshot(is_low ? std::optional(tight_bytes) : std::nullopt);
-  current_ = {.used_bytes = state_.keyspace().used_bytes(), .is_tight = is_low};
+  current_ = {.used_bytes = state_.keyspace().used_bytes(), .is_tight = is_low, .replay_time = replay_time_};
   is_requested_ = false;
   due_since_.reset();
 }
@@ -84,12 +101,14 @@ void snapshot_scheduler::on_part_written(const actors::snapshot_written& respons
 }
 
 void snapshot_scheduler::on_loaded() {
+  replay_time_ = {};
   current_ = {.used_bytes = state_.keyspace().used_bytes()};
   on_stored();
 }
 
 void snapshot_scheduler::on_stored() {
   last_ = std::exchange(current_, std::nullopt).value_or(last_);
+  replay_time_ -= std::exchange(last_.replay_time, {});
   failed_.reset();
   update_estimate();
 }
@@ -126,11 +145,21 @@ bool snapshot_scheduler::would_free_space() const {
          (!last_.is_tight && stored.index != log_index{});
 }
 
+/// The time for applying entries after which a snapshot is due. A replay takes up to about three times as
+/// long, because the node waits for its turn, and applies entries while it writes the snapshot.
+duration snapshot_scheduler::max_replay_time() const {
+  return std::max<duration>(std::chrono::seconds(4), last_.work_time);
+}
+
 bool snapshot_scheduler::has_turn() {
   constexpr double stagger = 0.125; // of the interval, between two nodes
   constexpr double max_backlog = 2;
   constexpr duration max_wait = std::chrono::minutes(2);
-  const auto backlog = state_.snapshots().snapshot_backlog();
+  auto backlog = state_.snapshots().snapshot_backlog();
+  if (context_.is_catching_up) // the snapshot would pause applying, so it must be long overdue
+    return backlog >= 2 * max_backlog;
+  if (backlog > 0)
+    backlog = std::max(backlog, in_seconds(replay_time_) / in_seconds(max_replay_time()));
   if (backlog < 1) {
     due_since_.reset();
     return false;

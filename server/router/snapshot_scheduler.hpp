@@ -25,6 +25,11 @@ class snapshot_scheduler {
     disk_.set_next_snapshot_bytes(estimate_size(context_.state.keyspace().used_bytes()));
   }
 
+  /// Call after applying entries. A restart would take as long to apply them again.
+  void add_replay_time(duration time) { replay_time_ += time; }
+  /// Whether entries must wait for the snapshot or the checksum in progress.
+  bool pauses_applying() const;
+
   /// Begins a snapshot if one is due, or if the state has dropped the view of the current one. Also does the
   /// steps that must not wait, because writes would outrun them. Call when the keys, the disk space, the
   /// leader or a peer's status have changed, and once per second.
@@ -43,6 +48,8 @@ class snapshot_scheduler {
     bool is_tight = false; ///< it has kept almost none of the log
     instant time{};
     std::uint64_t available = 0;
+    duration replay_time{0}; ///< of the entries that it covers
+    duration work_time{0};   ///< spent writing it
   };
 
   void begin_if_due();
@@ -51,6 +58,7 @@ class snapshot_scheduler {
   void on_out_of_space();
   std::uint64_t estimate_size(std::uint64_t used_bytes) const;
   bool would_free_space() const;
+  duration max_replay_time() const;
   bool has_turn();
 
   const context& context_;
@@ -61,6 +69,7 @@ class snapshot_scheduler {
   attempt last_;                   ///< the newest stored snapshot
   std::optional<attempt> current_; ///< set while a snapshot is in progress
   std::optional<attempt> failed_;  ///< set if the latest one has run out of space
+  duration replay_time_{0};        ///< of the entries since `last_`
   std::optional<instant> due_since_;
   std::optional<log_index> entry_requested_after_;
   bool is_requested_ = false;

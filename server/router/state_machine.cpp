@@ -22,13 +22,11 @@ applied_entry state_machine::apply(const raft::entry& entry, const cluster::log_
   entry_allocated_bytes_ += outcome.result.allocated_bytes;
   if (position.is_last)
     progress_.record_applied(entry, std::exchange(entry_allocated_bytes_, 0));
-  if (outcome.is_checksum_requested) {
-    if (std::get<cluster::request_checksum>(payload->operation).takes_snapshot)
-      progress_.begin_checksum();
-    else
-      progress_.begin_hashing();
-  }
   return outcome;
+}
+
+void state_machine::begin_checksum(const cluster::request_checksum& request) {
+  request.takes_snapshot ? progress_.begin_checksum() : progress_.begin_hashing();
 }
 
 void state_machine::begin_load(const actors::install_snapshot& message) {

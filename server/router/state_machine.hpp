@@ -29,11 +29,12 @@ class state_machine {
   state_machine(const std::vector<replica_id>& initial_members, actors::snapshot_options snapshots = {},
                 std::uint32_t max_version = store::latest_command_version);
 
-  /// Applies one write of the next entry; see `replicated_store::apply`. Begins a checksum if it is a
-  /// `request_checksum`. `applied()` advances with the last write. Until then, the state may be read, but no
-  /// snapshot may begin.
+  /// Applies one write of the next entry; see `replicated_store::apply`. `applied()` advances with the last
+  /// write. Until then, the state may be read, but no snapshot may begin.
   applied_entry apply(const raft::entry& entry, const cluster::log_payload* payload,
                       const store::output_options& options, batch_position position = {});
+  /// Call right after a write whose result has `is_checksum_requested`.
+  void begin_checksum(const cluster::request_checksum& request);
 
   /// The entries that are executed on the result follow `applied()`.
   store::replicated_store::speculation speculate() { return store::replicated_store::speculation(store_); }
@@ -87,6 +88,8 @@ class state_machine {
   /// Frees some deleted data. Returns false if there was none.
   bool free_step() { return store_.free_step(); }
   std::unique_ptr<store::keyspace_view> open_view() { return store_.open_view(); }
+  /// See `keyspace::limit_views`.
+  void limit_views() { store_.limit_views(); }
   std::unique_ptr<store::slot_exporter> export_slot(cluster::hash_slot slot, std::size_t chunk_bytes) {
     return store_.export_slot(slot, chunk_bytes);
   }

@@ -140,6 +140,10 @@ actors::server_hooks server_process::make_hooks() {
     if (node_.is_alive)
       machine_.saved_users = users.replicated();
   };
+  hooks.router.on_applying = [this](const raft::entry* entry, std::size_t, bool) {
+    if (entry != nullptr && node_.is_alive)
+      check_no_view_before_session(*entry);
+  };
   add_lifecycle_hooks(hooks);
   return hooks;
 }
@@ -221,6 +225,16 @@ void server_process::sample_checksum() {
   if (!state().is_version_unsupported() && !state().loading())
     cluster_.history_.on_checksum(state().applied(), {node_.id, checksum(), state().keyspace().used_bytes()});
   next_checksum_ = state().applied() + checksum_interval;
+}
+
+/// If a view has made an entry crash the node, it must not do so again.
+void server_process::check_no_view_before_session(const raft::entry& entry) {
+  const auto& members = state().cluster();
+  if (!state().keyspace().state().shared.views.empty() && members.find_by_session(session_) == nullptr &&
+      !members.was_removed(node_.member))
+    cluster_.add_violation(
+        fmt::format("a restart does less: {} applies entry {} beside a view before it has a session",
+                    machine_.name, entry.index.value));
 }
 
 /// While the router stalls, the rest of the cluster keeps committing. Only credit bounds what Raft sends to

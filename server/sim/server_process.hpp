@@ -45,6 +45,7 @@ class server_process final : public node_process {
   void send_to_shard(cluster::to_shard envelope);
   void deliver(cluster::link_event event);
   void after_step(const raft::core& core, const raft::effects& effects);
+  void check_no_view_before_session(const raft::entry& entry);
   void check_mailboxes();
   const router::state_machine& state() const { return cluster_.state(node_.id); }
   virtual_disk& disk() const { return *node_.storage.disk; }

@@ -64,6 +64,7 @@ troupe_library(troupe_store INSTALL
     limits/memory_budget.cpp
     limits/meter.cpp
     limits/oom.cpp
+    limits/retention_gauge.cpp
     lua/base_library.cpp
     lua/bit_library.cpp
     lua/coroutine_library.cpp

@@ -1,8 +1,8 @@
 #include "server/store/keyspace.hpp"
 
-#include "protocol/overloaded.hpp"
 #include "server/store/dispatch/commands.hpp"
 #include "server/store/limits/oom.hpp"
+#include "server/store/limits/retention_gauge.hpp"
 #include "server/store/operations.hpp"
 #include "server/store/snapshots/snapshot_loader.hpp"
 #include "server/store/snapshots/snapshot_serializer.hpp"
@@ -27,70 +27,6 @@ constexpr std::size_t added_bytes_per_free = 16;
 constexpr std::size_t fields_per_entry = 1000;
 constexpr std::size_t added_bytes_per_field = 64;
 
-std::size_t allocated_bytes(const keyspace_data& state) {
-  std::size_t sum = 0;
-  for (const auto& database : state.databases)
-    sum += database.allocated_bytes();
-  return sum;
-}
-
-/// What an operation has allocated for its caller.
-std::size_t heap_bytes(const result& outcome) {
-  const auto text_bytes = [](const std::string& text) {
-    return text.capacity() > std::string().capacity() ? allocation_size(text.capacity() + 1) : 0;
-  };
-  const overloaded event_bytes{
-      [&](const key_ready& ready) { return text_bytes(ready.key); },
-      [&](const key_modified& modified) { return text_bytes(modified.key); },
-      [&](const notification& sent) { return text_bytes(sent.key) + text_bytes(sent.name); },
-      [&](const publication& sent) { return text_bytes(sent.channel) + text_bytes(sent.message); },
-      [](const command_executed& executed) { return allocation_size(executed.command.total_bytes()); },
-      [](const auto&) { return std::size_t{0}; },
-  };
-  auto sum = text_bytes(outcome.reply) + allocation_size(outcome.events.capacity() * sizeof(event));
-  for (const auto& next : outcome.events)
-    sum += std::visit(event_bytes, next);
-  if (const auto* const watched = std::get_if<cluster::outcomes::key_versions>(&outcome.outcome))
-    sum += allocation_size(watched->versions.capacity() * sizeof(std::uint64_t));
-  if (const auto* const executed = std::get_if<cluster::outcomes::transaction_executed>(&outcome.outcome)) {
-    constexpr std::size_t map_node_bytes = 80;
-    sum += executed->failures.size() * map_node_bytes;
-  }
-  return sum;
-}
-
-/// Measures the memory that views and savepoints keep alive: the growth of the heap that the growth of the
-/// data does not explain. It charges that to every view, because it cannot tell which one needs it.
-class retention_gauge {
- public:
-  explicit retention_gauge(keyspace_state& state)
-      : state_(state), is_needed_(!state.shared.views.empty() || state.shared.undo.is_active()),
-        before_(is_needed_ ? unexplained_bytes() : 0) {}
-
-  /// Returns the bytes that have been retained since construction, and drops the views that have too many.
-  std::size_t finish(const result& outcome = {}) const {
-    if (!is_needed_)
-      return 0;
-    const auto bytes = unexplained_bytes() - before_ - static_cast<std::int64_t>(heap_bytes(outcome));
-    for (auto* const view : state_.shared.views) {
-      view->add_retained(bytes);
-      view->make_room(0);
-    }
-    return static_cast<std::size_t>(std::max<std::int64_t>(bytes, 0));
-  }
-
- private:
-  std::int64_t unexplained_bytes() const {
-    const auto data_bytes =
-        allocated_bytes(state_) + state_.scripts.used_bytes() + state_.libraries.used_bytes();
-    return state_.shared.gauges.heap_bytes() - static_cast<std::int64_t>(data_bytes);
-  }
-
-  keyspace_state& state_;
-  bool is_needed_;
-  std::int64_t before_;
-};
-
 /// Scripts, and the BY and GET patterns of SORT_RO.
 bool reads_undeclared_keys(const command& request) {
   const auto* const info = find_command(request.args());
@@ -101,15 +37,15 @@ bool reads_undeclared_keys(const command& request) {
 
 result keyspace::apply(const entry_stamp& entry, cluster::database_index database,
                        const cluster::operation& op, const output_options& options) {
-  const retention_gauge retention(state_);
   reply out;
+  retention_gauge retention(state_, out);
   begin_entry(entry.time, options, out);
   seed_random(entry);
   state_.entry_index = entry.index;
-  const auto bytes_before = allocated_bytes(state_);
+  const auto bytes_before = state_.allocated_bytes();
   const auto heap_before = state_.shared.gauges.heap_bytes();
   auto outcome = run(database, op, true, options, out);
-  const auto growth = std::max(allocated_bytes(state_), bytes_before) - bytes_before;
+  const auto growth = std::max(state_.allocated_bytes(), bytes_before) - bytes_before;
   // A write that replaces a large value frees it lazily, so the heap grows although the data does not.
   const auto heap_growth = std::max<std::int64_t>(state_.shared.gauges.heap_bytes() - heap_before, 0);
   outcome.events = finish_entry(std::max(growth, static_cast<std::size_t>(heap_growth)));
@@ -142,8 +78,8 @@ cluster::operation keyspace::evaluate(const entry_stamp& entry, cluster::databas
 }
 
 std::vector<event> keyspace::advance_time(wall_time now, const output_options& options) {
-  const retention_gauge retention(state_);
   const reply none;
+  retention_gauge retention(state_, none);
   is_expiry_held_ = options.holds_expiry;
   begin_entry(now, options, none);
   result outcome{.events = finish_entry()};
@@ -289,10 +225,8 @@ void keyspace::load_snapshot(raft::snapshot_reader& reader) {
 }
 
 void keyspace::discard_keys() {
-  for (auto* const view : state_.shared.views) {
-    view->add_retained(INT64_MAX / 2);
-    view->make_room(0);
-  }
+  for (auto* const view : state_.shared.views)
+    view->drop();
   state_.scripts = {};
   state_.libraries = {};
   for (auto& database : state_.databases)
@@ -301,7 +235,8 @@ void keyspace::discard_keys() {
 
 bool keyspace::free_step() {
   const bool has_work = !state_.shared.lazy_free.empty();
-  const retention_gauge retention(state_);
+  const reply none;
+  retention_gauge retention(state_, none);
   state_.shared.lazy_free.drain(frees_after_entry);
   retention.finish();
   return has_work;
@@ -344,6 +279,13 @@ keyspace_data::keyspace_data() {
 }
 
 keyspace_data::~keyspace_data() = default;
+
+std::size_t keyspace_data::allocated_bytes() const {
+  std::size_t sum = 0;
+  for (const auto& database : databases)
+    sum += database.allocated_bytes();
+  return sum;
+}
 
 keyspace::keyspace(std::uint32_t max_version) : max_version_(max_version) { state_.version = max_version; }
 

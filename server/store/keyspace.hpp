@@ -84,6 +84,8 @@ class keyspace final : public snapshottable {
   bool free_step();
   /// The keys that clients can see. The view must not outlive the keyspace.
   std::unique_ptr<keyspace_view> open_view();
+  /// Drops the views that the memory budget no longer allows. Applying an entry does that too.
+  void limit_views() { keyspace_view::make_room(state_.shared, 0); }
   /// Precondition: this is a shard.
   std::unique_ptr<slot_exporter> export_slot(cluster::hash_slot slot, std::size_t chunk_bytes);
 

@@ -42,6 +42,7 @@ struct request_context {
   }
 };
 
+class retention_gauge;
 class script_request;
 
 /// The replicated state outside the databases. Copying is O(1), and a savepoint reverts all of it.
@@ -71,6 +72,8 @@ struct keyspace_data : keyspace_metadata {
 
   /// A shard has only database 0 for its clients; see slots/staging.hpp.
   std::span<const database> client_databases() const { return {databases.data(), shard ? 1 : db_count}; }
+  /// Of all databases, including the keys that have expired.
+  std::size_t allocated_bytes() const;
 
   db_context shared;
   std::vector<database> databases;
@@ -83,6 +86,7 @@ struct execution_state {
   step_counting_host default_host;
   script_host* host = &default_host;
   script_request* running_request = nullptr; ///< null unless Lua may run
+  retention_gauge* retention = nullptr;      ///< null unless an entry is being applied
   log_index entry_index;                     ///< of the current write
   /// RNG seed and stream: the position and term of the current write. Arbitrary for reads.
   std::uint64_t rng_seed = 0;

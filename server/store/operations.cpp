@@ -181,6 +181,7 @@ enum class execution : unsigned char {
 void start_read_limits(keyspace_state& state, reply& out) {
   state.meter = meter(state.shared.gauges, state.limits);
   out.set_limit(state.limits.reply_bytes);
+  out.set_budget(*state.shared.gauges.budget);
 }
 
 /// Outside a trial, throws `command_error` only if it has modified nothing.

@@ -69,6 +69,7 @@ class replicated_store final : public snapshottable {
 
   /// See `keyspace::open_view`.
   std::unique_ptr<keyspace_view> open_view() { return keyspace_.open_view(); }
+  void limit_views() { keyspace_.limit_views(); }
   /// See `keyspace::export_slot`.
   std::unique_ptr<slot_exporter> export_slot(cluster::hash_slot slot, std::size_t chunk_bytes) {
     return keyspace_.export_slot(slot, chunk_bytes);

@@ -1,5 +1,6 @@
 #include "server/store/reply.hpp"
 
+#include "server/store/limits/memory_budget.hpp"
 #include "server/store/types/byte_string.hpp"
 
 #include <fmt/format.h>
@@ -7,6 +8,7 @@
 #include <algorithm>
 #include <charconv>
 #include <cmath>
+#include <utility>
 
 namespace troupe::store {
 
@@ -28,7 +30,9 @@ bool reply::end_command(std::size_t offset) {
   has_lost_output_ = true;
   wasted_bytes_ += buffer_.size() - offset;
   truncate(offset);
-  error(fmt::format("ERR reply exceeds max-reply-size ({} bytes)", limit_));
+  error(std::exchange(lacks_memory_, false)
+            ? std::string(no_memory_error)
+            : fmt::format("ERR reply exceeds max-reply-size ({} bytes)", limit_));
   return false;
 }
 
@@ -36,6 +40,9 @@ bool reply::expect(std::size_t bytes) {
   if (is_full())
     return false;
   has_overflowed_ = bytes > max_size_ - buffer_.size();
+  if (const auto size = buffer_.size() + bytes;
+      size > buffer_.capacity() && budget_ && !has_overflowed_ && max_size_ != SIZE_MAX)
+    has_overflowed_ = lacks_memory_ = exceeds_budget(*budget_, 0, std::max(size, 2 * buffer_.capacity()));
   if (has_overflowed_ && action_ == on_overflow::abort)
     throw too_large{};
   return !has_overflowed_;

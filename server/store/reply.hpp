@@ -14,6 +14,7 @@
 namespace troupe::store {
 
 class byte_string;
+class memory_budget;
 
 /// Builds a reply. The caller must write as many elements as each array, map or set header declares.
 class reply {
@@ -63,6 +64,8 @@ class reply {
   /// Limits the total size, in bytes, for commands between `begin_command` and `end_command`. Very short
   /// replies and the overflow error always fit, so that a transaction can report on every command.
   void set_limit(std::size_t bytes) { limit_ = bytes; }
+  /// Makes a command overflow also if the budget has no room for a larger buffer. Only for reads.
+  void set_budget(memory_budget& budget) { budget_ = &budget; }
   /// Drops all further output. Used when no client of this node waits for the reply.
   void discard() { is_discarded_ = true; }
   bool is_discarded() const { return is_discarded_; }
@@ -101,6 +104,8 @@ class reply {
   bool reserve(std::size_t bytes);
 
   std::string buffer_;
+  memory_budget* budget_ = nullptr;
+  bool lacks_memory_ = false; ///< the reason for the overflow
   cluster::outcome outcome_;
   std::size_t last_error_ = SIZE_MAX; ///< its offset
   std::size_t limit_ = default_limit;

@@ -22,9 +22,13 @@ troupe_test_sources(test_server_sim all PRECOMPILE caf sim/*.cpp fuzz/*_fuzz.cpp
 # End-to-end tests of the programs.
 troupe_test(test_server_programs IO_BOUND
   LIBRARIES troupe_child_process troupe_resp troupe_frames troupe_live OpenSSL::SSL
-  RUNS troupe-admin troupe-check troupe-server troupe-server-tools troupe-sim troupe-trace crashing_apply sync_logger)
+  RUNS troupe-admin troupe-check troupe-server troupe-server-tools troupe-sim troupe-trace crashing_apply leaking_server
+       sync_logger)
 troupe_test_sources(test_server_programs all app/*_test.cpp store/real_redis.cpp)
 troupe_test_helper(crashing_apply app/crashing_apply.cpp troupe_crash_report)
+add_executable(leaking_server app/leaking_budget.cpp $<TARGET_OBJECTS:troupe-server>)
+target_link_libraries(leaking_server PRIVATE $<TARGET_PROPERTY:troupe-server,LINK_LIBRARIES>)
+add_dependencies(leaking_server troupe-server)
 add_library(sync_logger MODULE app/sync_logger.cpp)
 
 add_test(NAME "the generated pages in docs/reference are up to date"

@@ -1,35 +1,20 @@
 #include "server/app/process/resources.hpp"
 
 #include "server/app/process/control_group.hpp"
+#include "server/app/process/process_budget.hpp"
 #include "server/common/process.hpp"
 #include "server/store/limits/counted_heap.hpp"
 
-#include <fcntl.h>
 #include <jemalloc/jemalloc.h>
 #include <pthread.h>
 #include <unistd.h>
 
 #include <algorithm>
-#include <cinttypes>
-#include <cstdio>
 #include <stdexcept>
-#include <string>
-#include <utility>
 
 namespace troupe::app {
 
 namespace {
-
-using store::memory_level;
-
-std::uint64_t page_bytes() { return static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE)); }
-std::uint64_t host_bytes() { return static_cast<std::uint64_t>(::sysconf(_SC_PHYS_PAGES)) * page_bytes(); }
-
-/// The lowest limit that has been set, or UINT64_MAX.
-std::uint64_t configured_limit() {
-  const auto group = control_group::find();
-  return std::min(group ? group->limit : UINT64_MAX, common::process_data_limit().value_or(UINT64_MAX));
-}
 
 #ifdef TROUPE_HAS_JEMALLOC
 
@@ -48,105 +33,24 @@ std::int64_t thread_heap_bytes() {
   return static_cast<std::int64_t>(*allocated - *freed);
 }
 
-/// Reads the kernel's figures, so it counts all that the limits count: fragmentation, the allocator's unused
-/// pages, stacks, and the other threads' queues.
-class process_budget final : public store::memory_budget {
- public:
-  memory_level level_after(std::uint64_t bytes) override {
-    const auto now = std::chrono::steady_clock::now();
-    if (now >= measured_at_ + max_age || std::abs(thread_heap_bytes() - measured_heap_) >= max_heap_change)
-      measure(now);
-    if (level_of(bytes) != memory_level::ok && !std::exchange(has_purged_, true))
-      purge();
-    return level_of(bytes);
-  }
-
- private:
-  /// A measurement takes about a microsecond, and is repeated when either is exceeded.
-  static constexpr std::chrono::milliseconds max_age{2};
-  static constexpr std::int64_t max_heap_change = 512 << 10;
-  static constexpr std::chrono::milliseconds max_group_age{250}; ///< those statistics are slower
-
-  struct usage {
-    std::uint64_t resident = 0; ///< without mapped files
-    std::uint64_t mapped = 0;   ///< private and writable, which is what `ulimit -d` counts
-  };
-
-  /// The reserve holds a few copies of the largest entry. Larger nodes have larger windows.
-  static std::uint64_t reserve_for(std::uint64_t limit) {
-    return std::min(limit / 4, (128 << 20) + limit / 32);
-  }
-
-  memory_level level_of(std::uint64_t bytes) const {
-    const auto left = available_ - std::min(available_, bytes);
-    return left >= reserve_       ? memory_level::ok
-           : left >= reserve_ / 2 ? memory_level::low
-                                  : memory_level::critical;
-  }
-
-  usage read_usage() const {
-    char text[160] = {};
-    std::uint64_t resident = 0, shared = 0, data = 0;
-    if (::pread(statm_, text, sizeof text - 1, 0) <= 0 ||
-        std::sscanf(text, "%*u %" SCNu64 " %" SCNu64 " %*u %*u %" SCNu64, &resident, &shared, &data) != 3)
-      return {};
-    return {(resident - std::min(resident, shared)) * page_bytes(), data * page_bytes()};
-  }
-
-  void measure(std::chrono::steady_clock::time_point now) {
-    const auto used = read_usage();
-    if (group_ && now >= group_measured_at_ + max_group_age) {
-      const auto group_bytes = group_->used_bytes();
-      // The two readings are not simultaneous. A growth in between must not count as somebody else's.
-      others_ = group_bytes - std::min(group_bytes, std::max(used.resident, read_usage().resident));
-      group_measured_at_ = now;
-    }
-    const auto left = [](std::uint64_t limit, std::uint64_t bytes) { return limit - std::min(limit, bytes); };
-    available_ = std::min({left(host_bytes_, used.resident), left(data_limit_, used.mapped),
-                           group_ ? left(group_->limit, used.resident + others_) : UINT64_MAX});
-    measured_at_ = now;
-    measured_heap_ = thread_heap_bytes();
-    has_purged_ = false;
-  }
-
-  /// jemalloc keeps freed pages for about ten seconds. They go before anything that somebody needs.
-  void purge() {
-    static const auto command = "arena." + std::to_string(MALLCTL_ARENAS_ALL) + ".purge";
-    ::mallctl(command.c_str(), nullptr, nullptr, nullptr, 0);
-    measure(std::chrono::steady_clock::now());
-    has_purged_ = true;
-  }
-
-  const std::optional<control_group> group_ = control_group::find();
-  const std::uint64_t host_bytes_ = host_bytes();
-  const std::uint64_t data_limit_ = common::process_data_limit().value_or(UINT64_MAX);
-  const std::uint64_t reserve_ = reserve_for(std::min(configured_limit(), host_bytes_));
-  const int statm_ = ::open("/proc/self/statm", O_RDONLY | O_CLOEXEC); ///< stays open until the process exits
-
-  std::uint64_t available_ = UINT64_MAX; ///< below the nearest limit
-  std::uint64_t others_ = 0;             ///< what the control group uses besides this process's pages
-  std::chrono::steady_clock::time_point measured_at_, group_measured_at_;
-  std::int64_t measured_heap_ = 0;
-  bool has_purged_ = false; ///< since the last measurement
-};
-
-store::memory_budget& budget() {
-  static process_budget instance;
-  return instance;
-}
-
 #else
 
 std::int64_t thread_heap_bytes() { return store::counted_heap::bytes(); }
-store::memory_budget& budget() { return store::memory_budget::unlimited(); }
 
 #endif
 
 } // namespace
 
+std::uint64_t host_memory() {
+  return static_cast<std::uint64_t>(::sysconf(_SC_PHYS_PAGES)) *
+         static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
+}
+
 std::uint64_t process_memory_limit() {
-  const auto limit = configured_limit();
-  return limit < UINT64_MAX ? std::min(limit, host_bytes()) : host_bytes() / 2;
+  const auto group = control_group::find();
+  const auto limit =
+      std::min(group ? group->limit : UINT64_MAX, common::process_data_limit().value_or(UINT64_MAX));
+  return limit < UINT64_MAX ? std::min(limit, host_memory()) : host_memory() / 2;
 }
 
 std::uint64_t default_client_memory(std::uint64_t process_bytes) {
@@ -159,7 +63,7 @@ store::resource_gauges process_gauges() {
   thread_heap_bytes(); // fails now, instead of during a request
   return {thread_heap_bytes,
           []() -> std::chrono::nanoseconds { return std::chrono::steady_clock::now().time_since_epoch(); },
-          &budget()};
+          &process_budget(thread_heap_bytes)};
 }
 
 void use_small_thread_stacks() {

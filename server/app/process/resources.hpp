@@ -8,6 +8,9 @@
 
 namespace troupe::app {
 
+/// In bytes.
+std::uint64_t host_memory();
+
 /// The memory from which the default limits follow, in bytes: the lower of the control group's limit and
 /// `ulimit -d`, and at most the host's memory. Without either limit, half of the host's memory.
 std::uint64_t process_memory_limit();
@@ -15,9 +18,7 @@ std::uint64_t process_memory_limit();
 /// The default of `maxmemory-clients`.
 std::uint64_t default_client_memory(std::uint64_t process_bytes);
 
-/// Read jemalloc's counters, or those of a sanitizer, and the steady clock. The budget compares what each
-/// limit counts with that limit, or else the resident memory with the host's. In a sanitizer build it is
-/// unlimited, because most of the memory is then the sanitizer's.
+/// Read jemalloc's counters, or those of a sanitizer, and the steady clock. The budget is `process_budget`.
 store::resource_gauges process_gauges();
 
 /// Call before starting a thread. Unused stack space counts against `ulimit -d`.

@@ -107,8 +107,11 @@ void client_service::start_barrier() {
 }
 
 void client_service::start_export(const resp::export_request& request) {
+  // No view may be opened before this node has caught up. An empty write ends only after that.
   if (exports_.add(request))
-    start({replication::requesters::data_export{request.key}, 0, cluster::read_barrier{}});
+    start({replication::requesters::data_export{request.key}, 0,
+           context_.is_catching_up ? cluster::operation(cluster::by_node(cluster::change_settings{}))
+                                   : cluster::read_barrier{}});
 }
 
 void client_service::start_relayed(cluster::forwarded_publications message) {

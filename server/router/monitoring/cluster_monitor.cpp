@@ -292,6 +292,13 @@ bool cluster_monitor::is_reachable(replica_id id) const {
   return peer != peers_.end() && is_reachable(peer->second);
 }
 
+log_index cluster_monitor::last_peer_checksum() const {
+  log_index highest;
+  for (const auto& [id, checksum] : checksums_)
+    highest = std::max(highest, checksum.index);
+  return highest;
+}
+
 bool cluster_monitor::is_peer_snapshotting() const {
   return std::ranges::any_of(peers_, [this](const auto& peer) {
     return peer.second.report.is_snapshotting && is_reachable(peer.second);

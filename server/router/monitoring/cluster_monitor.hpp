@@ -32,6 +32,8 @@ class cluster_monitor {
   /// @param address  the sender's peer address
   bool on_report(replica_id from, const std::string& address, const cluster::status_report& report);
   void on_checksum(replica_id from, const state_checksum& checksum) { checksums_[from] = checksum; }
+  /// The highest index for which a peer has reported a checksum; 0 if there is none.
+  log_index last_peer_checksum() const;
   bool is_reachable(replica_id id) const;
   bool is_peer_snapshotting() const;
   void on_leader_changed();

@@ -12,12 +12,14 @@ namespace {
 constexpr std::uint64_t long_load_bytes = 16 << 20;
 constexpr std::uint64_t long_load_entries = 100'000;
 
+/// The work that makes a replay slow, and the rest that ends it although the node has not caught up.
+constexpr duration slow_replay_time = std::chrono::milliseconds(500);
 constexpr duration progress_interval = std::chrono::seconds(2);
 
 } // namespace
 
 loading_monitor::loading_monitor(const context& node) : context_(node) {
-  const auto& [bytes, snapshot_index, commit] = node.setup.startup;
+  const auto& [bytes, snapshot_index, commit, last_checksum] = node.setup.startup;
   if (bytes >= long_load_bytes || commit - snapshot_index >= long_load_entries)
     load_ = {bytes, snapshot_index, commit, node.now(), node.now()};
 }
@@ -32,8 +34,28 @@ void loading_monitor::on_snapshot(const raft::snapshot& snapshot) {
   load_->last_index = std::max(load_->last_index, snapshot.last_index);
 }
 
+void loading_monitor::add_work(duration time) {
+  replay_time_ += time;
+  last_work_at_ = context_.now();
+}
+
+/// Raft sends the entries in portions, so the replay may continue although all that have arrived are applied.
+/// Without a quorum it does not, and clients must then learn that the cluster is down.
+bool loading_monitor::is_replay_slow() {
+  if (!context_.is_catching_up ||
+      (context_.is_up_to_date() && context_.now() >= last_work_at_ + slow_replay_time))
+    replay_time_ = {};
+  return replay_time_ >= slow_replay_time;
+}
+
 bool loading_monitor::update() {
-  if (load_ && context_.state.applied() >= load_->last_index) {
+  const bool is_slow = is_replay_slow();
+  const auto last_known = std::max(context_.commit, context_.setup.startup.commit);
+  if (is_slow && !load_ && context_.state.applied() < last_known)
+    load_ = {0, {}, {}, context_.now() - replay_time_, context_.now()};
+  if (is_slow && load_)
+    load_->last_index = std::max(load_->last_index, last_known);
+  if (load_ && !is_slow && context_.state.applied() >= load_->last_index) {
     context_.host.log(actors::log_level::info,
                       fmt::format("loaded the data set up to index {} in {:.1f} s", load_->last_index.value,
                                   std::chrono::duration<double>(context_.now() - load_->started_at).count()));

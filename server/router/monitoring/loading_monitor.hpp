@@ -5,16 +5,18 @@
 
 namespace troupe::router {
 
-/// Tracks a load that is long enough for clients to notice: a large snapshot, or a long log at startup.
-/// Clients then get -LOADING, and the progress is logged. During a shorter load, their requests wait.
+/// Tracks a load that is long enough for clients to notice: a large snapshot, or a long or slow replay of the
+/// log. Clients then get -LOADING, and the progress is logged. During a shorter load, their requests wait.
 class loading_monitor {
  public:
   explicit loading_monitor(const context& node);
 
   /// Call when the state begins to load a snapshot.
   void on_snapshot(const raft::snapshot& snapshot);
-  /// Call whenever the state may have advanced. Returns true if loading has begun or ended since the last
-  /// call.
+  /// Call after applying entries, and after work for which they wait.
+  void add_work(duration time);
+  /// Call once per second, and whenever the state may have advanced. Returns true if loading has begun or
+  /// ended since the last call.
   bool update();
   /// Returns nullopt unless a long load is in progress.
   std::optional<resp::loading_status> status() const;
@@ -28,10 +30,13 @@ class loading_monitor {
     instant logged_at;
   };
 
+  bool is_replay_slow();
   void log_progress() const;
 
   const context& context_;
   std::optional<long_load> load_;
+  duration replay_time_{0}; ///< spent catching up, since the last rest
+  instant last_work_at_;
   bool was_loading_ = false;
 };
 

@@ -68,7 +68,7 @@ void shard_coordinator::run() {
   monitor_.advance(is_leading_);
   if (is_leading_)
     learner_.advance();
-  if (is_leading_ && monitor_.state() != nullptr) {
+  if (is_leading_ && !context_.is_catching_up && monitor_.state() != nullptr) {
     source_.advance();
     target_.advance();
   }

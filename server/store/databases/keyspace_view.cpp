@@ -31,8 +31,7 @@ keyspace_view::keyspace_view(const database& source, cluster::hash_slot slot, db
 }
 
 void keyspace_view::register_with_owner(std::size_t data_bytes) {
-  // A snapshot keeps pace with the writes, and so stays below this; see `replicated_state::is_part_overdue`.
-  allowance_ = owner_->min_view_allowance + data_bytes / 3;
+  data_bytes_ = data_bytes;
   owner_->views.push_back(this);
 }
 
@@ -82,13 +81,30 @@ void keyspace_view::add_retained(std::int64_t bytes) {
   retained_bytes_ = std::max<std::int64_t>(retained_bytes_ + bytes, 0);
 }
 
-void keyspace_view::make_room(std::size_t bytes) {
-  if (is_dropped_ || static_cast<std::size_t>(retained_bytes_) + bytes <= allowance_)
+void keyspace_view::make_room(db_context& owner, std::uint64_t bytes) {
+  if (std::ranges::all_of(owner.views, &keyspace_view::is_dropped))
     return;
+  const auto level = owner.gauges.budget->level_after(bytes);
+  const bool must_drop_all = level == memory_level::critical && bytes > 0;
+  for (auto* const view : owner.views)
+    if (!view->is_dropped_ && (must_drop_all || view->exceeds_allowance(level))) {
+      view->drop();
+      // Until it is freed, the old data shares nodes with the new, and writes keep copying them.
+      if (bytes > 0 || level != memory_level::ok)
+        owner.lazy_free.drain(SIZE_MAX);
+    }
+}
+
+/// A snapshot keeps pace with the writes, and so stays below the first allowance; see
+/// `replicated_state::is_part_overdue`. When memory is short, a view that holds little is not the cause.
+bool keyspace_view::exceeds_allowance(memory_level level) const {
+  const auto minimum = owner_->min_view_allowance;
+  return static_cast<std::size_t>(retained_bytes_) >
+         (level == memory_level::ok ? minimum + data_bytes_ / 3 : minimum / 2 + data_bytes_ / 64);
+}
+
+void keyspace_view::drop() {
   is_dropped_ = true;
-  if (bytes > 0)
-    for (auto& unread : parts_)
-      release(unread);
   release_lazily();
 }
 

@@ -1,6 +1,6 @@
 #pragma once
 
-// The keys as of one moment, for a snapshot, a checksum or an export. See docs/decisions/0036-trials.md.
+// The keys as of one moment, for a snapshot, a checksum or an export. See docs/decisions/0053-exhaustion.md.
 
 #include "server/store/databases/database.hpp"
 
@@ -42,13 +42,17 @@ class keyspace_view {
   /// Precondition: it is the view of a slot, and !is_dropped().
   const item_table::bucket& slot_items() const { return parts_.front().items; }
 
+  /// Leaves its data to the lazy-free queue. Precondition: it has an owner.
+  void drop();
   bool is_dropped() const { return is_dropped_; }
 
   /// Records memory that is no longer part of the data but has not been freed; a negative amount has been.
   void add_retained(std::int64_t bytes);
-  /// Drops the view if it exceeds its allowance, or would after a copy of `bytes`. In the second case, the
-  /// data is unshared on return.
-  void make_room(std::size_t bytes);
+  /// Drops the views that exceed their allowance, which shrinks as the process's memory runs short. At the
+  /// level `critical`, no view survives a write.
+  /// @param bytes  what the next write may copy; 0 if none is about to run. Otherwise the data of a dropped
+  ///   view is unshared on return.
+  static void make_room(db_context& owner, std::uint64_t bytes);
 
  private:
   struct part {
@@ -62,6 +66,7 @@ class keyspace_view {
   };
 
   void register_with_owner(std::size_t data_bytes);
+  bool exceeds_allowance(memory_level level) const;
   void release(part& passed);
   void release_lazily();
 
@@ -70,7 +75,7 @@ class keyspace_view {
   std::vector<std::size_t> sizes_; ///< by database
   position position_;
   std::int64_t retained_bytes_ = 0;
-  std::size_t allowance_ = 0;
+  std::size_t data_bytes_ = 0; ///< when the view was opened
   bool is_dropped_ = false;
 };
 

@@ -2,6 +2,7 @@
 
 #include "server/store/dispatch/commands.hpp"
 #include "server/store/keyspace_state.hpp"
+#include "server/store/limits/retention_gauge.hpp"
 #include "server/store/text/numbers.hpp"
 
 #include <algorithm>
@@ -95,6 +96,8 @@ exceeded_limit execute(keyspace_state& state, std::size_t db_index, arg_span arg
     const bool may_run = may_write || !changes_state(*info) || state.blocking.phase == blocking_phase::probe;
     if (!info->handler || !may_run || (uses_lua && !state.running_request))
       throw command_error{"ERR '" + display_name(*info) + "' is not allowed in this context"};
+    if (!state.shared.views.empty() && state.retention != nullptr && changes_state(*info))
+      state.retention->before_write(args);
     state.shared.current_args = args;
     state.shared.counts_lookups = info->has(command_flag::readonly) && !uses_lua;
     command_context ctx(state, db_index, args, may_write, request, out);

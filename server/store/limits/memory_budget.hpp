@@ -3,6 +3,7 @@
 // How close this process is to the memory limit that would end it. See docs/decisions/0053-exhaustion.md.
 
 #include <cstdint>
+#include <string_view>
 
 namespace troupe::store {
 
@@ -29,5 +30,14 @@ class memory_budget {
   /// A budget whose level is always `ok`.
   static memory_budget& unlimited();
 };
+
+inline constexpr std::string_view no_memory_error =
+    "OOM This node is short of memory for such a large request; this command had no effect";
+
+/// Whether a read, a trial or a script must stop, because the process is about to run out of memory. Small
+/// requests never must, so that deleting and administration always work.
+/// @param used_bytes  what it has allocated so far
+/// @param next_bytes  what it is about to allocate
+bool exceeds_budget(memory_budget& budget, std::uint64_t used_bytes, std::uint64_t next_bytes);
 
 } // namespace troupe::store

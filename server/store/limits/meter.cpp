@@ -1,5 +1,7 @@
 #include "server/store/limits/meter.hpp"
 
+#include "server/store/dispatch/command_error.hpp"
+
 #include <algorithm>
 #include <utility>
 
@@ -34,6 +36,17 @@ void meter::announce(std::uint64_t bytes) {
       static_cast<std::uint64_t>(std::max<std::int64_t>(gauges_.heap_bytes() - heap_origin_, 0));
   if (used > max_bytes_ || bytes > max_bytes_ - used)
     exceed(memory_limit);
+  check_budget(used, bytes);
+}
+
+void meter::check_budget(std::uint64_t used_bytes, std::uint64_t next_bytes) {
+  constexpr std::uint64_t bytes_per_check = 256 << 10;
+  if (!has_exceeded_budget_ && used_bytes + next_bytes >= budget_checked_at_ + bytes_per_check) {
+    budget_checked_at_ = used_bytes;
+    has_exceeded_budget_ = exceeds_budget(*gauges_.budget, used_bytes, next_bytes);
+  }
+  if (has_exceeded_budget_)
+    throw command_error{std::string(no_memory_error), true};
 }
 
 void meter::announce_stored(std::uint64_t bytes) {

@@ -24,9 +24,10 @@ struct resource_gauges {
   static constexpr std::chrono::nanoseconds poll_time{100};
 };
 
-/// Stops a read, or the trial of a write, at `max-request-memory` and `max-request-time-ms`. The functions
-/// that check a limit throw `command_error`, and keep throwing afterwards. A write may call them only while
-/// its data structures are consistent; its trial then reverts it.
+/// Stops a read, or the trial of a write, at `max-request-memory` and `max-request-time-ms`, and at the end
+/// of the process's budget. The functions that check a limit throw `command_error`, and keep throwing
+/// afterwards. A write may call them only while its data structures are consistent; its trial then reverts
+/// it.
 class meter {
  public:
   /// A meter that does not run, and accepts everything.
@@ -56,6 +57,7 @@ class meter {
 
  private:
   void on_poll();
+  void check_budget(std::uint64_t used_bytes, std::uint64_t next_bytes);
   std::chrono::nanoseconds now() const;
   [[noreturn]] void exceed(const named_limit& limit);
 
@@ -67,6 +69,8 @@ class meter {
   std::uint64_t max_bytes_ = 0;
   std::uint64_t room_bytes_ = 0;
   std::uint64_t polls_ = 0;
+  std::uint64_t budget_checked_at_ = 0; ///< the bytes that had been used then
+  bool has_exceeded_budget_ = false;
   /// Each is the reading at the start, moved by the pauses. While paused, it is minus what has been used.
   std::int64_t heap_origin_ = 0;
   std::optional<std::chrono::nanoseconds> time_origin_; ///< read late, because most reads never need it

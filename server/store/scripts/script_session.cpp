@@ -277,12 +277,16 @@ bool script_session::should_abort(std::uint64_t steps) {
     return true;
   const auto progress = host().poll(command_, steps + std::exchange(command_steps_, 0));
   elapsed_ = progress.elapsed;
+  const auto& gauges = state_.shared.gauges;
   if (progress.is_killed)
     abort_error_ =
         fmt::format("ERR Script killed by user with {} KILL; this command had no effect",
                     kind_of_script(command_) == cluster::script_kind::function ? "FUNCTION" : "SCRIPT");
   else if (progress.elapsed >= std::chrono::milliseconds(state_.limits.script_time_ms))
     abort_error_ = limit_error(state_.limits, script_time_limit);
+  else if (const auto used = gauges.heap_bytes() - heap_origin_;
+           used > 0 && exceeds_budget(*gauges.budget, static_cast<std::uint64_t>(used), 0))
+    abort_error_ = no_memory_error;
   return !abort_error_.empty();
 }
 

@@ -62,6 +62,7 @@ class script_session final : public lua::environment {
   bool denies_growth_;                     ///< DENYOOM commands fail
   std::uint64_t command_steps_ = 0;        ///< not reported to the host yet
   std::chrono::nanoseconds elapsed_{0};
+  std::int64_t heap_origin_ = state_.shared.gauges.heap_bytes();
   std::string abort_error_; ///< empty unless the script must stop
 };
 

@@ -1,4 +1,4 @@
-// Crashes under the server's crash report: crashing_apply FAULT during|batch|after|beside
+// Crashes under the server's crash report: crashing_apply FAULT during|serving|batch|after|beside
 
 #include "server/common/crash_report.hpp"
 
@@ -32,7 +32,7 @@ void crash(const std::string& fault) {
 
 void apply(const std::string& fault, const std::string& when) {
   const troupe::raft::entry entry{.term = {3}, .index = {42}, .payload = {}};
-  troupe::common::set_applying_entry(&entry, when == "batch" ? 5 : 0);
+  troupe::common::set_applying_entry(&entry, when == "batch" ? 5 : 0, when != "serving");
   if (when == "after")
     troupe::common::set_applying_entry(nullptr);
   if (when == "beside")

@@ -83,6 +83,12 @@ TEST_CASE("recover: a crash in a batch names the write") {
   CHECK(result.contains("NEWDIR --before 42.5 --term 3\n"));
 }
 
+TEST_CASE("recover: only a crash during a replay suggests leaving the entry out") {
+  const auto result = crash_program("abort", "serving");
+  CHECK(result.contains("crashed while applying entry 42 of term 3 (SIGABRT). Restart this node"));
+  CHECK_FALSE(result.contains("recover"));
+}
+
 TEST_CASE("recover: a crash after apply, or on another thread, blames no entry") {
   for (const auto* const when : {"after", "beside"}) {
     const auto result = crash_program("abort", when);
@@ -103,6 +109,7 @@ TEST_CASE("recover: a server that crashes between entries blames none") {
 TEST_CASE("recover: a write that crashes its trial never enters the log" * doctest::skip(is_sanitized)) {
   const std::vector<std::string> wrapper{"/bin/sh", "-c", "ulimit -d 400000; exec \"$0\" \"$@\""};
   server_process node;
+  node.program = LEAKING_SERVER; // it has no budget, which would refuse the write
   node.start({}, wrapper);
   redis_client client(node.port());
   REQUIRE(client.call("TROUPE LIMITS max-request-memory 2gb") == "+OK");

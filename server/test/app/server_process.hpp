@@ -72,7 +72,7 @@ class server_process {
   /// @param wrapper  a command that launches the server, such as `env`
   void start(const std::vector<std::string>& extra_args = {}, const std::vector<std::string>& wrapper = {}) {
     auto args = wrapper;
-    args.insert(args.end(), {TROUPE_SERVER, "--port", "0", "--data", data_dir()});
+    args.insert(args.end(), {program, "--port", "0", "--data", data_dir()});
     if (!initial_cluster.empty())
       args.insert(args.end(), {"--initial-cluster", initial_cluster, "--peer-port", listed_port_->text()});
     args.insert(args.end(), extra_args.begin(), extra_args.end());
@@ -117,8 +117,9 @@ class server_process {
       REQUIRE(read_output());
   }
 
-  std::string initial_cluster;    ///< for each start; empty: a lone node
-  std::vector<std::string> lines; ///< output of the current incarnation
+  std::string program = TROUPE_SERVER; ///< for each start
+  std::string initial_cluster;         ///< for each start; empty: a lone node
+  std::vector<std::string> lines;      ///< output of the current incarnation
 
  private:
   /// Returns false at end of output.

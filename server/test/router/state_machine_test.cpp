@@ -10,7 +10,8 @@ struct single_node {
   void apply(raft::payload data) {
     const raft::entry entry{{1}, {state.applied().value + 1}, std::move(data)};
     const auto payload = cluster::decode_payload(entry);
-    state.apply(entry, payload ? &*payload : nullptr, {});
+    if (state.apply(entry, payload ? &*payload : nullptr, {}).is_checksum_requested)
+      state.begin_checksum(std::get<cluster::request_checksum>(payload->operation));
   }
   void write(const cluster::operation& op) { apply(cluster::encode_payload({{"s"}, 0, op})); }
 
