@@ -23,6 +23,11 @@ jobs:
           - TROUPE_READ_CONSISTENCY=lease scripts/faults 600
           - scripts/faults --limits 600
           - scripts/faults --shards 600 5461
+          # A control group of version 2 can limit its children only if it has no processes of its own.
+          - >-
+            mkdir /sys/fs/cgroup/init && xargs -n 1 </sys/fs/cgroup/cgroup.procs >/sys/fs/cgroup/init/cgroup.procs || true;
+            TROUPE_CGROUP=/sys/fs/cgroup scripts/survival all
+          - TROUPE_JOBS=1 scripts/survival --node-size 1280 'ulimit/*'
           - scripts/upgrade
           - scripts/replay-languages
           - scripts/bench speed --rounds 1 --seconds 0.2
