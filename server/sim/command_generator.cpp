@@ -183,6 +183,11 @@ std::string command_generator::generate_arg(std::string_view name) {
     return rng_.pick(string_choices{"u8", "i8", "u3", "i5", "u63", "i64", "u1", "i17", "u64", "x"});
   if (name == "offset" && info_->name.find("BIT") != std::string_view::npos && rng_.below(4) == 0)
     return "#" + std::to_string(rng_.below(5));
+  if (is_one_of(name, {"offset", "start", "end"}) && is_one_of(info_->group, {"string", "bitmap"}) &&
+      rng_.below(10) == 0) { // around the end of a string's first page
+    const bool is_in_bits = info_->group == "bitmap" && name == "offset";
+    return std::to_string(store::byte_string::page_bytes * (is_in_bits ? 8 : 1) - 8 + rng_.below(16));
+  }
   if (name == "bit")
     return std::to_string(rng_.below(2));
   if (info_->name.starts_with("SORT") && name == "pattern")
