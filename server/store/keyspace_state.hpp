@@ -86,7 +86,7 @@ struct execution_state {
   step_counting_host default_host;
   script_host* host = &default_host;
   script_request* running_request = nullptr; ///< null unless Lua may run
-  retention_gauge* retention = nullptr;      ///< null unless an entry is being applied
+  retention_gauge* retention = nullptr;      ///< null unless an entry is being applied or tried
   log_index entry_index;                     ///< of the current write
   /// RNG seed and stream: the position and term of the current write. Arbitrary for reads.
   std::uint64_t rng_seed = 0;

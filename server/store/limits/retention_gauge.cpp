@@ -35,6 +35,14 @@ std::size_t output_bytes(const result& outcome) {
   return sum;
 }
 
+void drop_views_now(db_context& shared) {
+  for (auto* const view : shared.views)
+    if (!view->is_dropped()) {
+      view->drop();
+      shared.lazy_free.drain(SIZE_MAX);
+    }
+}
+
 } // namespace
 
 retention_gauge::retention_gauge(keyspace_state& state, const reply& out)
@@ -44,9 +52,15 @@ retention_gauge::retention_gauge(keyspace_state& state, const reply& out)
 }
 
 void retention_gauge::before_write(arg_span args) {
-  if (state_.shared.undo.is_active())
+  const auto retained = unexplained_bytes() - before_ - static_cast<std::int64_t>(out_.bytes().capacity());
+  if (state_.shared.undo.is_active()) {
+    // A trial copies whole what a view shares, but otherwise keeps only patches; see undo_log.hpp. Background
+    // work is optional, so it must not be the reason why the meter refuses a write.
+    if (std::cmp_greater(retained, state_.limits.memory_bytes / 4 * 3))
+      drop_views_now(state_.shared);
     return;
-  charge_views(unexplained_bytes() - before_ - static_cast<std::int64_t>(out_.bytes().capacity()));
+  }
+  charge_views(retained);
   // Each argument can copy a node of a tree. A command with very many has had a trial, which made the same
   // copies.
   constexpr std::uint64_t bytes_per_argument = 4 << 10;

@@ -185,6 +185,24 @@ TEST_CASE("a trial's small change to each of many values costs much less than th
   }
 }
 
+TEST_CASE("a view is dropped if its copies would make a trial fail, but not earlier") {
+  keyspace_fixture node;
+  lines changes;
+  for (int key = 0; key < 600; ++key) {
+    node.run(fmt::format("SETRANGE {} 9999 x", key));
+    changes.push_back(fmt::format("SETBIT {} 0 1", key));
+  }
+  node.run(set_limit("max-request-memory", 5'000'000));
+  auto view = node.state.take_snapshot();
+  CHECK(node.run(multi({changes.begin(), changes.begin() + 300})).starts_with("[0 0"));
+  CHECK(!view->is_abandoned());
+  for (int key = 0; key < 300; ++key)
+    node.run(fmt::format("SETBIT {} 0 0", key));
+  view = node.state.take_snapshot();
+  CHECK(node.run(multi(changes)).starts_with("[0 0"));
+  CHECK(view->is_abandoned());
+}
+
 TEST_CASE("a trial's many changes to one value cost about as much as the value") {
   keyspace_fixture node;
   node.run("HSET h" + elements(130));
