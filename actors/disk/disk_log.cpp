@@ -249,15 +249,21 @@ void disk_log::append(const batch& pending) {
     begin_segment(segments_.back().number + 1, batch_bytes);
   }
   const auto& name = segments_.back().name;
+  // Copying a small batch saves a system call. A large one must not be in memory twice.
+  constexpr std::size_t max_copied_bytes = 4 << 20;
+  const bool is_copied = records.size() <= max_copied_bytes;
   std::string bytes;
-  bytes.reserve(batch_bytes);
+  bytes.reserve(is_copied ? batch_bytes : batch_record_bytes);
   write_record(batch_record{segments_.back().key, offset_}, bytes);
-  bytes += records;
+  if (is_copied)
+    bytes += records;
   files_.write(name, offset_, bytes);
+  if (!is_copied)
+    files_.write(name, offset_ + batch_record_bytes, records);
   files_.sync(name);
   ++syncs_;
   index_->add(segments_.back().number, offset_ + batch_record_bytes, pending.entries);
-  offset_ += bytes.size();
+  offset_ += batch_bytes;
   mark_durable();
 }
 

@@ -21,12 +21,13 @@ resp::monotonic_micros to_micros(instant time) {
 client_network::client_network(caf::actor_config& config, handles_ptr<server_handles> actors,
                                resp::client_sockets* sockets, const resp::settings& settings,
                                std::string session, std::shared_ptr<running_script> script,
-                               server_hooks hooks, host node_host)
+                               store::memory_budget* budget, server_hooks hooks, host node_host)
     : actor_base(config, actor_kind::network, std::move(actors), std::move(node_host)),
       session_(std::move(session)), hooks_(std::move(hooks)),
       frontend_(
           settings, *sockets, [this](resp::request_batch batch) { send_requests(std::move(batch)); },
           to_micros(now()), std::chrono::milliseconds(host_.wall_clock().ms), std::move(script)) {
+  frontend_.server().node().set_budget(*budget);
   if (!resp::is_redis_cluster(settings.topology))
     frontend_.server().peers().enable(host_.self, cluster::initial_request_id(session_));
   if (hooks_.load_users)

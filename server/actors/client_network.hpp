@@ -14,7 +14,7 @@ class client_network : public actor_base<client_network_actor, server_handles> {
  public:
   client_network(caf::actor_config& config, handles_ptr<server_handles> actors, resp::client_sockets* sockets,
                  const resp::settings& settings, std::string session, std::shared_ptr<running_script> script,
-                 server_hooks hooks, host node_host);
+                 store::memory_budget* budget, server_hooks hooks, host node_host);
   const char* name() const override { return "network"; }
   behavior_type make_behavior() override;
 

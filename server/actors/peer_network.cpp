@@ -47,7 +47,10 @@ void peer_network::on_event(cluster::from_peer& message) {
                cluster::message(cluster::kill_response{kill->id, script_->kill(kill->kind, kill->origin)}));
   } else if (std::holds_alternative<cluster::to_clients>(message.message)) {
     send(actors_->clients, std::move(message));
-  } else if (!std::holds_alternative<cluster::forward_request>(message.message) || !is_router_stalled()) {
+  } else if (const auto bytes = forwarded_bytes(message);
+             bytes == 0 || actors_->queued_forward_bytes < max_queued_forward_bytes_) {
+    // While the router is busy, the peers retransmit their writes. They will also repeat those dropped here.
+    actors_->queued_forward_bytes += bytes;
     send(actors_->router, std::move(message));
   }
 }
@@ -57,8 +60,7 @@ void peer_network::on_event(cluster::from_shard& message) {
     send(actors_->router, std::move(message));
 }
 
-/// During a long script, retransmitted writes and the messages of other shards would pile up in the router's
-/// mailbox.
+/// During a long script, the messages of other shards would pile up in the router's mailbox.
 bool peer_network::is_router_stalled() {
   constexpr duration max_queueing_time = std::chrono::seconds(1);
   const auto script = script_->get();

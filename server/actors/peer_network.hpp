@@ -10,10 +10,13 @@ namespace troupe::actors {
 /// A server's network actor for peers. All traffic between nodes passes through it, in both directions.
 class peer_network : public actor_base<peer_network_actor, server_handles> {
  public:
+  /// @param window_bytes  of a node's writes in flight
   peer_network(caf::actor_config& config, handles_ptr<server_handles> actors, cluster::cluster_link* link,
-               std::shared_ptr<running_script> script, const server_hooks& hooks, host node_host)
+               std::shared_ptr<running_script> script, std::size_t window_bytes, const server_hooks& hooks,
+               host node_host)
       : actor_base(config, actor_kind::peer_network, std::move(actors), std::move(node_host)), link_(*link),
-        script_(std::move(script)), on_data_loss_(hooks.on_data_loss) {}
+        script_(std::move(script)), max_queued_forward_bytes_(8 * window_bytes),
+        on_data_loss_(hooks.on_data_loss) {}
   const char* name() const override { return "peer_network"; }
   behavior_type make_behavior() override;
 
@@ -33,6 +36,7 @@ class peer_network : public actor_base<peer_network_actor, server_handles> {
 
   cluster::cluster_link& link_;
   std::shared_ptr<running_script> script_;
+  std::size_t max_queued_forward_bytes_;
   decltype(server_hooks::on_data_loss) on_data_loss_;
   bool has_lost_data_ = false;
 };

@@ -91,14 +91,15 @@ server::server(server_systems systems, server_setup& setup, std::shared_ptr<serv
     : node(systems.consensus, handles, make_raft_setup(setup), *setup.disk, with_traced_payloads(setup.host),
            is_checksum_request),
       handles_(std::move(handles)) {
-  handles_->peers = spawn<peer_network>(systems.consensus, actor_kind::peer_network, handles_, setup.link,
-                                        setup.script, setup.hooks, setup.host);
+  handles_->peers =
+      spawn<peer_network>(systems.consensus, actor_kind::peer_network, handles_, setup.link, setup.script,
+                          setup.router.backpressure_window.bytes, setup.hooks, setup.host);
   handles_->router =
       spawn<server_router>(systems.router, actor_kind::router, handles_, make_router_setup(setup, startup()),
                            setup.hooks.run_other_actors, setup.host);
   handles_->clients =
       spawn<client_network>(systems.clients, actor_kind::network, handles_, setup.sockets, setup.clients,
-                            setup.session, setup.script, setup.hooks, setup.host);
+                            setup.session, setup.script, setup.router.gauges.budget, setup.hooks, setup.host);
   handles_->raft_listener = handles_->router;
   handles_->peer_network = handles_->peers;
   handles_->request_path = handles_->raft;

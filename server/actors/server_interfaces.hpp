@@ -4,6 +4,8 @@
 #include "actors/interfaces.hpp"
 #include "server/actors/server_messages.hpp"
 
+#include <atomic>
+
 namespace troupe::actors {
 
 /// Owns the client connections, and translates between RESP and typed requests.
@@ -27,6 +29,17 @@ struct server_handles : consensus_handles {
   client_network_actor clients;
   peer_network_actor peers;
   server_router_actor router;
+  /// The `forwarded_bytes` of the messages in the router's mailbox.
+  mutable std::atomic<std::size_t> queued_forward_bytes{0};
 };
+
+/// The size of the writes in a `forward_request`; 0 for other messages.
+inline std::size_t forwarded_bytes(const cluster::from_peer& received) {
+  std::size_t bytes = 0;
+  if (const auto* const request = std::get_if<cluster::forward_request>(&received.message))
+    for (const auto& write : request->writes)
+      bytes += write.size();
+  return bytes;
+}
 
 } // namespace troupe::actors

@@ -47,6 +47,8 @@ void server_router::step(Input& input) {
     ticks_.on_fired(input.deadline);
   if constexpr (std::same_as<Input, next_step>)
     next_steps_.on_fired(input.deadline);
+  if constexpr (std::same_as<Input, cluster::from_peer>)
+    actors_->queued_forward_bytes -= forwarded_bytes(input);
   auto effects = core_.step(now(), std::move(input));
   send_effects(effects);
 }

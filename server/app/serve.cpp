@@ -10,6 +10,7 @@
 #include "server/app/monitoring/recording.hpp"
 #include "server/app/process/listeners.hpp"
 #include "server/app/process/process_services.hpp"
+#include "server/app/process/queue_limits.hpp"
 #include "server/app/process/resources.hpp"
 #include "server/app/process/shutdown_latch.hpp"
 #include "server/app/process/timer_threads.hpp"
@@ -50,9 +51,8 @@ router::options router_options(const server_arguments& arguments, const cluster:
   const bool has_disk = !arguments.data_dir.empty();
   const auto memory_limit = process_memory_limit();
   const auto client_memory = arguments.clients.max_client_memory; // 0 if it is unlimited, or a percentage
-  // A write in flight exists in several buffers, and the leader holds those of all nodes.
   auto window = router::options{}.backpressure_window;
-  window.bytes = std::clamp<std::size_t>(memory_limit / 128, 4 * mebibyte, window.bytes);
+  window.bytes = queue_limits_for(memory_limit).window;
   return {.snapshots = {.snapshot_after_bytes = (has_disk ? 64 : 4) * mebibyte, .needs_data = has_disk},
           .backpressure_window = window,
           .request_timeout = timeouts.request,
@@ -65,6 +65,14 @@ router::options router_options(const server_arguments& arguments, const cluster:
           .gauges = process_gauges(),
           .memory_limit = memory_limit,
           .max_staleness = timeouts.election};
+}
+
+raft::options raft_options(const server_arguments& arguments) {
+  const auto queues = queue_limits_for(process_memory_limit());
+  auto options = actors::server_raft_options(arguments.timeouts);
+  options.max_inflight_bytes = queues.inflight;
+  options.max_uncommitted_bytes = queues.uncommitted;
+  return options;
 }
 
 bool is_sharded(const server_arguments& args) { return args.clients.topology == resp::topology::sharded; }
@@ -169,11 +177,14 @@ running_server::running_server(server_arguments args, disk::serving_node node, p
                                        disk::background_storage::sync_mode::adaptive, arguments_.retention),
       sockets_(loop_.io(), identity_.self, arguments_.clients.max_clients,
                std::bind_front(host_.log, log_level::warning)) {
+  const auto queues = queue_limits_for(process_memory_limit());
+  transport_.limit_send_queues(queues.send_queue);
+  sockets_.set_budget(*process_gauges().budget);
   listen_for_peers();
   listen_for_clients();
   transport_.set_identity({identity_.cluster_name, identity_.self, arguments_.clients.name});
   if (is_sharded(arguments_))
-    transport_.enable_shards();
+    transport_.enable_shards({.total_queue_bytes = queues.to_shards});
   auto& clients = client_actors_.system();
   // A node without a disk never has peers, and saves two thread switches per request.
   auto& consensus = arguments_.data_dir.empty() ? clients : consensus_.actors().system();
@@ -243,7 +254,7 @@ actors::server_setup running_server::setup() {
           .http_port =
               peers_reach_http ? arguments_.advertised_http_port.value_or(http_->port()) : std::uint16_t{0},
           .cluster_name = identity_.cluster_name,
-          .raft = actors::server_raft_options(arguments_.timeouts),
+          .raft = raft_options(arguments_),
           .router = router_options(arguments_, node_.gate())};
 }
 

@@ -1,5 +1,6 @@
 #include "server/net/http_server.hpp"
 
+#include "server/net/descriptors.hpp"
 #include "server/net/thread_priority.hpp"
 #include "server/resp/text.hpp"
 #include "server/store/acl/password.hpp"
@@ -23,7 +24,6 @@ namespace {
 namespace http = boost::beast::http;
 using request = http::request<http::empty_body>;
 
-constexpr std::size_t max_http_connections = 32;
 constexpr std::size_t max_header_bytes = 8 << 10;
 /// Covers receiving the request and sending the response.
 constexpr std::chrono::seconds http_timeout(30);
@@ -181,7 +181,7 @@ void http_server::listen(const std::string& address, std::uint16_t port) {
 void http_server::on_accept(asio::ip::tcp::socket socket) {
   if (tls_ == nullptr)
     return add_connection(make_plain_stream(std::move(socket)));
-  if (handshakes_.size() == max_http_connections)
+  while (handshakes_.size() >= max_strangers(socket))
     handshakes_.evict_oldest();
   handshakes_.start(std::move(socket), *tls_,
                     [this](std::unique_ptr<stream> accepted) { add_connection(std::move(accepted)); });
@@ -190,7 +190,7 @@ void http_server::on_accept(asio::ip::tcp::socket socket) {
 /// At the connection limit, closes the oldest connection, so that idle ones cannot lock out new requests.
 void http_server::add_connection(std::unique_ptr<stream> accepted) {
   connections_.remove_if([](const auto& weak) { return weak.expired(); });
-  if (connections_.size() == max_http_connections) {
+  while (connections_.size() >= max_strangers(accepted->socket())) {
     if (const auto oldest = connections_.front().lock())
       oldest->close();
     connections_.pop_front();

@@ -1,5 +1,6 @@
 #include "server/net/tcp_sockets.hpp"
 
+#include "server/net/descriptors.hpp"
 #include "server/net/stream.hpp"
 
 #include <fmt/format.h>
@@ -14,7 +15,7 @@ namespace {
 constexpr std::size_t max_excess_clients = 64;
 /// How long a dead client can occupy a connection slot.
 constexpr std::chrono::minutes keepalive_timeout(5);
-/// Read buffer sizes. A client that fills the small buffer gets the large one.
+/// Read buffer sizes. A client that fills the small buffer gets a larger one.
 constexpr std::size_t small_buffer_bytes = 4 << 10;
 constexpr std::size_t large_buffer_bytes = 64 << 10;
 
@@ -57,13 +58,16 @@ std::uint16_t tcp_sockets::listen(const std::string& address, std::uint16_t port
 }
 
 void tcp_sockets::on_accept(asio::ip::tcp::socket socket, resp::service service, asio::ssl::context* tls) {
-  if (count_of(service) > max_clients_ + max_excess_clients)
+  const bool lacks_descriptors = has_reserved_descriptor(socket);
+  if (handshakes_.size() > 0 &&
+      (lacks_descriptors || count_of(service) + handshakes_.size() >= max_clients_ ||
+       !resp::has_memory_for_connection(*budget_, handshakes_.size())))
+    handshakes_.evict_oldest();
+  if (lacks_descriptors || count_of(service) > max_clients_ + max_excess_clients)
     return;
   enable_keepalive(socket, keepalive_timeout);
   if (tls == nullptr)
     return add(make_plain_stream(std::move(socket)), service);
-  if (handshakes_.size() > 0 && count_of(service) + handshakes_.size() >= max_clients_)
-    handshakes_.evict_oldest();
   handshakes_.start(std::move(socket), *tls,
                     [this, service](std::unique_ptr<stream> accepted) { add(std::move(accepted), service); });
 }
@@ -96,9 +100,20 @@ void tcp_sockets::start_read(resp::client_id client) {
       asio::buffer(socket->input),
       [this, client, socket](boost::system::error_code error, std::size_t bytes) {
         events_.emplace_back(resp::socket_read{client, socket->input.substr(0, bytes), error.failed()});
-        if (bytes == socket->input.size() && bytes < large_buffer_bytes)
-          socket->input.resize(large_buffer_bytes);
+        if (bytes == small_buffer_bytes && bytes == socket->input.size() && sockets_.contains(client))
+          grow_input(*socket);
       });
+}
+
+/// A pending read keeps its buffer while the client is idle, so the more sockets have grown, the less they
+/// get.
+void tcp_sockets::grow_input(open_socket& socket) {
+  constexpr std::size_t shared_bytes = 8 << 20;
+  if (const auto bytes = std::min(shared_bytes / (grown_inputs_ + 1), large_buffer_bytes);
+      bytes > small_buffer_bytes) {
+    socket.input.resize(bytes);
+    ++grown_inputs_;
+  }
 }
 
 bool tcp_sockets::write(resp::client_id client, resp::output_chunk& chunk) {
@@ -125,6 +140,7 @@ void tcp_sockets::close(resp::client_id client) {
   const auto socket = std::move(sockets_.extract(client).mapped());
   socket->stream->close();
   --count_of(socket->service);
+  grown_inputs_ -= socket->input.size() > small_buffer_bytes ? 1 : 0;
 }
 
 } // namespace troupe::net

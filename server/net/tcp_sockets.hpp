@@ -26,6 +26,9 @@ class tcp_sockets : public resp::client_sockets {
   /// @throws boost::system::system_error if the address cannot be bound
   std::uint16_t listen(const std::string& address, std::uint16_t port, resp::service service,
                        asio::ssl::context* tls);
+  /// Limits the TLS handshakes, of which the front end does not know.
+  /// @param budget  must outlive this object
+  void set_budget(store::memory_budget& budget) { budget_ = &budget; }
   void stop_listening() { listeners_.clear(); }
 
   /// Starts the requested reads, and returns the events since the last call. Call when the actors are idle:
@@ -44,11 +47,14 @@ class tcp_sockets : public resp::client_sockets {
   void on_accept(asio::ip::tcp::socket socket, resp::service service, asio::ssl::context* tls);
   void add(std::unique_ptr<stream> accepted, resp::service service);
   void start_read(resp::client_id client);
+  void grow_input(open_socket& socket);
   std::size_t& count_of(resp::service service) { return counts_[static_cast<std::size_t>(service)]; }
 
   asio::io_context& io_;
   std::size_t max_clients_; ///< per service
   std::function<void(const std::string&)> warn_;
+  store::memory_budget* budget_ = &store::memory_budget::unlimited();
+  std::size_t grown_inputs_ = 0; ///< the sockets whose read buffer is not the small one
   bool has_logged_accept_error_ = false;
   std::vector<std::unique_ptr<listener>> listeners_;
   pending_handshakes handshakes_;

@@ -17,8 +17,12 @@ class frame_reader {
   explicit frame_reader(std::size_t buffer_bytes) : buffer_bytes_(buffer_bytes) {}
 
   asio::mutable_buffer prepare() {
-    if (end_ == buffer_.size())
-      buffer_.resize(std::max(buffer_bytes_, buffer_.size() * 2));
+    if (end_ == buffer_.size()) {
+      std::string larger(std::max(buffer_bytes_, frame_end_ > end_ ? frame_end_ : 2 * end_),
+                         '\0'); // `resize` might double the capacity
+      std::copy(buffer_.begin(), buffer_.end(), larger.begin());
+      buffer_.swap(larger);
+    }
     return asio::buffer(buffer_.data() + end_, buffer_.size() - end_);
   }
   void commit(std::size_t bytes) { end_ += bytes; }
@@ -39,6 +43,7 @@ class frame_reader {
       return fail(fmt::format("frame too large: {} bytes", bytes));
     if (end_ - begin_ < sizeof bytes + bytes) {
       compact();
+      frame_end_ = sizeof bytes + bytes;
       return std::nullopt;
     }
     auto decoded = decode(std::string_view(buffer_).substr(begin_ + sizeof bytes, bytes), error_);
@@ -67,6 +72,7 @@ class frame_reader {
   std::size_t buffer_bytes_ = frame_buffer_bytes;
   std::string buffer_;
   std::size_t begin_ = 0, end_ = 0; ///< the unread range of `buffer_`
+  std::size_t frame_end_ = 0;       ///< of the incomplete frame, which begins the buffer
   std::string error_;
 };
 

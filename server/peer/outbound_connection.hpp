@@ -14,8 +14,9 @@ namespace troupe::peer {
 
 using namespace std::chrono_literals;
 
-/// The send queue limit. One frame may exceed it; further frames are dropped.
+/// Above it, even small frames are dropped.
 inline constexpr std::size_t max_send_queue_bytes = 64 << 20;
+inline constexpr std::size_t large_frame_bytes = 64 << 10;
 
 class tcp_transport::outbound_connection final : public framed_connection<outbound_connection>,
                                                  private connector::owner {
@@ -43,10 +44,14 @@ class tcp_transport::outbound_connection final : public framed_connection<outbou
   const std::string& endpoint() const { return endpoint_; }
 
   void send(const frame& message) {
-    if (!is_open_ || send_queue_.size() > max_send_queue_bytes) {
+    const auto bytes = encoding::encoded_size(message);
+    const bool is_large = bytes >= large_frame_bytes;
+    if (!is_open_ || send_queue_.size() > (is_large ? transport_.send_queue_limit_ : max_send_queue_bytes)) {
       ++traffic_.dropped_messages;
       return;
     }
+    if (is_large) // otherwise the next heartbeat would double the queue's capacity
+      send_queue_.reserve(send_queue_.size() + bytes + large_frame_bytes);
     append_frame(send_queue_, message);
     ++queued_messages_;
     write();
@@ -177,7 +182,7 @@ class tcp_transport::outbound_connection final : public framed_connection<outbou
     if (std::exchange(is_open_, false))
       stream_->close();
     endpoint_.clear();
-    send_queue_.clear(); // these frames must not reach the next connection
+    std::string().swap(send_queue_); // these frames must not reach the next connection
     traffic_.dropped_messages += std::exchange(queued_messages_, 0);
   }
 

@@ -1,5 +1,6 @@
 #include "server/peer/tcp_transport.hpp"
 
+#include "server/net/descriptors.hpp"
 #include "server/peer/inbound_connection.hpp"
 #include "server/peer/outbound_connection.hpp"
 #include "server/peer/shard_link.hpp"
@@ -11,7 +12,6 @@ namespace troupe::peer {
 
 namespace {
 
-constexpr std::size_t max_unauthenticated_peers = 32;
 constexpr duration seed_interval = 2s;
 constexpr duration first_seed_delay = 500ms; // gives the peers time to connect at their old addresses
 
@@ -68,7 +68,7 @@ void tcp_transport::on_accept(asio::ip::tcp::socket socket) {
   net::enable_keepalive(socket, peer_timeout_);
   if (tls_ == nullptr)
     return add_inbound(net::make_plain_stream(std::move(socket)));
-  if (handshakes_.size() == max_unauthenticated_peers)
+  while (handshakes_.size() >= net::max_strangers(socket))
     handshakes_.evict_oldest();
   handshakes_.start(std::move(socket), *tls_,
                     [this](std::unique_ptr<net::stream> accepted) { add_inbound(std::move(accepted)); });
@@ -78,7 +78,7 @@ void tcp_transport::on_accept(asio::ip::tcp::socket socket) {
 void tcp_transport::add_inbound(std::unique_ptr<net::stream> accepted) {
   unauthenticated_.remove_if(
       [](const auto& inbound) { return inbound.expired() || !inbound.lock()->is_unauthenticated(); });
-  if (unauthenticated_.size() == max_unauthenticated_peers) {
+  while (unauthenticated_.size() >= net::max_strangers(accepted->socket())) {
     unauthenticated_.front().lock()->close();
     unauthenticated_.pop_front();
   }

@@ -88,6 +88,8 @@ class tcp_transport : public cluster::cluster_link {
   void advertise(host_port address) { advertised_ = std::move(address); }
   /// Raises the time after which an unresponsive TCP connection is dropped. Call before connections are made.
   void raise_peer_timeout(std::chrono::seconds timeout) { peer_timeout_ = std::max(peer_timeout_, timeout); }
+  /// Large frames are dropped while more than this many bytes wait for their peer.
+  void limit_send_queues(std::size_t bytes) { send_queue_limit_ = bytes; }
   /// Lets this node talk to those of other shards. Call after `set_identity` and `raise_peer_timeout`.
   void enable_shards(const shard_link_limits& limits = {});
   /// How long a peer with the same settings may need to connect once its name for this node resolves.
@@ -151,6 +153,7 @@ class tcp_transport : public cluster::cluster_link {
   callbacks callbacks_;
   log_limiter log_limiter_;
   std::chrono::seconds peer_timeout_ = min_peer_timeout;
+  std::size_t send_queue_limit_ = 64 << 20;
   rejoin_handler on_rejoin_response_; ///< null unless this node is rejoining
   std::vector<std::unique_ptr<net::listener>> listeners_;
   std::map<replica_id, std::shared_ptr<outbound_connection>> outbound_; ///< one per peer with a known address

@@ -8,6 +8,7 @@ troupe_library(troupe_resp INSTALL
     access/acl_log.cpp
     access/login.cpp
     access/redaction.cpp
+    clients/backpressure.cpp
     clients/barrier_waiters.cpp
     clients/client_list.cpp
     clients/monitor_feed.cpp

@@ -3,7 +3,9 @@
 
 #include "protocol/fields.hpp"
 #include "server/resp/client_id.hpp"
+#include "server/resp/limits.hpp"
 #include "server/resp/settings.hpp"
+#include "server/store/limits/memory_budget.hpp"
 
 #include <cstdint>
 #include <memory>
@@ -38,6 +40,14 @@ struct socket_written {
 };
 
 using socket_event = std::variant<socket_opened, socket_read, socket_written>;
+
+/// Whether a port may have so many connections. A few are always allowed, so that an operator can connect.
+/// The others stop short of the reserve, because idle connections would never give it back.
+inline bool has_memory_for_connection(store::memory_budget& budget, std::size_t connections) {
+  constexpr std::size_t always_allowed = 256;
+  return connections <= always_allowed ||
+         budget.level_after(2 * max_command_bytes) == store::memory_level::ok;
+}
 
 /// The bytes of one write.
 struct output_chunk {

@@ -98,7 +98,11 @@ void frontend::on_responses(response_batch& batch) {
 void frontend::on_response(store_reply& reply) {
   if (!receiver_counts_.empty())
     reply.bytes = with_receiver_counts(reply.bytes);
-  if (auto* const receiver = find(reply.key.client)) {
+  if (auto* const receiver = find(reply.key.client);
+      receiver == nullptr || receiver->connection.is_closed()) {
+    data_.clients().on_late_reply(reply.key);
+    sentinel_.clients().on_late_reply(reply.key);
+  } else {
     on_reply(receiver->server, receiver->connection, reply.key.ticket,
              {std::move(reply.bytes), std::move(reply.outcome)});
     backend_.wake(reply.key.client);
@@ -292,7 +296,9 @@ void frontend::flush(client_id id) {
     closer_.close_socket(connection, woken->is_reading);
     woken->server.remove(connection);
     clients_.erase(id);
-  } else if (!woken->is_reading && connection.wants_input()) {
+    backend_.wake(id); // another round, in which the clients that wait for its memory can go on
+  } else if (!woken->is_reading && connection.wants_input() &&
+             woken->server.backpressure().may_read(connection)) {
     woken->is_reading = true;
     sockets_.read(id);
   }

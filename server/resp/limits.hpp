@@ -41,12 +41,17 @@ inline constexpr std::size_t initial_reply_estimate = max_estimated_reply_bytes 
 inline constexpr std::size_t output_hard_limit = 256 * mebibyte;
 inline constexpr std::size_t pubsub_output_limit = 32 * mebibyte;
 
-/// The keys that CLIENT TRACKING remembers for all clients. Above it, keys are invalidated early.
+/// The keys that CLIENT TRACKING remembers for all clients, unless half of `maxmemory-clients` is less. Above
+/// it, keys are invalidated early.
 inline constexpr std::size_t max_tracking_table_bytes = 256 * mebibyte;
 /// The BCAST prefixes of one client.
 inline constexpr std::size_t max_tracking_prefix_bytes = mebibyte;
 
-/// Buffers up to this capacity are kept for reuse.
-inline constexpr std::size_t retained_buffer_bytes = 16 * kibibyte;
+/// A client that holds less is small: it is read even while memory is short, and a full budget does not
+/// disconnect it.
+inline constexpr std::size_t large_request_bytes = 64 * kibibyte;
+
+/// Buffers up to this capacity are kept for reuse. They do not count as the client's memory.
+inline constexpr std::size_t retained_buffer_bytes = 2 * kibibyte;
 
 } // namespace troupe::resp

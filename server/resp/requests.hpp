@@ -40,8 +40,8 @@ struct unblock_request {
   TROUPE_CODED_FIELDS("unblock_request", 4, key, with_error);
 };
 
-/// The client has gone. Its blocking command must not consume any more data, and its export and its withheld
-/// replies end.
+/// The client has gone. Its blocking command must not consume any more data, and its export ends. Each of its
+/// `store_request`s still gets a reply, which tells that the router has freed it.
 struct cancel_request {
   cluster::request_key key;
   TROUPE_CODED_FIELDS("cancel_request", 5, key);

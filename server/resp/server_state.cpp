@@ -22,6 +22,8 @@ void server_state::check_timeouts() {
     peers_.on_tick();
     barrier_waiters_.on_tick();
   }
+  if (now() >= backpressure_.next_deadline())
+    backpressure_.on_tick();
   if (now() - sampled_at_ < std::chrono::seconds(1))
     return;
   recorder_.update_rates(now() - std::exchange(sampled_at_, now()));

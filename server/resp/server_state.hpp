@@ -4,6 +4,7 @@
 // it.
 
 #include "server/resp/access/acl_log.hpp"
+#include "server/resp/clients/backpressure.hpp"
 #include "server/resp/clients/barrier_waiters.hpp"
 #include "server/resp/clients/monitor_feed.hpp"
 #include "server/resp/tracking/tracking.hpp"
@@ -21,7 +22,7 @@ class server_state {
   void check_timeouts();
   monotonic_micros next_deadline() const {
     return std::min({pause_ == pause_mode::none ? monotonic_micros::max() : paused_until_,
-                     peers_.next_deadline(), tracking_.next_deadline()});
+                     peers_.next_deadline(), tracking_.next_deadline(), backpressure_.next_deadline()});
   }
   monotonic_micros now() const { return backend_.now(); }
   unix_micros unix_time() const { return backend_.unix_time(); }
@@ -41,6 +42,7 @@ class server_state {
   server_statistics& statistics() { return recorder_.counters(); }
   client_list& clients() { return clients_; }
   const client_list::by_id& connections() const { return clients_.all(); }
+  resp::backpressure& backpressure() { return backpressure_; }
   monitor_feed& monitors() { return monitors_; }
   resp::barrier_waiters& barrier_waiters() { return barrier_waiters_; }
   pubsub& channels() { return channels_; }
@@ -79,6 +81,7 @@ class server_state {
   resp::acl_log acl_log_;
   statistics_recorder recorder_{settings_, backend_};
   client_list clients_{settings_, backend_, recorder_};
+  resp::backpressure backpressure_{settings_, backend_, clients_};
   monitor_feed monitors_{backend_, clients_};
   resp::barrier_waiters barrier_waiters_{settings_, backend_, clients_};
   pubsub channels_{clients_};

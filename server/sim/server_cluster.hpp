@@ -72,6 +72,10 @@ class server_cluster : public virtual_cluster {
   void remount(replica_id id);
   /// Gives the lone node of `cluster_origin::growth` its list, and restarts it unless it is down.
   void grow();
+  /// The node's memory budget has at least this level from now on, also after a restart.
+  void set_memory_level(replica_id id, store::memory_level level) {
+    machines_.at(id.value).memory_level = level;
+  }
   /// These two apply from the node's next start.
   void set_name(replica_id id, std::string name) { machines_.at(id.value).name = std::move(name); }
   void set_version(replica_id id, std::uint32_t version) { machines_.at(id.value).version = version; }
@@ -126,6 +130,7 @@ class server_cluster : public virtual_cluster {
     store::user_table_ptr saved_users{};                    ///< stands for the file that troupe-server keeps
     std::vector<std::pair<log_index, log_index>> skipped{}; ///< ranges that exclude their first index
     bool has_list = true;
+    store::memory_level memory_level = store::memory_level::ok;
     std::uint64_t volume = 0;                  ///< identifies the directory among those of all machines
     std::optional<std::string> cluster_name{}; ///< set once the node has served from this directory
   };
@@ -144,6 +149,7 @@ class server_cluster : public virtual_cluster {
   void check_restored_gate();
 
   server_settings settings_;
+  instant started_at_ = now();
   std::vector<machine> machines_;
   stream_network streams_;
   virtual_sockets sockets_;

@@ -100,7 +100,7 @@ actors::server_setup server_process::make_setup() {
     setup.router.initial_settings.push_back({"stale-reads", "yes"});
   if (settings.node_memory > 0)
     setup.router.memory_limit = settings.node_memory + (std::uint64_t{node_.id.value} << 20);
-  setup.router.gauges = {store::counted_heap::bytes};
+  setup.router.gauges = {.heap_bytes = store::counted_heap::bytes, .budget = &budget_};
   setup.router.min_view_allowance = settings.min_view_allowance;
   setup.router.checksum_interval = settings.checksum_interval;
   setup.cluster_name = identity.cluster_name;

@@ -5,6 +5,7 @@
 #include "server/actors/server.hpp"
 #include "server/disk/lifecycle.hpp"
 #include "server/sim/server_cluster.hpp"
+#include "server/sim/virtual_budget.hpp"
 
 #include <deque>
 
@@ -54,6 +55,8 @@ class server_process final : public node_process {
   virtual_node& node_;
   server_cluster::machine& machine_;
   std::string session_;
+  virtual_budget budget_{cluster_, cluster_.started_at_, node_.id, cluster_.settings_.memory_faults,
+                         machine_.memory_level};
   virtual_link link_;
   std::optional<actors::server> server_;
   std::optional<disk::lifecycle> lifecycle_;

@@ -32,6 +32,10 @@ class redis_server final : public target {
     plan.fault_phase = uniform(rng, 2s, 12s);
     if (settings_of(plan).origin == cluster_origin::founding)
       plan.fault_phase += settings_of(plan).founding_delay;
+    constexpr std::uint64_t memory_rng_stream = 353;
+    if (random_source choice(plan.seed, memory_rng_stream); choice.bernoulli(0.3))
+      std::any_cast<server_settings&>(plan.settings).memory_faults = {
+          plan.fault_phase, one_of<duration>(choice, {5ms, 200ms, 2'000ms}), choice.below(UINT32_MAX)};
   }
   /// Servers have more kinds of faults than replicas. At the same rates they would rarely be available.
   std::uint64_t choose_fault_limit(random_source& rng, fault_kind kind, const schedule& plan) const override {
@@ -71,14 +75,15 @@ class redis_server final : public target {
     return fmt::format(
         "{} servers ({}) of version {}; {} faults and {} requests in {:.3f} s\n"
         "election timeout {:.3f} s, heartbeat {:.3f} s, request timeout {:.3f} s, maxmemory {}, {} reads\n"
-        "network latency {} to {} us, storage latency {} us; snapshot after {} bytes{}",
+        "network latency {} to {} us, storage latency {} us; snapshot after {} bytes{}{}",
         plan.setup.replicas, start, server.version, plan.faults.size(), plan.requests.size(),
         in_seconds(plan.fault_phase), in_seconds(server.timeouts.election),
         in_seconds(server.timeouts.heartbeat), in_seconds(server.timeouts.request), server.max_memory,
         to_string(server.read_consistency), plan.setup.network.delay.count() / 1000,
         (plan.setup.network.delay + plan.setup.network.jitter).count() / 1000,
         plan.setup.storage_latency.count() / 1000, server.snapshot_after_bytes,
-        server.scripts_take_time ? "; scripts take time" : "");
+        server.scripts_take_time ? "; scripts take time" : "",
+        server.memory_faults.length > 0s ? "; memory runs short" : "");
   }
   std::string describe(const planned_request& request) const override {
     const auto& workload = workload_of(request);

@@ -21,6 +21,13 @@ enum class cluster_origin {
   restore,  ///< the first node's directory is a backup without keys
 };
 
+/// From the start of the cluster, each node's memory budget takes a random level in each period.
+struct memory_faults {
+  duration length{0};
+  duration period = std::chrono::seconds(1);
+  std::uint64_t seed = 0;
+};
+
 /// The configuration of every server in a server_cluster. Sizes are in bytes.
 struct server_settings {
   router::server_timeouts timeouts{};
@@ -54,7 +61,8 @@ struct server_settings {
   store::read_consistency read_consistency = store::read_consistency::quorum; ///< at first
   std::size_t slot_chunk_bytes = 256 << 10;                                   ///< see router::options
   std::chrono::milliseconds wall_clock_offset{0}; ///< of all nodes, in addition to the skew of each
-  bool advertises_hosts = false;                  ///< otherwise only its peers know a node's address
+  testkit::memory_faults memory_faults{};
+  bool advertises_hosts = false; ///< otherwise only its peers know a node's address
 };
 
 /// The length of `--initial-cluster`.

@@ -2,6 +2,7 @@
 
 #include "app/command_line.hpp"
 #include "server/app/options/addresses.hpp"
+#include "server/net/descriptors.hpp"
 
 #include <fmt/format.h>
 #include <sys/resource.h>
@@ -75,15 +76,17 @@ void listen_for_peers(peer::tcp_transport& transport, const server_arguments& ar
 }
 
 void adjust_open_files_limit(server_arguments& args, const actors::host& host) {
-  constexpr rlim_t own_fds = 320; // for log files, peers, HTTP and the event loops
-  const bool is_sharded = args.clients.topology == resp::topology::sharded;
-  const rlim_t reserved_fds = own_fds + (is_sharded ? peer::shard_link_limits{}.connections : 0);
   const rlim_t ports = args.sentinel_port ? 2 : 1; // each accepts up to maxclients
   auto& settings = args.clients;
   rlimit files{};
   ::getrlimit(RLIMIT_NOFILE, &files);
   files.rlim_cur = files.rlim_max;
   ::setrlimit(RLIMIT_NOFILE, &files);
+  // Besides the reserve, about 35 descriptors are always open, for the event loops, the log and the peers.
+  const bool is_sharded = settings.topology == resp::topology::sharded;
+  const rlim_t shard_fds =
+      is_sharded ? std::min<rlim_t>(peer::shard_link_limits{}.connections, files.rlim_cur / 4) : 0;
+  const rlim_t reserved_fds = 2 * net::reserved_descriptors(files.rlim_cur) + 16 + shard_fds;
   settings.max_clients_limit = std::clamp<rlim_t>(
       (std::max(files.rlim_cur, reserved_fds) - reserved_fds) / ports, 1, settings.max_clients_limit);
   if (settings.max_clients_limit >= settings.max_clients)

@@ -19,6 +19,9 @@ class login {
   const store::acl_user& user() const { return *user_; }
   /// Whether the client may use a `default` that has no password: it is local, or has a certificate.
   bool is_trusted() const { return is_local_ || has_certificate_; }
+  /// Whether the client has not logged in. False if it may turn out to need no password, because this node
+  /// does not know the users yet.
+  bool must_log_in() const { return !is_authenticated_ && !(is_trusted() && !users_.replicated()); }
   bool is_confirmed() const { return barriers_.has_passed(confirmed_by_); }
   bool is_provisional() const { return is_authenticated_ && !is_confirmed(); }
   cluster::caller caller() const { return {user_->id, is_confirmed() ? 0 : user_->credentials_revision}; }

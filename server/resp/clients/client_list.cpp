@@ -6,6 +6,20 @@
 
 namespace troupe::resp {
 
+namespace {
+
+/// What closing the connection would free.
+std::size_t evictable_bytes(const connection& client) {
+  return client.memory_usage() - client.in_flight_bytes();
+}
+
+/// A client that is only about to log in holds less.
+bool is_evicted_first(const connection& client) {
+  return client.login.must_log_in() && evictable_bytes(client) > retained_buffer_bytes;
+}
+
+} // namespace
+
 connection* client_list::find(client_id id) const {
   const auto found = connections_.find(id);
   return found == connections_.end() ? nullptr : found->second.get();
@@ -18,6 +32,7 @@ connection& client_list::add(const socket_opened& socket) {
 
 void client_list::erase(connection& client) {
   own_memory_ -= client.reported_bytes;
+  in_flight_bytes_ -= client.reported_in_flight_bytes;
   connections_.erase(client.id());
 }
 
@@ -52,8 +67,9 @@ void client_list::unblock(connection& client, bool with_error) {
 // ---- output
 
 pending_reply& client_list::add_pending(connection& client, registered_command* command, troupe::command args,
-                                        std::size_t request_bytes) {
-  auto& pending = client.output.replies.push(std::max(request_bytes, args.size() + args.total_bytes()));
+                                        std::size_t extra_bytes) {
+  auto& pending = client.output.replies.push(request_overhead_bytes + args.args().size_bytes() +
+                                             args.total_bytes() + extra_bytes);
   pending.command = command;
   pending.args = std::move(args);
   pending.transaction.swap(client.output.executed);
@@ -114,16 +130,27 @@ void client_list::refuse(connection& client, std::string_view error) {
 }
 
 void client_list::close(connection& client) {
-  const bool may_be_withheld = settings_.is_shard() && !client.output.replies.is_empty();
+  auto& replies = client.output.replies;
+  for (auto ticket = replies.first_ticket(); ticket <= replies.last_ticket(); ++ticket)
+    if (auto* const pending = replies.find(ticket); pending && std::exchange(pending->is_in_router, false)) {
+      closed_requests_.emplace(cluster::request_key{client.id(), ticket}, pending->request_bytes);
+      closed_bytes_ += pending->request_bytes;
+    }
+  const bool may_be_withheld = settings_.is_shard() && !replies.is_empty();
   if (client.requests.is_in_blocking_command() || client.requests.is_exporting() || may_be_withheld)
     node_.submit(cancel_request{client.last_key()});
   client.requests.last = request_state::pipelined;
   client.input.wait = wait_reason::none;
   client.phase = connection_phase::closed;
   client.output.buffer.discard();
-  client.output.replies.discard_messages();
-  report_memory(client);
+  replies.discard_messages();
+  count_memory(client);
   node_.wake(client.id());
+}
+
+void client_list::on_late_reply(cluster::request_key key) {
+  if (const auto answered = closed_requests_.extract(key))
+    closed_bytes_ -= answered.mapped();
 }
 
 void client_list::disconnect(connection& client, client_limit limit) {
@@ -149,47 +176,97 @@ std::optional<std::string_view> client_list::check_admission(const connection& n
     error = "DENIED No password is set, so only loopback connections are accepted. To accept remote "
             "clients, use CONFIG SET requirepass, or start the server with TROUPE_PASSWORD, with "
             "--password-file, or with --tls-cert, --tls-key and --tls-ca.";
-  else if (connections_.size() > settings_.max_clients && !evict_unused_connection(new_client)) {
-    error = "ERR max number of clients reached";
-    record_disconnection(new_client, client_limit::max_clients);
+  else if (const auto limit = exceeded_connection_limit();
+           limit && !evict_unused_connection(new_client, *limit)) {
+    error = limit == client_limit::max_clients
+                ? "ERR max number of clients reached"
+                : "ERR max number of clients reached: this node is short of memory";
+    record_disconnection(new_client, *limit);
   } else
     return std::nullopt;
   ++recorder_.counters().rejected_connections;
   return error;
 }
 
-/// Closes the oldest connection that has never sent a command, so that idle ones cannot lock out new clients.
-/// Returns false if there is none.
-bool client_list::evict_unused_connection(const connection& new_client) {
+std::optional<client_limit> client_list::exceeded_connection_limit() const {
+  if (connections_.size() > settings_.max_clients)
+    return client_limit::max_clients;
+  if (!has_memory_for_connection(node_.budget(), connections_.size()))
+    return client_limit::node_memory;
+  return std::nullopt;
+}
+
+/// Closes the oldest connection that has never sent a command or has not logged in, so that such connections
+/// cannot lock out new clients. Returns false if there is none.
+bool client_list::evict_unused_connection(const connection& new_client, client_limit limit) {
   for (const auto& [id, client] : connections_)
-    if (client.get() != &new_client && client->usage.last_command == nullptr && !client->is_finished()) {
-      disconnect(*client, client_limit::max_clients);
+    if (client.get() != &new_client &&
+        (client->usage.last_command == nullptr || client->login.must_log_in()) && !client->is_finished()) {
+      disconnect(*client, limit);
       return true;
     }
   return false;
 }
 
-/// A shared message is freed only when all its receivers have gone, so one eviction may not be enough.
-void client_list::report_memory(connection& client) {
-  const auto before = std::exchange(client.reported_bytes, client.own_memory());
-  own_memory_ += client.reported_bytes - before;
-  const auto limit = client.reported_bytes > before ? settings_.client_memory_limit() : 0;
-  for (bool is_repeated = false; limit > 0 && memory() > limit && evict_largest_client(is_repeated);)
-    is_repeated = true;
+void client_list::count_memory(connection& client) {
+  own_memory_ -= std::exchange(client.reported_bytes, client.own_memory());
+  own_memory_ += client.reported_bytes;
+  in_flight_bytes_ -= std::exchange(client.reported_in_flight_bytes, client.in_flight_bytes());
+  in_flight_bytes_ += client.reported_in_flight_bytes;
 }
 
-/// Returns whether it has evicted one.
-/// @param must_share  spares the largest client if it holds no shared message
-bool client_list::evict_largest_client(bool must_share) {
-  connection* largest = nullptr;
+void client_list::report_memory(connection& client) {
+  const auto before = client.reported_bytes - client.reported_in_flight_bytes;
+  count_memory(client);
+  if (client.reported_bytes - client.reported_in_flight_bytes <= before)
+    return;
+  if (const auto limit = settings_.client_memory_limit(); limit > 0 && memory() > limit)
+    evict_above(limit);
+  if (client.reported_bytes >=
+      large_request_bytes) // one command, such as SUBSCRIBE, can make it grow for long
+    check_budget();
+}
+
+/// The largest client that has not logged in, or else the largest of all. Null if none holds anything.
+template <class IsSpared>
+connection* client_list::find_victim(IsSpared is_spared) const {
+  connection* victim = nullptr;
+  std::pair<bool, std::size_t> highest_rank{false, 0};
   for (const auto& [id, client] : connections_)
-    if (!client->session.no_evict && (largest == nullptr || client->memory_usage() > largest->memory_usage()))
-      largest = client.get();
-  if (largest == nullptr || largest->memory_usage() == 0 ||
-      (must_share && largest->output.shared_bytes() == 0))
-    return false;
-  disconnect(*largest, client_limit::client_memory);
-  return true;
+    if (const std::pair rank(is_evicted_first(*client), evictable_bytes(*client));
+        rank > highest_rank && !is_spared(*client)) {
+      victim = client.get();
+      highest_rank = rank;
+    }
+  return victim;
+}
+
+/// The client that has the turn is spared, or no large request might ever be completed. Requests in flight
+/// count only up to half of the limit: they are bounded by `backpressure`, and no eviction frees them.
+void client_list::evict_above(std::size_t limit) {
+  const auto is_spared = [limit](const connection& client) {
+    return client.session.no_evict ||
+           (client.input.turn == turn_state::reading && client.own_memory() <= limit);
+  };
+  const auto excess_in_flight = [&] { return in_flight_bytes() - std::min(in_flight_bytes(), limit / 2); };
+  for (bool is_first = true; memory() - excess_in_flight() > limit; is_first = false) {
+    auto* const victim = find_victim(is_spared);
+    // Spared clients may hold the excess, and that must not cost all small clients their connections. But a
+    // shared message is freed only when all its receivers have gone.
+    if (victim == nullptr || !(is_first || is_evicted_first(*victim) || victim->output.shared_bytes() > 0 ||
+                               evictable_bytes(*victim) >= large_request_bytes))
+      return;
+    disconnect(*victim, client_limit::client_memory);
+  }
+}
+
+/// The node would not survive, so CLIENT NO-EVICT does not count. Small clients stay, unless they are many.
+void client_list::evict_for_budget() {
+  constexpr std::size_t max_small_clients_bytes = 8 * mebibyte;
+  auto* const victim = find_victim([](const connection&) { return false; });
+  if (victim != nullptr && (is_evicted_first(*victim) || evictable_bytes(*victim) >= large_request_bytes ||
+                            memory() - in_flight_bytes() > max_small_clients_bytes))
+    disconnect(*victim, client_limit::node_memory);
 }
 
 void client_list::check_timeouts() {

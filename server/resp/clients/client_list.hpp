@@ -1,10 +1,11 @@
 #pragma once
 // The connections of one port, and the limits on them: protected mode, `maxclients`, `maxmemory-clients`,
-// `client-output-buffer-limit` and `timeout`. Whatever adds to a client's memory can disconnect that client
-// or another one, so it goes through this class. Only `erase` destroys a connection.
+// the memory budget, `client-output-buffer-limit` and `timeout`. Whatever adds to a client's memory can
+// disconnect that client or another one, so it goes through this class. Only `erase` destroys a connection.
 
 #include "server/resp/clients/statistics.hpp"
 #include "server/resp/connection/connection.hpp"
+#include "server/resp/connection/request_memory.hpp"
 
 #include <map>
 #include <memory>
@@ -43,8 +44,9 @@ class client_list {
 
   /// Reserves the place of the current command's reply.
   /// @param command  null excludes the reply from the command statistics
+  /// @param extra_bytes  what the request keeps besides `args`
   pending_reply& add_pending(connection& client, registered_command* command = nullptr,
-                             troupe::command args = {}, std::size_t request_bytes = 0);
+                             troupe::command args = {}, std::size_t extra_bytes = 0);
   /// Fills that place, and passes on the replies that no longer wait for an earlier one.
   void complete(connection& client, pending_reply& pending, cluster::typed_reply&& reply);
   /// Replies to the current command, which has not been executed.
@@ -64,8 +66,10 @@ class client_list {
 
   /// Replies with an error and closes the connection, without reading any further command.
   void refuse(connection& client, std::string_view error);
-  /// Closes immediately and discards unsent output.
+  /// Closes immediately and discards unsent output. Its requests still run, and count until their replies.
   void close(connection& client);
+  /// The reply to a request of a closed client has arrived. It may belong to another port.
+  void on_late_reply(cluster::request_key key);
   /// Closes because of a limit, and counts and logs that. Does nothing if the client is closed already.
   void disconnect(connection& client, client_limit limit);
   /// Only counts and logs, for a client that gets an error before its connection closes.
@@ -75,10 +79,17 @@ class client_list {
 
   /// Returns the error to send before closing a new connection, or nullopt to accept it.
   std::optional<std::string_view> check_admission(const connection& new_client);
-  /// Call when the client's memory may have changed. Above `maxmemory-clients`, evicts the largest client.
+  /// Call when the client's memory may have changed. If it has grown beyond a limit, evicts clients.
   void report_memory(connection& client);
-  /// In bytes, summed over all connections. A shared message counts once.
-  std::size_t memory() const { return own_memory_ + messages_.bytes(); }
+  /// Evicts one client if the budget is critical. The next call sees what that has freed.
+  void check_budget() {
+    if (memory() >= large_request_bytes && node_.budget().level() == store::memory_level::critical)
+      evict_for_budget();
+  }
+  /// In bytes, summed over all clients, also closed ones. A shared message counts once.
+  std::size_t memory() const { return own_memory_ + closed_bytes_ + messages_.bytes(); }
+  /// The part of that which is in requests that will end by themselves.
+  std::size_t in_flight_bytes() const { return in_flight_bytes_ + closed_bytes_; }
   /// Disconnects idle clients, and slow readers whose output no longer grows. Call once per second.
   void check_timeouts();
 
@@ -90,8 +101,13 @@ class client_list {
   }
   void check_output_limits(connection& client, std::size_t reply_bytes);
   void check_soft_limit(connection& client);
-  bool evict_largest_client(bool must_share);
-  bool evict_unused_connection(const connection& new_client);
+  void count_memory(connection& client);
+  void evict_above(std::size_t limit);
+  void evict_for_budget();
+  template <class IsSpared>
+  connection* find_victim(IsSpared is_spared) const;
+  std::optional<client_limit> exceeded_connection_limit() const;
+  bool evict_unused_connection(const connection& new_client, client_limit limit);
 
   const settings& settings_;
   backend& node_;
@@ -99,7 +115,11 @@ class client_list {
   message_pool messages_; ///< must outlive the connections
   by_id connections_;
   std::vector<client_id> resumable_;
-  std::size_t own_memory_ = 0; ///< without shared messages
+  std::size_t own_memory_ = 0;      ///< of the open clients, without shared messages
+  std::size_t in_flight_bytes_ = 0; ///< part of that
+  /// The memory of each request that the router still has from a closed client.
+  std::map<cluster::request_key, std::size_t> closed_requests_;
+  std::size_t closed_bytes_ = 0; ///< their sum
 };
 
 } // namespace troupe::resp

@@ -35,6 +35,16 @@ void monitor_feed::show(const connection& from, const store::command_info& comma
 }
 
 void monitor_feed::push(int database, std::string_view source, arg_span args) {
+  // Quoting makes a byte up to four, and the line is copied as it grows. Monitors must not miss it
+  // unknowingly.
+  constexpr std::size_t expansion = 12;
+  if (const auto bytes = command_memory(args);
+      bytes >= large_request_bytes &&
+      node_.budget().level_after(expansion * bytes) != store::memory_level::ok) {
+    for (const auto& [id, monitor] : monitors_)
+      clients_.disconnect(*monitor, client_limit::node_memory);
+    return;
+  }
   const auto time = node_.unix_time();
   const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(time);
   auto line = fmt::format("+{}.{:06} [{} {}]", seconds.count(), (time - seconds).count(), database, source);

@@ -59,7 +59,7 @@ void statistics_recorder::record_reply(const connection& client, const pending_r
   const bool is_sensitive = pending.command->info().has(store::command_flag::sensitive);
   const auto shown = is_sensitive ? redact(pending.command->info(), pending.args.args()) : pending.args;
   slow_log_.push_front({next_slow_log_id_++, node_.unix_time(), latency, abbreviate_command(shown.args()),
-                        client.address(), client.session.name});
+                        client.address(), client.session.name.substr(0, max_name_bytes)});
   slow_log_.resize(std::min<std::size_t>(slow_log_.size(), settings_.slow_log_length));
 }
 

@@ -24,6 +24,8 @@ void subscribe(local_context& ctx, std::string_view event, subscription_kind kin
   if (std::ranges::any_of(names, [](auto name) { return name.size() > max_subscription_name_bytes; }))
     return ctx.reply.error("ERR The channel or pattern is too long: the limit is 256 KB");
   for (const auto name : names) {
+    if (ctx.client.is_closed()) // it has been evicted for the names so far
+      return;
     ctx.server.subscribe(ctx.client, kind, name);
     send_confirmation(ctx, event, name, kind);
   }
@@ -38,6 +40,8 @@ void unsubscribe(local_context& ctx, std::string_view event, subscription_kind k
   if (names.empty())
     names.assign(subscribed.begin(), subscribed.end());
   for (const auto& name : names) {
+    if (ctx.client.is_closed())
+      return;
     ctx.server.unsubscribe(ctx.client, kind, name);
     send_confirmation(ctx, event, name, kind);
   }

@@ -57,7 +57,7 @@ bool connection::wants_input() const {
 std::size_t connection::own_memory() const {
   if (is_closed())
     return 0;
-  return input.parser.buffered_bytes() + session.bytes() + transaction.bytes() + subscriptions.bytes() +
+  return input.parser.memory() + session.bytes() + transaction.memory() + subscriptions.bytes() +
          requests.partial_reply.bytes() + output.replies.request_bytes() + output.replies.ready_bytes() +
          output.buffer.own_memory();
 }

@@ -44,6 +44,9 @@ struct gate_progress {
   bool has_new_input = false;   ///< commands have arrived that `users_barrier` does not cover
 };
 
+/// Large requests are read in turns while memory is short; see `backpressure`.
+enum class turn_state : unsigned char { none, waiting, reading };
+
 /// The commands that have not run yet.
 struct client_input {
   resp::parser parser;
@@ -51,6 +54,8 @@ struct client_input {
   wait_reason wait = wait_reason::none; ///< why a gate holds back the next command
   bool is_repeated = false;             ///< the next command has been dispatched before
   gate_progress progress;
+  turn_state turn = turn_state::none;
+  bool awaits_room = false; ///< the next command is in the queue of `backpressure::may_run`
 
   /// Whether a command is waiting for CLIENT PAUSE to end.
   bool is_paused() const { return wait == wait_reason::unpause; }
@@ -140,7 +145,8 @@ struct connection {
   client_input input;
   client_requests requests;
   client_output output;
-  std::size_t reported_bytes = 0; ///< `own_memory`, as `client_list` knows it
+  std::size_t reported_bytes = 0;           ///< `own_memory`, as `client_list` knows it
+  std::size_t reported_in_flight_bytes = 0; ///< likewise
 
   client_id id() const { return socket.client; }
   const std::string& address() const { return socket.address; }
@@ -172,6 +178,10 @@ struct connection {
   /// In bytes, without the messages that it shares with other clients.
   std::size_t own_memory() const;
   std::size_t memory_usage() const { return own_memory() + output.shared_bytes(); }
+  /// The part of `own_memory` that replies will free, but closing the connection would not.
+  std::size_t in_flight_bytes() const {
+    return is_closed() || requests.is_blocked() ? 0 : output.replies.request_bytes();
+  }
 };
 
 /// The line of CLIENT LIST and CLIENT INFO.

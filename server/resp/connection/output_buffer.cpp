@@ -37,9 +37,10 @@ void output_buffer::next_chunk(output_chunk& chunk) {
 
 /// Small parts are copied together, so that they do not take one system call each.
 bool output_buffer::take_part(output_chunk& chunk) {
+  constexpr std::size_t max_copied_bytes = 16 * kibibyte;
   auto& message = queue_.front();
   const auto& part = message ? *message->part() : sealed_.front();
-  const bool fits = chunk.owned.size() + part.size() <= retained_buffer_bytes;
+  const bool fits = chunk.owned.size() + part.size() <= max_copied_bytes;
   if (!fits && !chunk.owned.empty())
     return false;
   if (fits)

@@ -28,6 +28,7 @@ struct pending_reply {
   std::vector<message_ptr> followed_by; ///< push messages that must not overtake this reply
   resp::protocol protocol = protocol::resp2;
   bool is_ready = false;
+  bool is_in_router = false;  ///< the router has the request, and will reply even if the client has gone
   bool is_suppressed = false; ///< by CLIENT REPLY
   bool tracks_reads = false;  ///< for CLIENT TRACKING
   bool may_be_stale = false;  ///< see `store_request`
@@ -39,6 +40,7 @@ class reply_queue {
  public:
   std::size_t size() const { return slots_.size() - head_; }
   bool is_empty() const { return size() == 0; }
+  std::uint64_t first_ticket() const { return first_ticket_; }
   /// The ticket of the latest command.
   std::uint64_t last_ticket() const { return first_ticket_ + size() - 1; }
   /// Whether the connection must stop reading commands, to bound its pending requests and their replies.
@@ -46,7 +48,7 @@ class reply_queue {
     return size() >= max_pending_commands || size() * estimated_reply_bytes_ >= max_estimated_reply_bytes ||
            request_bytes_ >= max_pending_bytes;
   }
-  /// The size of the commands in the queue.
+  /// The memory of the commands in the queue, here and in the router.
   std::size_t request_bytes() const { return request_bytes_; }
   /// The size of the replies, and of the references to push messages, that wait for an earlier reply.
   std::size_t ready_bytes() const { return ready_bytes_; }

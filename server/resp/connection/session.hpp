@@ -33,18 +33,19 @@ class subscriptions {
   /// Returns false if already subscribed.
   bool add(subscription_kind kind, std::string_view name) {
     const bool is_new = names_[static_cast<std::size_t>(kind)].emplace(name).second;
-    bytes_ += is_new ? name.size() + overhead_bytes : 0;
+    bytes_ += is_new ? memory_of(name) : 0;
     return is_new;
   }
   /// Returns false if not subscribed.
   bool remove(subscription_kind kind, std::string_view name) {
     const bool was_present = names_[static_cast<std::size_t>(kind)].erase(std::string(name)) > 0;
-    bytes_ -= was_present ? name.size() + overhead_bytes : 0;
+    bytes_ -= was_present ? memory_of(name) : 0;
     return was_present;
   }
 
  private:
-  static constexpr std::size_t overhead_bytes = 250; ///< the container nodes of one subscription
+  /// It is in this set and in the node's table. The rest stands for the copies that the peers keep.
+  static std::size_t memory_of(std::string_view name) { return 3 * name.size() + 512; }
 
   std::array<names, 3> names_;
   std::size_t bytes_ = 0;

@@ -37,6 +37,7 @@ bool transaction::add(registered_command& command, arg_span args) {
     return false;
   }
   bytes_ += added;
+  argument_count_ += args.size();
   local_command_count_ += is_local(command.info()) ? 1 : 0;
   commands_.push_back({&command, troupe::command(args)});
   return true;

@@ -34,7 +34,14 @@ class transaction {
   /// Queues a command. If that would exceed the size limit, flags the transaction as dirty and returns false.
   bool add(registered_command& command, arg_span args);
   const std::vector<queued_command>& commands() const { return commands_; }
+  /// An upper bound on its size in the log.
   std::size_t bytes() const { return bytes_ + watched_bytes_; }
+  /// Its size on the heap.
+  std::size_t memory() const {
+    constexpr std::size_t bytes_per_command = 64, bytes_per_watched_key = 72;
+    return bytes() + argument_count_ * sizeof(std::string_view) + commands_.size() * bytes_per_command +
+           watched_.size() * bytes_per_watched_key;
+  }
 
   /// Whether these keys fit within the size limit.
   bool can_watch(arg_span keys) const;
@@ -57,6 +64,7 @@ class transaction {
   bool is_dirty_ = false;
   std::size_t bytes_ = 0; ///< of the queued commands
   std::vector<queued_command> commands_;
+  std::size_t argument_count_ = 0;
   std::size_t local_command_count_ = 0;
   std::map<std::pair<int, std::string>, std::uint64_t> watched_; ///< (database, key) to version
   std::size_t watched_bytes_ = 0;

@@ -108,10 +108,6 @@ bool may_keep_listening(dispatch_table& commands, const connection& client) {
 
 // ---- before a command
 
-bool may_send_large_commands(const backend& node, const connection& client) {
-  return client.login.is_authenticated() || (client.login.is_trusted() && !node.users().replicated());
-}
-
 verdict check_access(command_attempt& attempt) {
   auto& client = attempt.client;
   auto& node = attempt.server.node();

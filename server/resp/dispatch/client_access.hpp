@@ -7,8 +7,6 @@ namespace troupe::resp {
 
 // ---- before a command
 
-/// A client that may turn out to need no password must not hit the limits for unauthenticated ones.
-bool may_send_large_commands(const backend& node, const connection& client);
 /// The gate: checks the login and its permissions, against current users where that is needed.
 verdict check_access(command_attempt& attempt);
 /// The gate that refuses a command with the flag `beyond_node`, unless `check_access` has had current users.

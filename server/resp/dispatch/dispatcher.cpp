@@ -135,7 +135,7 @@ void process_input(server_state& server, connection& client) {
   auto& parser = client.input.parser;
   parser.set_max_bulk_bytes(server.settings().max_bulk_bytes);
   while (client.input.has_unparsed && client.can_process_input()) {
-    const auto command = parser.next(may_send_large_commands(server.node(), client));
+    const auto command = parser.next(!client.login.must_log_in());
     if (!command)
       client.input.has_unparsed = false;
     else if (dispatch(server, client, *command) == verdict::wait)
@@ -157,6 +157,15 @@ void resume(server_state& server, connection& client) {
     client.input.wait = wait_reason::none;
   if (client.input.has_unparsed)
     process_input(server, client);
+  server.clients().report_memory(client);
+}
+
+void resume_all(server_state& server, const std::vector<client_id>& ids) {
+  for (const auto id : ids)
+    if (auto* const client = server.clients().find(id)) {
+      resume(server, *client);
+      server.node().wake(id);
+    }
 }
 
 } // namespace
@@ -195,16 +204,15 @@ void on_status_ready(server_state& server, connection& client) {
   client.input.wait = wait_reason::none;
   client.input.progress.has_status = true;
   resume(server, client);
-  server.clients().report_memory(client);
 }
 
 void run_deferred(server_state& server) {
   server.barrier_waiters().release();
-  for (const auto id : server.clients().take_resumable())
-    if (auto* const client = server.clients().find(id)) {
-      resume(server, *client);
-      server.node().wake(id);
-    }
+  server.clients().check_budget();
+  // The turn comes first, and then those that have waited, or the busiest clients would take all the room.
+  server.backpressure().advance();
+  resume_all(server, server.backpressure().take_resumable());
+  resume_all(server, server.clients().take_resumable());
   server.tracking().advance();
   if (server.node().barriers().start(server.now()))
     server.node().submit(read_barrier_request{});

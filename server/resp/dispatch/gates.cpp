@@ -5,6 +5,7 @@
 #include "server/resp/dispatch/pending_requests.hpp"
 #include "server/resp/text.hpp"
 #include "server/resp/topology/slot_router.hpp"
+#include "server/store/commands/blocking.hpp"
 #include "server/store/dispatch/commands.hpp"
 #include "server/store/limits/oom.hpp"
 
@@ -86,6 +87,39 @@ verdict memory(command_attempt& attempt) {
 
 // ---- for a command that runs
 
+/// What executing a request allocates: it exists in several forms, and its handler builds something for each
+/// argument. A write is also in the leader's queues for each peer and for the disk. The leader has the same
+/// data, so this node's budget stands for that of the leader.
+std::size_t execution_memory(const command_attempt& attempt) {
+  constexpr std::size_t copies = 3, bytes_per_arg = 48, copies_in_queues = 5;
+  const auto& queued = attempt.client.transaction;
+  const bool is_exec = attempt.has(command_flag::runs_transaction);
+  const auto memory = is_exec ? queued.memory() : command_memory(attempt.args);
+  const auto text = is_exec ? queued.bytes() : memory - attempt.args.size_bytes();
+  return copies * memory + attempt.args.size() * bytes_per_arg +
+         (changes_state(attempt.info()) || is_exec ? copies_in_queues * text : 0);
+}
+
+/// A command that blocks must also fit `maxmemory-clients`, because the router builds its queues at once.
+verdict request_size(command_attempt& attempt) {
+  constexpr std::size_t max_small_args = 1'000, always_allowed_bytes = 8 * large_request_bytes;
+  if (attempt.args.size() <= max_small_args && attempt.client.reported_bytes < large_request_bytes)
+    return verdict::run;
+  const auto kept = store::can_block(attempt.info(), attempt.args) ? blocking_memory(attempt.args) : 0;
+  if (const auto limit = attempt.server.settings().client_memory_limit(); limit > 0 && kept > limit)
+    return attempt.reject("OOM Waiting for these keys would take more memory than maxmemory-clients.");
+  const auto needed = execution_memory(attempt) + kept;
+  const bool fits = needed <= always_allowed_bytes ||
+                    attempt.server.node().budget().level_after(needed) != store::memory_level::critical;
+  return fits ? verdict::run : attempt.reject(store::no_memory_error);
+}
+
+verdict room_in_flight(command_attempt& attempt) {
+  return attempt.server.backpressure().may_run(attempt.client, attempt.info(), attempt.args)
+             ? verdict::run
+             : attempt.wait_for(wait_reason::retry);
+}
+
 /// How a command, or the transaction of EXEC, may write.
 struct possible_writes {
   bool is_certain = false;
@@ -138,7 +172,11 @@ verdict earlier_replies(command_attempt& attempt) {
 }
 
 verdict subscriber_counts(command_attempt& attempt) {
-  return attempt.has(command_flag::pubsub) && attempt.server.peers().is_synchronizing()
+  if (!attempt.has(command_flag::pubsub))
+    return verdict::run;
+  const auto& peers = attempt.server.peers();
+  const bool changes_counts = attempt.has(command_flag::barrier);
+  return peers.is_synchronizing() || (changes_counts && peers.is_backlogged())
              ? attempt.wait_for(wait_reason::retry)
              : verdict::run;
 }
@@ -225,8 +263,8 @@ verdict in_order(command_attempt& attempt) {
 constexpr auto common = in_order<subscriber_mode, arity, check_access, loading, busy_script,
                                  require_current_users, password_hashing, single_database>;
 constexpr auto to_queue = in_order<common, allowed_in_transaction, memory>;
-constexpr auto to_run = in_order<common, client_pause, earlier_replies, subscriber_counts, committed_messages,
-                                 owned_slots, current_status>;
+constexpr auto to_run = in_order<common, room_in_flight, request_size, client_pause, earlier_replies,
+                                 subscriber_counts, committed_messages, owned_slots, current_status>;
 
 } // namespace
 } // namespace gates

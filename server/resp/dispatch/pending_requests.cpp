@@ -21,11 +21,13 @@ bool accepts_stale_reply(const settings& config, const connection& client, const
          !info.has(store::command_flag::admin) && client.transaction.watched_count() == 0;
 }
 
-void send_to_store(backend& node, const connection& client, cluster::operation&& operation,
-                   bool needs_status = false, bool may_be_stale = false) {
+/// @param pending  that of the client's latest command
+void send_to_store(backend& node, const connection& client, pending_reply& pending,
+                   cluster::operation&& operation, bool needs_status = false) {
+  pending.is_in_router = true;
   const auto database = static_cast<cluster::database_index>(client.session.database);
-  node.submit(
-      cluster::store_request{client.last_key(), database, std::move(operation), needs_status, may_be_stale});
+  node.submit(cluster::store_request{client.last_key(), database, std::move(operation), needs_status,
+                                     pending.may_be_stale});
 }
 
 /// As in Redis, the command counts as rejected, and MONITOR does not show it.
@@ -77,15 +79,17 @@ void submit_command(server_state& server, connection& client, registered_command
     run.report = wanted_report(server, client);
   if (info.has(store::command_flag::admin)) // the next command must see the new users
     client.requests.last = request_state::exclusive;
-  if (store::can_block(info, args)) {
+  const bool can_block = store::can_block(info, args);
+  if (can_block) {
     run.phase = cluster::blocking_phase::first_attempt;
     client.requests.last = request_state::may_block;
   }
-  auto& pending = server.clients().add_pending(client, &command, run.command, cluster::size_of(operation));
+  auto& pending =
+      server.clients().add_pending(client, &command, run.command, can_block ? blocking_memory(args) : 0);
   pending.tracks_reads = client.session.tracking.tracks_next_command();
   pending.may_be_stale = run.phase == cluster::blocking_phase::non_blocking &&
                          accepts_stale_reply(server.settings(), client, info);
-  send_to_store(server.node(), client, std::move(operation), false, pending.may_be_stale);
+  send_to_store(server.node(), client, pending, std::move(operation));
 }
 
 void submit(local_context& ctx, cluster::operation operation, reply_hook hook, bool needs_status) {
@@ -94,26 +98,27 @@ void submit(local_context& ctx, cluster::operation operation, reply_hook hook, b
   if (hook)
     client.requests.last = request_state::exclusive;
   auto& pending = ctx.server.clients().add_pending(client, client.usage.last_command,
-                                                   troupe::command(ctx.args), cluster::size_of(operation));
+                                                   troupe::command(ctx.args), operation_memory(operation));
   pending.tracks_reads = client.session.tracking.tracks_next_command();
   pending.hook = std::move(hook);
-  send_to_store(ctx.server.node(), client, std::move(operation), needs_status);
+  send_to_store(ctx.server.node(), client, pending, std::move(operation), needs_status);
 }
 
 void resubmit(backend& node, connection& client, cluster::operation operation, reply_hook hook) {
   attribute(operation, client);
-  client.output.replies.find(client.last_key().ticket)->hook = std::move(hook);
-  send_to_store(node, client, std::move(operation));
+  auto& pending = *client.output.replies.find(client.last_key().ticket);
+  pending.hook = std::move(hook);
+  send_to_store(node, client, pending, std::move(operation));
 }
 
 verdict submit_query(command_attempt& attempt, cluster::operation read, reply_hook hook) {
   attempt.client.requests.last = request_state::exclusive;
-  attempt.server.clients().add_pending(attempt.client).hook =
-      [hook = std::move(hook)](cluster::typed_reply& reply) {
-        hook(reply);
-        reply = {};
-      };
-  send_to_store(attempt.server.node(), attempt.client, std::move(read));
+  auto& pending = attempt.server.clients().add_pending(attempt.client);
+  pending.hook = [hook = std::move(hook)](cluster::typed_reply& reply) {
+    hook(reply);
+    reply = {};
+  };
+  send_to_store(attempt.server.node(), attempt.client, pending, std::move(read));
   return attempt.wait_for(wait_reason::query);
 }
 
@@ -142,6 +147,7 @@ void on_reply(server_state& server, connection& client, std::uint64_t ticket, cl
   auto& requests = client.requests;
   auto* const pending = client.output.replies.find(ticket);
   require(pending != nullptr, "client {} has no pending reply with ticket {}", client.id(), ticket);
+  pending->is_in_router = false;
   if (std::holds_alternative<cluster::outcomes::misdirected>(reply.outcome))
     redirect(server.node(), client, *pending, reply);
   confirm_login(server.node(), client, ticket, *pending, reply);
@@ -187,6 +193,7 @@ void on_blocked(server_state& server, connection& client) {
   }
   if (!client.is_open()) // it has half-closed while the first attempt was in flight
     server.clients().end_input(client);
+  server.clients().report_memory(client);
 }
 
 void on_export_chunk(server_state& server, connection& client, const export_chunk& chunk) {

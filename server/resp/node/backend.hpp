@@ -8,6 +8,7 @@
 #include "server/resp/node/user_directory.hpp"
 #include "server/resp/requests.hpp"
 #include "server/resp/running_script.hpp"
+#include "server/store/limits/memory_budget.hpp"
 
 #include <chrono>
 #include <utility>
@@ -64,12 +65,15 @@ class backend {
   const read_barriers& barriers() const { return barriers_; }
   /// Whether the node has restarted, and has not found out yet whether it can reach a quorum.
   bool is_starting() const { return users_.is_restored() && !barriers_.has_outcome(); }
+  store::memory_budget& budget() const { return *budget_; }
   disconnection_log& disconnections() { return disconnections_; }
   /// Whether the data exceeded `maxmemory` when the router last sent a batch.
   bool is_out_of_memory() const { return is_out_of_memory_; }
 
   // ---- for the owner
 
+  /// @param process_budget  must outlive this object
+  void set_budget(store::memory_budget& process_budget) { budget_ = &process_budget; }
   void update_time(monotonic_micros now);
   bool has_requests() const { return !requests_.empty(); }
   std::vector<request> take_requests();
@@ -95,6 +99,7 @@ class backend {
   std::chrono::microseconds unix_origin_;
   remote_script remote_script_;
   std::shared_ptr<actors::running_script> script_;
+  store::memory_budget* budget_ = &store::memory_budget::unlimited();
   user_directory users_;
   disconnection_log disconnections_;
   read_barriers barriers_;

@@ -64,6 +64,7 @@ void peer_clients::on_tick() {
   for (auto& query : queries_)
     if (query.id != 0 && ++query.ticks >= response_timeout_ticks)
       query.awaited.clear();
+  update_backlog();
 }
 
 void peer_clients::tick(replica_id id, peer& node) {
@@ -123,6 +124,16 @@ void peer_clients::on_subscription_changed(connection& client, cluster::subscrip
   client.output.buffer.set_held(true);
   for (auto& [id, node] : peers_)
     node.feed.add(changed, last_change_);
+  update_backlog();
+}
+
+void peer_clients::update_backlog() {
+  constexpr std::size_t max_queued_bytes = 4 * mebibyte;
+  const auto is_behind = [](const auto& entry) {
+    return entry.second.feed.queued_bytes() > max_queued_bytes;
+  };
+  if (std::exchange(is_backlogged_, std::ranges::any_of(peers_, is_behind)) && !is_backlogged_)
+    clients_.resume_postponed();
 }
 
 void peer_clients::on_message(replica_id from, const cluster::subscriber_ack& ack) {
@@ -133,6 +144,7 @@ void peer_clients::on_message(replica_id from, const cluster::subscriber_ack& ac
     node.feed.on_accepted();
   else
     start_feed(node);
+  update_backlog();
 }
 
 void peer_clients::release_outputs() {
@@ -172,8 +184,12 @@ void peer_clients::on_message(replica_id from, cluster::subscriber_update& updat
   node_.send_to_peer(from, cluster::subscriber_ack{update.id, is_accepted});
   if (!is_accepted)
     return;
-  for (auto& count : update.counts)
-    channels_.set_remote_count(from, std::move(count));
+  // A larger peer can have more subscriptions than fit here. Its subscribers get their messages in any case,
+  // and only the counts that this node reports are too low.
+  const bool has_room =
+      channels_.bytes() < max_command_bytes || node_.budget().level() == store::memory_level::ok;
+  for (const auto& count : update.counts)
+    channels_.set_remote_count(from, count, has_room);
   copy = {update.id, update.totals, update.is_complete, 0, copy.synchronizing_ticks};
   if (copy.is_complete)
     end_synchronizing(copy);

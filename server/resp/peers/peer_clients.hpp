@@ -59,6 +59,9 @@ class peer_clients {
   /// Whether the counts lack some that are about to arrive, as after startup. Postponed clients are resumed
   /// when this ends.
   bool is_synchronizing() const;
+  /// Whether subscriptions have changed faster than a peer takes the changes, so that further ones must wait.
+  /// Postponed clients are resumed when this ends.
+  bool is_backlogged() const { return is_backlogged_; }
   /// The responsive peer that a client with this id would be connected to.
   std::optional<replica_id> node_of(client_id client) const;
   /// Of all nodes. Those of the peers are up to one tick old.
@@ -102,6 +105,7 @@ class peer_clients {
   void mark_unresponsive(replica_id id, peer& node);
   void discard_copy(replica_id id, count_copy& copy);
   void end_synchronizing(count_copy& copy);
+  void update_backlog();
   void release_outputs();
   void release_responses(replica_id id, peer& node);
   void send_query(pending_query& query);
@@ -117,6 +121,7 @@ class peer_clients {
   monotonic_micros next_tick_at_{0};
   cluster::client_totals local_totals_; ///< as of the last tick, because counting takes linear time
 
+  bool is_backlogged_ = false;
   std::uint64_t last_change_ = 0;                   ///< numbers the changes of this node's counts
   std::uint64_t released_change_ = 0;               ///< no output waits for this change or an earlier one
   std::map<client_id, std::uint64_t> held_outputs_; ///< the change that each waits for

@@ -12,13 +12,19 @@ void subscriber_feed::start(std::vector<cluster::subscriber_count> counts, std::
   stop();
   is_started_ = is_first_ = true;
   for (auto& count : counts)
-    queue_.push_back({std::move(count), 0});
+    push({std::move(count), 0});
   initial_change_ = last_change;
+}
+
+void subscriber_feed::push(queued_count next) {
+  queued_bytes_ += sizeof next + next.count.name.size();
+  queue_.push_back(std::move(next));
 }
 
 void subscriber_feed::stop() {
   is_started_ = is_first_ = false;
   queue_.clear();
+  queued_bytes_ = 0;
   in_flight_.reset();
   sent_change_ = acknowledged_change_ = 0;
 }
@@ -30,6 +36,7 @@ const cluster::subscriber_update& subscriber_feed::next_update(const cluster::cl
   cluster::subscriber_update update{.id = ++last_id_, .is_first = std::exchange(is_first_, false)};
   for (std::size_t bytes = 0; !queue_.empty() && bytes < max_update_bytes; queue_.pop_front()) {
     bytes += sizeof(cluster::subscriber_count) + queue_.front().count.name.size();
+    queued_bytes_ -= sizeof(queued_count) + queue_.front().count.name.size();
     sent_change_ = queue_.front().change;
     update.counts.push_back(std::move(queue_.front().count));
   }

@@ -26,8 +26,10 @@ class subscriber_feed {
   /// Does nothing while the feed is stopped: the next copy will contain the change.
   void add(const cluster::subscriber_count& count, std::uint64_t change) {
     if (is_started_)
-      queue_.push_back({count, change});
+      push({count, change});
   }
+  /// The memory of the counts that have not been sent.
+  std::size_t queued_bytes() const { return queued_bytes_; }
 
   /// The update that awaits its acknowledgement, or null.
   const cluster::subscriber_update* in_flight() const { return in_flight_ ? &*in_flight_ : nullptr; }
@@ -47,9 +49,12 @@ class subscriber_feed {
     std::uint64_t change; ///< 0: part of the initial copy
   };
 
+  void push(queued_count next);
+
   bool is_started_ = false;
   bool is_first_ = false;
   std::deque<queued_count> queue_;
+  std::size_t queued_bytes_ = 0;
   std::uint64_t last_id_;
   std::optional<cluster::subscriber_update> in_flight_;
   std::uint64_t initial_change_ = 0; ///< the last one that the initial copy contains

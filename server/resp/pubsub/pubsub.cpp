@@ -155,10 +155,24 @@ void pubsub::notify(const store::notification& event, std::string_view enabled_c
     publish(subscription_kind::channel, fmt::format("__keyevent@{}__:{}", database, event.name), event.key);
 }
 
+pubsub::clients_by_name::iterator pubsub::find_or_add(subscription_kind kind, std::string_view name) {
+  const auto [entry, is_new] = of(kind).try_emplace(std::string(name));
+  bytes_ += is_new ? sizeof *entry + name.size() : 0;
+  return entry;
+}
+
+pubsub::clients_by_name::iterator pubsub::erase_if_unused(clients_by_name& names,
+                                                          clients_by_name::iterator entry) {
+  if (entry->second.size() > 0)
+    return std::next(entry);
+  bytes_ -= sizeof *entry + entry->first.size();
+  return names.erase(entry);
+}
+
 std::optional<std::size_t> pubsub::add(connection& client, subscription_kind kind, std::string_view name) {
   if (!client.subscriptions.add(kind, name))
     return std::nullopt;
-  auto& local = of(kind)[std::string(name)].local;
+  auto& local = find_or_add(kind, name)->second.local;
   local.emplace(client.id(), &client);
   return local.size();
 }
@@ -169,8 +183,7 @@ std::optional<std::size_t> pubsub::remove(connection& client, subscription_kind 
   const auto found = of(kind).find(name);
   found->second.local.erase(client.id());
   const auto count = found->second.local.size();
-  if (found->second.size() == 0)
-    of(kind).erase(found);
+  erase_if_unused(of(kind), found);
   return count;
 }
 
@@ -183,22 +196,23 @@ std::vector<cluster::subscriber_count> pubsub::local_counts() const {
   return counts;
 }
 
-void pubsub::set_remote_count(replica_id peer, cluster::subscriber_count count) {
+void pubsub::set_remote_count(replica_id peer, const cluster::subscriber_count& count, bool may_add) {
   if (count.kind > subscription_kind::shard_channel) // the decoder does not check enumerations
     return;
-  const auto entry = of(count.kind).try_emplace(std::move(count.name)).first;
+  if (!may_add && !of(count.kind).contains(count.name))
+    return;
+  const auto entry = find_or_add(count.kind, count.name);
   entry->second.remove_remote(peer);
   if (count.count > 0)
     entry->second.remote.emplace_back(peer, count.count);
-  if (entry->second.size() == 0)
-    of(count.kind).erase(entry);
+  erase_if_unused(of(count.kind), entry);
 }
 
 void pubsub::remove_remote_counts(replica_id peer) {
   for (auto& by_name : subscribers_)
     for (auto entry = by_name.begin(); entry != by_name.end();) {
       entry->second.remove_remote(peer);
-      entry = entry->second.size() == 0 ? by_name.erase(entry) : std::next(entry);
+      entry = erase_if_unused(by_name, entry);
     }
 }
 

@@ -31,7 +31,8 @@ class pubsub {
 
   /// This node's counts, for a peer.
   std::vector<cluster::subscriber_count> local_counts() const;
-  void set_remote_count(replica_id peer, cluster::subscriber_count count);
+  /// @param may_add  if false, a name that is not known yet is ignored
+  void set_remote_count(replica_id peer, const cluster::subscriber_count& count, bool may_add);
   /// Takes time linear in the number of names.
   void remove_remote_counts(replica_id peer);
 
@@ -42,6 +43,8 @@ class pubsub {
   /// The channels or patterns that have at least one subscriber.
   std::vector<std::string_view> names(subscription_kind kind) const;
   std::size_t name_count(subscription_kind kind) const { return of(kind).size(); }
+  /// The approximate memory of the names.
+  std::size_t bytes() const { return bytes_; }
   bool is_empty() const {
     return subscribers_[0].empty() && subscribers_[1].empty() && subscribers_[2].empty();
   }
@@ -60,9 +63,13 @@ class pubsub {
   const clients_by_name& of(subscription_kind kind) const {
     return subscribers_[static_cast<std::size_t>(kind)];
   }
+  clients_by_name::iterator find_or_add(subscription_kind kind, std::string_view name);
+  /// Returns the next entry.
+  clients_by_name::iterator erase_if_unused(clients_by_name& names, clients_by_name::iterator entry);
 
   client_list& clients_;
   std::array<clients_by_name, 3> subscribers_;
+  std::size_t bytes_ = 0;
 };
 
 /// The header of a push message with `parts` elements: `*` in RESP2, `>` in RESP3.

@@ -121,8 +121,10 @@ void client_tracking::remember_reads(const connection& reader, arg_span args) {
   if (!reader.session.tracking.is_on() || info == nullptr || !info->has(store::command_flag::readonly) ||
       info->has(store::command_flag::calls_script) || !store::validate_command(info, args).empty())
     return;
-  for (const auto position : store::key_positions(*info, args))
+  for (const auto position : store::key_positions(*info, args)) {
     table_.add(args[position], reader.id(), [this](client_id id) { return !clients_.contains(id); });
+    evict_keys(); // one command can name more keys than fit
+  }
 }
 
 void client_tracking::on_activity(const std::vector<store::event>& events, connection* origin,
@@ -309,7 +311,12 @@ monotonic_micros client_tracking::next_deadline() const {
 
 void client_tracking::evict_keys() {
   const auto max_keys = settings_.max_tracked_keys;
-  while ((max_keys > 0 && table_.key_count() > max_keys) || table_.bytes() > max_tracking_table_bytes)
+  const auto limit = settings_.client_memory_limit();
+  auto max_bytes = std::min<std::size_t>(max_tracking_table_bytes, limit > 0 ? limit / 2 : SIZE_MAX);
+  // Each invalidation takes memory too, so a short budget shrinks the table by a little at a time.
+  if (table_.bytes() > 4 * mebibyte && node_.budget().level() != store::memory_level::ok)
+    max_bytes = std::min(max_bytes, table_.bytes() - kibibyte);
+  while ((max_keys > 0 && table_.key_count() > max_keys) || table_.bytes() > max_bytes)
     invalidate_readers(table_.next_victim(), nullptr);
 }
 

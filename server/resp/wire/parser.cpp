@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cstring>
+#include <utility>
 
 namespace troupe::resp {
 
@@ -74,24 +75,51 @@ void parser::feed(std::string_view bytes) {
     input_ = bytes;
     return;
   }
-  const auto* before = buffer_.data();
+  if (buffer_.size() + bytes.size() > buffer_.capacity())
+    grow_buffer(buffer_.size() + bytes.size());
   buffer_ += bytes;
-  // NOLINTNEXTLINE(clang-analyzer-cplusplus.InnerPointer): the old pointer is never dereferenced
-  rebase_args(before, buffer_.data());
   input_ = buffer_;
 }
 
+/// Doubles the buffer, but not far beyond the end of a long argument. A header alone allocates nothing.
+void parser::grow_buffer(std::size_t min_bytes) {
+  const auto argument_end = offset_ + bulk_length_.value_or(0) + retained_buffer_bytes;
+  std::string larger; // `reserve` would double the capacity of the old one in any case
+  larger.reserve(std::clamp(argument_end, min_bytes + min_bytes / 4, 2 * min_bytes));
+  larger += buffer_;
+  buffer_.swap(larger);
+}
+
 std::optional<arg_span> parser::next(bool is_authenticated) {
-  if (!error_.empty())
-    return std::nullopt;
-  if (missing_args_ == 0 && !begin_command(is_authenticated))
-    return std::nullopt;
-  if (missing_args_ > 0 && !read_args(is_authenticated))
-    return std::nullopt;
-  return args_;
+  while (error_.empty()) {
+    if (missing_args_ == 0 && !begin_command(is_authenticated))
+      break;
+    if (missing_args_ > 0 && !read_args(is_authenticated))
+      break;
+    if (mode_ == mode::collecting)
+      return args_;
+    if (std::exchange(mode_, mode::collecting) == mode::scanning)
+      put_back();
+  }
+  return std::nullopt;
 }
 
 void parser::put_back() { offset_ = searched_ = begin_; }
+
+void parser::discard_command() {
+  mode_ = mode::discarding;
+  skip_bulk_bytes();
+  buffer_remaining();
+}
+
+void parser::skip_bulk_bytes() {
+  if (!bulk_length_)
+    return;
+  const auto skipped = std::min(*bulk_length_, input_.size() - offset_);
+  offset_ += skipped;
+  command_bytes_ += skipped;
+  *bulk_length_ -= skipped;
+}
 
 /// Reads either a multibulk header or a complete inline command.
 bool parser::begin_command(bool is_authenticated) {
@@ -139,10 +167,13 @@ bool parser::read_args(bool is_authenticated) {
       offset_ = header->next;
       bulk_length_ = static_cast<std::size_t>(*length);
     }
+    if (mode_ == mode::discarding)
+      skip_bulk_bytes();
     constexpr std::size_t line_end = 2; // CRLF, which Redis does not verify either
     if (input_.size() - offset_ < *bulk_length_ + line_end)
       return false;
-    args_.push_back(input_.substr(offset_, *bulk_length_));
+    if (mode_ == mode::collecting)
+      args_.push_back(input_.substr(offset_, *bulk_length_));
     offset_ += *bulk_length_ + line_end;
     command_bytes_ += *bulk_length_;
     bulk_length_.reset();
@@ -211,41 +242,30 @@ bool parser::fail(std::string text, bool is_over_limit) {
 
 void parser::buffer_remaining() {
   buffer_from(start());
-  if (missing_args_ > 0)
-    return;
-  if (buffer_.empty() && buffer_.capacity() > retained_buffer_bytes)
-    std::string().swap(buffer_);
+  if (missing_args_ > 0 && mode_ == mode::collecting)
+    mode_ = mode::scanning;
+  if (buffer_.capacity() > retained_buffer_bytes && buffer_.size() < buffer_.capacity() / 4)
+    buffer_.shrink_to_fit();
   if (args_.capacity() * sizeof(std::string_view) > retained_buffer_bytes)
     std::vector<std::string_view>().swap(args_);
   if (unquoted_.capacity() > retained_buffer_bytes)
     std::string().swap(unquoted_);
-  if (buffer_.empty())
-    input_ = buffer_;
+  input_ = buffer_;
 }
 
 void parser::buffer_from(std::size_t from) {
   if (input_.data() != buffer_.data()) {
     buffer_.assign(input_.substr(from));
-    rebase_args(input_.data() + from, buffer_.data());
   } else if (from == buffer_.size()) {
     buffer_.clear();
   } else if (from > buffer_.size() / 2) { // compacting after every command would be quadratic
     buffer_.erase(0, from);
-    rebase_args(buffer_.data() + from, buffer_.data());
   } else {
     return;
   }
   begin_ -= std::min(from, begin_);
   offset_ -= from;
   searched_ -= std::min(from, searched_);
-  input_ = buffer_;
-}
-
-void parser::rebase_args(const char* from, const char* to) {
-  if (from == to || missing_args_ == 0)
-    return;
-  for (auto& arg : args_)
-    arg = {to + (arg.data() - from), arg.size()};
 }
 
 } // namespace troupe::resp

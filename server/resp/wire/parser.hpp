@@ -38,6 +38,8 @@ class parser {
   std::optional<arg_span> next(bool is_authenticated);
   /// Makes `next` return the last command again.
   void put_back();
+  /// Frees the incomplete command, and skips the rest of it. Precondition: `partial_command_bytes() > 0`.
+  void discard_command();
 
   /// The protocol error in Redis's wording, or empty. Parsing stops at the first error.
   const std::string& error() const { return error_; }
@@ -47,8 +49,20 @@ class parser {
   /// Copies the unparsed input, so that the caller can reuse its buffer.
   void buffer_remaining();
   std::size_t buffered_bytes() const { return buffer_.size() - start_in_buffer(); }
+  /// `buffered_bytes` if the parser keeps an incomplete command, and otherwise 0.
+  std::size_t partial_command_bytes() const { return mode_ == mode::scanning ? buffered_bytes() : 0; }
+  /// What the buffered input occupies, in bytes.
+  std::size_t memory() const { return buffer_.empty() ? 0 : buffer_.capacity(); }
 
  private:
+  /// What becomes of the arguments of the current command.
+  enum class mode : unsigned char {
+    collecting,
+    /// It has arrived in pieces, and is parsed again when it is complete. Until then it needs no `args_`,
+    /// which can be larger than its text.
+    scanning,
+    discarding,
+  };
   struct line {
     std::string_view text;
     std::size_t next; ///< the offset after the line terminator
@@ -56,15 +70,16 @@ class parser {
 
   bool begin_command(bool is_authenticated);
   bool read_args(bool is_authenticated);
+  void skip_bulk_bytes();
   bool read_inline();
   bool split(std::string_view text);
   bool read_multibulk_header(bool is_authenticated);
   std::optional<line> read_line(char terminator, const char* too_long_error);
   bool fail(std::string text, bool is_over_limit = false);
   std::size_t start_in_buffer() const { return input_.data() == buffer_.data() ? start() : 0; }
-  std::size_t start() const { return missing_args_ > 0 ? begin_ : offset_; }
+  std::size_t start() const { return missing_args_ > 0 && mode_ != mode::discarding ? begin_ : offset_; }
   void buffer_from(std::size_t from);
-  void rebase_args(const char* from, const char* to);
+  void grow_buffer(std::size_t min_bytes);
 
   std::string buffer_;
   std::string_view input_; ///< the caller's bytes, or `buffer_`
@@ -72,6 +87,7 @@ class parser {
   std::size_t offset_ = 0;
   std::size_t searched_ = 0; ///< there is no line terminator before this offset
 
+  mode mode_ = mode::collecting;
   std::vector<std::string_view> args_;
   std::string unquoted_;                   ///< storage for the arguments of an inline command
   std::size_t missing_args_ = 0;           ///< in the current command

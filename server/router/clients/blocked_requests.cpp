@@ -139,15 +139,20 @@ void blocked_requests::unblock(cluster::request_key key, bool with_error) {
   const auto found = waiters_.find(key);
   if (found == waiters_.end())
     return;
-  if (!found->second.claims.empty() || !found->second.has_blocked())
+  if (found->second.has_attempt())
     found->second.unblocked_with_error = with_error;
   else
     finish(found->second, result_without_data(with_error));
 }
 
 void blocked_requests::cancel(cluster::request_key key) {
-  if (const auto found = waiters_.find(key); found != waiters_.end())
+  const auto found = waiters_.find(key);
+  if (found == waiters_.end())
+    return;
+  if (found->second.has_attempt()) // `on_result` replies
     remove(found->second);
+  else
+    finish(found->second, result_without_data(false));
 }
 
 void blocked_requests::handle_timeouts(instant now) {

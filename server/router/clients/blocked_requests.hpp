@@ -71,6 +71,8 @@ class blocked_requests {
     std::optional<bool> unblocked_with_error{};
 
     bool has_blocked() const { return sequence != 0; }
+    /// Whether the result of an attempt is outstanding.
+    bool has_attempt() const { return !claims.empty() || !has_blocked(); }
     source awaited() const { return {info->blocks_on, group}; }
   };
   struct queue {

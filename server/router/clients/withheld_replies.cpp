@@ -36,7 +36,11 @@ void withheld_replies::time_out(instant cutoff) {
 }
 
 void withheld_replies::cancel(std::uint64_t client) {
-  std::erase_if(replies_, [client](const reply& next) { return next.key.client == client; });
+  const auto is_cancelled = [client](const reply& next) { return next.key.client == client; };
+  for (const auto& next : replies_)
+    if (is_cancelled(next))
+      send(next);
+  std::erase_if(replies_, is_cancelled);
 }
 
 bool withheld_replies::is_paused(cluster::hash_slot slot) const {

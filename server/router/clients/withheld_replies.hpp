@@ -28,6 +28,7 @@ class withheld_replies {
   void release();
   /// Replies CLUSTERDOWN to the requests that have waited since before `cutoff`.
   void time_out(instant cutoff);
+  /// Sends the replies of a client that has gone, so that its requests no longer count.
   void cancel(std::uint64_t client);
 
  private:

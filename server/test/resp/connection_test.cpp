@@ -134,7 +134,7 @@ TEST_CASE_FIXTURE(redis_fixture, "input is paused while too many commands are pe
 }
 
 TEST_CASE_FIXTURE(redis_fixture, "input is paused while the pending commands are too large") {
-  const std::string value(resp::max_command_bytes - 100, 'x');
+  const std::string value(resp::max_command_bytes - 2 * resp::request_overhead_bytes, 'x');
   for (int n = 0; n < 3; ++n)
     send("*3\r\n$3\r\nSET\r\n$1\r\na\r\n$" + std::to_string(value.size()) + "\r\n" + value + "\r\n");
   CHECK(pending_count() == 3);
@@ -187,7 +187,7 @@ TEST_CASE("the largest client is evicted above maxmemory-clients") {
   send_partial(largest, 400'000);
   send_partial(fixture.client, 90'000);
   CHECK_FALSE(largest.is_finished());
-  send_partial(exempt, 10'000);
+  send_partial(fixture.connect("127.0.0.1:4"), 10'000);
   CHECK(largest.is_finished());
   CHECK(fixture.was_woken(largest));
   CHECK_FALSE(fixture.client.is_finished());

@@ -27,6 +27,7 @@ node_fixture::client node_fixture::connect() {
 }
 
 void node_fixture::receive(client from, std::string bytes, bool is_at_end) {
+  sockets_.reading.erase(from);
   on_socket_event(resp::socket_read{from, std::move(bytes), is_at_end});
 }
 

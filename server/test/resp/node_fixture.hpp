@@ -14,7 +14,7 @@ namespace troupe::test {
 
 /// Accepts all output at once, but never completes a write to a stalled client.
 struct fake_sockets : resp::client_sockets {
-  void read(resp::client_id) override {}
+  void read(resp::client_id id) override { reading.insert(id); }
   bool write(resp::client_id to, resp::output_chunk& chunk) override {
     output[to] += chunk.bytes();
     return !stalled.contains(to);
@@ -23,6 +23,7 @@ struct fake_sockets : resp::client_sockets {
   void close(resp::client_id id) override { closed.insert(id); }
 
   std::map<resp::client_id, std::string> output;
+  std::set<resp::client_id> reading;
   std::set<resp::client_id> stalled;
   std::set<resp::client_id> half_closed;
   std::set<resp::client_id> closed;
@@ -46,6 +47,8 @@ class node_fixture : public router_fixture {
   void stall(client id) { sockets_.stalled.insert(id); }
   /// Precondition: a write to the client has stalled.
   void resume_reading(client id);
+  /// Whether the node has asked for input since the last `receive`.
+  bool is_read(client id) const { return sockets_.reading.contains(id) && !is_closed(id); }
   bool is_closed(client id) const { return sockets_.closed.contains(id); }
   bool is_half_closed(client id) const { return sockets_.half_closed.contains(id); }
   resp::connection& connection(client id) { return *server().connections().at(id); }

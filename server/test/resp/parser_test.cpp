@@ -98,6 +98,24 @@ TEST_CASE("put_back returns the command again, even after the input was buffered
   CHECK(reader.buffered_bytes() == 0);
 }
 
+TEST_CASE("a discarded command is skipped, wherever it was cut") {
+  const std::string input = "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$5\r\nvalue\r\nPING\r\n";
+  for (std::size_t cut = 4; cut < input.find("PING"); ++cut) {
+    CAPTURE(cut);
+    parser reader;
+    std::string commands;
+    for (std::size_t at = 0; at < input.size(); ++at) {
+      if (at == cut)
+        reader.discard_command();
+      reader.feed(std::string_view(input).substr(at, 1));
+      while (const auto command = reader.next(true))
+        commands += command->front();
+      reader.buffer_remaining();
+    }
+    CHECK(commands == "PING");
+  }
+}
+
 TEST_CASE("a large argument in small chunks is parsed in linear time") {
   // Rescanning the whole input for each chunk would take minutes.
   const std::string text(resp::max_command_bytes, 'x');

@@ -199,4 +199,15 @@ TEST_CASE("limits: a snapshot finishes although every write would drop its view"
     CHECK(cluster.await_reply(client) == ":0\r\n");
 }
 
+TEST_CASE_FIXTURE(loaded_cluster,
+                  "limits: a node that is short of memory applies the large writes of its peers") {
+  const auto write = fmt::format("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$300000\r\n{}", std::string(300'000, 'x'));
+  const auto origin = follower();
+  for (const auto id : ids())
+    set_memory_level(id, id == origin ? store::memory_level::ok : store::memory_level::critical);
+  CHECK(call(origin, write) == "+OK\r\n");
+  for (const auto id : ids())
+    CHECK(call(id, "STRLEN k") == ":300000\r\n");
+}
+
 } // namespace troupe::test::cluster_limits

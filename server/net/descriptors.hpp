@@ -1,0 +1,30 @@
+#pragma once
+// Keeps the connections that others open from using up the file descriptors that a node needs itself.
+
+#include "actors/runtime/asio.hpp"
+
+#include <boost/asio/ip/tcp.hpp>
+#include <sys/resource.h>
+
+#include <algorithm>
+
+namespace troupe::net {
+
+/// How many descriptors, the highest ones, are kept for the node's files and peers.
+constexpr rlim_t reserved_descriptors(rlim_t limit) { return std::clamp<rlim_t>(limit / 10, 24, 160); }
+
+/// The kernel always assigns the lowest free descriptor, so this says that only the reserve is left.
+inline bool has_reserved_descriptor(asio::ip::tcp::socket& accepted) {
+  rlimit files{};
+  ::getrlimit(RLIMIT_NOFILE, &files);
+  return static_cast<rlim_t>(accepted.native_handle()) + reserved_descriptors(files.rlim_cur) >=
+         files.rlim_cur;
+}
+
+/// How many connections of strangers the HTTP port and the peer port keep. Both must stay reachable while
+/// clients hold all other descriptors, so they may use a small part of the reserve.
+inline std::size_t max_strangers(asio::ip::tcp::socket& accepted) {
+  return has_reserved_descriptor(accepted) ? 4 : 32;
+}
+
+} // namespace troupe::net
