@@ -44,7 +44,8 @@ std::optional<std::string> snapshot_parser::error() const {
 }
 
 /// Running out of input is an error only if the snapshot is complete.
-void snapshot_parser::on_end_of_input(const char* message) {
+void snapshot_parser::on_end_of_input(const char* message, std::uint64_t missing_bytes) {
+  missing_bytes_ = missing_bytes;
   if (is_complete_)
     fail(message);
   else
@@ -99,7 +100,7 @@ std::string_view snapshot_parser::text() {
   if (stopped())
     return {};
   if (bytes > text_.size() - offset_) {
-    on_end_of_input("truncated string");
+    on_end_of_input("truncated string", bytes - (text_.size() - offset_));
     return {};
   }
   const auto found = std::string_view(text_).substr(offset_, bytes);

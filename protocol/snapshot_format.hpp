@@ -55,13 +55,15 @@ class snapshot_parser {
 
   /// True after an error or when more input is needed. The last value read is then invalid.
   bool stopped() const { return error_ || needs_more_; }
+  /// After the input has run out: at least so many more bytes are needed before a retry can succeed.
+  std::uint64_t missing_bytes() const { return missing_bytes_; }
   bool has_input() const { return offset_ < text_.size(); }
   bool is_at_end() const { return is_complete_ && offset_ == text_.size(); }
   /// A one-line description of the error with its byte offset, if there was one.
   std::optional<std::string> error() const;
 
  private:
-  void on_end_of_input(const char* message);
+  void on_end_of_input(const char* message, std::uint64_t missing_bytes = 1);
   std::uint64_t varint();
 
   std::string text_;
@@ -69,6 +71,7 @@ class snapshot_parser {
   std::uint64_t discarded_ = 0; ///< the bytes that preceded `text_`
   bool is_complete_ = false;
   bool needs_more_ = false; ///< the input so far is exhausted
+  std::uint64_t missing_bytes_ = 0;
   const char* error_ = nullptr;
 };
 

@@ -96,6 +96,7 @@ troupe_library(troupe_store INSTALL
     scripts/script_effects.cpp
     scripts/script_session.cpp
     slots/ownership.cpp
+    slots/record_reader.cpp
     slots/shard_operations.cpp
     slots/slot_exporter.cpp
     slots/staging.cpp

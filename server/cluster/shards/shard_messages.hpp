@@ -1,6 +1,7 @@
 #pragma once
 // Messages between the nodes of different shards. They may be lost, late or repeated.
 
+#include "protocol/added_field.hpp"
 #include "server/cluster/shards/shard_changes.hpp"
 
 namespace troupe::cluster {
@@ -27,9 +28,27 @@ struct shard_status {
   std::uint64_t maxmemory = 0;    ///< bytes; 0: unlimited
   std::uint64_t users_digest = 0; ///< equal if the same users have the same rules
   std::uint64_t functions_digest = 0;
-  std::string write_refusal = {}; ///< why the shard refuses writes; empty if it accepts them
+  std::string write_refusal = {};                 ///< why the shard refuses writes; empty if it accepts them
+  encoding::added<1, std::uint32_t> version = {}; ///< the shard's cluster version; 0 from release 0.3.0
+  encoding::added<2, bool> is_importing = {};     ///< an entry of an incoming move waits to be applied
   TROUPE_CODED_FIELDS("shard_status", 1, term, applied, state, nodes, keys, used_memory, maxmemory,
-                      users_digest, functions_digest, write_refusal);
+                      users_digest, functions_digest, write_refusal, version, is_importing);
+};
+
+template <class Member>
+inline constexpr bool is_added_field = false;
+template <std::uint8_t Tag, class T>
+inline constexpr bool is_added_field<encoding::added<Tag, T>> = true;
+
+/// A status that does not end its frame, and therefore travels without its added fields.
+struct nested_status : shard_status {
+  template <class Self, class Visit>
+  static constexpr void fields(Visit&& visit) {
+    shard_status::fields<shard_status>([&]<class Member>(const char* name, Member shard_status::*member) {
+      if constexpr (!is_added_field<Member>)
+        visit(name, static_cast<Member Self::*>(member));
+    });
+  }
 };
 
 /// CLUSTER MEET. Any node answers, once it has applied `add_shard` or that has failed.
@@ -41,7 +60,7 @@ struct meet_request {
 
 struct meet_response {
   std::uint64_t id = 0;
-  shard_status sender;
+  nested_status sender;
   std::string error = {}; ///< empty on success
   TROUPE_CODED_FIELDS("meet_response", 3, id, sender, error);
 };

@@ -44,6 +44,11 @@ void move_source::advance() {
       proposal_.propose(cluster::cancel_move{outgoing->id, std::move(reason)});
     return;
   }
+  // Writes that keep dropping the views stop only when the slot is frozen.
+  if (!can_continue && outgoing->phase == cluster::move_phase::copying && move_->rounds >= max_copy_rounds) {
+    move_->stream.reset();
+    return freeze();
+  }
   if (!can_continue)
     begin_stream();
   end_round();
@@ -63,11 +68,23 @@ std::string move_source::reason_to_cancel() const {
     return move_->refusal;
   if (move_->streams > max_streams)
     return "the copy had to begin again too often";
-  if (const auto limit = move_stall_timeout + context_.timeout_extension;
-      context_.now() >= move_->last_progress_at + limit)
+  if (is_target_too_old())
+    return fmt::format(
+        "a key of {} bytes is too large for the target's cluster version; upgrade all its nodes first",
+        move_->stream->exporter->largest_value_bytes());
+  if (const auto deadline =
+          monitor_.stall_deadline(move_->move.target, move_->last_progress_at) + context_.timeout_extension;
+      context_.now() >= deadline)
     return fmt::format("the copy has made no progress for {:.0f} s: one of the shards is busy or unreachable",
-                       in_seconds(limit));
+                       in_seconds(deadline - move_->last_progress_at));
   return {};
+}
+
+bool move_source::is_target_too_old() const {
+  const auto* const status = monitor_.status_of(move_->move.target);
+  return status != nullptr && status->version.value < store::piecewise_staging_version && move_->stream &&
+         move_->stream->exporter->largest_value_bytes() >
+             max_whole_value_chunks * context_.setup.options.slot_chunk_bytes;
 }
 
 bool move_source::take_acknowledgement() {
@@ -90,27 +107,31 @@ void move_source::begin_stream() {
                                move_->move.phase == cluster::move_phase::frozen};
 }
 
+void move_source::freeze() {
+  move_->last_progress_at = context_.now(); // waiting for its own log is no fault of the target
+  if (proposal_.is_idle())
+    proposal_.propose(cluster::freeze_slot{move_->move.id});
+}
+
 void move_source::end_round() {
   auto& stream = *move_->stream;
   const bool is_frozen = move_->move.phase == cluster::move_phase::frozen;
   const bool is_complete = stream.exporter->is_round_complete();
   if (!is_frozen) {
     // The pause must not include the time that the target needs to catch up.
-    const bool is_staged = is_complete && stream.unacknowledged.empty();
-    const bool is_last_copy =
-        stream.round_bytes <= context_.setup.options.slot_chunk_bytes || move_->rounds >= max_copy_rounds;
-    // Writes that keep dropping the views stop only when the slot is frozen.
-    if (proposal_.is_idle() && ((is_staged && is_last_copy) || move_->rounds > max_copy_rounds))
-      proposal_.propose(cluster::freeze_slot{move_->move.id});
-    if (!is_staged || is_last_copy)
+    if (!is_complete || !stream.unacknowledged.empty())
       return;
+    // A large value that keeps changing is in every round, so a further one would not shorten the pause.
+    if (stream.round_bytes <= context_.setup.options.slot_chunk_bytes || move_->rounds >= max_copy_rounds ||
+        stream.round_bytes > stream.previous_round_bytes / 2)
+      return freeze();
   }
   if (!is_complete || stream.is_final_round)
     return;
   ++move_->rounds;
   stream.exporter->begin_round();
   stream.is_final_round = is_frozen;
-  stream.round_bytes = 0;
+  stream.previous_round_bytes = std::exchange(stream.round_bytes, 0);
 }
 
 void move_source::send_chunks() {

@@ -34,6 +34,7 @@ class move_source {
     std::unique_ptr<store::slot_exporter> exporter;
     bool is_final_round = false; ///< its view was taken of the frozen slot
     std::size_t round_bytes = 0;
+    std::size_t previous_round_bytes = SIZE_MAX;
     std::uint64_t acknowledged = 0;
     std::deque<cluster::import_chunk> unacknowledged{};
   };
@@ -52,9 +53,12 @@ class move_source {
   const cluster::incoming_move* import_at_target() const;
   /// Empty if the move can go on.
   std::string reason_to_cancel() const;
+  /// Whether the slot has a value that the target would have to decode whole, and cannot afford to.
+  bool is_target_too_old() const;
   /// Returns false if the target no longer has what it has acknowledged.
   bool take_acknowledgement();
   void begin_stream();
+  void freeze();
   /// Freezes the slot or begins the next round, if the current one is complete.
   void end_round();
   void send_chunks();

@@ -2,6 +2,7 @@
 
 #include "server/cluster/shards/handover.hpp"
 #include "server/router/shards/move_limits.hpp"
+#include "server/store/slots/staging.hpp"
 
 namespace troupe::router {
 
@@ -52,7 +53,7 @@ void move_target::reset() {
 
 void move_target::advance() {
   const auto& incoming = monitor_.state()->incoming;
-  if (incoming != last_seen_) {
+  if (incoming != last_seen_ || proposed_chunks_ > 0) { // waiting for its own log is no fault of the source
     last_seen_ = incoming;
     last_progress_at_ = context_.now();
   }
@@ -93,9 +94,17 @@ void move_target::on_chunk_applied(const std::string& source, cluster::move_id i
     refuse(arriving->second, error_text(reply));
 }
 
+std::string move_target::reason_to_refuse() const {
+  // A source of release 0.3.0 does not check this. The factor allows for the overhead of the pieces.
+  if (store::kept_piece_bytes(context_.state.keyspace().state()) >
+      2 * max_whole_value_chunks * context_.setup.options.slot_chunk_bytes)
+    return "a key is too large for its cluster version; upgrade all its nodes first";
+  return monitor_.own_status().write_refusal;
+}
+
 void move_target::propose_chunks(const std::string& source, arriving_stream& arriving) {
-  if (const auto& reason = monitor_.own_status().write_refusal; !reason.empty() && !arriving.chunks.empty())
-    return refuse(arriving, reason);
+  if (auto reason = reason_to_refuse(); !reason.empty() && !arriving.chunks.empty())
+    return refuse(arriving, std::move(reason));
   const auto* const applied = monitor_.state();
   require(applied != nullptr, "only a shard can import a slot");
   while (!arriving.chunks.empty() && proposed_chunks_ < chunk_window) {

@@ -19,6 +19,7 @@ class move_target {
   void advance();
   /// Call when the leader changes.
   void reset();
+  bool has_pending_entries() const { return proposed_chunks_ > 0 || !ending_.is_idle(); }
 
  private:
   /// The newest stream of one source. Its chunks wait until their guard passes: for an earlier chunk, for the
@@ -35,6 +36,8 @@ class move_target {
   bool has_ended_at_source(const std::string& source, cluster::move_id id) const;
   void end_import(const cluster::incoming_move& incoming);
   void on_chunk_applied(const std::string& source, cluster::move_id id, const cluster::typed_reply& reply);
+  /// Empty if this shard can take further chunks.
+  std::string reason_to_refuse() const;
   void propose_chunks(const std::string& source, arriving_stream& arriving);
   void refuse(arriving_stream& arriving, std::string reason);
 

@@ -89,14 +89,14 @@ bool shard_admin::begin_answer(const cluster::shard_contact& from, std::uint64_t
 void shard_admin::on_request(const cluster::shard_contact& from, const cluster::meet_request& request) {
   if (!begin_answer(from, request.id))
     return;
-  propose_meeting(monitor_, proposer_, from, request.sender,
-                  [this, from, id = request.id](const auto& reply) {
-                    answering_.erase({from.shard, id});
-                    if (monitor_.state() != nullptr)
-                      context_.out.to_shards.push_back(
-                          {from, cluster::meet_response{id, monitor_.own_status(),
-                                                        reply.has_failed() ? error_text(reply) : ""}});
-                  });
+  propose_meeting(
+      monitor_, proposer_, from, request.sender, [this, from, id = request.id](const auto& reply) {
+        answering_.erase({from.shard, id});
+        if (monitor_.state() != nullptr)
+          context_.out.to_shards.push_back(
+              {from, cluster::meet_response{
+                         id, {monitor_.own_status()}, reply.has_failed() ? error_text(reply) : ""}});
+      });
 }
 
 void shard_admin::on_request(const cluster::shard_contact& from, const cluster::leave_request& request) {

@@ -65,6 +65,7 @@ void shard_coordinator::run() {
     return context_.fail(std::string(reason));
   if (context_.now() >= next_tick_)
     on_tick();
+  monitor_.set_importing(is_leading_ && target_.has_pending_entries());
   monitor_.advance(is_leading_);
   if (is_leading_)
     learner_.advance();

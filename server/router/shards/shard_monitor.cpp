@@ -1,6 +1,7 @@
 #include "server/router/shards/shard_monitor.hpp"
 
 #include "server/cluster/shards/shard_validation.hpp"
+#include "server/router/shards/move_limits.hpp"
 #include "server/store/slots/slot_exporter.hpp"
 
 #include <fmt/format.h>
@@ -86,6 +87,13 @@ bool shard_monitor::is_reachable(std::string_view shard) const {
   return silence_of(shard) < shard_leader_timeout;
 }
 
+instant shard_monitor::stall_deadline(std::string_view target, instant last_progress_at) const {
+  const auto found = reports_.find(target);
+  const auto busy_at = found == reports_.end() ? instant() : found->second.importing_at;
+  return std::min(std::max(last_progress_at, busy_at) + move_stall_timeout,
+                  last_progress_at + busy_target_timeout);
+}
+
 cluster::shard_status shard_monitor::with_addresses(cluster::shard_status status,
                                                     const cluster::shard_contact& from) const {
   const auto* const entry = state() ? state()->find(status.state.name) : nullptr;
@@ -128,7 +136,10 @@ void shard_monitor::on_status(const cluster::shard_contact& from, cluster::shard
   auto& newest = reports_[from.shard];
   if (newest.status && age_key(status) < age_key(*newest.status))
     return;
-  newest = {std::make_shared<cluster::shard_status>(with_addresses(std::move(status), from)), context_.now()};
+  newest.received_at = context_.now();
+  if (status.is_importing.value)
+    newest.importing_at = context_.now();
+  newest.status = std::make_shared<cluster::shard_status>(with_addresses(std::move(status), from));
   is_view_stale_ = true;
 }
 
@@ -198,10 +209,19 @@ void shard_monitor::update_own_status() {
   auto write_refusal = context_.is_forming()             ? std::string("it waits for its nodes")
                        : level > cluster::disk_level::ok ? fmt::format("its disks are {}", to_string(level))
                                                          : std::string();
-  own_status_ = std::make_shared<cluster::shard_status>(cluster::shard_status{
-      context_.soft_state.term, context_.state.applied(), *applied_, nodes_,
-      keyspace.state().databases.front().size(), keyspace.used_bytes(), keyspace.state().limits.maxmemory,
-      users_digest_, functions_digest_, std::move(write_refusal)});
+  own_status_ =
+      std::make_shared<cluster::shard_status>(cluster::shard_status{context_.soft_state.term,
+                                                                    context_.state.applied(),
+                                                                    *applied_,
+                                                                    nodes_,
+                                                                    keyspace.state().databases.front().size(),
+                                                                    keyspace.used_bytes(),
+                                                                    keyspace.state().limits.maxmemory,
+                                                                    users_digest_,
+                                                                    functions_digest_,
+                                                                    std::move(write_refusal),
+                                                                    {keyspace.state().version},
+                                                                    {is_importing_}});
 }
 
 // ---- the view

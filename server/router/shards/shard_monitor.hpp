@@ -20,6 +20,7 @@ class shard_monitor {
   struct report {
     shard_status_ptr status;
     instant received_at;
+    instant importing_at; ///< when the last one with `is_importing` arrived
   };
 
   shard_monitor(const context& node, const cluster_monitor& members, const disk_monitor& disk);
@@ -39,6 +40,9 @@ class shard_monitor {
   /// The node that has sent that status.
   std::optional<cluster::shard_contact> leader_of(std::string_view shard) const;
   bool is_reachable(std::string_view shard) const;
+  /// When a move to this shard has stalled, unless it makes further progress. Without the extension for high
+  /// latency.
+  instant stall_deadline(std::string_view target, instant last_progress_at) const;
   /// Fills in the addresses that the sender does not know.
   cluster::shard_status with_addresses(cluster::shard_status status,
                                        const cluster::shard_contact& from) const;
@@ -53,6 +57,7 @@ class shard_monitor {
   }
   void on_status(const cluster::shard_contact& from, cluster::shard_status status);
   void on_members_changed() { are_nodes_stale_ = true; }
+  void set_importing(bool is_importing) { is_importing_ = is_importing; }
   void on_tick();
   /// @param is_leading  this node leads, and has applied an entry of its term
   void advance(bool is_leading);
@@ -89,6 +94,7 @@ class shard_monitor {
   requirements requirements_;
   std::uint64_t users_digest_ = 0;
   std::uint64_t functions_digest_ = 0;
+  bool is_importing_ = false;
   shard_status_ptr own_status_;
 
   std::map<std::string, report, std::less<>> reports_;

@@ -3,7 +3,6 @@
 #include "protocol/overloaded.hpp"
 #include "server/cluster/shards/handover.hpp"
 #include "server/cluster/shards/shard_validation.hpp"
-#include "server/router/shards/move_limits.hpp"
 #include "server/store/slots/slot_exporter.hpp"
 
 #include <fmt/format.h>
@@ -301,7 +300,8 @@ class move_task final : public basic_task {
       progress_ = std::move(progress);
       last_progress_at_ = now();
     }
-    if (now() < last_progress_at_ + move_stall_timeout + context().node.request_timeout())
+    if (now() <
+        context().monitor.stall_deadline(target_, last_progress_at_) + context().node.request_timeout())
       return std::nullopt;
     return typed_reply::error(fmt::format(
         "TIMEOUT The move of slot {} makes no progress. It will end by itself when shards {} and {} can.",

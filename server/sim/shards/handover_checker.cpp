@@ -1,5 +1,7 @@
 #include "server/sim/shards/handover_checker.hpp"
 
+#include "server/store/snapshots/value_format.hpp"
+
 namespace troupe::testkit {
 
 namespace {
@@ -10,10 +12,15 @@ const cluster::import_chunk* as_first_chunk(const cluster::operation& op) {
   return chunk && chunk->number == 0 ? chunk : nullptr;
 }
 
+/// The groups of a stream have times, which a move changes.
 std::string content_of(const store::item& data) {
-  if (const auto* const text = data.value.as<store::byte_string>())
-    return text->substr(0);
-  return fmt::format("{} of {}", type_name(data.value), store::element_count(data.value));
+  auto content = fmt::format("{} of {}: ", type_name(data.value), store::element_count(data.value));
+  auto without_times = data.value;
+  if (auto* const entries = without_times.as<store::stream>())
+    while (!entries->groups().empty())
+      entries->take_group(std::string(entries->groups().at(0).key.view()));
+  store::value_serializer(without_times).write(content, SIZE_MAX);
+  return content;
 }
 
 wall_time shifted(wall_time expiry, std::int64_t ms) {

@@ -41,7 +41,7 @@ class handover_checker {
 
  private:
   struct key_image {
-    std::string content; ///< a string, or the type and size of a collection
+    std::string content; ///< the type and the members, but only the size of a stream's groups
     wall_time expires_at, deadline;
     bool has_field_ttls = false; ///< its size may then change during the move
   };

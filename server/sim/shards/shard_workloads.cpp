@@ -223,7 +223,47 @@ task run_ttl(shard_conversation self) {
                                   remaining / 1ms, least / 1ms, most / 1ms));
 }
 
+/// Makes a value that spans many chunks, or changes it.
+command random_large_write(shard_conversation& self) {
+  const auto with_members = [&](std::vector<std::string> args, std::size_t count, bool are_pairs) {
+    for (; count > 0; --count) {
+      args.push_back(std::to_string(self.rng.below(1'000)));
+      if (are_pairs)
+        args.push_back(self.rng.hex_string(1 + self.rng.below(8)));
+    }
+    return command(std::vector<std::string_view>(args.begin(), args.end()));
+  };
+  const auto count = 1 + self.rng.below(self.rng.bernoulli(0.2) ? 200 : 40);
+  const auto number = std::to_string(1 + self.rng.below(self.rng.bernoulli(0.5) ? 100 : 5'000));
+  const auto stream = self.tag + "stream";
+  switch (self.rng.below(9)) {
+  case 0:
+    return with_members({"RPUSH", self.tag + "list"}, count, true);
+  case 1:
+    return with_members({"SADD", self.tag + "set"}, count, self.rng.bernoulli(0.5));
+  case 2:
+    return with_members({"ZADD", self.tag + "zset"}, count, true);
+  case 3:
+    return with_members({"HSET", self.tag + "hash"}, count, true);
+  case 4:
+    return with_members({"HSETEX", self.tag + "hash", "PX", number, "FIELDS", std::to_string(count)}, count,
+                        true);
+  case 5:
+    return with_members({"XADD", stream, "*"}, count, true);
+  case 6:
+    return {"EVAL",
+            "redis.pcall('xgroup', 'create', KEYS[1], 'g', 0, 'mkstream') "
+            "for n = 1, 8 do redis.call('xadd', KEYS[1], '*', 'f', n) "
+            "redis.call('xreadgroup', 'group', 'g', ARGV[1] .. n % 2, 'streams', KEYS[1], '>') end",
+            "1", stream, number};
+  default:
+    return {"SETRANGE", self.tag + "bitmap", number, "x"};
+  }
+}
+
 command random_bulk_write(shard_conversation& self) {
+  if (self.rng.bernoulli(0.4))
+    return random_large_write(self);
   const auto number = std::to_string(self.rng.below(4));
   const auto value = self.rng.hex_string(1 + self.rng.below(self.rng.bernoulli(0.2) ? 1'500 : 100));
   const auto ttl = std::to_string(1 + self.rng.below(self.rng.bernoulli(0.5) ? 100 : 5'000));
@@ -380,7 +420,10 @@ task check_healthy_shards(shard_context& context, random_source rng) {
     const auto source = shards.handovers().holder(self.slot()).value_or(0);
     for (const auto moving = move_between(self, source, (source + 1) % shards.size()); !moving.is_done();)
       co_await shards.sleep(subtask_poll_interval);
-    if (shards.handovers().completed_moves() > moves)
+    const bool needs_upgrade =
+        shards.handovers().data((source + 1) % shards.size()).version < store::piecewise_staging_version &&
+        shards.handovers().state(source).last_cancelled.reason.ends_with("upgrade all its nodes first");
+    if (shards.handovers().completed_moves() > moves || needs_upgrade)
       break;
     if (attempt == max_attempts)
       co_return context.fail("healthy shards move a slot");

@@ -17,6 +17,8 @@ using namespace std::chrono_literals;
 constexpr std::uint64_t sharded_setup_rng_stream = 404;
 constexpr std::uint64_t sharded_fault_rng_stream = 405;
 constexpr std::uint64_t sharded_request_rng_stream = 406;
+/// That of release 0.3.0.
+constexpr std::uint32_t first_sharded_version = 3;
 
 /// Generates the setup and faults of one shard, and runs and describes the schedule of all.
 class shard_target final : public target {
@@ -26,12 +28,14 @@ class shard_target final : public target {
   void choose_setup(random_source& rng, schedule& plan) const override {
     server_target().choose_setup(rng, plan);
     auto& settings = std::any_cast<server_settings&>(plan.settings);
-    settings.version = store::latest_command_version;
+    // Only `upgrade` faults raise it, so an old shard may stay old, or have nodes of both versions.
+    settings.version = rng.bernoulli(0.4) ? first_sharded_version : store::latest_command_version;
     if (settings.origin == cluster_origin::growth) // a shard always has `--initial-cluster`
       settings.origin = cluster_origin::founding;
     settings.max_memory = rng.bernoulli(0.1) ? 2'000 + rng.below(10'000) : 0;
     settings.max_request_memory = 0;
     settings.scripts_take_time = false;
+    settings.max_script_time_ms = 0;
     settings.slot_chunk_bytes = one_of<std::size_t>(rng, {200, 1'000, 1'000, 256 << 10});
     settings.wall_clock_offset = one_of<std::chrono::milliseconds>(rng, {0ms, 300ms, 1h, -1h});
     settings.advertises_hosts = rng.bernoulli(0.5);
@@ -51,11 +55,11 @@ class shard_target final : public target {
                             in_seconds(plan.fault_phase), all.forms_under_faults ? ", while they form" : "");
     for (std::size_t shard = 0; shard < all.shards.size(); ++shard) {
       const auto& settings = settings_of(all.shards[shard]);
-      text +=
-          fmt::format("\nshard {}: {} servers, request timeout {:.3f} s, maxmemory {}, chunks of {} bytes; "
-                      "faults: {}",
-                      shard, all.shards[shard].setup.replicas, in_seconds(settings.timeouts.request),
-                      settings.max_memory, settings.slot_chunk_bytes, faults_at(plan, shard));
+      text += fmt::format("\nshard {}: {} servers of version {}, request timeout {:.3f} s, maxmemory {}, "
+                          "chunks of {} bytes; faults: {}",
+                          shard, all.shards[shard].setup.replicas, settings.version,
+                          in_seconds(settings.timeouts.request), settings.max_memory,
+                          settings.slot_chunk_bytes, faults_at(plan, shard));
     }
     return fmt::format("{}\nfaults between shards: {}", text,
                        faults_at(plan, sharded_settings::between_shards));

@@ -136,6 +136,12 @@ void database::insert(hashed_key key, shared_item stored) {
   items_.insert(std::move(key), std::move(stored));
 }
 
+value database::take(std::string_view key) {
+  const auto view = hashed(key);
+  save_for_undo(existing(items_.find(view)));
+  return std::move(extract(view).mutate().value);
+}
+
 void database::move(std::string_view key, database& target, std::string_view target_key) {
   const auto view = hashed(key);
   save_for_undo(existing(items_.find(view)));
@@ -362,30 +368,55 @@ void database::swap_contents(database& other) noexcept {
 
 // ---- slots
 
+bool database::try_untrack(const item_table::bucket& erased) {
+  constexpr std::size_t reads_per_index_update = 16; // about their ratio in time
+  if (erased.size() > reads_per_index_update * items_.size())
+    return false;
+  const auto has_ttl = [](const item& data) {
+    return data.expires_at != max_wall_time || has_field_expiries(data);
+  };
+  std::size_t keys_with_ttl = 0;
+  for (auto next = erased.begin(); next != erased.end(); ++next) {
+    item_table::prefetch_group(next, erased);
+    if (has_ttl(*next->value))
+      ++keys_with_ttl;
+    else
+      bytes_ -= used_bytes(*next);
+  }
+  if (keys_with_ttl > items_.size())
+    return false;
+  // In the order of the expiry index, a removal finds most of its path in the cache.
+  constexpr std::size_t max_batch_keys = 16'384;
+  using timed_entry = std::pair<wall_time, const item_table::entry*>;
+  std::vector<timed_entry> batch;
+  for (auto next = erased.begin(); keys_with_ttl > 0; keys_with_ttl -= batch.size()) {
+    for (batch.clear(); batch.size() < std::min(keys_with_ttl, max_batch_keys); ++next) {
+      item_table::prefetch_group(next, erased);
+      if (has_ttl(*next->value))
+        batch.emplace_back(next->value->expires_at, &*next);
+    }
+    std::ranges::stable_sort(batch, {}, &timed_entry::first);
+    for (const auto& [time, entry] : batch)
+      untrack(entry->key, *entry->value);
+  }
+  return true;
+}
+
+/// Frees the old indexes at once, so that the new ones need no further memory.
+void database::track_all() {
+  expires_ = {};
+  hash_expires_ = {};
+  expiring_ = {};
+  bytes_ = 0;
+  for (const auto& entry : items_)
+    track(entry.key, *entry.value);
+}
+
 void database::erase_slot(cluster::hash_slot slot) {
   save_contents_for_undo();
   auto erased = items_.extract_slot(slot);
-  using timed_entry = std::pair<wall_time, const item_table::entry*>;
-  std::vector<timed_entry> with_ttl;
-  for (auto next = erased.begin(); next != erased.end(); ++next) {
-    item_table::prefetch_group(next, erased);
-    if (next->value->expires_at == max_wall_time && !has_field_expiries(*next->value))
-      bytes_ -= used_bytes(*next);
-    else
-      with_ttl.emplace_back(next->value->expires_at, &*next);
-  }
-  if (with_ttl.size() > items_.size()) { // indexing the other keys again is less work
-    auto kept = std::exchange(items_, {});
-    drop_contents();
-    items_ = std::move(kept);
-    for (const auto& entry : items_)
-      track(entry.key, *entry.value);
-  } else {
-    // In the order of the expiry index, each removal finds its path in the cache.
-    std::ranges::stable_sort(with_ttl, {}, &timed_entry::first);
-    for (const auto& [time, entry] : with_ttl)
-      untrack(entry->key, *entry->value);
-  }
+  if (!try_untrack(erased))
+    track_all();
   shared_->lazy_free.add(std::move(erased));
   shared_->watches.invalidate_if([slot](watch_table::key_id key) { return slot_of_hash(key.hash) == slot; });
 }

@@ -88,6 +88,8 @@ class database {
   void create_for_write(std::string_view key, value val) { assign(key, std::move(val), max_wall_time); }
   /// Returns whether the key existed.
   bool erase(std::string_view key);
+  /// Removes a key without events, and returns its value. Precondition: the key exists.
+  value take(std::string_view key);
   /// Moves a value and its TTL to another key, which it overwrites. Precondition: the key exists.
   void move(std::string_view key, database& target, std::string_view target_key);
   void clear();
@@ -144,10 +146,11 @@ class database {
   /// The same for an entry of `items()`.
   static std::size_t used_bytes(const item_table::entry& entry);
 
-  /// Removes the keys and WATCH markers of a slot, without events. Precondition: this is a shard.
+  /// Removes the keys and WATCH markers of a slot, without events. The time is linear in the number of the
+  /// slot's keys or of the others, whichever is less work. Precondition: this is a shard.
   void erase_slot(cluster::hash_slot slot);
-  /// Replaces the slot with the keys of `source`, which becomes empty. Only keys with a TTL take time.
-  /// Precondition: `source` has no key of another slot.
+  /// Replaces the slot with the keys of `source`, which becomes empty. Only the keys with a TTL take time,
+  /// on the side that has fewer. Precondition: `source` has no key of another slot.
   void replace_slot(cluster::hash_slot slot, database& source);
 
   /// Adds a key from a snapshot. Precondition: it sorts after all existing keys.
@@ -184,6 +187,9 @@ class database {
   /// afterwards.
   void track(const hashed_key& key, const item& data);
   void untrack(const hashed_key& key, const item& data);
+  /// Updates them for keys that have left `items_`, if that is less work than `track_all`.
+  bool try_untrack(const item_table::bucket& erased);
+  void track_all();
   void assign(std::string_view key, value val, wall_time expires_at);
   /// `fill` receives the old value, or an empty string, and overwrites it.
   template <class Fill>

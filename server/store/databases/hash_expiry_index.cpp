@@ -5,8 +5,10 @@ namespace troupe::store {
 void merge_indexes(expire_index& target, expire_index& source) {
   if (target.size() < source.size())
     std::swap(target, source);
-  for (const auto& entry : source)
-    target.insert(entry.key);
+  constexpr std::size_t batch_size = 4'096; // each is freed before the next is copied
+  while (!source.empty())
+    for (const auto& entry : source.split_front(std::min(source.size(), batch_size)))
+      target.insert(entry.key);
 }
 
 void hash_expiry_index::insert(const hashed_key& key, const item& data) {

@@ -5,7 +5,7 @@
 
 namespace troupe::store {
 
-/// Leaves the union in `target`, and the smaller of the two in `source`. Precondition: they are disjoint.
+/// Leaves the union in `target`, in time linear in the smaller of the two. Precondition: they are disjoint.
 void merge_indexes(expire_index& target, expire_index& source);
 
 /// These hashes are not in the database's own expiry index, because all nodes must reclaim them at the same
@@ -33,7 +33,7 @@ class hash_expiry_index {
     return with_key_ttl_.size() - count_expired(with_key_ttl_, now);
   }
 
-  /// Adds the hashes of `source`, which must be cleared afterwards.
+  /// Takes the hashes of `source`.
   void merge(hash_expiry_index& source);
   void clear(lazy_free_queue& queue);
 

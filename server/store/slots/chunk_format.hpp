@@ -8,11 +8,30 @@
 //
 // Only the last piece of a chunk can leave its record open. Times are in the source's log time.
 
-#include <string_view>
+#include "protocol/snapshot_format.hpp"
+#include "protocol/types.hpp"
 
 namespace troupe::store {
 
+inline constexpr std::size_t max_chunk_bytes = 256 << 10;
+
+/// From this command version on, a target builds a value as its pieces arrive. Before, it keeps them all and
+/// decodes them in one entry. The chunks are the same.
+inline constexpr std::uint32_t piecewise_staging_version = 4;
+
 /// The type in the record of a key that has gone since the previous round.
 inline constexpr std::string_view removed_key_type = "none";
+
+/// The earliest expiry time that the format can hold.
+inline constexpr wall_time long_expired{1};
+
+inline void write_expiry(std::string& out, wall_time time) {
+  write_number(out, time == max_wall_time ? 0 : static_cast<std::uint64_t>(time.ms));
+}
+
+inline wall_time read_expiry(snapshot_parser& in) {
+  const auto ms = in.number(static_cast<std::uint64_t>(max_wall_time.ms) - 1);
+  return ms == 0 ? max_wall_time : wall_time{static_cast<std::int64_t>(ms)};
+}
 
 } // namespace troupe::store

@@ -4,7 +4,6 @@
 #include "server/store/acl/rules.hpp"
 #include "server/store/databases/keyspace_view.hpp"
 #include "server/store/keyspace_state.hpp"
-#include "server/store/slots/chunk_format.hpp"
 #include "server/store/snapshots/value_format.hpp"
 
 #include <algorithm>
@@ -28,6 +27,38 @@ struct round_view {
   wall_time time;
   bool has_expired_data; ///< some keys or fields may have expired, and still be stored
   item_table::bucket::iterator next;
+};
+
+/// Writes a value one member at a time, so that the members can be counted.
+class member_writer {
+ public:
+  /// @param time  that of the view
+  member_writer(const value& source, wall_time time) : source_(source), time_(time), serializer_(source) {}
+
+  /// Appends one member, or the bytes of a string until `out` has `end`. Returns whether the value is
+  /// complete.
+  bool write(std::string& out, std::size_t end) {
+    if (const auto* const fields = source_.as<hash>(); fields && fields->has_expiries())
+      return write_field(*fields, out);
+    return serializer_.write(out, source_.as<byte_string>() ? end : out.size() + 1);
+  }
+
+ private:
+  /// A field that has expired, and is not reclaimed yet, gets a time that has passed at the target too.
+  /// Removing such fields beforehand could copy the whole hash.
+  bool write_field(const hash& fields, std::string& out) {
+    if (next_field_ == 0) {
+      fields.write_header(out);
+      write_number(out, fields.size());
+    }
+    fields.write(next_field_++, out, [this](wall_time time) { return time <= time_ ? long_expired : time; });
+    return next_field_ == fields.size();
+  }
+
+  const value& source_;
+  wall_time time_;
+  value_serializer serializer_;
+  std::size_t next_field_ = 0;
 };
 
 namespace {
@@ -79,11 +110,12 @@ struct slot_exporter::rounds {
   std::unique_ptr<round_view> previous; ///< null in the first round, and once a round is complete
   std::unique_ptr<round_view> current;
   bool is_complete = false;
+  std::size_t chunk_members = 0; ///< in the current chunk
+  std::size_t largest_value_bytes = 0;
 
-  std::string record;                        ///< the part of the current record that has been serialized
-  std::size_t sent_bytes = 0;                ///< of `record`
-  std::optional<value_serializer> unwritten; ///< the rest of its value
-  value live_fields;                         ///< its value, if that is a hash with expired fields
+  std::string record;         ///< the part of the current record that has been serialized
+  std::size_t sent_bytes = 0; ///< of `record`
+  std::optional<slot_export::member_writer> unwritten; ///< the rest of its value
 };
 
 /// What has expired counts as a change. The target's times are later by the delay of the first chunk, so it
@@ -119,24 +151,21 @@ void slot_exporter::rounds::begin_record(const item_table::entry& entry) {
   const auto& stored = *entry.value;
   write_text(record, type_name(stored.value));
   write_text(record, entry.key.view());
-  write_number(record,
-               stored.expires_at == max_wall_time ? 0 : static_cast<std::uint64_t>(stored.expires_at.ms));
-  if (const auto* const fields = stored.value.as<hash>(); fields && fields->first_expiry() <= current->time) {
-    auto live = *fields;
-    live.erase_expired(current->time, SIZE_MAX);
-    state.shared.lazy_free.add(std::exchange(live_fields, std::move(live)));
-    unwritten.emplace(live_fields);
-  } else {
-    unwritten.emplace(stored.value);
-  }
+  write_expiry(record, stored.expires_at);
+  unwritten.emplace(stored.value, current->time);
+  largest_value_bytes = std::max(largest_value_bytes, value_bytes(stored.value));
 }
 
 void slot_exporter::rounds::write_piece(std::string& chunk, std::size_t room) {
   if (unwritten && record.size() - sent_bytes < room) {
     record.erase(0, std::exchange(sent_bytes, 0));
-    if (unwritten->write(record, room))
+    bool is_written = unwritten->write(record, room);
+    for (; !is_written && record.size() < room && chunk_members + 1 < max_chunk_members; ++chunk_members)
+      is_written = unwritten->write(record, room);
+    if (is_written)
       unwritten.reset();
   }
+  ++chunk_members;
   const auto piece = std::string_view(record).substr(sent_bytes, room);
   sent_bytes += piece.size();
   const bool ends_record = !unwritten && sent_bytes == record.size();
@@ -152,15 +181,17 @@ slot_exporter::slot_exporter(keyspace_data& state, cluster::hash_slot slot, std:
     : rounds_(
           std::make_unique<rounds>(state, slot, std::clamp(chunk_bytes, min_chunk_bytes, max_chunk_bytes))) {}
 
-slot_exporter::~slot_exporter() { rounds_->state.shared.lazy_free.add(std::move(rounds_->live_fields)); }
+slot_exporter::~slot_exporter() = default;
 
 std::string slot_exporter::next_chunk() {
   constexpr std::size_t max_framing_bytes = 4; // of one piece
-  constexpr std::size_t max_compared_keys = 1 << 20;
+  constexpr std::size_t max_compared_keys = 1 << 18;
   expects(!is_dropped());
   auto& self = *rounds_;
   std::string chunk;
-  for (std::size_t compared = 0; chunk.size() + max_framing_bytes < self.chunk_bytes;) {
+  self.chunk_members = 0;
+  for (std::size_t compared = 0;
+       chunk.size() + max_framing_bytes < self.chunk_bytes && self.chunk_members < max_chunk_members;) {
     if (self.has_record()) {
       self.write_piece(chunk, self.chunk_bytes - max_framing_bytes - chunk.size());
       if (self.has_record())
@@ -191,6 +222,8 @@ void slot_exporter::begin_round() {
 bool slot_exporter::is_dropped() const {
   return rounds_->current->keys.is_dropped() || (rounds_->previous && rounds_->previous->keys.is_dropped());
 }
+
+std::size_t slot_exporter::largest_value_bytes() const { return rounds_->largest_value_bytes; }
 
 slot_usage measure_slot(const keyspace_data& state, cluster::hash_slot slot) {
   const auto& db = state.databases[0];

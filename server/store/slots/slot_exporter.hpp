@@ -2,6 +2,7 @@
 // Serializes the keys of one slot for another shard, while writes continue.
 
 #include "server/cluster/shards/slot_table.hpp"
+#include "server/store/slots/chunk_format.hpp"
 
 #include <memory>
 #include <string>
@@ -16,10 +17,13 @@ struct keyspace_data;
 class slot_exporter {
  public:
   static constexpr std::size_t min_chunk_bytes = 8;
-  static constexpr std::size_t max_chunk_bytes = 256 << 10;
+  /// Small members can take far longer to stage than their bytes suggest, and the target's other slots wait
+  /// for each chunk.
+  static constexpr std::size_t max_chunk_members = 8'192;
 
   /// Begins the first round. It must not outlive the keyspace, nor the load of a snapshot.
-  /// @param chunk_bytes  the most that `next_chunk` returns; clamped to the range above
+  /// @param chunk_bytes  the most that `next_chunk` returns; clamped to `min_chunk_bytes` and
+  /// `max_chunk_bytes`
   slot_exporter(keyspace_data& state, cluster::hash_slot slot, std::size_t chunk_bytes = max_chunk_bytes);
   ~slot_exporter();
   slot_exporter(const slot_exporter&) = delete;
@@ -34,6 +38,8 @@ class slot_exporter {
   void begin_round();
   /// Whether the keyspace has dropped a view to save memory. The copy must then begin again.
   bool is_dropped() const;
+  /// The memory of the largest value that it has begun to export.
+  std::size_t largest_value_bytes() const;
 
  private:
   struct rounds;

@@ -2,7 +2,7 @@
 
 #include "server/store/dispatch/command_error.hpp"
 #include "server/store/slots/chunk_format.hpp"
-#include "server/store/snapshots/value_format.hpp"
+#include "server/store/slots/record_reader.hpp"
 
 #include <fmt/format.h>
 
@@ -11,148 +11,102 @@ namespace troupe::store {
 namespace staging {
 namespace {
 
-/// No string inside a value may reach 4 GiB.
-constexpr std::size_t max_record_bytes = std::size_t{2} << 30U;
-
-[[noreturn]] void reject(std::string_view reason) {
-  throw command_error{fmt::format("ERR invalid chunk: {}", reason)};
-}
-
-/// Decodes one record from its pieces.
-class record_reader {
- public:
-  std::string key;
-  std::optional<item> data; ///< empty if the key has gone
-
-  void read(std::string_view piece, bool is_last) {
-    in_.feed(piece, is_last);
-    has_header_ = has_header_ || in_.try_parse([this] { read_header(); });
-    while (has_header_ && members_left_ > 0 && !in_.stopped())
-      in_.try_parse([this] { members_left_ -= read_value_members(data->value, in_, members_left_); });
-    if (is_last && !in_.is_at_end())
-      in_.fail("trailing data");
-    if (const auto error = in_.error())
-      reject(*error);
-  }
-
- private:
-  void read_header() {
-    const auto type = in_.text();
-    key = in_.text();
-    if (type == removed_key_type)
-      return;
-    auto empty_value = make_value(type);
-    if (!empty_value)
-      return in_.fail("unknown record type");
-    data = item{std::move(*empty_value)};
-    if (const auto expires_at = in_.number(static_cast<std::uint64_t>(max_wall_time.ms) - 1); expires_at != 0)
-      data->expires_at.ms = static_cast<std::int64_t>(expires_at);
-    members_left_ = read_value_header(data->value, in_);
-  }
-
-  snapshot_parser in_;
-  bool has_header_ = false;
-  std::uint64_t members_left_ = 0;
-};
-
-/// Converts from the source's log time to this shard's.
-struct time_shift {
-  std::int64_t difference_ms;
-  wall_time now;
-
-  /// Stays within what a snapshot can hold, and leaves "no expiry" as it is.
-  wall_time operator()(wall_time time) const {
-    if (time == max_wall_time)
-      return time;
-    std::int64_t sum = 0;
-    if (__builtin_add_overflow(time.ms, difference_ms, &sum))
-      sum = difference_ms > 0 ? INT64_MAX : INT64_MIN;
-    return {std::clamp<std::int64_t>(sum, INT64_MIN / 2, max_wall_time.ms - 1)};
-  }
-  /// For an event in the past. A chunk that has travelled faster than the first must not move it into the
-  /// future.
-  wall_time past(wall_time time) const { return std::min((*this)(time), now); }
-};
-
-void shift_times(hash& fields, const time_shift& shift) {
-  if (!fields.has_expiries())
-    return;
-  const auto before = fields;
-  before.for_each([&](const hash::entry& stored) {
-    if (stored.expires_at != max_wall_time)
-      fields.set_expiry(stored.field, shift(stored.expires_at));
-  });
-  fields.erase_expired(shift.now, SIZE_MAX);
-}
-
-void shift_times(consumer_group& group, const time_shift& shift) {
-  const auto before = group;
-  for (const auto& [name, consumer] : before.consumers()) {
-    group.touch_consumer(name.view(), shift.past(consumer.seen_time));
-    if (consumer.active_time)
-      group.set_active_time(name.view(), shift.past(*consumer.active_time));
-  }
-  for (const auto& [id, delivery] : before.pending())
-    group.deliver(id, delivery.consumer, shift.past(delivery.time), delivery.count);
-}
-
-void shift_times(item& data, const time_shift& shift) {
-  data.expires_at = shift(data.expires_at);
-  if (auto* const fields = data.value.as<hash>())
-    shift_times(*fields, shift);
-  if (auto* const entries = data.value.as<stream>())
-    for (const auto groups = entries->groups(); const auto& next : groups)
-      entries->update_group(next.key.view(), [&](consumer_group& group) { shift_times(group, shift); });
-}
+/// Before `piecewise_staging_version`, this list has the pieces of the open record.
+constexpr std::string_view kept_pieces_key;
 
 class chunk_stager {
  public:
   chunk_stager(keyspace_data& state, const cluster::incoming_move& move)
-      : keys_(state.databases[staging_database]), pieces_(state.databases[open_record_database]),
-        slot_(move.slot), shift_{move.clock_difference_ms, state.shared.now} {}
+      : state_(state), move_(move), keys_(state.databases[staging_database]),
+        open_(state.databases[open_record_database]) {}
 
-  bool has_open_record() const { return !pieces_.items().empty(); }
+  bool has_open_record() const { return !open_.items().empty(); }
 
-  void keep(std::string_view piece) {
-    if (pieces_.used_bytes() > max_record_bytes)
-      reject("a key is larger than 2 GiB");
-    if (!has_open_record())
-      pieces_.create_for_write({}, list());
-    auto& stored = pieces_.begin_write({});
-    auto& kept = existing(stored.value.as<list>());
-    kept.insert(kept.size(), piece);
-    pieces_.end_write({}, stored);
-  }
-
-  void finish_record(std::string_view last_piece) {
-    record_reader record;
-    if (has_open_record()) {
-      for (const auto piece : existing(existing(pieces_.find({})).value.as<list>()))
-        record.read(piece, false);
-      pieces_.clear();
-    }
-    record.read(last_piece, true);
-    if (const auto slot = cluster::slot_of(record.key); slot != slot_)
-      reject(fmt::format("it has a key of slot {}, not {}", slot, slot_));
-    if (record.data)
-      shift_times(*record.data, shift_);
-    if (record.data && record.data->expires_at > shift_.now && !is_empty(record.data->value))
-      keys_.put(record.key, std::move(record.data->value), record.data->expires_at);
+  /// If the version rises during a record, that record ends as it began.
+  void add_piece(std::string_view piece, bool ends_record) {
+    if (state_.version >= piecewise_staging_version && !open_.find(kept_pieces_key))
+      decode_piece(piece, ends_record);
+    else if (ends_record)
+      decode_kept_pieces(piece);
     else
-      keys_.erase(record.key);
+      keep_piece(piece);
   }
 
  private:
+  void decode_piece(std::string_view piece, bool ends_record) {
+    record_reader record(state_.shared, move_.clock_difference_ms);
+    if (has_open_record())
+      record.restore(open_);
+    record.read(piece, ends_record);
+    if (ends_record)
+      return stage(record, record.take_item());
+    check_member_size(record.open_member_bytes());
+    if (record.key()) // the copy from an earlier round must not take room beside this one
+      keys_.erase(*record.key());
+    record.save(open_);
+  }
+
+  /// A key or an element is decoded whole, so it gets no more memory than a request that creates it.
+  void check_member_size(std::uint64_t bytes) const {
+    constexpr std::uint64_t min_limit = 32 << 20; // cheap writes do not obey the setting
+    if (bytes > std::max(state_.limits.memory_bytes, min_limit))
+      throw command_error{fmt::format("OOM slot {} has an element of {} bytes, more than the target's '{}'",
+                                      move_.slot, bytes, memory_limit.name)};
+  }
+
+  void stage(const record_reader& record, std::optional<item> data) {
+    const auto& key = record.key().value();
+    const auto slot = cluster::slot_of(key);
+    if (slot == move_.slot && data && deadline(*data) > state_.shared.now && !is_empty(data->value))
+      return keys_.put(key, std::move(data->value), data->expires_at);
+    if (data)
+      state_.shared.lazy_free.add(std::move(data->value));
+    if (slot != move_.slot)
+      reject_chunk(fmt::format("it has a key of slot {}, not {}", slot, move_.slot));
+    keys_.erase(key);
+  }
+
+  // ---- before `piecewise_staging_version`
+
+  void keep_piece(std::string_view piece) {
+    constexpr std::size_t max_record_bytes = std::size_t{2} << 30U; // no string may reach 4 GiB
+    if (open_.used_bytes() > max_record_bytes)
+      reject_chunk("a key is larger than 2 GiB");
+    if (!open_.find(kept_pieces_key))
+      open_.create_for_write(kept_pieces_key, list());
+    auto& stored = open_.begin_write(kept_pieces_key);
+    auto& kept = existing(stored.value.as<list>());
+    kept.insert(kept.size(), piece);
+    open_.end_write(kept_pieces_key, stored);
+  }
+
+  /// Frees each piece once it is decoded, so that a node survives the entries that 0.3.0 has committed.
+  void decode_kept_pieces(std::string_view last_piece) {
+    record_reader record(state_.shared, move_.clock_difference_ms);
+    if (open_.find(kept_pieces_key))
+      for (auto kept = std::move(existing(open_.take(kept_pieces_key).as<list>())); !kept.empty();
+           kept.erase(0))
+        record.read(kept.at(0), false);
+    record.read(last_piece, true);
+    auto data = record.take_item();
+    if (auto* const fields = data ? data->value.as<hash>() : nullptr)
+      fields->erase_expired(state_.shared.now, SIZE_MAX);
+    stage(record, std::move(data));
+  }
+
+  keyspace_data& state_;
+  const cluster::incoming_move& move_;
   database& keys_;
-  database& pieces_;
-  cluster::hash_slot slot_;
-  time_shift shift_;
+  database& open_;
 };
 
 } // namespace
 } // namespace staging
 
 void stage_chunk(keyspace_data& state, const cluster::incoming_move& move, std::string_view data) {
+  // `maxmemory` is checked after the chunk, whose keys can take many times its size.
+  if (state.version >= piecewise_staging_version && data.size() > max_chunk_bytes)
+    reject_chunk(fmt::format("it has {} bytes, more than {}", data.size(), max_chunk_bytes));
   staging::chunk_stager stager(state, move);
   snapshot_parser in;
   in.feed(data, true);
@@ -160,19 +114,21 @@ void stage_chunk(keyspace_data& state, const cluster::incoming_move& move, std::
     const bool ends_record = in.number(1) == 1;
     const auto piece = in.text();
     if (in.stopped() || piece.empty() || (!ends_record && in.has_input()))
-      staging::reject("a piece is malformed");
-    if (ends_record)
-      stager.finish_record(piece);
-    else
-      stager.keep(piece);
+      reject_chunk("a piece is malformed");
+    stager.add_piece(piece, ends_record);
   }
   if (move.is_complete && stager.has_open_record())
-    staging::reject("the copy ends within a key");
+    reject_chunk("the copy ends within a key");
 }
 
 void clear_staging(keyspace_data& state) {
   state.databases[staging_database].clear();
   state.databases[open_record_database].clear();
+}
+
+std::size_t kept_piece_bytes(const keyspace_data& state) {
+  const auto& open = state.databases[open_record_database];
+  return open.find(staging::kept_pieces_key) ? open.used_bytes() : 0;
 }
 
 bool may_be_staged(const cluster::shard_state& shard, std::size_t database, std::string_view key,
@@ -181,8 +137,10 @@ bool may_be_staged(const cluster::shard_state& shard, std::size_t database, std:
     return false;
   if (database == staging_database)
     return cluster::slot_of(key) == shard.incoming->slot;
-  return database == open_record_database && key.empty() && data.value.as<list>() &&
-         data.expires_at == max_wall_time;
+  if (database != open_record_database || data.expires_at != max_wall_time)
+    return false;
+  return key == record_reader::value_key ||
+         (data.value.as<list>() && (key == record_reader::position_key || key == staging::kept_pieces_key));
 }
 
 } // namespace troupe::store

@@ -120,12 +120,13 @@ void hash::write_header(std::string& out) const {
   write_text(out, has_expiries() ? expiring_table_encoding : encoding());
 }
 
-void hash::write(std::size_t index, std::string& out) const {
+void hash::write(std::size_t index, std::string& out, const time_converter& convert) const {
   const auto [field, value, expiry] = at(index);
   write_text(out, field);
   write_text(out, value);
   if (has_expiries())
-    write_number(out, expiry == max_wall_time ? 0 : static_cast<std::uint64_t>(expiry.ms));
+    write_number(out,
+                 expiry == max_wall_time ? 0 : static_cast<std::uint64_t>(convert_time(convert, expiry).ms));
 }
 
 void hash::read_header(snapshot_parser& in) {
@@ -138,19 +139,30 @@ void hash::read_header(snapshot_parser& in) {
 }
 
 void hash::read(snapshot_parser& in) {
+  if (has_expiries())
+    return read_with_expiry(in);
   const auto field = in.text();
   const auto value = in.text();
-  const auto expiry_ms = has_expiries() ? in.number(static_cast<std::uint64_t>(max_wall_time.ms) - 1) : 0;
   if (in.stopped())
     return;
   if (unpacked()) {
     if (!unpack().fields->append(field, compact_string(value)))
       in.fail("member out of order");
-    else if (expiry_ms != 0)
-      set_expiry(field, wall_time{static_cast<std::int64_t>(expiry_ms)});
   } else if (!put(field, value) || unpacked()) {
     in.fail("member does not fit the encoding");
   }
+}
+
+void hash::read_with_expiry(snapshot_parser& in, const time_converter& convert) {
+  const auto field = in.text();
+  const auto value = in.text();
+  const auto expiry_ms = in.number(static_cast<std::uint64_t>(max_wall_time.ms) - 1);
+  if (in.stopped())
+    return;
+  if (!unpack().fields->append(field, compact_string(value)))
+    in.fail("member out of order");
+  else if (expiry_ms != 0)
+    set_expiry(field, convert_time(convert, {static_cast<std::int64_t>(expiry_ms)}));
 }
 
 void hash::keep_last() {

@@ -6,6 +6,7 @@
 #include "server/store/types/field_expiries.hpp"
 #include "server/store/types/listpack.hpp"
 #include "server/store/types/member_map.hpp"
+#include "server/store/types/time_converter.hpp"
 
 #include <variant>
 #include <vector>
@@ -102,9 +103,11 @@ class hash {
   std::size_t free_step();
   std::string_view encoding() const { return unpacked() ? "hashtable" : "listpack"; }
   void write_header(std::string& out) const;
-  void write(std::size_t index, std::string& out) const;
+  void write(std::size_t index, std::string& out, const time_converter& convert = {}) const;
   void read_header(snapshot_parser& in);
   void read(snapshot_parser& in);
+  /// What `read` does if the header has announced expiry times.
+  void read_with_expiry(snapshot_parser& in, const time_converter& convert = {});
   void keep_last();
 
  private:

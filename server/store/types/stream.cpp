@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <utility>
-#include <vector>
 
 namespace troupe::store {
 
@@ -28,11 +27,11 @@ stream_id read_id(snapshot_parser& in) {
 
 void write_time(std::string& out, wall_time time) { write_number(out, static_cast<std::uint64_t>(time.ms)); }
 /// XCLAIM can set a delivery time before log time 0, which is written in two's complement.
-wall_time read_time(snapshot_parser& in) {
+wall_time read_time(snapshot_parser& in, const time_converter& convert) {
   const auto ms = static_cast<std::int64_t>(in.number());
   if (ms < INT64_MIN / 2)
     in.fail("timestamp out of range");
-  return {ms};
+  return convert_time(convert, {ms});
 }
 
 } // namespace
@@ -120,10 +119,10 @@ void consumer_group::write(std::size_t index, std::string& out) const {
   }
 }
 
-void consumer_group::read_consumer(snapshot_parser& in) {
+void consumer_group::read_consumer(snapshot_parser& in, const time_converter& convert) {
   const auto name = in.text();
-  const auto seen_time = read_time(in);
-  const auto active_time = in.number(1) == 1 ? std::optional(read_time(in)) : std::nullopt;
+  const auto seen_time = read_time(in, convert);
+  const auto active_time = in.number(1) == 1 ? std::optional(read_time(in, convert)) : std::nullopt;
   if (in.stopped())
     return;
   if (!pending_.empty() || (!consumers_.empty() && consumers_.at(consumers_.size() - 1).key.view() >= name))
@@ -133,10 +132,11 @@ void consumer_group::read_consumer(snapshot_parser& in) {
     set_active_time(name, active_time);
 }
 
-void consumer_group::read_delivery(snapshot_parser& in, std::size_t dropped_consumers) {
+void consumer_group::read_delivery(snapshot_parser& in, std::size_t dropped_consumers,
+                                   const time_converter& convert) {
   const auto id = read_id(in);
   const auto consumer_rank = in.number();
-  const auto time = read_time(in);
+  const auto time = read_time(in, convert);
   const auto count = in.number(INT64_MAX);
   if (in.stopped())
     return;
@@ -293,12 +293,12 @@ void stream::read_header(snapshot_parser& in) {
   entries_added = in.number();
 }
 
-void stream::read(snapshot_parser& in) {
+void stream::read(snapshot_parser& in, const time_converter& convert) {
   std::size_t dropped_consumers = 0;
-  read(in, dropped_consumers);
+  read(in, dropped_consumers, convert);
 }
 
-void stream::read(snapshot_parser& in, std::size_t& dropped_consumers) {
+void stream::read(snapshot_parser& in, std::size_t& dropped_consumers, const time_converter& convert) {
   const auto kind =
       in.number(static_cast<std::uint64_t>(stream_record_kind::delivery), "unknown stream record type");
   if (in.stopped())
@@ -311,11 +311,14 @@ void stream::read(snapshot_parser& in, std::size_t& dropped_consumers) {
   }
   if (groups_.empty())
     return in.fail(record_out_of_order);
-  update_group(groups_.at(groups_.size() - 1).key.view(), [&](consumer_group& group) {
-    kind == static_cast<std::uint64_t>(stream_record_kind::consumer)
-        ? group.read_consumer(in)
-        : group.read_delivery(in, dropped_consumers);
-  });
+  // `update_group` would copy the group's name, which may be long, for each record.
+  auto& group = groups_.mutable_at(groups_.size() - 1).value;
+  untrack(group);
+  if (kind == static_cast<std::uint64_t>(stream_record_kind::consumer))
+    group.read_consumer(in, convert);
+  else
+    group.read_delivery(in, dropped_consumers, convert);
+  track(group);
 }
 
 void stream::keep_last(std::size_t& dropped_consumers) {
@@ -332,16 +335,17 @@ void stream::keep_last(std::size_t& dropped_consumers) {
 void stream::read_entry(snapshot_parser& in) {
   const auto id = read_id(in);
   const auto count = in.number();
-  std::vector<std::string_view> fields;
+  std::string packed; // a view of each field could take 16 times the input
+  write_id(packed, id);
   for (std::uint64_t n = 0; n < count && !in.stopped(); ++n)
-    fields.push_back(in.text());
+    write_text(packed, in.text());
   if (in.stopped())
     return;
   if (count % 2 != 0)
     return in.fail("stream field without a value");
   if (!groups_.empty() || id > last_id || (!entries_.empty() && entries_.at(entries_.size() - 1).id >= id))
     return in.fail(record_out_of_order);
-  entries_.append(id, fields);
+  entries_.append_packed(packed);
 }
 
 void stream::read_group(snapshot_parser& in) {

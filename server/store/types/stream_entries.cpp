@@ -68,7 +68,7 @@ void stream_entries::append(stream_id id, std::span<const std::string_view> fiel
   auto* end = put_varint(put_varint(buffer.get(), id.ms), id.sequence);
   for (const auto text : fields)
     end = std::copy(text.begin(), text.end(), put_varint(end, text.size()));
-  elements_.insert(size(), {buffer.get(), end});
+  append_packed({buffer.get(), end});
 }
 
 bool stream_entries::erase(stream_id id) {

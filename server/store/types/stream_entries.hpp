@@ -41,6 +41,8 @@ class stream_entries {
 
   /// Precondition: the ID is greater than all others.
   void append(stream_id id, std::span<const std::string_view> fields);
+  /// The same for an entry that is already an element.
+  void append_packed(std::string_view element) { elements_.insert(size(), element); }
   /// Returns whether the entry existed.
   bool erase(stream_id id);
   /// See quicklist::trim_front.

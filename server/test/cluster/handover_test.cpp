@@ -314,5 +314,18 @@ TEST_CASE_FIXTURE(three_shards, "what another shard sends is checked before it i
   CHECK_FALSE(is_valid(shard_change(claim_slots{{{2, 1}}})));
 }
 
+TEST_CASE_FIXTURE(three_shards, "the added fields of a status do not change the response to a MEET") {
+  shard_status status{term_number{1}, a.applied, a.state};
+  const auto response_bytes = [&] {
+    std::string bytes;
+    encoding::write(bytes, meet_response{1, {status}, "error"});
+    return bytes;
+  };
+  const auto before = response_bytes();
+  status.version.value = 4;
+  status.is_importing.value = true;
+  CHECK(response_bytes() == before);
+}
+
 } // namespace
 } // namespace troupe::cluster

@@ -63,6 +63,23 @@ struct busy_shards : shards_fixture {
   bool is_stopped = false;
 };
 
+using packet = testkit::shard_network::packet;
+
+/// If the packet is a status of the target, delivers a changed copy to the source and returns true.
+bool replace_status(shards_fixture& shards, const packet& sent,
+                    const std::function<void(cluster::shard_status&)>& change) {
+  auto message = sent.message();
+  auto* const status = std::get_if<cluster::shard_status>(&message);
+  if (status == nullptr || sent.from.shard != shards_fixture::target)
+    return false;
+  change(*status);
+  auto& receiver = shards.shard(shards_fixture::source);
+  receiver.schedule_at(shards.now() + 1ms, [&receiver, &sent, message] {
+    receiver.receive(sent.to.node, sent.receiver, {sent.sender, message});
+  });
+  return true;
+}
+
 constexpr std::string_view incr_script = "return redis.call('incr', KEYS[1])";
 
 } // namespace
@@ -246,6 +263,79 @@ TEST_CASE_FIXTURE(busy_shards, "shards: a move ends although the slot changes fa
   CHECK(move(source, target) == ok);
   stop();
   CHECK(call(target, "GET {b}n") == expected("{b}n"));
+}
+
+TEST_CASE_FIXTURE(shards_fixture, "shards: a move outlasts its timeout while a large value keeps changing") {
+  REQUIRE(call(source, "SETRANGE {b}large 100000 x") == ":100001\r\n");
+  for (const auto id : shard(target).ids())
+    shard(target).set_storage_latency(id, 150ms);
+  const auto mover = begin_move(leader(source), target);
+  std::string length;
+  while (!state(source).outgoing || state(source).outgoing->phase == cluster::move_phase::copying) {
+    REQUIRE(state(source).cancelled_moves == 0);
+    if (const auto reply = call(source, "APPEND {b}large x"); reply.starts_with(':'))
+      length = reply;
+    else
+      break;
+    run_for(200ms);
+  }
+  CHECK(await_reply(mover) == ok);
+  CHECK(call(target, "STRLEN {b}large") == length);
+}
+
+TEST_CASE_FIXTURE(shards_fixture, "shards: a move waits for a target that has chunks to apply") {
+  fill();
+  const auto mover = hold(move_stage::copying);
+  network().set_filter([this](const packet& sent) {
+    const auto set_importing = [](cluster::shard_status& status) { status.is_importing.value = true; };
+    return !std::holds_alternative<cluster::slot_chunk>(sent.message()) &&
+           !replace_status(*this, sent, set_importing);
+  });
+  run_for(8500ms);
+  REQUIRE(state(source).cancelled_moves == 0);
+  for (const auto id : shard(target).ids())
+    shard(target).set_storage_latency(id, 300ms);
+  bool has_reported_importing = false;
+  network().set_filter([&](const packet& sent) {
+    const auto message = sent.message();
+    const auto* const status = std::get_if<cluster::shard_status>(&message);
+    has_reported_importing |= status != nullptr && status->is_importing.value;
+    return true;
+  });
+  CHECK(await_reply(mover) == ok);
+  CHECK(has_reported_importing);
+  proceed();
+  check_filled();
+}
+
+TEST_CASE("shards: a large value moves to an old shard only after its upgrade") {
+  shards_fixture shards({.target_version = 3});
+  shards.fill();
+  REQUIRE(shards.move(0, 1) == shards.ok);
+  REQUIRE(shards.call(1, "SETRANGE {b}large 200000 x") == ":200001\r\n");
+  REQUIRE(shards.move(1, 0) == shards.ok);
+  shards.run_for(1s);
+  SUBCASE("the source knows that") {
+    CHECK(is_error(shards.move(0, 1), "is too large for the target's cluster version"));
+  }
+  SUBCASE("the source is of release 0.3.0") { // it is told a version that makes it send the value
+    shards.network().set_filter([&](const packet& sent) {
+      return !replace_status(shards, sent, [](cluster::shard_status& status) {
+        status.version.value = store::latest_command_version;
+      });
+    });
+    shards.run_for(1s);
+    CHECK(is_error(shards.move(0, 1), "refused it: a key is too large for its cluster version"));
+    shards.proceed();
+  }
+  for (const auto id : shards.shard(1).ids()) {
+    shards.shard(1).shut_down(id);
+    shards.shard(1).set_version(id, store::latest_command_version);
+    shards.shard(1).start(id);
+    shards.run_for(3s);
+  }
+  CHECK(shards.move(0, 1) == shards.ok);
+  shards.check_filled();
 }
 
 // While scripts are waiting, the leader tries every write before it proposes it, and reverts it.

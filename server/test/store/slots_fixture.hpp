@@ -64,8 +64,7 @@ struct shard : keyspace_fixture {
 /// Plays both leaders of one move.
 class slot_move {
  public:
-  slot_move(shard& source, shard& target, hash_slot slot,
-            std::size_t chunk_bytes = slot_exporter::max_chunk_bytes)
+  slot_move(shard& source, shard& target, hash_slot slot, std::size_t chunk_bytes = store::max_chunk_bytes)
       : source_(source), target_(target), chunk_bytes_(chunk_bytes) {
     source.must(cluster::start_move{slot, target.info().name});
     next_ = {source.info().name, source.last_index, slot, source.info().table.find(slot).epoch, {{1}, 1}};
