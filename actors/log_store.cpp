@@ -16,9 +16,10 @@ log_store::behavior_type log_store::make_behavior() {
       [this](flush) { begin_sync(); },
       [this](write_snapshot& request) { stage_snapshot(std::move(request.part)); },
       [this](snapshot_written& completion) { on_part_written(completion); },
-      [this](const disk_space_request&) {
-        const auto space = storage_->space();
-        send(actors_->raft_listener, disk_space{space.available, space.segment_bytes});
+      [this](const disk_space_request& request) {
+        is_space_wanted_ = true;
+        storage_->keep_catch_up_room(request.keeps_catch_up_room);
+        report_space();
       },
       [this](const retry_sync&) { attempt_sync(); },
   };
@@ -38,6 +39,8 @@ void log_store::on_write(write& request) {
     applied_.index = {};
     applied_.term = {};
   }
+  if (request.update.snapshot && is_space_wanted_)
+    snapshot_write_ = applied_;
   storage_->apply(std::move(request.update));
   if (!syncing_ && !awaits_flush_)
     request_sync();
@@ -118,8 +121,18 @@ void log_store::on_sync_done(const sync_result& result) {
   stored.sync_time = now() - sync_started_at_;
   stored.received = result.staged;
   send(actors_->raft, stored);
+  if (snapshot_write_ && snapshot_write_->number <= stored.number) {
+    snapshot_write_.reset();
+    report_space(); // writes may be waiting for the room that the snapshot has made
+  }
   if (applied_.number > stored.number)
     request_sync();
+}
+
+void log_store::report_space() {
+  const auto space = storage_->space();
+  send(actors_->raft_listener,
+       disk_space{space.available, space.segment_bytes, space.capacity, space.stored, space.snapshot});
 }
 
 } // namespace troupe::actors

@@ -28,6 +28,7 @@ class log_store : public actor_base<log_store_actor, consensus_handles> {
   void attempt_sync();
   void wait_for_space(const std::string& error);
   void on_sync_done(const sync_result& result);
+  void report_space();
 
   storage* storage_;
   write_done applied_;                ///< the last write passed to the storage
@@ -36,6 +37,8 @@ class log_store : public actor_base<log_store_actor, consensus_handles> {
   bool awaits_flush_ = false;                ///< the next sync waits for the messages that are queued
   bool is_stalled_ = false;                  ///< `syncing_` did not fit on the disk
   std::optional<log_index> failed_snapshot_; ///< set if the last part that was written did not fit
+  std::optional<write_done> snapshot_write_; ///< the last write with a snapshot, until it is durable
+  bool is_space_wanted_ = false;             ///< the router has sent a `disk_space_request`
 };
 
 } // namespace troupe::actors

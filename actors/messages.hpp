@@ -188,8 +188,10 @@ struct retry_sync {
   TROUPE_FIELDS("retry_sync");
 };
 
-/// The response is `disk_space`. It is sent at once, also while the disk is full.
+/// The response is `disk_space`. It is sent at once, also while the disk is full. After the first request,
+/// the log store also sends one whenever a snapshot has become durable.
 struct disk_space_request {
+  bool keeps_catch_up_room = false; ///< until the next request; see `disk_log::keep_catch_up_room`
   TROUPE_FIELDS("disk_space_request");
 };
 
@@ -219,6 +221,10 @@ struct disk_space {
   /// the current segment. It is 0 while a write waits for space, and UINT64_MAX if there is no limit.
   std::uint64_t available = 0;
   std::uint64_t segment_bytes = 0; ///< 0 without a disk
+  /// What would be available without the log and its snapshot. 0 if there is no limit.
+  std::uint64_t capacity = 0;
+  log_index stored = {};   ///< the last entry that these figures include
+  log_index snapshot = {}; ///< the last entry of the newest snapshot that has freed its space
   TROUPE_FIELDS("disk_space", available, segment_bytes);
 };
 

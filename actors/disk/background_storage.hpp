@@ -35,7 +35,8 @@ class background_storage : public actors::storage {
   void apply(raft::storage_write write) override { log_.apply(std::move(write)); }
   std::optional<actors::sync_result> sync(sync_callback on_done) override;
   void stage_snapshot(raft::snapshot_part part, sync_callback on_done) override;
-  actors::storage_space space() override { return {log_.available_bytes(), log_.segment_bytes()}; }
+  actors::storage_space space() override { return log_.space(); }
+  void keep_catch_up_room(bool is_kept) override { log_.keep_catch_up_room(is_kept); }
 
   /// Passes the worker's result, if there is one, to the callback of the last sync().
   void deliver_result();

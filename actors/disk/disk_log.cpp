@@ -93,6 +93,7 @@ void disk_log::open(recovery_result recovery) {
     try_if_room([&] { files_.remove(name); });
   next_batch_.hard_state = stored_hard_state_ = recovery.state.hard_state;
   stored_base_ = recovery.base;
+  stored_base_bytes_ = recovery.state.snapshot ? recovery.state.snapshot->data->stored_size() : 0;
   keep_after_ = recovery.base.index;
   index_ = recovery.index;
   next_batch_.commit = stored_commit_ = taken_commit_ = recovery.state.commit;
@@ -143,6 +144,7 @@ void disk_log::apply_snapshot(const raft::snapshot_ptr& snapshot) {
   const bool keeps_suffix = terms_.term_at(last.index) == last.term;
   write_record(snapshot_record{last, keeps_suffix}, next_batch_.records);
   next_batch_.snapshots.push_back(snapshot);
+  is_snapshot_waiting_ = true;
   if (keeps_suffix)
     terms_.compact(last.index);
   else
@@ -150,6 +152,10 @@ void disk_log::apply_snapshot(const raft::snapshot_ptr& snapshot) {
 }
 
 void disk_log::apply(raft::storage_write write) {
+  if (write.received_part && write.received_part->offset == 0) {
+    next_batch_.received_parts.clear(); // Raft has given up the earlier transfer
+    is_transfer_waiting_ = true;
+  }
   if (write.received_part)
     next_batch_.received_parts.push_back(std::move(*write.received_part));
   // The hard state precedes the entries: a replica that recovered an entry but not its term could vote twice
@@ -183,6 +189,8 @@ batch disk_log::take_batch() {
     write_record(commit_record{next_batch_.commit}, next_batch_.records);
   taken_commit_ = next_batch_.commit;
   auto taken = std::exchange(next_batch_, {});
+  if (!taken.snapshots.empty() || !taken.received_parts.empty())
+    is_snapshot_waiting_ = is_transfer_waiting_ = false;
   taken.end = end();
   next_batch_.hard_state = taken.hard_state;
   next_batch_.commit = taken.commit;
@@ -200,7 +208,7 @@ raft::staged_snapshot disk_log::write_batch(const batch& pending) {
     failed_ = false;
     report_log_space();
     const std::lock_guard lock(space_mutex_);
-    space_.is_stalled = is_stalled;
+    space_.is_stalled = is_stalled && !has_compacted_segment(); // their removal may make room
   };
   try {
     retry_without_history(files_, options_.segment_bytes, [&] { resume_batch(pending); });
@@ -216,6 +224,16 @@ void disk_log::resume_batch(const batch& pending) {
   if (!progress_.has_stored_records)
     store_records(pending);
   progress_.has_stored_records = true;
+  try {
+    store_received_parts(pending);
+  } catch (const disk_full&) {
+    if (!is_transfer_waiting_)
+      throw;
+    received_stager_.discard(); // the leader has moved on to a newer snapshot, which may be smaller
+  }
+}
+
+void disk_log::store_received_parts(const batch& pending) {
   for (auto& next = progress_.received_parts; next < pending.received_parts.size(); ++next)
     if (auto staged = received_stager_.write(pending.received_parts[next]); staged.data)
       progress_.received = std::move(staged);
@@ -234,6 +252,7 @@ void disk_log::store_records(const batch& pending) {
   // Until the record is durable, recovery needs the old files.
   for (const auto& snapshot : pending.snapshots) {
     remove_snapshot(std::exchange(stored_base_, last_included(*snapshot)));
+    stored_base_bytes_ = snapshot->data->stored_size();
     keep_after_ = std::min(pending.keep_after, stored_base_.index);
   }
 }
@@ -246,7 +265,7 @@ void disk_log::append(const batch& pending) {
   const auto batch_bytes = batch_record_bytes + records.size();
   if (offset_ + batch_bytes + batch_record_bytes > segments_.back().file_bytes) {
     files_.sync(segments_.back().name); // only the last segment may have a torn marker
-    begin_segment(segments_.back().number + 1, batch_bytes);
+    begin_segment(segments_.back().number + 1, batch_bytes, bytes_to_keep_free(pending));
   }
   const auto& name = segments_.back().name;
   // Copying a small batch saves a system call. A large one must not be in memory twice.
@@ -322,39 +341,51 @@ raft::staged_snapshot disk_log::stage_snapshot(const raft::snapshot_part& part) 
   return staged;
 }
 
-/// A small snapshot may take the last of the space, because publishing it is what frees the log.
+/// A small snapshot may take the last of the space, because publishing it is what frees the log. A large one
+/// must leave the log a segment, which includes the unused part of the active one.
 raft::staged_snapshot disk_log::write_local_part(const raft::snapshot_part& part) {
   const auto segment_bytes = options_.segment_bytes;
   auto staged = retry_without_history(files_, segment_bytes, [&] { return local_stager_.write(part); });
   const auto bytes = staged.data ? staged.data->stored_size() : local_stager_.unfinished_bytes();
-  if (bytes > segment_bytes / 4 && files_.make_room(segment_bytes) < segment_bytes)
+  const auto needed = segment_bytes - std::min<std::uint64_t>(segment_bytes, last_report().log_bytes);
+  if (bytes > segment_bytes / 4 && files_.make_room(needed) < needed)
     throw disk_full(files_.path_of("") + ": the snapshot would leave no space for the log");
   return staged;
 }
 
 // ---- space
 
-std::uint64_t disk_log::available_bytes() const {
-  const auto report = [this] {
-    const std::lock_guard lock(space_mutex_);
-    return space_;
-  }();
-  if (report.is_stalled)
-    return 0;
+disk_log::space_report disk_log::last_report() const {
+  const std::lock_guard lock(space_mutex_);
+  return space_;
+}
+
+actors::storage_space disk_log::space() const {
+  const auto report = last_report();
   const auto free = files_.free_bytes();
   if (free == unlimited_bytes)
-    return free;
-  const auto unpublished_bytes = report.finished_index > report.base ? report.finished_bytes : 0;
-  return free + files_.history_bytes() + report.log_bytes + report.unfinished_bytes + unpublished_bytes;
+    return {report.is_stalled ? 0 : free, options_.segment_bytes};
+  const auto outside_log = free + files_.history_bytes() + report.unfinished_bytes + report.finished_bytes;
+  return {report.is_stalled ? 0 : outside_log + report.log_bytes, options_.segment_bytes,
+          outside_log + report.file_bytes, report.end, report.base};
 }
 
 void disk_log::report_log_space() {
-  std::uint64_t bytes = segments_.back().file_bytes - offset_;
+  const std::uint64_t unused_bytes = segments_.back().file_bytes - offset_;
+  auto bytes = unused_bytes;
   for (std::size_t i = 0; i + 1 < segments_.size() && segments_[i].last_entry <= keep_after_; ++i)
     bytes += segments_[i].file_bytes;
+  auto file_bytes = stored_base_bytes_;
+  for (const auto& next : segments_)
+    file_bytes += next.file_bytes;
   const std::lock_guard lock(space_mutex_);
   space_.log_bytes = bytes;
-  space_.base = stored_base_.index;
+  space_.file_bytes = file_bytes;
+  space_.end = stored_end_.index;
+  if (space_.finished_index <= stored_base_.index)
+    space_.finished_bytes = 0;
+  if (bytes == unused_bytes || is_removal_postponed_)
+    space_.base = stored_base_.index;
 }
 
 void disk_log::report_local_space(const raft::staged_snapshot& staged) {
@@ -384,10 +415,18 @@ void disk_log::write_atomically(const std::string& name, std::string_view bytes,
   ++syncs_;
 }
 
+std::uint64_t disk_log::bytes_to_keep_free(const batch& pending) const {
+  const bool has_snapshot = !pending.snapshots.empty() || !pending.received_parts.empty() ||
+                            is_snapshot_waiting_ || is_transfer_waiting_;
+  return keeps_catch_up_room_ && !has_snapshot ? 2 * options_.segment_bytes : 0;
+}
+
 /// Segments shrink as the disk fills, so that the log can use all of it, and a small snapshot still fits.
-std::size_t disk_log::choose_segment_bytes(const std::string& name, std::size_t needed_bytes) {
+std::size_t disk_log::choose_segment_bytes(const std::string& name, std::size_t needed_bytes,
+                                           std::uint64_t kept_bytes) {
   const std::uint64_t usual = options_.segment_bytes;
-  const auto free = files_.make_room(std::max<std::uint64_t>(2 * usual, needed_bytes));
+  auto free = files_.make_room(std::max<std::uint64_t>(2 * usual, needed_bytes) + kept_bytes);
+  free -= std::min(free, kept_bytes);
   // A preallocation that fails would briefly take the space that a snapshot is using.
   if (free < needed_bytes)
     throw disk_full(files_.path_of(name) + ": No space left on device");
@@ -396,7 +435,7 @@ std::size_t disk_log::choose_segment_bytes(const std::string& name, std::size_t 
 
 /// The first batch repeats the state that recovery needs once all earlier segments are removed. The segment
 /// has room for `batch_bytes` more, and for their marker.
-void disk_log::begin_segment(std::uint64_t number, std::size_t batch_bytes) {
+void disk_log::begin_segment(std::uint64_t number, std::size_t batch_bytes, std::uint64_t kept_bytes) {
   const auto name = segment_name(number);
   const auto key = files_.random_key();
   std::string first;
@@ -405,7 +444,8 @@ void disk_log::begin_segment(std::uint64_t number, std::size_t batch_bytes) {
   write_record(stored_hard_state_, first);
   write_record(commit_record{stored_commit_}, first);
   const auto used_bytes = segment_header_bytes + first.size();
-  const auto file_bytes = choose_segment_bytes(name, used_bytes + batch_bytes + batch_record_bytes);
+  const auto file_bytes =
+      choose_segment_bytes(name, used_bytes + batch_bytes + batch_record_bytes, kept_bytes);
   write_atomically(name, segment_header(number, self_, file_bytes) + first, file_bytes);
   offset_ = used_bytes;
   // The seal only helps to detect the loss of the new segment, and any prefix of it is valid.
@@ -432,8 +472,8 @@ void disk_log::remove_compacted_segment() {
   if (!is_removal_postponed_) {
     files_.sync_directory();
     segments_.pop_front();
-    report_log_space();
   }
+  report_log_space();
   failed_ = false;
 }
 

@@ -4,8 +4,10 @@
 
 #include "actors/disk/recover.hpp"
 #include "actors/disk/snapshot_file.hpp"
+#include "actors/disk/storage.hpp"
 #include "protocol/raft/term_index.hpp"
 
+#include <atomic>
 #include <deque>
 #include <memory>
 #include <mutex>
@@ -87,10 +89,12 @@ class disk_log {
 
   // ---- space
 
-  /// The free space, plus what the log has reserved or will release by itself. It is 0 while a batch is
-  /// stalled, and `unlimited_bytes` if the file system has no limit. May be called on any thread.
-  std::uint64_t available_bytes() const;
-  std::size_t segment_bytes() const { return options_.segment_bytes; }
+  /// May be called on any thread, like the next one.
+  actors::storage_space space() const;
+  /// While this is set, entries stall two segments before the disk is full, until a snapshot waits behind
+  /// them. That leaves room for the entries that were in flight, and for a small snapshot that replaces the
+  /// log. On a disk without any space, the replica could never catch up.
+  void keep_catch_up_room(bool is_kept) { keeps_catch_up_room_ = is_kept; }
 
   /// The number of syncs since the log was opened. Of a snapshot, only the last sync counts.
   std::size_t syncs() const { return syncs_; }
@@ -107,11 +111,14 @@ class disk_log {
 
   void resume_batch(const batch& pending);
   void store_records(const batch& pending);
+  void store_received_parts(const batch& pending);
   void publish_snapshot(const raft::snapshot& snapshot);
   void append(const batch& pending);
   void clear_torn_tail();
-  std::size_t choose_segment_bytes(const std::string& name, std::size_t needed_bytes);
-  void begin_segment(std::uint64_t number, std::size_t batch_bytes);
+  std::uint64_t bytes_to_keep_free(const batch& pending) const;
+  std::size_t choose_segment_bytes(const std::string& name, std::size_t needed_bytes,
+                                   std::uint64_t kept_bytes);
+  void begin_segment(std::uint64_t number, std::size_t batch_bytes, std::uint64_t kept_bytes = 0);
   void mark_durable();
   void write_atomically(const std::string& name, std::string_view bytes, std::size_t reserved_bytes = 0);
   void remove_snapshot(position last);
@@ -130,6 +137,11 @@ class disk_log {
   raft::term_index terms_; ///< its base is the newest snapshot
   log_index taken_commit_; ///< the highest commit index in any batch taken so far
 
+  // What the logical log tells a batch that is stalled.
+  std::atomic<bool> keeps_catch_up_room_ = false;
+  std::atomic<bool> is_snapshot_waiting_ = false; ///< `next_batch_` publishes one
+  std::atomic<bool> is_transfer_waiting_ = false; ///< `next_batch_` begins to receive one
+
   // The state on disk.
   struct segment {
     std::uint64_t number = 0;
@@ -142,7 +154,8 @@ class disk_log {
   std::size_t offset_ = 0;       ///< the append offset in the active segment
   std::size_t torn_bytes_ = 0;   ///< the length of the torn write at `offset_`, if it has yet to be cleared
   raft::hard_state stored_hard_state_;
-  position stored_base_; ///< the newest snapshot whose file and log record are both durable
+  position stored_base_;                ///< the newest snapshot whose file and log record are both durable
+  std::uint64_t stored_base_bytes_ = 0; ///< the size of that file
   position stored_end_;
   log_index stored_commit_;
   log_index keep_after_; ///< segments without later entries may be removed
@@ -165,15 +178,18 @@ class disk_log {
   batch_progress progress_;
   std::optional<std::string> local_failure_; ///< why the current local snapshot was deleted
 
-  /// What the writing threads tell `available_bytes`.
+  /// What the writing threads tell `space`.
   struct space_report {
     bool is_stalled = false;
-    std::uint64_t log_bytes = 0; ///< compacted segments, and the unused part of the active one
-    log_index base;
+    std::uint64_t log_bytes = 0;  ///< compacted segments, and the unused part of the active one
+    std::uint64_t file_bytes = 0; ///< all segments, and the snapshot
+    log_index base;               ///< of the newest snapshot whose compacted segments have been removed
+    log_index end;
     std::uint64_t unfinished_bytes = 0;
-    std::uint64_t finished_bytes = 0; ///< of the newest staged local snapshot
+    std::uint64_t finished_bytes = 0; ///< of the newest staged local snapshot, until it is published
     log_index finished_index;
   };
+  space_report last_report() const;
   mutable std::mutex space_mutex_;
   space_report space_;
 };

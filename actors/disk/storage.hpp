@@ -21,6 +21,9 @@ struct sync_result {
 struct storage_space {
   std::uint64_t available = UINT64_MAX;
   std::uint64_t segment_bytes = 0;
+  std::uint64_t capacity = 0;
+  log_index stored = {};
+  log_index snapshot = {};
 };
 
 /// The log store's backend, on disk or in memory.
@@ -43,6 +46,8 @@ class storage {
   virtual void stage_snapshot(raft::snapshot_part part, sync_callback on_done) = 0;
   /// Does not wait for a sync in progress.
   virtual storage_space space() { return {}; }
+  /// See `disk_log::keep_catch_up_room`.
+  virtual void keep_catch_up_room(bool /*is_kept*/) {}
 };
 
 } // namespace troupe::actors

@@ -67,8 +67,8 @@ void server_router::send_effects(troupe::router::effects& effects) {
     send(actors_->peers, std::move(message));
   for (auto& part : effects.snapshot_parts)
     send(actors_->log_store, std::move(part));
-  if (effects.needs_disk_space)
-    send(actors_->log_store, disk_space_request{});
+  if (effects.disk_space_request)
+    send(actors_->log_store, *effects.disk_space_request);
   if (effects.snapshot)
     send(actors_->raft, std::move(*effects.snapshot));
   if (effects.needs_storage_stats)

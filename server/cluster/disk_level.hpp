@@ -8,25 +8,23 @@
 
 namespace troupe::cluster {
 
-/// Each level admits fewer writes to the log, so that the last space is left for those that free some.
+/// The numbers are those of release 0.3.0, whose leader reads them from the writes that it is sent. It has a
+/// further level, 1, for writes that keep the size of the data.
 enum class disk_level : std::uint8_t {
-  ok,
-  low,      ///< the next snapshot and three segments do not fit: the data must not grow
-  full,     ///< less than a segment is left: only deletions and administration
-  exhausted ///< almost nothing is left: only FLUSHDB, FLUSHALL and administration
+  ok = 0,
+  low = 2, ///< only the margin is left beside the next snapshot: deletions and administration
+  full = 3 ///< almost nothing is left: FLUSHDB, FLUSHALL and administration
 };
 
 constexpr std::string_view to_string(disk_level level) {
-  constexpr std::string_view names[] = {"ok", "low", "full", "exhausted"};
-  return level <= disk_level::exhausted ? names[static_cast<std::size_t>(level)] : "unknown";
+  return level == disk_level::ok ? "ok" : level < disk_level::full ? "low" : "full";
 }
 
 /// The error for a write that is refused at this level.
 constexpr std::string_view no_space_error(disk_level level) {
-  if (level <= disk_level::low)
-    return "NOSPACE The cluster is low on disk space, so the data cannot grow; this command had no effect";
-  if (level == disk_level::full)
-    return "NOSPACE The cluster's disks are full, so only deletions are accepted; this command had no effect";
+  if (level < disk_level::full)
+    return "NOSPACE The cluster is low on disk space, so only deletions are accepted; this command had no "
+           "effect";
   return "NOSPACE The cluster's disks are full, so only FLUSHDB and FLUSHALL are accepted; this command had "
          "no effect";
 }
@@ -40,7 +38,7 @@ struct write_class {
   /// The leader must try the write, and propose its effects or its error. False in the log.
   bool needs_trial = false;
   /// The worst level at which the write is admitted.
-  disk_level tolerated = disk_level::exhausted;
+  disk_level tolerated = disk_level::full;
   /// For how many of a batch's writes it counts. By default, it gets an entry of its own.
   std::size_t batch_weight = max_batch_writes;
 };

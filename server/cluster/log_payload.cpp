@@ -150,7 +150,6 @@ std::optional<payload_header> decode_header(const raft::entry_data& bytes) {
   if (const auto kind = in.raw<entry_kind>(); kind == entry_kind::single_write) {
     encoding::serializer<write_id>::read(in, header.id);
     header.needs_trial = in.boolean();
-    header.tolerated = in.raw<disk_level>();
   } else if (kind == entry_kind::batch) {
     header = read_batch_header(in);
   } else {

@@ -220,9 +220,9 @@ struct log_payload {
   write_id id;
   database_index database = 0;
   cluster::operation operation;
-  // See `write_class`.
+  // See `write_class`. Only a leader of release 0.3.0 reads `tolerated`: this one classifies writes itself.
   bool needs_trial = false;
-  disk_level tolerated = disk_level::exhausted;
+  disk_level tolerated = disk_level::full;
   TROUPE_FIELDS("log_payload", id, needs_trial, tolerated, database, operation);
 };
 
@@ -230,7 +230,6 @@ struct log_payload {
 struct payload_header {
   write_id id; ///< of the first write; in a batch, without its client and ticket
   bool needs_trial = false;
-  disk_level tolerated = disk_level::ok; ///< by every write; some writes of a batch may tolerate more
   std::size_t writes = 1;
 };
 

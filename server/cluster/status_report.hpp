@@ -35,9 +35,12 @@ struct status_report {
   std::uint64_t disk_available = UINT64_MAX;     ///< bytes; see `actors::disk_space`. The default: no limit
   encoding::added<1, std::string> topology = {}; ///< its `--topology`; empty: unknown
   encoding::added<2, std::vector<replica_id>> heard_peers = {}; ///< those whose reports currently reach it
+  encoding::added<3, std::uint64_t> disk_capacity = {};         ///< 0: no limit, or unknown
+  encoding::added<4, log_index> disk_index = {}; ///< the last entry that `disk_available` includes
   TROUPE_CODED_FIELDS("status_report", 5, client_port, sentinel_port, http_port, term, applied, clients,
                       memory, commands, latency_p50, latency_p99, stored, is_loading, client_host,
-                      is_snapshotting, memory_limit, disk_available, topology, heard_peers);
+                      is_snapshotting, memory_limit, disk_available, topology, heard_peers, disk_capacity,
+                      disk_index);
 };
 
 /// Asks a peer to record its part of a cluster-wide trace.

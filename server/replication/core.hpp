@@ -10,7 +10,7 @@ namespace troupe::replication {
 /// as its inputs arrive.
 class core {
  public:
-  core(context& node, proposer::write_screen screen)
+  core(context& node, write_screen screen)
       : leader(node, std::move(screen)), time(node, leader), writes(node, leader), reads(node, leader, time),
         members(node, leader, writes), context_(node) {}
 

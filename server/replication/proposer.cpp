@@ -8,6 +8,12 @@ proposer::deferred_requests proposer::become_ready() {
   return std::exchange(term_.deferred, {});
 }
 
+void proposer::on_leader_changed() {
+  term_ = {};
+  for (auto& write : awaiting_outcome_)
+    write.size = {};
+}
+
 std::optional<proposer::rejection> proposer::on_forward_request(replica_id from,
                                                                 cluster::forward_request request) {
   if (!context_.is_leader())
@@ -32,36 +38,55 @@ std::optional<proposer::rejection> proposer::on_forward_request(replica_id from,
       continue;
     if (verdict == admission_result::gap)
       return reject(from, request.round);
-    screen_(*header, write);
-    enqueue({{from, request.round, std::move(header->id)}, std::move(write), header->needs_trial});
+    enqueue({{from, request.round, std::move(header->id)}, {std::move(write), header->needs_trial}});
   }
   return std::nullopt;
 }
 
 void proposer::enqueue(waiting_write write) {
-  term_.unapplied_bytes += write.data.size();
-  if (term_.waiting.empty() && !write.needs_trial)
+  if (term_.waiting.empty() && screen(write) == verdict::propose)
     return propose(std::move(write));
-  term_.waiting_trials += write.needs_trial ? 1 : 0;
+  term_.waiting_trials += write.is_trial ? 1 : 0;
   term_.waiting.push_back(std::move(write));
 }
 
+/// An entry without a sequence number is the cluster's own, and small.
+verdict proposer::screen(waiting_write& write) {
+  const bool is_own = write.origin.id.sequence == 0 && !write.is_trial;
+  return term_.next = is_own ? verdict::propose : screen_(write.entry, term_.unapplied);
+}
+
+void proposer::propose_waiting() {
+  while (!term_.waiting.empty() && screen(term_.waiting.front()) == verdict::propose)
+    propose(take_waiting());
+}
+
+void proposer::on_space_changed() {
+  if (is_waiting_for_space())
+    propose_waiting();
+}
+
 void proposer::propose(waiting_write write) {
-  awaiting_outcome_.push_back(std::move(write.origin));
-  context_.out.proposals.requests.push_back(std::move(write.data));
+  term_.unapplied = term_.unapplied + write.entry.size;
+  awaiting_outcome_.push_back({std::move(write.origin), write.entry.size});
+  context_.out.proposals.requests.push_back(std::move(write.entry.data));
 }
 
 std::optional<proposer::rejection> proposer::on_outcome(const raft::proposal_outcome& outcome) {
   require(!awaiting_outcome_.empty(), "Raft has reported the outcome of a write that was not proposed");
-  const auto origin = std::move(awaiting_outcome_.front());
+  const auto [origin, size] = std::move(awaiting_outcome_.front());
   awaiting_outcome_.pop_front();
   if (outcome.term == context_.soft_state.term)
     term_.log_end = std::max(term_.log_end, outcome.index);
-  if (outcome.reason == raft::reject_reason::none)
+  if (outcome.reason == raft::reject_reason::none) {
+    if (outcome.term == context_.soft_state.term)
+      term_.appended.emplace_back(outcome.index, size);
+    forget_applied();
     return std::nullopt;
+  }
   if (origin.id.sequence != 0)
     term_.admission.roll_back(origin.id);
-  forget_rejected_bytes();
+  term_.unapplied = term_.unapplied - size;
   return reject(origin.from, origin.round);
 }
 
@@ -72,16 +97,15 @@ std::optional<proposer::rejection> proposer::reject(replica_id from, std::uint64
   return rejection{from, round};
 }
 
-void proposer::on_applied(std::size_t bytes) {
+void proposer::on_applied() {
   term_.is_timestamp_requested = false;
-  term_.unapplied_bytes -= std::min(term_.unapplied_bytes, bytes);
-  forget_rejected_bytes();
+  forget_applied();
 }
 
-/// Rejected proposals are never applied, so their bytes are what remains when all others are.
-void proposer::forget_rejected_bytes() {
-  if (term_.waiting.empty() && is_drained())
-    term_.unapplied_bytes = 0;
+void proposer::forget_applied() {
+  const auto applied = context_.applied.progress.applied();
+  for (auto& writes = term_.appended; !writes.empty() && writes.front().first <= applied; writes.pop_front())
+    term_.unapplied = term_.unapplied - writes.front().second;
 }
 
 // ---- trials
@@ -94,7 +118,7 @@ bool proposer::is_drained() const {
 proposer::waiting_write proposer::take_waiting() {
   auto next = std::move(term_.waiting.front());
   term_.waiting.pop_front();
-  term_.waiting_trials -= next.needs_trial ? 1 : 0;
+  term_.waiting_trials -= next.is_trial ? 1 : 0;
   return next;
 }
 
@@ -104,19 +128,26 @@ void proposer::run_trials(wall_time time, const trial& try_write) {
   const raft::proposal_base base{context_.applied.progress.applied(), context_.soft_state.term, time};
   // A slow script sends the effects so far, and Raft must not get a part of the batch with them.
   std::vector<waiting_write> batch;
-  for (bool has_room = true; has_room && term_.waiting_trials > 0;) {
-    auto& next = batch.emplace_back(take_waiting());
-    const auto untried_bytes = next.data.size();
-    has_room = try_write(base.index + batch.size(), next.data);
-    term_.unapplied_bytes -= std::min(term_.unapplied_bytes, untried_bytes);
-    term_.unapplied_bytes += next.data.size();
+  auto unapplied = term_.unapplied;
+  // If the disks have asked for the first trial, they would ask for the next ones too.
+  const bool tries_all = !term_.waiting.front().is_trial;
+  auto result = trial_result::continues;
+  while (result == trial_result::continues && !term_.waiting.empty() &&
+         (tries_all || term_.waiting_trials > 0)) {
+    auto& next = term_.waiting.front().entry;
+    if (screen_(next, unapplied) == verdict::wait)
+      break;
+    result = try_write(base.index + batch.size() + 1, next, unapplied);
+    if (result == trial_result::screen_again)
+      break;
+    unapplied = unapplied + next.size;
+    batch.push_back(take_waiting());
   }
-  context_.out.proposals.base = base;
+  if (!batch.empty())
+    context_.out.proposals.base = base;
   for (auto& tried : batch)
     propose(std::move(tried));
-  while (!term_.waiting.empty() &&
-         !term_.waiting.front().needs_trial) // no trial of the batch depends on them
-    propose(take_waiting());
+  propose_waiting(); // no trial of the batch depends on them
 }
 
 } // namespace troupe::replication

@@ -3,6 +3,7 @@ troupe_library(troupe_router INSTALL
   SOURCES
     applying.cpp
     core.cpp
+    disk_admission.cpp
     long_work.cpp
     script_watchdog.cpp
     snapshot_scheduler.cpp

@@ -50,8 +50,8 @@ void core::apply_committed() {
     snapshots_.add_replay_time(time);
     loading_.add_work(time);
     clients_.on_batch_applied();
-    replication_.leader.on_applied(bytes);
-    disk_.on_applied(bytes);
+    replication_.leader.on_applied();
+    disk_.on_applied(bytes, state_.applied() - applied_before);
     snapshots_.update_estimate();
     on_state_changed();
   }

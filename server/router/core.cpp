@@ -107,12 +107,14 @@ void core::handle(const actors::reads_rejected& batch) {
     replication_.reads.on_rejected(rejected.id);
 }
 
-/// What the leader must know about a write's commands before it proposes it; see `proposer::write_screen`.
-void core::screen_write(cluster::payload_header& header, raft::entry_data& write) {
-  disk_.refuse_without_space(header, write, replication_.leader.unapplied_bytes());
+/// What the leader must know about a write's commands before it proposes it; see `write_screen`.
+replication::verdict core::screen_write(replication::candidate& entry, replication::footprint unapplied) {
+  const auto verdict = admission_.screen(entry, unapplied);
   const auto may_set_ttl = [](const auto& next) { return store::may_set_relative_ttl(next.operation); };
-  if (!replication_.time.is_synchronized() && std::ranges::any_of(cluster::decode_writes(write), may_set_ttl))
+  if (!replication_.time.is_synchronized() &&
+      std::ranges::any_of(cluster::decode_writes(entry.data), may_set_ttl))
     replication_.time.discard_downtime();
+  return verdict;
 }
 
 // ---- from the peer network actor
@@ -155,9 +157,10 @@ void core::handle(const cluster::notice_received& received) {
       [&](const cluster::status_report& report) {
         if (monitor_.on_report(received.from, received.address, report))
           on_status_changed();
-        disk_.on_peer_space(received.from, report.disk_available);
+        disk_.on_peer_space(received.from, report);
         replication_.members.notify_if_removed(received.from);
         snapshots_.update(); // the peer may have finished its own
+        replication_.leader.on_space_changed();
       },
       [&](const state_checksum& checksum) { monitor_.on_checksum(received.from, checksum); },
       [&](const auto& trace_notice) { tracer_.on_notice(received.from, trace_notice); },
@@ -183,10 +186,11 @@ void core::handle(cluster::from_shard& received) {
 // ---- from the log store
 
 void core::handle(const actors::disk_space& space) {
-  monitor_.set_disk_available(space.available);
+  monitor_.update(space);
   if (disk_.on_local_space(space))
     monitor_.report_now();
   snapshots_.update();
+  replication_.leader.on_space_changed();
 }
 
 // ---- timers
@@ -213,6 +217,9 @@ void core::do_housekeeping() {
   if (auto mismatch = monitor_.find_checksum_mismatch())
     stop_soon(std::move(*mismatch));
   disk_.check();
+  // An empty entry keeps the waiting requests from timing out, and a node needs one for another snapshot.
+  if (auto& leader = replication_.leader; leader.is_waiting_for_space() && leader.may_request_timestamp())
+    leader.request_timestamp();
   monitor_.propose_initial_settings();
   if (replication_.leader.is_ready())
     monitor_.propose_node_memory();

@@ -2,6 +2,7 @@
 // The router of a server node. server/README.md follows a SET and a GET through it.
 
 #include "server/router/clients/client_service.hpp"
+#include "server/router/disk_admission.hpp"
 #include "server/router/monitoring/loading_monitor.hpp"
 #include "server/router/monitoring/trace_coordinator.hpp"
 #include "server/router/script_watchdog.hpp"
@@ -70,7 +71,7 @@ class core {
   void handle(const tick&);
 
   void finish_step();
-  void screen_write(cluster::payload_header& header, raft::entry_data& write);
+  replication::verdict screen_write(replication::candidate& entry, replication::footprint unapplied);
   void try_to_lead();
   void do_housekeeping();
   /// Gives the front end the node's status now, instead of with the periodic update.
@@ -114,6 +115,7 @@ class core {
   replication::core replication_;
   cluster_monitor monitor_{context_, replication_.writes};
   disk_monitor disk_{context_, monitor_};
+  disk_admission admission_{context_, disk_};
   loading_monitor loading_{context_};
   trace_coordinator tracer_{context_};
   client_service clients_{context_, state_, replication_, disk_};

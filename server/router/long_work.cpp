@@ -2,6 +2,7 @@
 // when the earlier effects have been sent and the mailbox has been emptied.
 
 #include "server/router/core.hpp"
+#include "server/store/snapshots/snapshot_serializer.hpp"
 
 namespace troupe::router {
 
@@ -38,16 +39,23 @@ void core::handle(const next_step&) {
 void core::run_trials() {
   const auto started_at = context_.now();
   const auto time = std::max(replication_.time.log_time(), state_.cluster().time());
-  auto& leader = replication_.leader;
   {
+    using result = replication::proposer::trial_result;
     std::size_t bytes = 0;
     auto speculation = state_.speculate();
-    leader.run_trials(time, [&](log_index index, raft::entry_data& write) {
-      write = speculation.execute({index, context_.soft_state.term, time}, std::move(write),
-                                  disk_.projected_level(leader.unapplied_bytes()));
-      bytes += write.size();
+    const auto snapshot_bytes = [this] { return store::max_snapshot_bytes(state_.keyspace().state()); };
+    replication_.leader.run_trials(time, [&](log_index index, auto& entry, replication::footprint unapplied) {
+      const auto bytes_before = snapshot_bytes();
+      auto tried = speculation.execute({index, context_.soft_state.term, time}, entry.data);
       context_.busy.time = context_.update_time() - started_at;
-      return bytes + speculation.heap_growth() < store::max_speculation_bytes && !context_.busy.must_yield();
+      auto growth = std::max(snapshot_bytes(), bytes_before) - bytes_before;
+      if (speculation.heap_growth() >= store::max_speculation_bytes) // a cheap entry may have been cut short
+        growth = std::max(growth, entry.size.growth);
+      if (!admission_.accept_trial(entry, std::move(tried), growth, unapplied))
+        return result::screen_again;
+      bytes += entry.data.size();
+      const bool has_room = bytes + speculation.heap_growth() < store::max_speculation_bytes;
+      return has_room && !context_.busy.must_yield() ? result::continues : result::ends_batch;
     });
   }
   if (context_.busy.must_yield())

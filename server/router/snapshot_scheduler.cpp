@@ -1,5 +1,7 @@
 #include "server/router/snapshot_scheduler.hpp"
 
+#include "server/store/snapshots/snapshot_serializer.hpp"
+
 #include <algorithm>
 
 namespace troupe::router {
@@ -69,9 +71,12 @@ void snapshot_scheduler::begin_if_due() {
   current_.reset();
   if (state_.applied() < context_.setup.startup.commit) // replaying the stored log needs no space
     return;
+  if (disk_.is_freeing_space())
+    return;
   const bool is_low = disk_.level_of(context_.self()) != cluster::disk_level::ok;
   // A node that skipped commands of a newer version must not persist the resulting state.
-  if (state_.is_version_unsupported() || !(is_requested_ || (is_low && would_free_space()) || has_turn()))
+  if (state_.is_version_unsupported() ||
+      !(is_requested_ || (is_low && would_free_space()) || would_help_full_peer() || has_turn()))
     return;
   if (state_.applied() == state_.snapshots().last_snapshot().index) {
     // Raft cannot compact the log twice at one index, so an empty write comes first.
@@ -81,10 +86,11 @@ void snapshot_scheduler::begin_if_due() {
       writes_.add_own(cluster::by_node(cluster::change_settings{}));
     return;
   }
-  // A leader then keeps up to a segment for its followers.
-  const auto tight_bytes = disk_.segment_bytes() / raft::compact::follower_retention_factor;
-  state_.snapshots().begin_snapshot(is_low ? std::optional(tight_bytes) : std::nullopt);
-  current_ = {.used_bytes = state_.keyspace().used_bytes(), .is_tight = is_low, .replay_time = replay_time_};
+  // Raft keeps a number of entries, whatever their size, so only keeping none is certain to free the log.
+  const bool is_tight = is_low || (context_.is_leader() && disk_.full_peer_index());
+  state_.snapshots().begin_snapshot(is_tight ? std::optional<std::uint64_t>(0) : std::nullopt);
+  current_ = {
+      .used_bytes = state_.keyspace().used_bytes(), .is_tight = is_tight, .replay_time = replay_time_};
   is_requested_ = false;
   due_since_.reset();
 }
@@ -117,32 +123,34 @@ void snapshot_scheduler::on_out_of_space() {
   failed_ = {.used_bytes = current_.value_or(last_).used_bytes,
              .time = context_.now(),
              .available = disk_.local_available()};
-  update_estimate();
 }
 
-/// Assumes that the old data compresses as it did, and that what has been written since does not.
-std::uint64_t snapshot_scheduler::estimate_size(std::uint64_t used_bytes) const {
-  if (failed_)
-    return used_bytes;
-  const auto& stored = state_.snapshots().last_snapshot();
-  const auto growth = used_bytes - std::min(used_bytes, last_.used_bytes);
-  return std::min(used_bytes, stored.stored_bytes + std::max(growth, stored.later_bytes));
+void snapshot_scheduler::update_estimate() {
+  last_.used_bytes = std::max<std::uint64_t>(last_.used_bytes, state_.keyspace().used_bytes());
+  disk_.set_next_snapshot_bytes(store::max_snapshot_bytes(state_.keyspace().state()));
+}
+
+bool snapshot_scheduler::has_shrunk_since(const attempt& earlier) const {
+  return state_.keyspace().used_bytes() < earlier.used_bytes / 4 * 3;
 }
 
 bool snapshot_scheduler::would_free_space() const {
-  const auto used_bytes = state_.keyspace().used_bytes();
   constexpr duration retry_interval = std::chrono::seconds(10);
-  const auto has_shrunk_since = [&](const attempt& earlier) {
-    return used_bytes < earlier.used_bytes / 4 * 3;
-  };
   if (failed_)
     return has_shrunk_since(*failed_) || context_.now() >= failed_->time + retry_interval ||
            disk_.local_available() - std::min(disk_.local_available(), failed_->available) >
                disk_.segment_bytes();
   const auto& stored = state_.snapshots().last_snapshot();
   // If the last snapshot has kept part of the log, another one frees that.
-  return stored.later_bytes >= disk_.segment_bytes() / 2 || has_shrunk_since(last_) ||
-         (!last_.is_tight && stored.index != log_index{});
+  return disk_.would_snapshot_make_room() || stored.later_bytes >= disk_.segment_bytes() / 2 ||
+         has_shrunk_since(last_) || (!last_.is_tight && stored.index != log_index{});
+}
+
+/// A follower whose disk is full can catch up only from a snapshot, and only if that is small enough.
+bool snapshot_scheduler::would_help_full_peer() const {
+  const auto stored = context_.is_leader() && !failed_ ? disk_.full_peer_index() : std::nullopt;
+  return stored && *stored < state_.applied() &&
+         (!last_.is_tight || has_shrunk_since(last_) || *stored >= state_.snapshots().last_snapshot().index);
 }
 
 /// The time for applying entries after which a snapshot is due. A replay takes up to about three times as

@@ -21,9 +21,7 @@ class snapshot_scheduler {
   }
 
   /// Tells the disk monitor the size of the next snapshot. Call after applying entries.
-  void update_estimate() {
-    disk_.set_next_snapshot_bytes(estimate_size(context_.state.keyspace().used_bytes()));
-  }
+  void update_estimate();
 
   /// Call after applying entries. A restart would take as long to apply them again.
   void add_replay_time(duration time) { replay_time_ += time; }
@@ -44,8 +42,8 @@ class snapshot_scheduler {
  private:
   /// The circumstances of a snapshot.
   struct attempt {
-    std::uint64_t used_bytes = 0;
-    bool is_tight = false; ///< it has kept almost none of the log
+    std::uint64_t used_bytes = 0; ///< of `last_`: the most since it began
+    bool is_tight = false;        ///< it has kept none of the log
     instant time{};
     std::uint64_t available = 0;
     duration replay_time{0}; ///< of the entries that it covers
@@ -56,8 +54,9 @@ class snapshot_scheduler {
   void write_step();
   void on_stored();
   void on_out_of_space();
-  std::uint64_t estimate_size(std::uint64_t used_bytes) const;
+  bool has_shrunk_since(const attempt& earlier) const;
   bool would_free_space() const;
+  bool would_help_full_peer() const;
   duration max_replay_time() const;
   bool has_turn();
 

@@ -81,7 +81,7 @@ struct effects : replication::effects {
 
   // ---- for the log store and the raft actor
   std::vector<actors::write_snapshot> snapshot_parts;
-  bool needs_disk_space = false; ///< the response is `disk_space`
+  std::optional<actors::disk_space_request> disk_space_request;
   std::optional<actors::snapshot_taken> snapshot;
   bool needs_storage_stats = false; ///< the response is `storage_stats`
 

@@ -27,6 +27,7 @@ troupe_library(troupe_server_sim INSTALL PRECOMPILE caf
     shards/sharded_cluster.cpp
     shards/sharded_run.cpp
     shards/sharded_schedule.cpp
+    small_disks.cpp
     stale_read_workload.cpp
     stream_network.cpp
     trace_replay.cpp

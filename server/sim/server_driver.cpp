@@ -2,6 +2,7 @@
 
 #include "server/sim/server_chaos.hpp"
 #include "server/sim/server_nodes.hpp"
+#include "server/sim/small_disks.hpp"
 
 namespace troupe::testkit::chaos {
 
@@ -11,6 +12,7 @@ using namespace std::chrono_literals;
 
 constexpr std::uint64_t driver_rng_stream = 303;
 constexpr std::uint64_t repair_rng_stream = 304;
+constexpr std::uint64_t small_disk_rng_stream = 353;
 
 task start_workload(conversation self) {
   switch (workload_of(self.request).kind) {
@@ -97,6 +99,12 @@ class server_driver final : public cluster_driver {
   }
 
   void submit_final_requests() override { requests_.push_back(run_final_checks()); }
+
+  /// Only in some runs, because it takes as long as the rest.
+  std::vector<std::string> check_steady_state() override {
+    random_source rng(seed_, small_disk_rng_stream);
+    return rng.bernoulli(0.15) ? check_small_disks(cluster_, rng) : std::vector<std::string>();
+  }
 
   void verify(run_result& result) override {
     auto replayed = cluster_.replay();

@@ -68,12 +68,12 @@ void keyspace::prefetch(std::span<const cluster::log_payload> writes) const {
 }
 
 cluster::operation keyspace::evaluate(const entry_stamp& entry, cluster::database_index database,
-                                      cluster::operation op, cluster::disk_level disk) {
+                                      cluster::operation op) {
   const reply none;
   retention_gauge retention(state_, none);
   begin_entry(entry.time, {}, none);
   seed_random(entry);
-  auto evaluated = evaluate_operation(state_, database, std::move(op), disk);
+  auto evaluated = evaluate_operation(state_, database, std::move(op));
   finish_entry();
   return evaluated;
 }

@@ -39,7 +39,7 @@ class keyspace final : public snapshottable {
   /// Tries a write for which `needs_trial` holds, and returns the operation to log in its place; see
   /// `evaluate_operation`. The caller must revert the changes with a savepoint.
   cluster::operation evaluate(const entry_stamp& entry, cluster::database_index database,
-                              cluster::operation op, cluster::disk_level disk = cluster::disk_level::ok);
+                              cluster::operation op);
 
   /// By default, the keyspace sees no heap, and counts polls instead of reading a clock.
   void set_gauges(const resource_gauges& gauges) { state_.shared.gauges = gauges; }

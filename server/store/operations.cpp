@@ -20,9 +20,6 @@ namespace {
 
 static_assert(cluster::database_count == keyspace_state::db_count);
 
-/// Without the script cache, to which even a script that only deletes is added.
-std::size_t key_bytes(const keyspace_state& state) { return used_bytes(state) - state.scripts.used_bytes(); }
-
 bool is_read_command(const command& request) {
   const auto* const info = find_command(request.args());
   return info && !changes_state(*info);
@@ -423,13 +420,10 @@ bool is_read_only(const cluster::operation& op) {
 }
 
 cluster::operation evaluate_operation(keyspace_state& state, cluster::database_index database,
-                                      cluster::operation op, cluster::disk_level disk) {
+                                      cluster::operation op) {
   begin_request(state, true);
   const auto limits = state.limits; // a transaction can change them, for the requests after it
   const std::uint64_t bytes_before = used_bytes(state);
-  constexpr std::size_t max_effects_on_low_disk = 1 << 20;
-  const auto request_bytes = cluster::size_of(op);
-  const auto key_bytes_before = key_bytes(state);
   savepoint before(state);
   state.meter =
       meter(state.shared.gauges, limits, limits.maxmemory - std::min(limits.maxmemory, bytes_before));
@@ -443,12 +437,7 @@ cluster::operation evaluate_operation(keyspace_state& state, cluster::database_i
       state.meter.check_data_growth(bytes - bytes_before);
       if (limits.maxmemory > 0 && bytes > limits.maxmemory + limits.memory_bytes)
         throw command_error{std::string(hard_limit_error)};
-      if (disk != cluster::disk_level::ok && key_bytes(state) > key_bytes_before)
-        throw command_error{std::string(no_space_error(disk))};
     }
-    // A short script can have large effects, for which the leader has not reserved any space.
-    if (disk != cluster::disk_level::ok && cluster::size_of(op) > request_bytes + max_effects_on_low_disk)
-      throw command_error{std::string(no_space_error(disk))};
     before.release();
   } catch (const command_error& error) {
     op = script_error(error.message);

@@ -12,9 +12,8 @@ bool is_read_only(const cluster::operation& op);
 /// The trial of a write for which `needs_trial` holds. Returns an operation that has the same effects and
 /// reply at this position of the log, but runs no Lua. If the write exceeds a limit, it is reverted, and the
 /// operation only replies with the error.
-/// @param disk  the cluster's level; unless it is `ok`, the data must not grow
 cluster::operation evaluate_operation(keyspace_state& state, cluster::database_index database,
-                                      cluster::operation op, cluster::disk_level disk);
+                                      cluster::operation op);
 
 /// Appends the operation's reply or error to `out`, and returns the outcome of a blocking command.
 /// Precondition: all database indexes are valid.

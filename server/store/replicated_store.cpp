@@ -79,8 +79,7 @@ applied_entry replicated_store::apply(const raft::entry& entry, const cluster::l
           .is_checksum_requested = admin->is_checksum_requested};
 }
 
-raft::entry_data replicated_store::speculation::execute(const entry_stamp& entry, raft::entry_data write,
-                                                        cluster::disk_level disk) {
+raft::entry_data replicated_store::speculation::execute(const entry_stamp& entry, raft::entry_data write) {
   auto writes = cluster::decode_writes(write);
   const raft::entry logged{entry.term, entry.index, write, entry.time};
   if (writes.empty())
@@ -88,7 +87,7 @@ raft::entry_data replicated_store::speculation::execute(const entry_stamp& entry
   const bool is_tried = !writes.empty() && writes.front().needs_trial && has_commands(writes.front());
   for (std::size_t offset = 0; offset < writes.size(); ++offset) {
     if (auto& next = writes[offset]; has_commands(next))
-      evaluate({entry.index, entry.term, entry.time, offset}, next, disk);
+      evaluate({entry.index, entry.term, entry.time, offset}, next);
     else
       heap_growth_ += store_.apply(logged, &next, {.needs_reply = false}, offset).result.allocated_bytes;
     if (heap_growth_ >= max_speculation_bytes) // no trial follows that would depend on the rest
@@ -97,12 +96,11 @@ raft::entry_data replicated_store::speculation::execute(const entry_stamp& entry
   if (!is_tried)
     return write;
   writes.front().needs_trial = false;
-  writes.front().tolerated = cluster::disk_level::exhausted;
+  writes.front().tolerated = cluster::disk_level::full;
   return cluster::encode_writes(writes);
 }
 
-void replicated_store::speculation::evaluate(const entry_stamp& entry, cluster::log_payload& write,
-                                             cluster::disk_level disk) {
+void replicated_store::speculation::evaluate(const entry_stamp& entry, cluster::log_payload& write) {
   store_.cluster_.advance_time(entry.time);
   if (!store_.cluster_.accept(write.id)) {
     store_.keyspace_.advance_time(entry.time); // a skipped entry reclaims hash fields too
@@ -111,7 +109,7 @@ void replicated_store::speculation::evaluate(const entry_stamp& entry, cluster::
   }
   const auto heap_bytes = store_.keyspace_.state().shared.gauges.heap_bytes;
   const auto before = heap_bytes();
-  write.operation = store_.keyspace_.evaluate(entry, write.database, std::move(write.operation), disk);
+  write.operation = store_.keyspace_.evaluate(entry, write.database, std::move(write.operation));
   heap_growth_ += static_cast<std::size_t>(std::max<std::int64_t>(heap_bytes() - before, 0));
   // Under a savepoint, even a cheap write can copy much. It is then reverted but still logged, so no
   // further write may be tried on this state.

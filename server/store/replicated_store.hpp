@@ -98,15 +98,14 @@ class replicated_store::speculation {
   /// Executes a write as the next entry. Returns the data to append at exactly that position, in which
   /// scripts are replaced with their effects. A write that fails its trial is replaced with its error.
   /// Precondition: heap_growth() < max_speculation_bytes. A batch is cut short when it reaches that limit.
-  raft::entry_data execute(const entry_stamp& entry, raft::entry_data write,
-                           cluster::disk_level disk = cluster::disk_level::ok);
+  raft::entry_data execute(const entry_stamp& entry, raft::entry_data write);
 
   /// About how much memory the writes so far hold, their undo log included.
   std::size_t heap_growth() const { return heap_growth_; }
 
  private:
   /// Replaces the operation with the one to log if the write is tried.
-  void evaluate(const entry_stamp& entry, cluster::log_payload& write, cluster::disk_level disk);
+  void evaluate(const entry_stamp& entry, cluster::log_payload& write);
 
   replicated_store& store_;
   cluster::cluster_state cluster_;

@@ -34,6 +34,10 @@ add_library(sync_logger MODULE app/sync_logger.cpp)
 add_test(NAME "the generated pages in docs/reference are up to date"
   COMMAND ${CMAKE_COMMAND} -E env TROUPE_BIN=$<TARGET_FILE_DIR:troupe-server> ${PROJECT_SOURCE_DIR}/scripts/reference --check)
 
+set(small_volumes "small volumes: deleting data brings writes back")
+add_test(NAME "${small_volumes}" COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/app/small_volumes.sh $<TARGET_FILE:troupe-server>)
+set_tests_properties("${small_volumes}" PROPERTIES SKIP_RETURN_CODE ${troupe_skip_status})
+
 find_program(TROUPE_PYTHON python3)
 if(TROUPE_PYTHON)
   add_test(NAME "the model of the handover holds, and its mutants fail"

@@ -132,7 +132,12 @@ actors::sync_result virtual_log::write_part(const raft::snapshot_part& part) {
 actors::storage_space virtual_log::space() {
   if (!node_.is_alive || !log_)
     return {};
-  return {log_->available_bytes(), log_->segment_bytes()};
+  return log_->space();
+}
+
+void virtual_log::keep_catch_up_room(bool is_kept) {
+  if (log_)
+    log_->keep_catch_up_room(is_kept);
 }
 
 bool virtual_log::has_background_work() const {

@@ -80,9 +80,9 @@ std::string lag_warning(const cluster_status& status, const cluster_status::memb
 
 std::string write_limit_reason(const cluster_status& status) {
   if (status.disk >= cluster::disk_level::full)
-    return "the disks of a majority are full: only deletions are accepted";
+    return "the disks of a majority are full: only FLUSHDB and FLUSHALL are accepted";
   if (status.disk == cluster::disk_level::low)
-    return "a majority is low on disk space: writes that add data are refused";
+    return "a majority is low on disk space: only deletions are accepted";
   return status.is_out_of_memory ? "the data exceeds maxmemory: writes that add data are refused" : "";
 }
 

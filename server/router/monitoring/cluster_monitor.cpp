@@ -323,6 +323,12 @@ void cluster_monitor::update(const actors::storage_stats& stats) {
   sync_latency_ = stats.sync_latency;
 }
 
+void cluster_monitor::update(const actors::disk_space& space) {
+  local_report_.disk_available = space.available;
+  local_report_.disk_capacity.value = space.capacity;
+  local_report_.disk_index.value = space.stored;
+}
+
 void cluster_monitor::update(const client_stats& stats) {
   local_report_.clients = stats.clients;
   local_report_.commands = stats.commands;

@@ -38,12 +38,12 @@ class cluster_monitor {
   bool is_peer_snapshotting() const;
   void on_leader_changed();
   void set_snapshotting(bool is_active);
-  void set_disk_available(std::uint64_t bytes) { local_report_.disk_available = bytes; }
   void set_loading(bool is_loading) { local_report_.is_loading = is_loading; }
   /// Keeps the peer's last report.
   void mark_unreachable(replica_id id);
   void update(peer_stats stats) { traffic_ = std::move(stats.traffic); }
   void update(const actors::storage_stats& stats);
+  void update(const actors::disk_space& space);
   void update(const client_stats& stats);
 
   // ---- the cluster-wide settings that no client sets

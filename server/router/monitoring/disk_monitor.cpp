@@ -1,53 +1,108 @@
 #include "server/router/monitoring/disk_monitor.hpp"
 
-#include "server/store/scripts/script_effects.hpp"
-
 #include <fmt/format.h>
-
-#include <algorithm>
-#include <vector>
 
 namespace troupe::router {
 
 using cluster::disk_level;
 
-bool disk_monitor::on_local_space(const actors::disk_space& space) {
-  const auto level_before = level_of(context_.self());
-  segment_bytes_ = space.segment_bytes;
-  measurements_[context_.self()] = {space.available, applied_bytes_};
-  const auto level = level_of(context_.self());
-  if (level != level_before && level != disk_level::ok)
-    context_.host.log(
-        actors::log_level::warning,
-        fmt::format("disk space is {}: {} bytes are available, and the next snapshot and the log need {}",
-                    to_string(level), space.available, reserve()));
-  const auto [low, high] = std::minmax(space.available, published_available_);
-  const bool is_news =
-      level != level_before || (low < reserve() + 16 * segment_bytes_ && high - low >= segment_bytes_ / 2);
-  if (is_news)
-    published_available_ = space.available;
-  return is_news;
+namespace {
+
+/// A disk without a limit stays far from an overflow.
+std::int64_t signed_bytes(std::uint64_t bytes) {
+  return static_cast<std::int64_t>(std::min(bytes, std::uint64_t{1} << 60U));
 }
 
-void disk_monitor::on_peer_space(replica_id peer, std::uint64_t available) {
+} // namespace
+
+disk_room disk_room::after(replication::footprint entries) const {
+  auto left = *this;
+  left.now -= signed_bytes(entries.log_bytes + entries.growth);
+  left.unreported += signed_bytes(entries.log_bytes);
+  if (left.after_snapshot)
+    *left.after_snapshot -= 2 * signed_bytes(entries.growth);
+  return left;
+}
+
+// ---- measurements
+
+bool disk_monitor::on_local_space(const actors::disk_space& space) {
+  const auto level_before = level_of(context_.self());
+  const auto available_before = local_available();
+  segment_bytes_ = space.segment_bytes;
+  measured_snapshot_ = space.snapshot;
+  record(context_.self(), {space.available, space.capacity, space.stored});
+  warn_if_worse_than(level_before);
+  const auto [low, high] = std::minmax(space.available, available_before);
+  return level_of(context_.self()) != level_before || (is_short(low) && low != high);
+}
+
+void disk_monitor::set_next_snapshot_bytes(std::uint64_t bytes) {
+  const auto level_before = level_of(context_.self());
+  next_snapshot_bytes_ = bytes;
+  warn_if_worse_than(level_before);
+}
+
+void disk_monitor::warn_if_worse_than(disk_level before) const {
+  const auto level = level_of(context_.self());
+  if (level <= before)
+    return;
+  const auto& known = measurements_.at(context_.self());
+  context_.host.log(
+      actors::log_level::warning,
+      fmt::format("disk space is {}: {} of {} bytes are available, and a snapshot takes up to {}",
+                  to_string(level), known.available, known.capacity, next_snapshot_bytes_));
+}
+
+/// Whether clients could use up the room between two periodic reports.
+bool disk_monitor::is_short(std::uint64_t available) const {
+  return available < reserve() + 16 * segment_bytes_;
+}
+
+void disk_monitor::on_peer_space(replica_id peer, const cluster::status_report& report) {
   std::erase_if(measurements_, [this](const auto& known) {
     return known.first != context_.self() && context_.state.cluster().was_removed(known.first);
   });
-  measurements_[peer] = {available, applied_bytes_};
+  const auto capacity = report.disk_capacity.value;
+  record(peer, {.available = report.disk_available,
+                .capacity = capacity,
+                .stored = capacity == 0 ? report.applied : report.disk_index.value,
+                .is_snapshotting = report.is_snapshotting});
 }
 
-void disk_monitor::on_applied(std::size_t bytes) {
-  applied_bytes_ += bytes;
-  if (local_available() == UINT64_MAX || applied_bytes_ - requested_at_bytes_ <= segment_bytes_ / 4)
-    return;
-  requested_at_bytes_ = applied_bytes_;
-  context_.out.needs_disk_space = true;
+void disk_monitor::record(replica_id node, measurement measured) {
+  const auto later = checkpoints_.upper_bound(measured.stored);
+  if (measured.stored >= context_.state.applied() || checkpoints_.empty())
+    measured.logged_bytes = logged_bytes_;
+  else
+    measured.logged_bytes = (later == checkpoints_.begin() ? later : std::prev(later))->second;
+  measurements_[node] = measured;
+}
+
+void disk_monitor::on_applied(std::uint64_t payload_bytes, std::uint64_t entries) {
+  constexpr std::size_t max_checkpoints = 256;
+  logged_bytes_ += log_bytes_of(payload_bytes, entries);
+  if (checkpoints_.empty() || logged_bytes_ - checkpoints_.rbegin()->second > segment_bytes_ / 16) {
+    checkpoints_[context_.state.applied()] = logged_bytes_;
+    if (checkpoints_.size() > max_checkpoints)
+      checkpoints_.erase(checkpoints_.begin());
+  }
+  if (logged_bytes_ - requested_at_bytes_ > segment_bytes_ / 4 && local_available() != UINT64_MAX)
+    measure();
+}
+
+/// A node whose snapshot does not fit can only go on until its disk is full. While the others are a majority
+/// without it, it stops a little earlier, so that it can catch up once data has been deleted.
+void disk_monitor::measure() {
+  requested_at_bytes_ = logged_bytes_;
+  const auto voters = context_.state.configuration().voters.size();
+  context_.out.disk_space_request = {.keeps_catch_up_room = substitutes().size() > voters / 2};
 }
 
 void disk_monitor::check() {
-  if (const auto to = successor(); to != no_replica && context_.is_leader())
-    context_.out.transfer = {to};
-  context_.out.needs_disk_space = true;
+  if (const auto others = substitutes(); !others.empty() && context_.is_leader())
+    context_.out.transfer = {others.front()};
+  measure();
 }
 
 std::uint64_t disk_monitor::local_available() const {
@@ -55,63 +110,102 @@ std::uint64_t disk_monitor::local_available() const {
   return found == measurements_.end() ? UINT64_MAX : found->second.available;
 }
 
-disk_level disk_monitor::level_at(std::uint64_t available) const {
-  if (available < segment_bytes_ / 16)
-    return disk_level::exhausted;
-  if (available < segment_bytes_)
-    return disk_level::full;
-  return available < reserve() ? disk_level::low : disk_level::ok;
+// ---- as reported
+
+/// The used part of the active segment survives a snapshot.
+disk_room disk_monitor::reported_room(const measurement& known) const {
+  const auto snapshot_bytes = signed_bytes(next_snapshot_bytes_);
+  disk_room room{signed_bytes(known.available) - snapshot_bytes, std::nullopt, 0, known.is_snapshotting};
+  if (known.capacity > 0)
+    room.after_snapshot = signed_bytes(known.capacity) - 2 * snapshot_bytes - marks().segment;
+  return room;
+}
+
+bool disk_monitor::is_full(const disk_room& room) const {
+  return room.now + signed_bytes(next_snapshot_bytes_) < marks().segment / 16;
+}
+
+disk_level disk_monitor::level_at(const disk_room& room) const {
+  return room.least() >= marks().low ? disk_level::ok : is_full(room) ? disk_level::full : disk_level::low;
 }
 
 disk_level disk_monitor::level_of(replica_id node) const {
   const auto found = measurements_.find(node);
-  return found == measurements_.end() ? disk_level::ok : level_at(found->second.available);
+  return found == measurements_.end() ? disk_level::ok : level_at(reported_room(found->second));
 }
 
-disk_level disk_monitor::majority_level(std::optional<std::uint64_t> unapplied_bytes) const {
-  const auto level_after_writes = [&](const measurement& known) {
-    const auto written = unapplied_bytes ? applied_bytes_ - known.applied_bytes + *unapplied_bytes : 0;
-    return level_at(known.available - std::min(known.available, written));
-  };
-  if (std::ranges::all_of(measurements_, [&](const auto& known) {
-        return level_after_writes(known.second) == disk_level::ok;
-      }))
+disk_level disk_monitor::cluster_level() const {
+  const auto is_ok = [this](const auto& known) { return reported_room(known.second).least() >= marks().low; };
+  if (std::ranges::all_of(measurements_, is_ok))
     return disk_level::ok;
-  const auto& voters = context_.state.configuration().voters;
-  std::vector<disk_level> levels;
+  std::vector<disk_room> rooms;
   for (const auto& [id, known] : measurements_)
-    if (context_.state.configuration().is_voter(id) && (id == context_.self() || members_.is_reachable(id)))
-      levels.push_back(level_after_writes(known));
-  // Without a majority nothing commits. A voter that has not reported yet may have room.
-  if (levels.size() <= voters.size() / 2)
-    return disk_level::ok;
-  std::ranges::sort(levels);
-  return levels[voters.size() / 2];
+    if (is_reachable_voter(id))
+      rooms.push_back(reported_room(known));
+  return of_majority<disk_level>(rooms, [this](const disk_room& room) { return level_at(room); });
 }
 
-/// A write has a sequence number by now, so its error takes its place in the log. Most writes are refused
-/// before they get one, by their own node.
-void disk_monitor::refuse_without_space(cluster::payload_header& header, raft::entry_data& entry,
-                                        std::uint64_t unapplied_bytes) const {
-  const auto level = projected_level(unapplied_bytes + entry.size());
-  if (level <= header.tolerated)
-    return;
-  auto writes = cluster::decode_writes(entry);
-  if (writes.empty()) // every node skips it, but it must not fill the disk either
-    writes.push_back({header.id, 0, {}, false, disk_level::ok});
-  for (auto& next : writes)
-    if (level > next.tolerated)
-      next = {next.id, 0, store::script_error(no_space_error(level))};
-  entry = cluster::encode_writes(writes);
-  header.needs_trial = false;
+bool disk_monitor::is_freeing_space() const {
+  const auto found = measurements_.find(context_.self());
+  return found != measurements_.end() && found->second.capacity > 0 && is_short(found->second.available) &&
+         measured_snapshot_ < context_.state.snapshots().last_snapshot().index;
 }
 
-replica_id disk_monitor::successor() const {
-  if (level_of(context_.self()) >= disk_level::full)
-    for (const auto id : context_.state.configuration().voters)
-      if (members_.is_reachable(id) && level_of(id) == disk_level::ok)
-        return id;
-  return no_replica;
+bool disk_monitor::would_snapshot_make_room() const {
+  const auto found = measurements_.find(context_.self());
+  if (found == measurements_.end())
+    return false;
+  const auto room = reported_room(found->second);
+  return room.now >= marks().snapshot && room.after_snapshot > room.now;
+}
+
+std::optional<log_index> disk_monitor::full_peer_index() const {
+  for (const auto& [id, known] : measurements_)
+    if (id != context_.self() && is_full(reported_room(known)) && members_.is_reachable(id))
+      return known.stored;
+  return std::nullopt;
+}
+
+bool disk_monitor::is_reachable_voter(replica_id node) const {
+  return context_.state.configuration().is_voter(node) &&
+         (node == context_.self() || members_.is_reachable(node));
+}
+
+bool disk_monitor::keeps_room(replica_id node) const {
+  const auto found = measurements_.find(node);
+  return found == measurements_.end() || reported_room(found->second).least() >= marks().snapshot;
+}
+
+std::vector<replica_id> disk_monitor::substitutes() const {
+  std::vector<replica_id> nodes;
+  if (!keeps_room(context_.self()))
+    for (const auto& [id, known] : measurements_)
+      if (is_reachable_voter(id) && keeps_room(id))
+        nodes.push_back(id);
+  return nodes;
+}
+
+// ---- for the leader
+
+disk_room disk_monitor::projected_room(replica_id node, const measurement& known) const {
+  auto room = reported_room(known).after({logged_bytes_ - known.logged_bytes, 0});
+  if (node == context_.self())
+    room.is_snapshotting = context_.state.is_snapshotting();
+  return room;
+}
+
+bool disk_monitor::is_ample(replication::footprint entries) const {
+  return std::ranges::all_of(measurements_, [&](const auto& known) {
+    return projected_room(known.first, known.second).after(entries).least() >= marks().low;
+  });
+}
+
+std::vector<disk_room> disk_monitor::voter_rooms(replication::footprint entries) const {
+  std::vector<disk_room> rooms;
+  for (const auto& [id, known] : measurements_)
+    if (is_reachable_voter(id))
+      rooms.push_back(projected_room(id, known).after(entries));
+  return rooms;
 }
 
 } // namespace troupe::router

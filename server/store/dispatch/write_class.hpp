@@ -12,8 +12,14 @@ namespace troupe::store {
 inline constexpr std::size_t max_cheap_commands = 256;
 inline constexpr std::size_t max_cheap_arguments = 4'096;
 
+/// A script counts as a deletion until its trial has replaced it with its effects.
 /// Precondition: the operation is not read-only.
 cluster::write_class classify_write(const cluster::operation& op);
+
+/// How much a write that needs no trial can add to the data, in bytes.
+std::uint64_t max_growth(const cluster::operation& op);
+/// The same for any entry of this size. It is much larger, but needs no decoding.
+std::uint64_t max_growth_of_entry(std::size_t bytes);
 
 /// Whether the operation is a write that the leader must try. All others are reads, or cheap.
 bool needs_trial(const cluster::operation& op);

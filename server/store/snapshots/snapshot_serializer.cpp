@@ -45,6 +45,17 @@ void write_library(std::string& out, std::string_view name, const function_libra
 
 } // namespace
 
+std::uint64_t max_snapshot_bytes(const keyspace_state& state) {
+  constexpr std::uint64_t metadata_bytes = 512;
+  constexpr std::uint64_t marker_bytes = 40;
+  std::uint64_t bytes = state.scripts.used_bytes() + state.libraries.used_bytes() + state.users->used_bytes();
+  for (const auto& database : state.databases)
+    bytes += database.allocated_bytes(); // with the expired hashes, which a snapshot includes
+  // Most data takes more room in memory. The worst exception is a packed sorted set, where a member takes at
+  // least 11 bytes, and one more in a snapshot. The rest of the eighth covers the blocks of the file.
+  return bytes + bytes / 8 + marker_bytes * state.shared.watches.markers().size() + metadata_bytes;
+}
+
 snapshot_serializer::snapshot_serializer(const keyspace_data& state, std::unique_ptr<keyspace_view> keys)
     : now_(state.shared.now), last_version_(state.shared.last_version), shard_(state.shard),
       users_(state.users), keys_(keys ? std::move(keys) : std::make_unique<keyspace_view>(state.databases)),

@@ -8,6 +8,10 @@
 
 namespace troupe::store {
 
+/// An upper bound on the size of a snapshot file, without compression. It leaves out the metadata of the
+/// cluster and the shard beyond their usual size. Takes constant time.
+std::uint64_t max_snapshot_bytes(const keyspace_state& state);
+
 /// Holds a copy-on-write view of the keyspace as of construction; see keyspace_view.hpp.
 class snapshot_serializer final : public snapshot_writer {
  public:

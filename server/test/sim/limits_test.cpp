@@ -1,5 +1,6 @@
 // The nodes do not run out of memory or disk space together.
 
+#include "server/sim/small_disks.hpp"
 #include "server/test/sim/server_fixture.hpp"
 
 #include <doctest/doctest.h>
@@ -102,6 +103,69 @@ TEST_CASE("limits: a leader with a full disk hands over, and catches up once the
   cluster.grow_disk(full);
   cluster.run_for(5s);
   CHECK(cluster.call(full, "DBSIZE") == ":30\r\n");
+}
+
+TEST_CASE("limits: after any load on small disks, deleting half of the data brings writes back") {
+  for (std::uint64_t seed = 1; seed <= 6; ++seed) {
+    CAPTURE(seed);
+    server_fixture cluster({.replicas = seed == 1 ? 1U : 3U, .seed = seed});
+    REQUIRE(testkit::check_small_disks(cluster, {seed, 0}) == std::vector<std::string>{});
+    CHECK(cluster.warnings.find("disk space is low") != std::string::npos);
+  }
+}
+
+TEST_CASE("limits: deletions wait for a snapshot when the margin has run out") {
+  loaded_cluster cluster;
+  for (const auto id : cluster.ids())
+    cluster.shrink_disk(id, 12);
+  cluster.run_for(2s);
+  REQUIRE(cluster.fill(node_a).starts_with("-NOSPACE"));
+  SUBCASE("on all nodes") {}
+  SUBCASE("while a follower is down") { cluster.crash(cluster.follower()); }
+  const auto node = cluster.elect();
+  std::vector<client_id> clients;
+  for (int n = 0; n < 200; ++n) { // twice the size of a disk
+    clients.push_back(cluster.submit(node, "DEL " + cluster.rng.hex_string(500)));
+    clients.push_back(
+        cluster.submit(node, fmt::format("EVAL \"return redis.call('del', ARGV[1]:rep(9))\" 0 {}", n)));
+    cluster.run_for(1ms);
+  }
+  for (const auto client : clients)
+    REQUIRE(cluster.await_reply(client, 120s) == ":0\r\n");
+  CHECK(cluster.call(node, "DEL " + cluster.rng.hex_string(30'000)).find("too large") != std::string::npos);
+  CHECK(cluster.warnings.find("abandoned the snapshot") == std::string::npos);
+}
+
+TEST_CASE("limits: a node whose disk is too small catches up once the data is deleted") {
+  loaded_cluster cluster;
+  const auto small = cluster.follower();
+  const auto leader = cluster.elect();
+  cluster.shrink_disk(small, 8);
+  cluster.run_for(2s);
+  SUBCASE("stalled by entries") {
+    // The entries in flight must fit into two segments, which are tiny here.
+    while (cluster.info(small, "disk_available") != "0") {
+      REQUIRE(cluster.next_key < 200);
+      REQUIRE(cluster.set(leader, cluster.next_key++) == "+OK\r\n");
+      cluster.run_for(1s);
+    }
+    REQUIRE(cluster.call(leader, "FLUSHALL") == "+OK\r\n");
+  }
+  SUBCASE("stalled by a snapshot") {
+    cluster.crash(small);
+    for (int key = 0; key < 300; ++key)
+      REQUIRE(cluster.set(leader, key) == "+OK\r\n");
+    cluster.start(small);
+    cluster.run_for(10s);
+    REQUIRE(cluster.info(small, "disk_available") == "0");
+    std::string deletion = "DEL";
+    for (int key = 20; key < 300; ++key)
+      deletion += fmt::format(" key{}", key);
+    REQUIRE(cluster.call(leader, deletion) == ":280\r\n");
+  }
+  cluster.run_for(10s);
+  CHECK(cluster.call(small, "DBSIZE") == cluster.call(leader, "DBSIZE"));
+  CHECK(cluster.info(small, "disk_available") != "0");
 }
 
 TEST_CASE("limits: maxmemory follows the smallest node, unless it is set") {

@@ -365,7 +365,7 @@ TEST_CASE("slots: a chunk needs disk space, but a move ends without any") {
   for (const auto& change :
        std::vector<cluster::shard_change>{cluster::release_slot{}, cluster::acquire_slot{},
                                           cluster::cancel_move{}, cluster::discard_import{}})
-    CHECK(classify(change).tolerated == cluster::disk_level::exhausted);
+    CHECK(classify(change).tolerated == cluster::disk_level::full);
 }
 
 TEST_SUITE_END();

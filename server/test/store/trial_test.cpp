@@ -284,20 +284,6 @@ TEST_CASE("the plain commands beside a script are metered, and are no stall of t
   CHECK(readings_in_lua == 0);
 }
 
-TEST_CASE("on a low disk, a script may delete but not add") {
-  keyspace_fixture node;
-  node.run("SET lock owner");
-  const auto outcome = [&](const std::string& body) {
-    const auto trial = node.state.make_savepoint();
-    const cluster::run_command script{to_command(eval_command(body))};
-    return std::get<cluster::script_effects>(
-               node.state.evaluate({{9}, {1}, node.now}, 0, script, cluster::disk_level::low))
-        .reply;
-  };
-  CHECK(outcome("return redis.call('del','lock')") == ":1\r\n");
-  CHECK(outcome("return redis.call('set','other','v')").starts_with("-NOSPACE"));
-}
-
 TEST_CASE("the limits that are not set follow the memory of the smallest node") {
   keyspace_fixture node, restored;
   const auto& limits = node.state.state().limits;

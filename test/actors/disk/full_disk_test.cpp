@@ -59,6 +59,11 @@ struct space_fixture {
     return static_cast<std::size_t>(
         std::ranges::count_if(files.list(), [](const auto& name) { return name.ends_with(".new"); }));
   }
+  void receive(raft::snapshot_part part) {
+    raft::storage_write write;
+    write.received_part = std::move(part);
+    log->apply(std::move(write));
+  }
   /// Returns the batch that did not fit.
   disk::batch fill() {
     for (;; ++entries) {
@@ -158,6 +163,30 @@ TEST_CASE("full disk: a received snapshot continues where it stalled") {
   }
 }
 
+TEST_CASE_FIXTURE(space_fixture, "full disk: a newer snapshot replaces a received one that does not fit") {
+  leave_free(500);
+  receive({{8}, 0, incompressible(1'000), false});
+  const auto pending = log->take_batch();
+  REQUIRE_FALSE(fits(*log, pending));
+  receive({{8}, 1'000, incompressible(1'000), false});
+  REQUIRE_FALSE(fits(*log, pending));
+  receive({{9}, 0, "small", true});
+  REQUIRE(fits(*log, pending));
+  const auto received = log->write_batch(log->take_batch());
+  REQUIRE(received.data);
+  CHECK(received.data->read() == "small");
+}
+
+TEST_CASE_FIXTURE(space_fixture, "full disk: the room to catch up is kept until it is needed") {
+  leave_free(5 * segment_bytes);
+  log->keep_catch_up_room(true);
+  const auto pending = fill();
+  CHECK(files.free_bytes() >= 2 * segment_bytes);
+  SUBCASE("by the cluster") { log->keep_catch_up_room(false); }
+  SUBCASE("for a snapshot") { receive({{99}, 0, "small", true}); }
+  CHECK(fits(*log, pending));
+}
+
 TEST_CASE_FIXTURE(space_fixture, "full disk: the log uses nearly all space, and leaves no temporary file") {
   leave_free(5 * segment_bytes);
   fill();
@@ -188,12 +217,15 @@ TEST_CASE_FIXTURE(space_fixture, "full disk: removing compacted segments ends a 
 
 TEST_CASE_FIXTURE(space_fixture, "full disk: a local snapshot that does not fit is deleted") {
   SUBCASE("at all") { leave_free(300); }
-  SUBCASE("with a segment to spare") { leave_free(segment_bytes + 300); }
+  SUBCASE("with a segment to spare") {
+    persist(*log, write_of(++entries, std::string(segment_bytes, 'v'))); // leaves none of its segment unused
+    leave_free(segment_bytes + 300);
+  }
   log->stage_snapshot({{1}, 0, incompressible(100), false});
   CHECK_THROWS_AS(log->stage_snapshot({{1}, 100, incompressible(300), true}), disk_full);
   CHECK(temporary_files() == 0);
   CHECK_THROWS_AS(log->stage_snapshot({{1}, 400, "", true}), disk_full);
-  persist(*log, write_of(1));
+  persist(*log, write_of(entries + 1));
   CHECK(log->stage_snapshot({{1}, 0, "tiny", true}).data);
 }
 
@@ -208,34 +240,39 @@ TEST_CASE_FIXTURE(space_fixture, "full disk: abandoned and superseded local snap
 TEST_CASE_FIXTURE(space_fixture, "full disk: history gives way, but only as far as needed") {
   leave_free(0);
   files.retained = 10 * segment_bytes;
-  CHECK(log->available_bytes() > files.retained);
+  CHECK(log->space().available > files.retained);
   SUBCASE("to a segment") { persist(*log, write_of(1, std::string(segment_bytes, 'v'))); }
   SUBCASE("to a snapshot") { CHECK(log->stage_snapshot({{1}, 0, incompressible(1'000), true}).data); }
   CHECK(files.retained > 5 * segment_bytes);
 }
 
 TEST_CASE_FIXTURE(space_fixture, "disk space: counts what the log will release, and is 0 during a stall") {
-  CHECK(log->available_bytes() == disk::unlimited_bytes);
+  CHECK(log->space().available == disk::unlimited_bytes);
   leave_free(10 * segment_bytes);
   for (; entries < 10; ++entries)
     persist(*log, write_of(entries + 1));
-  const auto before = log->available_bytes();
+  const auto before = log->space().available;
   CHECK(before > files.free_bytes());
   log->stage_snapshot({{10}, 0, incompressible(100), false});
-  CHECK(log->available_bytes() == before);
+  CHECK(log->space().available == before);
   auto snapshot = *make_snapshot(10, 1);
   snapshot.data = log->stage_snapshot({{10}, 100, incompressible(100), true}).data;
-  CHECK(log->available_bytes() == before);
+  CHECK(log->space().available == before);
   persist_batch(*log, {{}, std::make_shared<raft::snapshot>(snapshot), std::nullopt, {}});
-  const auto compacted = log->available_bytes();
+  const auto compacted = log->space().available;
   REQUIRE(log->has_compacted_segment());
-  log->remove_compacted_segment();
-  CHECK(log->available_bytes() == compacted);
+  CHECK(log->space().snapshot == log_index{});
+  while (log->has_compacted_segment())
+    log->remove_compacted_segment();
+  CHECK(log->space().available == compacted);
+  CHECK(log->space().snapshot == log_index{10});
+  CHECK(log->space().capacity <= files.capacity());
+  CHECK(log->space().capacity > files.capacity() - 200); // the identity file, and the snapshot's trailer
   const auto pending = fill();
-  CHECK(log->available_bytes() == 0);
+  CHECK(log->space().available == 0);
   leave_free(10 * segment_bytes);
   log->write_batch(pending);
-  CHECK(log->available_bytes() > 9 * segment_bytes);
+  CHECK(log->space().available > 9 * segment_bytes);
 }
 
 TEST_CASE_FIXTURE(space_fixture, "background storage: retries a stalled batch before later writes") {

@@ -335,6 +335,27 @@ TEST_CASE("the leader switches to a newer snapshot if no chunk was acknowledged"
   CHECK(node.only_sent<snapshot_chunk>(1).data == "newer");
 }
 
+TEST_CASE("the leader releases an old snapshot whose receiver has stopped responding") {
+  auto node = leader_with_snapshot(std::string(180'000, 's'));
+  const auto first = node.only_sent<snapshot_chunk>(1);
+  node.receive(1, snapshot_reply{{2}, first.sequence, first.data.size(), {}});
+  const auto acknowledge = [&] {
+    node.receive(2,
+                 make_accepted(2, node.progress_of(2).last_sequence.value, node->log().last_index().value));
+  };
+  node.propose("a");
+  acknowledge();
+  const auto last = node->commit_index();
+  node.step(raft::compact{last, raft::make_snapshot_data("newer")});
+  node.time_out();
+  CHECK(node.progress_of(1).in_transit.snapshot->last_index == log_index{4});
+  for (int timeouts = 0; timeouts < 200; ++timeouts) {
+    node.time_out();
+    acknowledge();
+  }
+  CHECK(node.progress_of(1).in_transit.snapshot->last_index == last);
+}
+
 TEST_CASE("a response for a superseded snapshot is ignored") {
   auto node = leader_with_snapshot(std::string(180'000, 's'));
   const auto first = node.only_sent<snapshot_chunk>(1);
