@@ -63,9 +63,11 @@ done
 if [ $# = 2 ]; then
   echo "Volumes that an earlier release has filled need more space."
   start "$2"
-  fill
+  flood SET 1200
+  flood SET 1200
   flood PUBLISH 1500
   kill_process a b c
+  df -m "$work_dir/a" "$work_dir/b" "$work_dir/c"
   for name in a b c; do resize $name 400m; done
   start "$1"
   delete 90
