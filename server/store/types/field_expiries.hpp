@@ -13,7 +13,10 @@ struct expire_entry {
   hashed_key key;
 
   friend auto operator<=>(const expire_entry&, const expire_entry&) = default;
-  friend auto operator<=>(const expire_entry& entry, wall_time when) { return entry.time <=> when; }
+  /// A time precedes all entries that have it. If it were equal to them, a search could end at any of them.
+  friend std::strong_ordering operator<=>(const expire_entry& entry, wall_time when) {
+    return entry.time < when ? std::strong_ordering::less : std::strong_ordering::greater;
+  }
 };
 using expire_index = tree<expire_entry, unit>;
 

@@ -198,4 +198,15 @@ TEST_CASE("field TTLs: large writes do not outrun reclamation") {
   CHECK(node.state.used_bytes() < 2 * first_bytes);
 }
 
+TEST_CASE_FIXTURE(keyspace_fixture,
+                  "many keys and fields that expire in the next millisecond are all counted") {
+  for (int n = 0; n < 200; ++n) {
+    execute({"SET", std::to_string(n), "v", "PX", "1"});
+    execute({"HSET", "h", std::to_string(n), "v"});
+    execute({"HPEXPIRE", "h", "1", "FIELDS", "1", std::to_string(n)});
+  }
+  CHECK(run("DBSIZE") == "201");
+  CHECK(run("HLEN h") == "200");
+}
+
 } // namespace troupe::test::hash_expiry
