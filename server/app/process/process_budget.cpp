@@ -56,9 +56,9 @@ class measured_budget final : public store::memory_budget {
 
   memory_level level_of(std::uint64_t bytes) const {
     const auto left = available_ - std::min(available_, bytes);
-    return left >= reserve_       ? memory_level::ok
-           : left >= reserve_ / 2 ? memory_level::low
-                                  : memory_level::critical;
+    if (left >= reserve_ / 2)
+      return left >= reserve_ ? memory_level::ok : memory_level::low;
+    return left >= reserve_ / 4 ? memory_level::critical : memory_level::exhausted;
   }
 
   usage read_usage() const {

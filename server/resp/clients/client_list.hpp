@@ -83,7 +83,7 @@ class client_list {
   void report_memory(connection& client);
   /// Evicts one client if the budget is critical. The next call sees what that has freed.
   void check_budget() {
-    if (memory() >= large_request_bytes && node_.budget().level() == store::memory_level::critical)
+    if (memory() >= large_request_bytes && node_.budget().level() >= store::memory_level::critical)
       evict_for_budget();
   }
   /// In bytes, summed over all clients, also closed ones. A shared message counts once.

@@ -110,7 +110,7 @@ verdict request_size(command_attempt& attempt) {
     return attempt.reject("OOM Waiting for these keys would take more memory than maxmemory-clients.");
   const auto needed = execution_memory(attempt) + kept;
   const bool fits = needed <= always_allowed_bytes ||
-                    attempt.server.node().budget().level_after(needed) != store::memory_level::critical;
+                    attempt.server.node().budget().level_after(needed) < store::memory_level::critical;
   return fits ? verdict::run : attempt.reject(store::no_memory_error);
 }
 

@@ -65,6 +65,10 @@ void client_service::start_write(pending_request request) {
     kind.batch_weight = std::max(kind.batch_weight, weight_after_read);
   if (const auto level = disk_.cluster_level(); level > kind.tolerated)
     return complete(request.from, store::result::error(no_space_error(level)));
+  // `maxmemory` can be too high for this node, and it does not count the allocator's gaps.
+  if (kind.tolerated == cluster::disk_level::ok &&
+      context_.setup.options.gauges.budget->level() == store::memory_level::exhausted)
+    return complete(request.from, store::result::error(store::exhausted_memory_error));
   outbox_.add(std::move(request), context_.now(), kind);
 }
 

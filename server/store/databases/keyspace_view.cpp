@@ -85,7 +85,7 @@ void keyspace_view::make_room(db_context& owner, std::uint64_t bytes) {
   if (std::ranges::all_of(owner.views, &keyspace_view::is_dropped))
     return;
   const auto level = owner.gauges.budget->level_after(bytes);
-  const bool must_drop_all = level == memory_level::critical && bytes > 0;
+  const bool must_drop_all = level >= memory_level::critical && bytes > 0;
   for (auto* const view : owner.views)
     if (!view->is_dropped_ && (must_drop_all || view->exceeds_allowance(level))) {
       view->drop();

@@ -13,7 +13,7 @@ memory_budget& memory_budget::unlimited() {
 bool exceeds_budget(memory_budget& budget, std::uint64_t used_bytes, std::uint64_t next_bytes) {
   constexpr std::uint64_t small_request_bytes = 4 << 20;
   return used_bytes + next_bytes > small_request_bytes &&
-         budget.level_after(next_bytes) == memory_level::critical;
+         budget.level_after(next_bytes) >= memory_level::critical;
 }
 
 } // namespace troupe::store

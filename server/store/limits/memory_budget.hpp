@@ -10,9 +10,10 @@ namespace troupe::store {
 /// The last part of a process's memory is a reserve for what it cannot refuse: committed entries, and the
 /// messages of its peers.
 enum class memory_level : std::uint8_t {
-  ok,      ///< the reserve is untouched
-  low,     ///< it is in use: views are dropped, and large requests wait
-  critical ///< half of it is gone: large reads and trials fail, and the largest clients are disconnected
+  ok,       ///< the reserve is untouched
+  low,      ///< it is in use: views are dropped, and large requests wait
+  critical, ///< half is gone: large reads and trials fail, and the largest clients are disconnected
+  exhausted ///< three quarters are gone, so the data itself must be the cause: it may not grow
 };
 
 /// The one measurement on which all parts of a node act. Nodes read different values, so the result of an
@@ -33,6 +34,8 @@ class memory_budget {
 
 inline constexpr std::string_view no_memory_error =
     "OOM This node is short of memory for such a large request; this command had no effect";
+inline constexpr std::string_view exhausted_memory_error =
+    "OOM This node is out of memory, so the data cannot grow; this command had no effect";
 
 /// Whether a read, a trial or a script must stop, because the process is about to run out of memory. Small
 /// requests never must, so that deleting and administration always work.

@@ -102,4 +102,20 @@ TEST_CASE("restart: none is needed after a write that exceeds the memory but not
   CHECK(client.call("SETRANGE big 50000000 x") == ":50000001");
 }
 
+TEST_CASE("restart: none is needed if maxmemory is too high, and small writes fill the memory" *
+          doctest::skip(is_sanitized)) {
+  server_process node;
+  node.start({"--maxmemory", "0"}, small_memory);
+  redis_client client(node.port());
+  for (int key = 0; client.call(fmt::format("SETRANGE {} 2000000 x", key)).starts_with(':'); ++key)
+    REQUIRE(key < 1'000);
+  const std::string value(50'000, 'v');
+  const auto refusal = "-OOM This node is out of memory";
+  for (int key = 0; !client.execute({"SET", fmt::format("small{}", key), value}).starts_with(refusal); ++key)
+    REQUIRE(key < 10'000);
+  CHECK(client.execute({"EVAL", "return redis.call('del', '0', '1', '2', '3', '4', '5', '6', '7')", "0"}) ==
+        ":8\r\n");
+  await([&] { return client.call("SET again yes") == "+OK"; });
+}
+
 } // namespace troupe::test::restarts

@@ -139,18 +139,22 @@ def transfer(cluster, load):
     def received():
         return follower.log.read_text().count("to the leader's snapshot")
 
-    def has_dropped(segments):
-        """A node keeps about 16 MB of log, and more for a follower that it can reach."""
+    def write_ballast(mebibytes):
         with Connection(leader) as connection:
-            for _ in range(36):
+            for _ in range(mebibytes):
                 connection.call("SET", "{t}ballast", bytes(1 << 20))
             connection.call("DEL", "{t}ballast")
+
+    def has_dropped(segments):
+        """A node keeps about 16 MB of log, and more for a follower that it can reach."""
+        write_ballast(36)
         save(cluster, [leader, other])
         return not any(segment.exists() for segment in segments)
 
     before = received()
     follower.pause(True)
     cluster.wait("the follower to time out", lambda: b"unreachable" in b"".join(leader.call("TROUPE", "MEMBERS")))
+    write_ballast(18)  # more than the leader has in flight, which the follower will still receive
     segments = [node.files("log")[-1] for node in (leader, other)]
     cluster.wait("the log to be compacted", lambda: has_dropped(segments))
     index = leader.snapshot_index()
