@@ -49,13 +49,14 @@ log_index core::compaction_index(const compact& in) const {
 // ---- sending
 
 /// Sends the next chunk. The follower gets no entries until the snapshot is installed. Switches to the latest
-/// snapshot if no chunk has been acknowledged yet, or if the follower has stopped responding. The old file
-/// would otherwise occupy this replica's disk for as long, and may be too large for the follower's.
+/// snapshot if no chunk has been acknowledged yet, or if the follower has long stopped responding. The old
+/// file would otherwise occupy this replica's disk for as long, and may be too large for the follower's.
 void core::send_snapshot(progress& peer) {
   auto& state = leader_state();
   auto& in_transit = peer.in_transit;
+  constexpr int patience = 8; // a short silence must not discard a transfer that is almost complete
   if (in_transit.acked == 0 ||
-      (in_transit.snapshot != snapshot_ && peer.is_unreachable(now_, response_timeout()))) {
+      (in_transit.snapshot != snapshot_ && peer.is_unreachable(now_, patience * response_timeout()))) {
     require(snapshot_ != nullptr, "entry {} is compacted, but there is no snapshot", peer.next.value);
     if (in_transit.snapshot != snapshot_)
       peer.become_snapshot(snapshot_);

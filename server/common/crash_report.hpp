@@ -17,8 +17,7 @@ void install_crash_report(const std::string& data_dir);
 /// Records the entry that the calling thread is applying; null: none.
 /// @param offset  the number of the entry's writes that are already applied
 /// @param is_replay  nothing else needs memory meanwhile. Only then can a crash show that the entry is at
-/// fault,
-///   so only then does the report suggest leaving it out.
+///   fault, so only then does the report suggest leaving it out.
 void set_applying_entry(const raft::entry* entry, std::size_t offset = 0, bool is_replay = true);
 bool is_applying_entry();
 

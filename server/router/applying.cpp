@@ -23,7 +23,13 @@ void core::handle(actors::committed& commit) {
 
 bool core::can_apply() const {
   return !backlog_.empty() && !effects_.fatal_error && !state_.loading() && responses_.has_room() &&
-         !snapshots_.pauses_applying();
+         !is_applying_paused();
+}
+
+/// Whether background work must come first. A replay has none of the idle time in which the run that crashed
+/// has freed its deleted data.
+bool core::is_applying_paused() const {
+  return snapshots_.pauses_applying() || (context_.is_catching_up && state_.has_deleted_data());
 }
 
 /// Applies entries for a short while, and then serves the requests that have waited for them. The others
@@ -170,6 +176,7 @@ void core::on_state_changed() {
   publish_members();
   try_to_lead();
   update_loading();
+  check_memory();
   on_keys_changed();
   clients_.on_state_changed();
   if (const auto& view = shards_.monitor().view())

@@ -77,6 +77,7 @@ void core::handle(const actors::role_changed& change) {
     return;
   shards_.set_leading(false);
   monitor_.on_leader_changed();
+  admission_.on_leader_changed();
   snapshots_.update();
   responses_.add_remote_script({});
   on_status_changed(); // HELLO and Sentinel subscribers follow the leader
@@ -224,6 +225,7 @@ void core::do_housekeeping() {
   if (replication_.leader.is_ready())
     monitor_.propose_node_memory();
   state_.limit_views();
+  check_memory();
   snapshots_.update();
   update_loading();
   tracer_.check_timeout();
@@ -232,6 +234,21 @@ void core::do_housekeeping() {
   report_progress();
   effects_.needs_storage_stats = true;
   effects_.status = make_status();
+}
+
+/// Every node applies every write, so the peers must learn at once that this one has no memory for more data.
+/// If fragmentation is the cause, a replay would rebuild it, but loading a snapshot would not.
+void core::check_memory() {
+  const bool is_exhausted = context_.setup.options.gauges.budget->level() == store::memory_level::exhausted;
+  monitor_.set_memory_exhausted(is_exhausted);
+  if (!is_exhausted || context_.now() < next_memory_snapshot_)
+    return;
+  next_memory_snapshot_ = context_.now() + 5min;
+  context_.host.log(
+      actors::log_level::warning,
+      "this node is out of memory, so the data cannot grow. Delete data, or give it more memory. If "
+      "used_memory is far below its limit, restart it after the snapshot that it now takes");
+  snapshots_.request();
 }
 
 void core::stop_soon(std::string reason) {

@@ -74,6 +74,7 @@ class core {
   replication::verdict screen_write(replication::candidate& entry, replication::footprint unapplied);
   void try_to_lead();
   void do_housekeeping();
+  void check_memory();
   /// Gives the front end the node's status now, instead of with the periodic update.
   void on_status_changed();
   std::shared_ptr<const resp::node_status> make_status();
@@ -85,6 +86,7 @@ class core {
   void handle(actors::committed& commit);
   void handle(const actors::install_snapshot& message);
   bool can_apply() const;
+  bool is_applying_paused() const;
   void apply_committed();
   void apply_entry(const raft::entry& entry);
   /// @param payload  null if the entry has no write
@@ -115,10 +117,10 @@ class core {
   replication::core replication_;
   cluster_monitor monitor_{context_, replication_.writes};
   disk_monitor disk_{context_, monitor_};
-  disk_admission admission_{context_, disk_};
+  disk_admission admission_{context_, disk_, monitor_};
   loading_monitor loading_{context_};
   trace_coordinator tracer_{context_};
-  client_service clients_{context_, state_, replication_, disk_};
+  client_service clients_{context_, state_, replication_, disk_, monitor_};
   script_watchdog scripts_{context_, monitor_};
   snapshot_scheduler snapshots_{context_, state_, replication_.writes, monitor_, disk_};
   shard_coordinator shards_{context_, state_, monitor_, disk_, replication_.time, clients_};
@@ -136,6 +138,7 @@ class core {
   bool has_had_requests_ = false; ///< since the last piece of background work
   instant background_rest_until_;
 
+  instant next_memory_snapshot_; ///< see `check_memory`
   instant next_housekeeping_ = never;
   pending_stop stop_;
 };

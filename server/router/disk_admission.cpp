@@ -78,6 +78,13 @@ replication::verdict disk_admission::screen(replication::candidate& entry, footp
 bool disk_admission::accept_trial(replication::candidate& entry, raft::entry_data tried, std::uint64_t growth,
                                   footprint unapplied) {
   const footprint size{log_bytes_of(tried.size()), growth};
+  // Only its trial shows whether a script adds data. The client's node has refused the other writes that do.
+  if (const auto error = members_.exhausted_memory_error();
+      error && entry.needs_trial && growth > 0 &&
+      tolerated_by_all(cluster::decode_writes(tried)) == disk_level::ok) {
+    refuse(entry, std::nullopt, *error);
+    return false;
+  }
   if (!disk_.is_ample(unapplied + size)) {
     if (!admits_result(tried, unapplied, size)) {
       refuse(entry, entry.needs_trial ? std::nullopt : std::optional(disk_level::low),
@@ -127,8 +134,14 @@ disk_admission::outcome disk_admission::judge(std::uint64_t unapplied_bytes, std
   constexpr duration max_wait = std::chrono::seconds(15);
   const auto rooms = disk_.voter_rooms({unapplied_bytes, 0});
   const auto of_majority = [&](bool is_patient) {
-    return disk_.of_majority<outcome>(
-        rooms, [&](const disk_room& room) { return judge_node(room, bytes, is_patient); });
+    const auto outcome_at = [&](const disk_room& room) { return judge_node(room, bytes, is_patient); };
+    auto result = disk_.of_majority<outcome>(rooms, outcome_at);
+    // One large deletion can take all that a slow voter has left, and no snapshot might make room for it.
+    if (bytes > disk_.segment_bytes() / 2 && disk_.cluster_level() != disk_level::ok)
+      for (const auto& room : rooms)
+        if (room.now >= disk_.marks().snapshot)
+          result = std::max(result, outcome_at(room));
+    return result;
   };
   const auto needs_snapshot = [&](const disk_room& room) { return will_snapshot_help(room, bytes); };
   if (const auto result = of_majority(true);
@@ -148,9 +161,9 @@ disk_admission::outcome disk_admission::judge_node(const disk_room& room, std::u
   if (left.now >= marks.own_entries)
     return outcome::fits;
   // Even a snapshot that is not certain to fit often does, because it is compressed.
-  if (will_snapshot_help(room, bytes)
-          ? is_patient || room.is_snapshotting
-          : is_patient && (room.is_snapshotting || room.unreported > marks.segment / 2))
+  if (is_patient && (room.is_snapshotting || room.unreported > marks.segment / 2))
+    return outcome::waits;
+  if (will_snapshot_help(room, bytes) && (is_patient || room.is_snapshotting))
     return outcome::waits;
   if (bytes > disk_.segment_bytes() / 2)
     return outcome::too_large;

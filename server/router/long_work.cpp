@@ -71,7 +71,7 @@ void core::do_background_work() {
   if (started_at < background_rest_until_ || !(snapshots_.step() || state_.free_step()))
     return;
   const auto finished_at = context_.update_time();
-  const bool is_pausing = snapshots_.pauses_applying();
+  const bool is_pausing = is_applying_paused();
   if (is_pausing && !backlog_.empty()) {
     loading_.add_work(finished_at - started_at);
     update_loading();

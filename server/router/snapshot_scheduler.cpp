@@ -46,10 +46,12 @@ bool snapshot_scheduler::pauses_applying() const {
     return snapshots.has_parts_left() || snapshots.is_hashing();
   if (!snapshots.has_parts_left())
     return false;
-  // Once a replay would be long, the snapshot gets as much time as the entries, or slow ones would starve it.
-  return snapshots.is_far_behind() ||
-         (current_ &&
-          replay_time_ > std::max(current_->replay_time, max_replay_time()) + current_->work_time);
+  return snapshots.is_far_behind() || is_starved();
+}
+
+/// Once a replay would be long, the snapshot in progress gets as much time as the entries that follow it.
+bool snapshot_scheduler::is_starved() const {
+  return current_ && replay_time_ - std::max(current_->replay_time, max_replay_time()) > current_->work_time;
 }
 
 void snapshot_scheduler::write_step() {
@@ -164,10 +166,10 @@ bool snapshot_scheduler::has_turn() {
   constexpr double max_backlog = 2;
   constexpr duration max_wait = std::chrono::minutes(2);
   auto backlog = state_.snapshots().snapshot_backlog();
-  if (context_.is_catching_up) // the snapshot would pause applying, so it must be long overdue
-    return backlog >= 2 * max_backlog;
   if (backlog > 0)
     backlog = std::max(backlog, in_seconds(replay_time_) / in_seconds(max_replay_time()));
+  if (context_.is_catching_up) // the snapshot would pause applying, so it must be long overdue
+    return backlog >= 2 * max_backlog;
   if (backlog < 1) {
     due_since_.reset();
     return false;

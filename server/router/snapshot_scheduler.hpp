@@ -58,6 +58,7 @@ class snapshot_scheduler {
   bool would_free_space() const;
   bool would_help_full_peer() const;
   duration max_replay_time() const;
+  bool is_starved() const;
   bool has_turn();
 
   const context& context_;

@@ -27,6 +27,15 @@ constexpr std::size_t added_bytes_per_free = 16;
 constexpr std::size_t fields_per_entry = 1000;
 constexpr std::size_t added_bytes_per_field = 64;
 
+/// What a script has left in the log is not classified.
+bool is_cheap(const cluster::operation& op) {
+  const auto* const transaction = std::get_if<cluster::run_transaction>(&op);
+  const auto is_script = [](const auto& queued) { return queued.evaluated.has_value(); };
+  return !std::holds_alternative<cluster::script_effects>(op) &&
+         !(transaction && std::ranges::any_of(transaction->commands, is_script)) &&
+         !classify_write(op).needs_trial;
+}
+
 /// Scripts, and the BY and GET patterns of SORT_RO.
 bool reads_undeclared_keys(const command& request) {
   const auto* const info = find_command(request.args());
@@ -42,6 +51,7 @@ result keyspace::apply(const entry_stamp& entry, cluster::database_index databas
   begin_entry(entry.time, options, out);
   seed_random(entry);
   state_.entry_index = entry.index;
+  make_room_for(op);
   const auto bytes_before = state_.allocated_bytes();
   const auto heap_before = state_.shared.gauges.heap_bytes();
   auto outcome = run(database, op, true, options, out);
@@ -73,6 +83,7 @@ cluster::operation keyspace::evaluate(const entry_stamp& entry, cluster::databas
   retention_gauge retention(state_, none);
   begin_entry(entry.time, {}, none);
   seed_random(entry);
+  make_room_for(op);
   auto evaluated = evaluate_operation(state_, database, std::move(op));
   finish_entry();
   return evaluated;
@@ -243,10 +254,30 @@ bool keyspace::free_step() {
   return has_work;
 }
 
+/// Deleted and expired data does not count towards `maxmemory`, but keeps its memory until it is freed. A
+/// write that is not cheap may use all the room below `maxmemory` at once, so it cannot wait for that.
+void keyspace::make_room_for(const cluster::operation& op) {
+  const auto& queue = state_.shared.lazy_free;
+  if ((queue.empty() && !can_reclaim_expired()) || is_cheap(op))
+    return;
+  const auto maxmemory = state_.limits.maxmemory;
+  const auto room = maxmemory - std::min<std::uint64_t>(maxmemory, used_bytes());
+  while (state_.shared.gauges.budget->level_after(room) != memory_level::ok) {
+    const auto bytes_before = state_.allocated_bytes();
+    expire_and_free(frees_after_entry);
+    if (queue.empty() && state_.allocated_bytes() == bytes_before)
+      return;
+  }
+}
+
+/// Expired keys are invisible, so reclaiming them under a savepoint would be wasted work.
+bool keyspace::can_reclaim_expired() const {
+  return state_.shared.earliest_expiry <= state_.shared.now && !state_.shared.undo.is_active() &&
+         !is_expiry_held_;
+}
+
 void keyspace::expire_and_free(std::size_t max_count) {
-  // Expired keys are invisible, so reclaiming them under a savepoint would be wasted work.
-  if (state_.shared.earliest_expiry <= state_.shared.now && !state_.shared.undo.is_active() &&
-      !is_expiry_held_) {
+  if (can_reclaim_expired()) {
     state_.shared.earliest_expiry = max_wall_time;
     for (auto& database : state_.databases)
       state_.shared.earliest_expiry =

@@ -102,6 +102,8 @@ class keyspace final : public snapshottable {
   std::vector<event> finish_entry(std::size_t added_bytes = 0);
   result run(cluster::database_index database, const cluster::operation& op, bool may_write,
              const output_options& options, reply& out);
+  void make_room_for(const cluster::operation& op);
+  bool can_reclaim_expired() const;
   void expire_and_free(std::size_t max_count);
   /// Returns whether expired fields remain.
   bool expire_fields(std::size_t max_fields);

@@ -424,7 +424,6 @@ cluster::operation evaluate_operation(keyspace_state& state, cluster::database_i
   begin_request(state, true);
   const auto limits = state.limits; // a transaction can change them, for the requests after it
   const std::uint64_t bytes_before = used_bytes(state);
-  const auto key_bytes_before = state.allocated_bytes(); // even a script that only deletes is cached
   savepoint before(state);
   state.meter =
       meter(state.shared.gauges, limits, limits.maxmemory - std::min(limits.maxmemory, bytes_before));
@@ -438,9 +437,6 @@ cluster::operation evaluate_operation(keyspace_state& state, cluster::database_i
       state.meter.check_data_growth(bytes - bytes_before);
       if (limits.maxmemory > 0 && bytes > limits.maxmemory + limits.memory_bytes)
         throw command_error{std::string(hard_limit_error)};
-      if (state.allocated_bytes() > key_bytes_before &&
-          state.shared.gauges.budget->level() == memory_level::exhausted)
-        throw command_error{std::string(exhausted_memory_error)};
     }
     before.release();
   } catch (const command_error& error) {

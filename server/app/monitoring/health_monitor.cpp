@@ -164,7 +164,7 @@ void health_monitor::check_disk_space() {
   const auto [available, total] = *metrics_.disk;
   if (available < std::max(std::min(total / 10, ample_bytes), used_memory_))
     warn("disk", 10min,
-         fmt::format("low disk space: {} MB of {} MB are free in {}; the data cannot grow once a majority "
+         fmt::format("low disk space: {} MB of {} MB are free in {}; only deletions work once a majority "
                      "lacks room for a snapshot",
                      available / mebibyte, total / mebibyte, data_dir_));
 }

@@ -32,7 +32,7 @@ void backpressure::read_budget() {
 
 bool backpressure::is_short() const {
   const auto limit = settings_.client_memory_limit();
-  return is_budget_short_ || (limit > 0 && clients_.memory() > limit / 4);
+  return is_budget_short_ || (limit > 0 && clients_.request_bytes() > limit / 4);
 }
 
 std::size_t backpressure::max_in_flight_bytes() const {
@@ -48,7 +48,9 @@ bool backpressure::admit(connection& client, const store::command_info& command,
     read_budget();
   if (!is_short() || client.input.turn == turn_state::reading)
     return true;
-  if (client.output.replies.request_bytes() >= large_request_bytes) // its next reply resumes it
+  // One client must not take all the room. Its next reply resumes it.
+  if (client.output.replies.request_bytes() >= large_request_bytes &&
+      clients_.in_flight_bytes() >= max_in_flight_bytes() / 4)
     return false;
   // Small requests have room of their own, and PING or INFO never wait for the writes of other clients.
   const bool is_small = is_small_request(client, args);

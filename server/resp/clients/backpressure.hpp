@@ -7,8 +7,8 @@
 
 namespace troupe::resp {
 
-/// Memory is short when the clients hold a quarter of `maxmemory-clients`, or when the process is close to
-/// its reserve. Until then this class does nothing. From then on:
+/// Memory is short when the clients' requests hold a quarter of `maxmemory-clients`, or when the process is
+/// close to its reserve. Until then this class does nothing. From then on:
 ///
 /// - Large requests are read one at a time, in turns. If all were read together, they would fill the memory
 ///   while none of them is complete.

@@ -33,6 +33,7 @@ connection& client_list::add(const socket_opened& socket) {
 void client_list::erase(connection& client) {
   own_memory_ -= client.reported_bytes;
   in_flight_bytes_ -= client.reported_in_flight_bytes;
+  input_bytes_ -= client.reported_input_bytes;
   connections_.erase(client.id());
 }
 
@@ -213,6 +214,9 @@ void client_list::count_memory(connection& client) {
   own_memory_ += client.reported_bytes;
   in_flight_bytes_ -= std::exchange(client.reported_in_flight_bytes, client.in_flight_bytes());
   in_flight_bytes_ += client.reported_in_flight_bytes;
+  const bool has_input = !client.is_closed() && !client.login.must_log_in();
+  input_bytes_ -= std::exchange(client.reported_input_bytes, has_input ? client.input.parser.memory() : 0);
+  input_bytes_ += client.reported_input_bytes;
 }
 
 void client_list::report_memory(connection& client) {

@@ -90,6 +90,8 @@ class client_list {
   std::size_t memory() const { return own_memory_ + closed_bytes_ + messages_.bytes(); }
   /// The part of that which is in requests that will end by themselves.
   std::size_t in_flight_bytes() const { return in_flight_bytes_ + closed_bytes_; }
+  /// The part that waiting can reduce: those requests, and the input of the clients that have logged in.
+  std::size_t request_bytes() const { return in_flight_bytes() + input_bytes_; }
   /// Disconnects idle clients, and slow readers whose output no longer grows. Call once per second.
   void check_timeouts();
 
@@ -117,6 +119,7 @@ class client_list {
   std::vector<client_id> resumable_;
   std::size_t own_memory_ = 0;      ///< of the open clients, without shared messages
   std::size_t in_flight_bytes_ = 0; ///< part of that
+  std::size_t input_bytes_ = 0;     ///< another part; see `request_bytes`
   /// The memory of each request that the router still has from a closed client.
   std::map<cluster::request_key, std::size_t> closed_requests_;
   std::size_t closed_bytes_ = 0; ///< their sum

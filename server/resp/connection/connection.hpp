@@ -147,6 +147,7 @@ struct connection {
   client_output output;
   std::size_t reported_bytes = 0;           ///< `own_memory`, as `client_list` knows it
   std::size_t reported_in_flight_bytes = 0; ///< likewise
+  std::size_t reported_input_bytes = 0;     ///< likewise
 
   client_id id() const { return socket.client; }
   const std::string& address() const { return socket.address; }

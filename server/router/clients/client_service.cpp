@@ -36,8 +36,8 @@ bool follows_read(const replication::requester& from, replication::outbox& write
 } // namespace
 
 client_service::client_service(const context& node, state_machine& state, replication::core& replicator,
-                               const disk_monitor& disk)
-    : context_(node), state_(state), replication_(replicator), disk_(disk) {}
+                               const disk_monitor& disk, const cluster_monitor& members)
+    : context_(node), state_(state), replication_(replicator), disk_(disk), members_(members) {}
 
 // ---- requests
 
@@ -65,10 +65,10 @@ void client_service::start_write(pending_request request) {
     kind.batch_weight = std::max(kind.batch_weight, weight_after_read);
   if (const auto level = disk_.cluster_level(); level > kind.tolerated)
     return complete(request.from, store::result::error(no_space_error(level)));
-  // `maxmemory` can be too high for this node, and it does not count the allocator's gaps.
-  if (kind.tolerated == cluster::disk_level::ok &&
-      context_.setup.options.gauges.budget->level() == store::memory_level::exhausted)
-    return complete(request.from, store::result::error(store::exhausted_memory_error));
+  // `maxmemory` can be too high for a node, and it does not count the allocator's gaps.
+  if (const auto error = members_.exhausted_memory_error();
+      error && kind.tolerated == cluster::disk_level::ok && store::max_growth(request.operation) > 0)
+    return complete(request.from, store::result::error(*error));
   outbox_.add(std::move(request), context_.now(), kind);
 }
 

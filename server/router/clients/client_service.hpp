@@ -22,7 +22,7 @@ class client_service {
   using reply_handler = std::function<void(cluster::typed_reply)>;
 
   client_service(const context& node, state_machine& state, replication::core& replicator,
-                 const disk_monitor& disk);
+                 const disk_monitor& disk, const cluster_monitor& members);
 
   // ---- requests
 
@@ -110,6 +110,7 @@ class client_service {
   state_machine& state_;
   replication::core& replication_;
   const disk_monitor& disk_;
+  const cluster_monitor& members_;
   response_builder& responses_ = context_.responses;
   replication::outbox& outbox_ = replication_.writes.outbox();
   replication::read_queue& reads_ = replication_.reads.queue();

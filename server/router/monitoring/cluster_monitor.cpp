@@ -243,6 +243,23 @@ void cluster_monitor::set_snapshotting(bool is_active) {
     report_now();
 }
 
+void cluster_monitor::set_memory_exhausted(bool is_exhausted) {
+  if (std::exchange(local_report_.is_memory_exhausted.value, is_exhausted) != is_exhausted)
+    report_now();
+}
+
+std::optional<std::string> cluster_monitor::exhausted_memory_error() const {
+  auto exhausted = local_report_.is_memory_exhausted.value ? context_.self() : no_replica;
+  for (const auto& [id, peer] : peers_)
+    if (peer.report.is_memory_exhausted.value && is_reachable(peer))
+      exhausted = id;
+  const auto* const member = exhausted == no_replica ? nullptr : context_.state.cluster().find(exhausted);
+  if (member == nullptr)
+    return std::nullopt;
+  return fmt::format("OOM The node {} is out of memory, so the data cannot grow; this command had no effect",
+                     member->name);
+}
+
 cluster::status_report cluster_monitor::current_report() const {
   auto report = local_report_;
   report.term = context_.soft_state.term;

@@ -37,6 +37,9 @@ class cluster_monitor {
   bool is_reachable(replica_id id) const;
   bool is_peer_snapshotting() const;
   void on_leader_changed();
+  /// The error for a write that adds data, if a reachable member has no memory for that.
+  std::optional<std::string> exhausted_memory_error() const;
+  void set_memory_exhausted(bool is_exhausted);
   void set_snapshotting(bool is_active);
   void set_loading(bool is_loading) { local_report_.is_loading = is_loading; }
   /// Keeps the peer's last report.

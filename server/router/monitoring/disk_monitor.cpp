@@ -76,6 +76,7 @@ void disk_monitor::record(replica_id node, measurement measured) {
     measured.logged_bytes = logged_bytes_;
   else
     measured.logged_bytes = (later == checkpoints_.begin() ? later : std::prev(later))->second;
+  measured.is_current = measured.stored >= applied_at_check_;
   measurements_[node] = measured;
 }
 
@@ -93,16 +94,37 @@ void disk_monitor::on_applied(std::uint64_t payload_bytes, std::uint64_t entries
 
 /// A node whose snapshot does not fit can only go on until its disk is full. While the others are a majority
 /// without it, it stops a little earlier, so that it can catch up once data has been deleted.
+/// If they elect no leader, they may need it after all.
 void disk_monitor::measure() {
+  constexpr int max_checks_without_leader = 5;
   requested_at_bytes_ = logged_bytes_;
   const auto voters = context_.state.configuration().voters.size();
-  context_.out.disk_space_request = {.keeps_catch_up_room = substitutes().size() > voters / 2};
+  context_.out.disk_space_request = {.keeps_catch_up_room =
+                                         substitutes().size() > voters / 2 &&
+                                         checks_without_leader_ < max_checks_without_leader};
 }
 
 void disk_monitor::check() {
-  if (const auto others = substitutes(); !others.empty() && context_.is_leader())
-    context_.out.transfer = {others.front()};
+  checks_without_leader_ = context_.has_leader() ? 0 : checks_without_leader_ + 1;
+  hand_over_if_short();
+  applied_at_check_ = context_.state.applied();
   measure();
+}
+
+/// One reading can be too low, while the file system frees the blocks of an old snapshot. Each attempt blocks
+/// writes until the successor has caught up, so that must not lag.
+void disk_monitor::hand_over_if_short() {
+  constexpr int min_checks = 3;
+  const auto others = context_.is_leader() ? substitutes() : std::vector<replica_id>();
+  checks_without_room_ = others.empty() ? 0 : checks_without_room_ + 1;
+  if (checks_without_room_ < min_checks && level_of(context_.self()) != disk_level::full)
+    return;
+  const auto successor =
+      std::ranges::find_if(others, [this](replica_id id) { return measurements_.at(id).is_current; });
+  if (successor == others.end())
+    return;
+  context_.out.transfer = {*successor};
+  checks_without_room_ = 0;
 }
 
 std::uint64_t disk_monitor::local_available() const {
@@ -112,17 +134,22 @@ std::uint64_t disk_monitor::local_available() const {
 
 // ---- as reported
 
-/// The used part of the active segment survives a snapshot.
+/// The used part of the active segment survives a snapshot. A node of release 0.3.0 expects its data to
+/// compress as before. If it were judged more strictly, writes would stop before it takes the snapshot that
+/// frees its log.
 disk_room disk_monitor::reported_room(const measurement& known) const {
-  const auto snapshot_bytes = signed_bytes(next_snapshot_bytes_);
-  disk_room room{signed_bytes(known.available) - snapshot_bytes, std::nullopt, 0, known.is_snapshotting};
+  const auto compressed_bytes =
+      std::min(next_snapshot_bytes_ / 2, context_.state.snapshots().last_snapshot().stored_bytes);
+  const auto snapshot_bytes = signed_bytes(known.capacity > 0 ? next_snapshot_bytes_ : compressed_bytes);
+  disk_room room{signed_bytes(known.available) - snapshot_bytes, std::nullopt, 0, known.is_snapshotting,
+                 snapshot_bytes};
   if (known.capacity > 0)
     room.after_snapshot = signed_bytes(known.capacity) - 2 * snapshot_bytes - marks().segment;
   return room;
 }
 
 bool disk_monitor::is_full(const disk_room& room) const {
-  return room.now + signed_bytes(next_snapshot_bytes_) < marks().segment / 16;
+  return room.now + room.snapshot_bytes < marks().segment / 16;
 }
 
 disk_level disk_monitor::level_at(const disk_room& room) const {
@@ -196,7 +223,8 @@ disk_room disk_monitor::projected_room(replica_id node, const measurement& known
 
 bool disk_monitor::is_ample(replication::footprint entries) const {
   return std::ranges::all_of(measurements_, [&](const auto& known) {
-    return projected_room(known.first, known.second).after(entries).least() >= marks().low;
+    return projected_room(known.first, known.second).after(entries).least() >= marks().low ||
+           (known.first != context_.self() && !members_.is_reachable(known.first));
   });
 }
 

@@ -27,6 +27,7 @@ struct disk_room {
   std::optional<std::int64_t> after_snapshot;
   std::int64_t unreported = 0; ///< the part of the log that is estimated, and already subtracted
   bool is_snapshotting = false;
+  std::int64_t snapshot_bytes = 0; ///< what has been set aside for that snapshot
 
   std::int64_t least() const { return std::min(now, after_snapshot.value_or(now)); }
   /// The data counts twice, because the next snapshot stays on the disk while the one after it is written.
@@ -82,7 +83,7 @@ class disk_monitor {
   // ---- for the leader. Reports alone are too slow, because clients can write a segment in a few
   // milliseconds. So these also subtract the entries since each report.
 
-  /// Whether no node would be `low` after these entries.
+  /// Whether no reachable node would be `low` after these entries.
   bool is_ample(replication::footprint entries) const;
   /// Of the reachable voters, after these entries.
   std::vector<disk_room> voter_rooms(replication::footprint entries) const;
@@ -108,10 +109,12 @@ class disk_monitor {
     log_index stored;
     std::uint64_t logged_bytes = 0; ///< `logged_bytes_` at that index
     bool is_snapshotting = false;
+    bool is_current = false; ///< it had stored what this node had applied at its last check
   };
 
   void record(replica_id node, measurement measured);
   void measure();
+  void hand_over_if_short();
   void warn_if_worse_than(cluster::disk_level before) const;
   bool is_short(std::uint64_t available) const;
   disk_room reported_room(const measurement& known) const;
@@ -132,6 +135,9 @@ class disk_monitor {
   /// Recent values of that, by applied index. They tell how much a lagging node has yet to store.
   std::map<log_index, std::uint64_t> checkpoints_;
   std::uint64_t requested_at_bytes_ = 0;
+  log_index applied_at_check_;
+  int checks_without_room_ = 0;   ///< in a row, and since the last attempt to hand over
+  int checks_without_leader_ = 0; ///< in a row
 };
 
 } // namespace troupe::router

@@ -97,7 +97,7 @@ exceeded_limit execute(keyspace_state& state, std::size_t db_index, arg_span arg
     if (!info->handler || !may_run || (uses_lua && !state.running_request))
       throw command_error{"ERR '" + display_name(*info) + "' is not allowed in this context"};
     if (!state.shared.views.empty() && state.retention != nullptr && changes_state(*info))
-      state.retention->before_write(args);
+      state.retention->before_write(state.databases[db_index], args);
     state.shared.current_args = args;
     state.shared.counts_lookups = info->has(command_flag::readonly) && !uses_lua;
     command_context ctx(state, db_index, args, may_write, request, out);

@@ -34,8 +34,6 @@ class memory_budget {
 
 inline constexpr std::string_view no_memory_error =
     "OOM This node is short of memory for such a large request; this command had no effect";
-inline constexpr std::string_view exhausted_memory_error =
-    "OOM This node is out of memory, so the data cannot grow; this command had no effect";
 
 /// Whether a read, a trial or a script must stop, because the process is about to run out of memory. Small
 /// requests never must, so that deleting and administration always work.

@@ -51,21 +51,26 @@ retention_gauge::retention_gauge(keyspace_state& state, const reply& out)
   state.retention = this;
 }
 
-void retention_gauge::before_write(arg_span args) {
+void retention_gauge::before_write(const database& db, arg_span args) {
+  // Each argument can copy a node of a tree, or, like a quarter of an operation of BITFIELD, a page.
+  constexpr std::uint64_t bytes_per_argument = 4 << 10;
+  const auto by_arguments = args.size() * bytes_per_argument;
+  const auto* const stored = args.size() > 1 ? db.find(args[1]) : nullptr;
+  const auto* const text = stored != nullptr ? stored->value.as<byte_string>() : nullptr;
+  const auto page_copies = std::min<std::uint64_t>(by_arguments, text != nullptr ? text->size() : 0);
   const auto retained = unexplained_bytes() - before_ - static_cast<std::int64_t>(out_.bytes().capacity());
   if (state_.shared.undo.is_active()) {
     // A trial copies whole what a view shares, but otherwise keeps only patches; see undo_log.hpp. Background
     // work is optional, so it must not be the reason why the meter refuses a write.
-    if (std::cmp_greater(retained, state_.limits.memory_bytes / 4 * 3))
+    if (std::cmp_greater(retained + static_cast<std::int64_t>(page_copies),
+                         state_.limits.memory_bytes / 4 * 3))
       drop_views_now(state_.shared);
     return;
   }
   charge_views(retained);
-  // Each argument can copy a node of a tree. A command with very many has had a trial, which made the same
-  // copies.
-  constexpr std::uint64_t bytes_per_argument = 4 << 10;
-  keyspace_view::make_room(state_.shared,
-                           std::min(args.size() * bytes_per_argument, state_.limits.memory_bytes));
+  // A command with very many arguments has had a trial, which copied the same nodes within its limit.
+  const auto node_copies = std::min(by_arguments, state_.limits.memory_bytes);
+  keyspace_view::make_room(state_.shared, std::max(node_copies, page_copies));
 }
 
 std::size_t retention_gauge::finish(const result& outcome) {

@@ -19,7 +19,7 @@ class retention_gauge {
 
   /// Call before each command that writes, while there are views. One entry can have so many commands that
   /// their copies would not fit, so the views that have become too costly are dropped at once.
-  void before_write(arg_span args);
+  void before_write(const database& db, arg_span args);
   /// Returns the bytes that have been retained since construction, and drops the views that have too many.
   std::size_t finish(const result& outcome = {});
 

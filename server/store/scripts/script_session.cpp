@@ -275,17 +275,18 @@ exceeded_limit script_session::execute_metered(const command_info& info, arg_spa
 bool script_session::should_abort(std::uint64_t steps) {
   if (!abort_error_.empty())
     return true;
-  const auto progress = host().poll(command_, steps + std::exchange(command_steps_, 0));
-  elapsed_ = progress.elapsed;
   const auto& gauges = state_.shared.gauges;
+  const auto used = gauges.heap_bytes() - heap_origin_;
+  const auto progress = host().poll(command_, steps + std::exchange(command_steps_, 0));
+  heap_origin_ = gauges.heap_bytes() - used; // the host may have run other actors
+  elapsed_ = progress.elapsed;
   if (progress.is_killed)
     abort_error_ =
         fmt::format("ERR Script killed by user with {} KILL; this command had no effect",
                     kind_of_script(command_) == cluster::script_kind::function ? "FUNCTION" : "SCRIPT");
   else if (progress.elapsed >= std::chrono::milliseconds(state_.limits.script_time_ms))
     abort_error_ = limit_error(state_.limits, script_time_limit);
-  else if (const auto used = gauges.heap_bytes() - heap_origin_;
-           used > 0 && exceeds_budget(*gauges.budget, static_cast<std::uint64_t>(used), 0))
+  else if (used > 0 && exceeds_budget(*gauges.budget, static_cast<std::uint64_t>(used), 0))
     abort_error_ = no_memory_error;
   return !abort_error_.empty();
 }

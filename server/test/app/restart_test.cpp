@@ -87,6 +87,19 @@ TEST_CASE("restart: a leak beside a view does not stop the replay of entries tha
   CHECK(redis_client(node.port()).get("n") == "500");
 }
 
+TEST_CASE("restart: a replay does not hold deleted data beside the data that has replaced it" *
+          doctest::skip(is_sanitized)) {
+  server_process node;
+  node.start({"--maxmemory", "250mb", "--max-request-time-ms", "60000"}, small_memory);
+  redis_client client(node.port());
+  client.send("SETRANGE old 200000000 x\r\nDEL old\r\nSETRANGE new 200000000 x\r\n");
+  for (const auto* const reply : {":200000001", ":1", ":200000001"})
+    REQUIRE(client.read_line() == reply);
+  start_leaking(node); // it has no budget
+  await([&] { return serves(node); });
+  CHECK(redis_client(node.port()).call("STRLEN new") == ":200000001");
+}
+
 TEST_CASE("restart: none is needed after a write that exceeds the memory but not the limits" *
           doctest::skip(is_sanitized)) {
   server_process node;
@@ -105,12 +118,12 @@ TEST_CASE("restart: none is needed after a write that exceeds the memory but not
 TEST_CASE("restart: none is needed if maxmemory is too high, and small writes fill the memory" *
           doctest::skip(is_sanitized)) {
   server_process node;
-  node.start({"--maxmemory", "0"}, small_memory);
+  node.start({"--maxmemory", "2gb"}, small_memory);
   redis_client client(node.port());
   for (int key = 0; client.call(fmt::format("SETRANGE {} 2000000 x", key)).starts_with(':'); ++key)
     REQUIRE(key < 1'000);
   const std::string value(50'000, 'v');
-  const auto refusal = "-OOM This node is out of memory";
+  const auto refusal = "-OOM The node ";
   for (int key = 0; !client.execute({"SET", fmt::format("small{}", key), value}).starts_with(refusal); ++key)
     REQUIRE(key < 10'000);
   CHECK(client.execute({"EVAL", "return redis.call('del', '0', '1', '2', '3', '4', '5', '6', '7')", "0"}) ==

@@ -90,6 +90,7 @@ kill_process a b c
 find "$work_dir/a" "$work_dir/b" "$work_dir/c" -mindepth 1 -delete
 resize c 60m
 start "$1"
+await has_become_leader a # a leader could hold more unstored entries than it keeps room for
 fill
 await has_info c disk_available 0
 expect_ok a flushall

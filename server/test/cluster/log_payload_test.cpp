@@ -53,7 +53,7 @@ bool is_accepted(database_index database, const operation& op) {
 std::vector<log_payload> deletions(std::uint64_t sequence, std::size_t count) {
   std::vector<log_payload> writes;
   for (std::uint64_t n = 0; n < count; ++n)
-    writes.push_back({{"s", sequence + n, 4, 7 + n}, 3, run_command{{"DEL", "k"}}, false, disk_level::full});
+    writes.push_back({{"s", sequence + n, 4, 7 + n}, 3, run_command{{"DEL", "k"}}, false, disk_level::low});
   return writes;
 }
 

@@ -172,6 +172,18 @@ TEST_CASE_FIXTURE(budget_fixture, "clients that reconnect faster than their writ
   CHECK(memory() == 0);
 }
 
+TEST_CASE_FIXTURE(budget_fixture, "memory that waiting would not free makes nobody wait") {
+  send(third, "CONFIG SET maxmemory-clients 4mb");
+  receive(third, wide_command({"SUBSCRIBE"}, 4'000));
+  read_bytes(third);
+  REQUIRE(memory() > 1 << 20);
+  for (const auto id : {first, second})
+    upload(id, set_command(300'000).substr(0, 200'000));
+  transfer();
+  CHECK(unsent[first].empty());
+  CHECK(unsent[second].empty());
+}
+
 TEST_CASE_FIXTURE(budget_fixture, "a client that stops in the middle of a request loses its turn") {
   send(first, "CONFIG SET maxmemory-clients 2mb");
   upload(first, set_command(1'000'000).substr(0, 900'000));

@@ -154,6 +154,18 @@ TEST_CASE("a snapshot that is needed before the session pauses applying") {
   CHECK(alpha.entries_beside_view == 0);
 }
 
+TEST_CASE("a replay frees deleted data before the next entry") {
+  restarted_node alpha;
+  alpha.add(cluster::run_command{to_command("SETRANGE big 99999999 x")});
+  alpha.add(cluster::run_command{to_command("DEL big")});
+  alpha.add_write();
+  alpha.step(alpha.take_commit());
+  REQUIRE(alpha.node.state().has_deleted_data());
+  CHECK(alpha.applied() == 4);
+  alpha.run(router::next_step{alpha.now});
+  CHECK(alpha.applied() == 5);
+}
+
 TEST_CASE("a backup opens no view before the session") {
   restarted_node alpha;
   alpha.run(alpha.take_commit());

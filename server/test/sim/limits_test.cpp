@@ -220,6 +220,25 @@ TEST_CASE("health: a pause is a problem while it lasts") {
   CHECK(cluster.info(node_a, "raft_health") == "healthy");
 }
 
+TEST_CASE("limits: while a member is out of memory, every node refuses writes that add data") {
+  loaded_cluster cluster;
+  REQUIRE(cluster.call(node_a, "MSET k v l v m v") == "+OK\r\n");
+  cluster.set_memory_level(node_b, store::memory_level::exhausted);
+  cluster.run_for(2s);
+  for (const auto id : cluster.ids()) {
+    CHECK(cluster.call(id, "SET new v").starts_with("-OOM The node "));
+    CHECK(cluster.call(id, R"lua(EVAL "return redis.call('set', 'new', 'v')" 0)lua")
+              .starts_with("-OOM The node "));
+    CHECK(cluster.call(id, "PUBLISH c m") == ":0\r\n");
+  }
+  CHECK(cluster.call(node_a, "DEL k") == ":1\r\n");
+  CHECK(cluster.call(node_a, R"lua(EVAL "return redis.call('del', 'l')" 0)lua") == ":1\r\n");
+  CHECK(cluster.snapshot_index(node_b) != log_index{});
+  cluster.set_memory_level(node_b, store::memory_level::ok);
+  cluster.run_for(2s);
+  CHECK(cluster.call(node_a, "SET new v") == "+OK\r\n");
+}
+
 TEST_CASE("limits: the nodes take their snapshots in turns") {
   loaded_cluster cluster({.snapshot_after_bytes = 32 << 10});
   std::set<log_index> indexes;

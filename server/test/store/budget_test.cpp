@@ -114,6 +114,34 @@ TEST_CASE_FIXTURE(limited_node, "at the end of the budget, large requests fail a
     CHECK_MESSAGE(!execute(request).starts_with('-'), request.front());
 }
 
+TEST_CASE_FIXTURE(limited_node, "a view is dropped before one command copies more pages than fit") {
+  run("SETRANGE bits 9999999 x");
+  run(set_limit("max-request-memory", megabyte));
+  std::vector<std::string> args{"BITFIELD", "bits"};
+  for (int byte = 0; byte < 10 * megabyte; byte += 10'000)
+    args.insert(args.end(), {"SET", "u8", fmt::format("#{}", byte), "1"});
+  const cluster::operation write = cluster::run_command{to_command(args)};
+  const auto writer = state.take_snapshot();
+  budget.leave(4 * megabyte);
+  store::counted_heap::take_peak();
+  apply(write);
+  CHECK(store::counted_heap::take_peak() < budget.limit);
+}
+
+TEST_CASE_FIXTURE(limited_node, "deleted and expired data is freed before a write that needs its memory") {
+  run(set_limit("maxmemory", 130 * megabyte));
+  run("SETRANGE old 99999999 x");
+  SUBCASE("deleted") { run("DEL old"); }
+  SUBCASE("expired") {
+    run("PEXPIRE old 1");
+    now.ms += 10;
+  }
+  budget.leave(4 * megabyte);
+  store::counted_heap::take_peak();
+  apply(cluster::run_command{to_command("SETRANGE new 99999999 x")});
+  CHECK(store::counted_heap::take_peak() < budget.limit);
+}
+
 TEST_SUITE_END();
 
 } // namespace troupe::test::store_budget

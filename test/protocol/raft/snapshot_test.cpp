@@ -349,7 +349,7 @@ TEST_CASE("the leader releases an old snapshot whose receiver has stopped respon
   node.step(raft::compact{last, raft::make_snapshot_data("newer")});
   node.time_out();
   CHECK(node.progress_of(1).in_transit.snapshot->last_index == log_index{4});
-  for (int timeouts = 0; timeouts < 200; ++timeouts) {
+  for (int timeouts = 0; timeouts < 1600; ++timeouts) {
     node.time_out();
     acknowledge();
   }
