@@ -185,6 +185,8 @@ class small_disk_run {
   }
 
   std::string delete_half() {
+    // Until a node that has just restarted has reported, one with a full disk counts as part of the majority.
+    cluster_.run_for(2s);
     execute({"EXISTS", key_name(0)}); // waits for a leader
     const auto half = used_bytes() / 2;
     for (std::uint64_t next = 0; next < keys_ && used_bytes() > half; next += 2)
