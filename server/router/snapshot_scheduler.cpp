@@ -89,7 +89,8 @@ void snapshot_scheduler::begin_if_due() {
     return;
   }
   // Raft keeps a number of entries, whatever their size, so only keeping none is certain to free the log.
-  const bool is_tight = is_low || (context_.is_leader() && disk_.full_peer_index());
+  const bool is_tight =
+      is_low || !disk_.has_room_to_keep_log() || (context_.is_leader() && disk_.full_peer_index());
   state_.snapshots().begin_snapshot(is_tight ? std::optional<std::uint64_t>(0) : std::nullopt);
   current_ = {
       .used_bytes = state_.keyspace().used_bytes(), .is_tight = is_tight, .replay_time = replay_time_};

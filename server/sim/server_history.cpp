@@ -16,6 +16,11 @@ namespace troupe::testkit {
 
 namespace {
 
+/// Whether a write was refused because of the nodes' disks or memory, which a replay does not have.
+bool lacks_room(std::string_view reply) {
+  return reply.starts_with("-NOSPACE") || reply.starts_with("-OOM The node ");
+}
+
 using cluster::blocking_phase;
 
 /// Null unless the operation is a command that may block.
@@ -68,7 +73,7 @@ bool was_killed(const cluster::operation& op) {
 bool is_refused(const cluster::operation& op) {
   const auto* const script = std::get_if<cluster::script_effects>(&op);
   return script && script->effects.empty() &&
-         (script->reply == cluster::abandoned_script_error || script->reply.starts_with("-NOSPACE") ||
+         (script->reply == cluster::abandoned_script_error || lacks_room(script->reply) ||
           script->reply.starts_with("-ERR request exceeds max-request-memory"));
 }
 
@@ -152,7 +157,7 @@ class reference_store final : public replay::model {
     if (offset + 1 >= writes_.size())
       compare_checksums(entry.index);
     if (result.status != store::blocking_status::done || result.reply.empty() ||
-        is_misdirected(result.outcome) || result.reply.starts_with("-NOSPACE") ||
+        is_misdirected(result.outcome) || lacks_room(result.reply) ||
         (payload && as_blocking(payload->operation) && result.reply.starts_with('-')))
       return std::nullopt;
     if (is_retry)
@@ -288,7 +293,7 @@ std::string server_history::on_responses(const std::string& session, const resp:
     const bool has_given_up = as_blocking(request_of(op).operation) &&
                               (bytes == resp::block_timeout_reply || bytes.starts_with("-UNBLOCKED client"));
     op.has_no_effect = has_given_up || is_misdirected(reply->outcome) || bytes.starts_with("-CLUSTERDOWN") ||
-                       bytes.starts_with("-MASTERDOWN") || bytes.starts_with("-NOSPACE");
+                       bytes.starts_with("-MASTERDOWN") || lacks_room(bytes);
     if (op.has_no_effect || bytes.starts_with("-TIMEOUT"))
       continue;
     op.return_time = ++logical_clock_;

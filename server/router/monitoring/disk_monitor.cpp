@@ -106,25 +106,20 @@ void disk_monitor::measure() {
 
 void disk_monitor::check() {
   checks_without_leader_ = context_.has_leader() ? 0 : checks_without_leader_ + 1;
+  for (const auto& [id, known] : measurements_)
+    short_checks_[id] = keeps_room(id) ? 0 : short_checks_[id] + 1;
   hand_over_if_short();
   applied_at_check_ = context_.state.applied();
   measure();
 }
 
-/// One reading can be too low, while the file system frees the blocks of an old snapshot. Each attempt blocks
-/// writes until the successor has caught up, so that must not lag.
+/// An attempt blocks writes until the successor has caught up, so that must not lag.
 void disk_monitor::hand_over_if_short() {
-  constexpr int min_checks = 3;
-  const auto others = context_.is_leader() ? substitutes() : std::vector<replica_id>();
-  checks_without_room_ = others.empty() ? 0 : checks_without_room_ + 1;
-  if (checks_without_room_ < min_checks && level_of(context_.self()) != disk_level::full)
+  if (!context_.is_leader() || !has_lost_room(context_.self()))
     return;
-  const auto successor =
-      std::ranges::find_if(others, [this](replica_id id) { return measurements_.at(id).is_current; });
-  if (successor == others.end())
-    return;
-  context_.out.transfer = {*successor};
-  checks_without_room_ = 0;
+  for (const auto id : substitutes())
+    if (keeps_room(id) && measurements_.at(id).is_current)
+      context_.out.transfer = {id};
 }
 
 std::uint64_t disk_monitor::local_available() const {
@@ -203,11 +198,18 @@ bool disk_monitor::keeps_room(replica_id node) const {
   return found == measurements_.end() || reported_room(found->second).least() >= marks().snapshot;
 }
 
+/// One reading can be too low, while the file system frees the blocks of an old snapshot.
+bool disk_monitor::has_lost_room(replica_id node) const {
+  const auto checks = short_checks_.find(node);
+  return !keeps_room(node) &&
+         (level_of(node) == disk_level::full || (checks != short_checks_.end() && checks->second >= 2));
+}
+
 std::vector<replica_id> disk_monitor::substitutes() const {
   std::vector<replica_id> nodes;
   if (!keeps_room(context_.self()))
     for (const auto& [id, known] : measurements_)
-      if (is_reachable_voter(id) && keeps_room(id))
+      if (id != context_.self() && is_reachable_voter(id) && !has_lost_room(id))
         nodes.push_back(id);
   return nodes;
 }

@@ -66,6 +66,8 @@ class disk_monitor {
   std::uint64_t local_available() const;
   /// The available space below which a node is `low`.
   std::uint64_t reserve() const { return next_snapshot_bytes_ + static_cast<std::uint64_t>(marks().low); }
+  /// Whether the snapshot after the next one would fit even if the next one freed nothing.
+  bool has_room_to_keep_log() const { return local_available() / 2 >= reserve(); }
   /// Whether space is short, and the last snapshot has yet to free the files that it replaces. They count as
   /// available, but another snapshot could not use them.
   bool is_freeing_space() const;
@@ -122,6 +124,7 @@ class disk_monitor {
   cluster::disk_level level_at(const disk_room& room) const;
   bool is_reachable_voter(replica_id node) const;
   bool keeps_room(replica_id node) const;
+  bool has_lost_room(replica_id node) const;
   /// The reachable voters that have room for their snapshots, unless this node has it too.
   std::vector<replica_id> substitutes() const;
 
@@ -135,8 +138,8 @@ class disk_monitor {
   /// Recent values of that, by applied index. They tell how much a lagging node has yet to store.
   std::map<log_index, std::uint64_t> checkpoints_;
   std::uint64_t requested_at_bytes_ = 0;
+  std::map<replica_id, int> short_checks_; ///< in a row in which the node had no room for its snapshot
   log_index applied_at_check_;
-  int checks_without_room_ = 0;   ///< in a row, and since the last attempt to hand over
   int checks_without_leader_ = 0; ///< in a row
 };
 

@@ -91,6 +91,9 @@ find "$work_dir/a" "$work_dir/b" "$work_dir/c" -mindepth 1 -delete
 resize c 60m
 start "$1"
 await has_become_leader a # a leader could hold more unstored entries than it keeps room for
+# The node keeps room to catch up once it knows that its snapshot will not fit. A burst can overrun it before that.
+flood SET 150
+sleep 3
 fill
 await has_info c disk_available 0
 expect_ok a flushall

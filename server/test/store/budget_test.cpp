@@ -131,12 +131,12 @@ TEST_CASE_FIXTURE(limited_node, "a view is dropped before one command copies mor
 TEST_CASE_FIXTURE(limited_node, "deleted and expired data is freed before a write that needs its memory") {
   run(set_limit("maxmemory", 130 * megabyte));
   run("SETRANGE old 99999999 x");
+  budget.leave(4 * megabyte);
   SUBCASE("deleted") { run("DEL old"); }
   SUBCASE("expired") {
     run("PEXPIRE old 1");
     now.ms += 10;
   }
-  budget.leave(4 * megabyte);
   store::counted_heap::take_peak();
   apply(cluster::run_command{to_command("SETRANGE new 99999999 x")});
   CHECK(store::counted_heap::take_peak() < budget.limit);
