@@ -54,9 +54,9 @@ log_index core::compaction_index(const compact& in) const {
 void core::send_snapshot(progress& peer) {
   auto& state = leader_state();
   auto& in_transit = peer.in_transit;
-  constexpr int patience = 8; // a short silence must not discard a transfer that is almost complete
+  constexpr int timeouts = 8; // a short silence must not discard a transfer that is almost complete
   if (in_transit.acked == 0 ||
-      (in_transit.snapshot != snapshot_ && peer.is_unreachable(now_, patience * response_timeout()))) {
+      (in_transit.snapshot != snapshot_ && peer.is_unreachable(now_, timeouts * response_timeout()))) {
     require(snapshot_ != nullptr, "entry {} is compacted, but there is no snapshot", peer.next.value);
     if (in_transit.snapshot != snapshot_)
       peer.become_snapshot(snapshot_);

@@ -21,9 +21,9 @@ inline bool has_reserved_descriptor(asio::ip::tcp::socket& accepted) {
          files.rlim_cur;
 }
 
-/// How many connections of strangers the HTTP port and the peer port keep. Both must stay reachable while
+/// How many unauthenticated connections the HTTP port and the peer port keep. Both must stay reachable while
 /// clients hold all other descriptors, so they may use a small part of the reserve.
-inline std::size_t max_strangers(asio::ip::tcp::socket& accepted) {
+inline std::size_t max_unauthenticated(asio::ip::tcp::socket& accepted) {
   return has_reserved_descriptor(accepted) ? 4 : 32;
 }
 

@@ -181,7 +181,7 @@ void http_server::listen(const std::string& address, std::uint16_t port) {
 void http_server::on_accept(asio::ip::tcp::socket socket) {
   if (tls_ == nullptr)
     return add_connection(make_plain_stream(std::move(socket)));
-  while (handshakes_.size() >= max_strangers(socket))
+  while (handshakes_.size() >= max_unauthenticated(socket))
     handshakes_.evict_oldest();
   handshakes_.start(std::move(socket), *tls_,
                     [this](std::unique_ptr<stream> accepted) { add_connection(std::move(accepted)); });
@@ -190,7 +190,7 @@ void http_server::on_accept(asio::ip::tcp::socket socket) {
 /// At the connection limit, closes the oldest connection, so that idle ones cannot lock out new requests.
 void http_server::add_connection(std::unique_ptr<stream> accepted) {
   connections_.remove_if([](const auto& weak) { return weak.expired(); });
-  while (connections_.size() >= max_strangers(accepted->socket())) {
+  while (connections_.size() >= max_unauthenticated(accepted->socket())) {
     if (const auto oldest = connections_.front().lock())
       oldest->close();
     connections_.pop_front();

@@ -68,7 +68,7 @@ void tcp_transport::on_accept(asio::ip::tcp::socket socket) {
   net::enable_keepalive(socket, peer_timeout_);
   if (tls_ == nullptr)
     return add_inbound(net::make_plain_stream(std::move(socket)));
-  while (handshakes_.size() >= net::max_strangers(socket))
+  while (handshakes_.size() >= net::max_unauthenticated(socket))
     handshakes_.evict_oldest();
   handshakes_.start(std::move(socket), *tls_,
                     [this](std::unique_ptr<net::stream> accepted) { add_inbound(std::move(accepted)); });
@@ -78,7 +78,7 @@ void tcp_transport::on_accept(asio::ip::tcp::socket socket) {
 void tcp_transport::add_inbound(std::unique_ptr<net::stream> accepted) {
   unauthenticated_.remove_if(
       [](const auto& inbound) { return inbound.expired() || !inbound.lock()->is_unauthenticated(); });
-  while (unauthenticated_.size() >= net::max_strangers(accepted->socket())) {
+  while (unauthenticated_.size() >= net::max_unauthenticated(accepted->socket())) {
     unauthenticated_.front().lock()->close();
     unauthenticated_.pop_front();
   }

@@ -129,12 +129,12 @@ bool disk_admission::admits_any_write(footprint unapplied, footprint size) const
 }
 
 /// A single voter can make the entry wait too, because it would otherwise lose its room for good whenever its
-/// snapshot is the slowest. But it may also have hung, so the leader's patience is limited.
+/// snapshot is the slowest. But it may also have hung, so the wait has a timeout.
 disk_admission::outcome disk_admission::judge(std::uint64_t unapplied_bytes, std::uint64_t bytes) {
   constexpr duration max_wait = std::chrono::seconds(15);
   const auto rooms = disk_.voter_rooms({unapplied_bytes, 0});
-  const auto of_majority = [&](bool is_patient) {
-    const auto outcome_at = [&](const disk_room& room) { return judge_node(room, bytes, is_patient); };
+  const auto of_majority = [&](bool may_wait) {
+    const auto outcome_at = [&](const disk_room& room) { return judge_node(room, bytes, may_wait); };
     auto result = disk_.of_majority<outcome>(rooms, outcome_at);
     // One large deletion can take all that a slow voter has left, and no snapshot might make room for it.
     if (bytes > disk_.segment_bytes() / 2 && disk_.cluster_level() != disk_level::ok)
@@ -155,15 +155,15 @@ disk_admission::outcome disk_admission::judge(std::uint64_t unapplied_bytes, std
 }
 
 disk_admission::outcome disk_admission::judge_node(const disk_room& room, std::uint64_t bytes,
-                                                   bool is_patient) const {
+                                                   bool may_wait) const {
   const auto marks = disk_.marks();
   const auto left = room.after({bytes, 0});
   if (left.now >= marks.own_entries)
     return outcome::fits;
   // Even a snapshot that is not certain to fit often does, because it is compressed.
-  if (is_patient && (room.is_snapshotting || room.unreported > marks.segment / 2))
+  if (may_wait && (room.is_snapshotting || room.unreported > marks.segment / 2))
     return outcome::waits;
-  if (will_snapshot_help(room, bytes) && (is_patient || room.is_snapshotting))
+  if (will_snapshot_help(room, bytes) && (may_wait || room.is_snapshotting))
     return outcome::waits;
   if (bytes > disk_.segment_bytes() / 2)
     return outcome::too_large;

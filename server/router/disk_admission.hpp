@@ -40,7 +40,7 @@ class disk_admission {
   bool admits_result(const raft::entry_data& tried, replication::footprint unapplied,
                      replication::footprint size) const;
   outcome judge(std::uint64_t unapplied_bytes, std::uint64_t bytes);
-  outcome judge_node(const disk_room& room, std::uint64_t bytes, bool is_patient) const;
+  outcome judge_node(const disk_room& room, std::uint64_t bytes, bool may_wait) const;
   bool will_snapshot_help(const disk_room& room, std::uint64_t bytes) const;
 
   const context& context_;
