@@ -53,8 +53,7 @@ client_network::behavior_type client_network::make_behavior() {
       },
       [this](status_update& update) {
         begin_event();
-        frontend_.server().node().set_status(std::move(update.status));
-        frontend_.server().peers().update_members();
+        frontend_.on_status_update(std::move(update.status));
         end_event();
         if (hooks_.on_status)
           hooks_.on_status(frontend_.server());

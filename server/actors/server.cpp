@@ -71,6 +71,8 @@ host& with_traced_payloads(host& node_host) {
 }
 
 troupe::router::node_setup make_router_setup(const server_setup& setup, const startup_work& startup) {
+  auto hooks = setup.hooks.router;
+  hooks.has_client_left = std::bind_front(&resp::client_sockets::has_peer_closed, setup.sockets);
   return {.self = setup.self,
           .session = setup.session,
           .initial_members = setup.initial_members,
@@ -79,7 +81,7 @@ troupe::router::node_setup make_router_setup(const server_setup& setup, const st
                          setup.sentinel_port, setup.http_port,
                          setup.clients.advertised_peer.with_defaults({.port = setup.clients.peer_port}).port},
           .options = setup.router,
-          .hooks = setup.hooks.router,
+          .hooks = std::move(hooks),
           .script = setup.script,
           .startup = startup,
           .topology = setup.clients.topology};

@@ -43,7 +43,7 @@ struct server_setup {
 /// Where a server's actors run. Any of the systems may be the same.
 struct server_systems {
   caf::actor_system& clients;   ///< the client network actor, on the thread of its sockets
-  caf::actor_system& router;    ///< the router and its state machine
+  caf::actor_system& router;    ///< the router and its state machine, on the same thread
   caf::actor_system& consensus; ///< the raft, log store and peer network actors, on the thread of the link
 };
 

@@ -75,6 +75,7 @@ class socket_stream : public stream {
     else
       return socket_.next_layer();
   }
+  bool is_encrypted() const override { return std::is_same_v<Socket, tls_stream>; }
   std::optional<std::string> peer_common_name() override {
     if constexpr (std::is_same_v<Socket, tls_stream>)
       if (const X509* const certificate = SSL_get0_peer_certificate(socket_.native_handle()))

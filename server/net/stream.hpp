@@ -26,6 +26,7 @@ class stream {
   /// reports errors.
   virtual std::size_t try_write(asio::const_buffer) { return 0; }
   virtual asio::ip::tcp::socket& socket() = 0;
+  virtual bool is_encrypted() const { return false; }
   /// The common name in the peer's certificate; nullopt if it presented none.
   virtual std::optional<std::string> peer_common_name() { return std::nullopt; }
 

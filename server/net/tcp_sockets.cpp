@@ -5,6 +5,8 @@
 
 #include <fmt/format.h>
 
+#include <poll.h>
+
 #include <utility>
 
 namespace troupe::net {
@@ -33,6 +35,7 @@ struct tcp_sockets::open_socket {
   resp::service service;
   std::string input = std::string(small_buffer_bytes, '\0');
   resp::output_chunk output{}; ///< being written
+  bool has_input_ended = false;
 };
 
 tcp_sockets::~tcp_sockets() {
@@ -99,6 +102,7 @@ void tcp_sockets::start_read(resp::client_id client) {
   socket->stream->read_some(
       asio::buffer(socket->input),
       [this, client, socket](boost::system::error_code error, std::size_t bytes) {
+        socket->has_input_ended = error.failed();
         events_.emplace_back(resp::socket_read{client, socket->input.substr(0, bytes), error.failed()});
         if (bytes == small_buffer_bytes && bytes == socket->input.size() && sockets_.contains(client))
           grow_input(*socket);
@@ -129,6 +133,20 @@ bool tcp_sockets::write(resp::client_id client, resp::output_chunk& chunk) {
                               events_.emplace_back(resp::socket_written{client, error.failed()});
                             });
   return false;
+}
+
+bool tcp_sockets::has_peer_closed(resp::client_id client) {
+  const auto found = sockets_.find(client);
+  if (found == sockets_.end())
+    return true;
+  const auto socket = found->second;
+  pollfd state{socket->stream->socket().native_handle(), POLLIN | POLLRDHUP, 0};
+  ::poll(&state, 1, 0);
+  // Some TLS clients send close_notify, and close the socket only later. Only the pending read can tell that
+  // record from data.
+  if (state.revents == POLLIN && socket->stream->is_encrypted())
+    io_.poll();
+  return socket->has_input_ended || (state.revents & ~POLLIN) != 0;
 }
 
 void tcp_sockets::half_close(resp::client_id client) {

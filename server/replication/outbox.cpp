@@ -5,6 +5,19 @@
 
 namespace troupe::replication {
 
+namespace {
+
+const requesters::blocked_client* as_attempt(const outbox::write& pending) {
+  return std::get_if<requesters::blocked_client>(&pending.request.from);
+}
+
+void make_probe(cluster::operation& operation) {
+  if (auto* const run = std::get_if<cluster::run_command>(&operation)) // see `on_leader_lost` for the other
+    run->phase = cluster::blocking_phase::probe;
+}
+
+} // namespace
+
 void outbox::add(pending_request&& request, instant now, cluster::write_class kind) {
   auto& added = waiting_.emplace_back(); // built in place, because an operation is slow to move
   added.bytes = cluster::size_of(request.operation);
@@ -77,6 +90,36 @@ std::size_t outbox::on_leader_lost() {
   return replaced;
 }
 
+std::vector<cluster::request_key> outbox::blocking_attempts() const {
+  std::vector<cluster::request_key> keys;
+  for (const auto* const writes : {&in_flight_, &waiting_})
+    for (const auto& pending : *writes)
+      if (const auto* const attempt = as_attempt(pending); attempt && !pending.timed_out)
+        keys.push_back(attempt->key);
+  return keys;
+}
+
+/// A client sends nothing while it is in a blocking command, so an attempt is its latest write.
+void outbox::withdraw_attempt(cluster::request_key key) {
+  if (const auto last = last_by_client_.find(key.client); last != last_by_client_.end())
+    if (const auto* const attempt = as_attempt(*last->second); attempt && attempt->key == key)
+      turn_into_probe(last->second);
+}
+
+void outbox::turn_into_probe(list::iterator attempt) {
+  attempt->kind.needs_trial = false;
+  if (attempt->sequence == 0)
+    return make_probe(attempt->request.operation);
+  auto& entry = std::find_if(attempt, in_flight_.end(), [](const write& next) {
+                  return next.proposal.size() > 0;
+                })->proposal;
+  auto writes = cluster::decode_writes(entry);
+  auto& payload = writes.at(attempt->sequence - writes.front().id.sequence);
+  payload.needs_trial = false;
+  make_probe(payload.operation);
+  entry = cluster::encode_writes(writes);
+}
+
 cluster::write_id outbox::id_of(const write& pending) const {
   const auto key = key_of(pending.request.from).value_or(cluster::request_key{});
   return {session_, pending.sequence, key.client, key.ticket};
@@ -106,6 +149,8 @@ std::vector<outbox::write> outbox::take_timed_out(instant before) {
     if (std::exchange(pending->timed_out, true))
       continue;
     unindex(pending);
+    if (as_attempt(*pending)) // what it took after a partition has healed would reach no client
+      turn_into_probe(pending);
     expired.push_back(
         {.request = pending->request, .arrived_at = pending->arrived_at, .sequence = pending->sequence});
     expired.back().reads = std::exchange(pending->reads, {});

@@ -52,6 +52,12 @@ class outbox {
   /// writes replaced.
   std::size_t on_leader_lost();
 
+  /// The blocking commands that have an attempt here, which has not timed out.
+  std::vector<cluster::request_key> blocking_attempts() const;
+  /// Turns the command's attempt, if it has one here, into a probe, which takes no data. One that has been
+  /// forwarded keeps its sequence number, and whichever of the two commits first decides the reply.
+  void withdraw_attempt(cluster::request_key key);
+
   bool is_empty() const { return in_flight_.empty() && waiting_.empty(); }
   bool has_waiting() const { return !waiting_.empty(); }
   bool has_in_flight() const { return !in_flight_.empty(); }
@@ -68,7 +74,8 @@ class outbox {
   }
 
   /// Times out the writes that arrived before `before`, and returns them so that the caller can reply. Those
-  /// with a sequence number stay in flight, and their outcome is unknown.
+  /// with a sequence number stay in flight, and their outcome is unknown. Attempts of blocking commands are
+  /// withdrawn.
   std::vector<write> take_timed_out(instant before);
   /// Removes and returns the clients' writes to the keyspace that have not been forwarded.
   std::vector<write> take_waiting_data_writes();
@@ -83,6 +90,7 @@ class outbox {
   raft::entry_data next_entry(const window& limits);
   cluster::write_id id_of(const write& pending) const;
   write take(list& from, list::iterator it);
+  void turn_into_probe(list::iterator attempt);
   void unindex(list::iterator it);
 
   std::string session_;

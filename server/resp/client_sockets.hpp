@@ -66,6 +66,9 @@ class client_sockets {
   /// Returns true if all bytes were written at once. Otherwise a `socket_written` follows.
   /// @param chunk  may be moved from
   virtual bool write(client_id client, output_chunk& chunk) = 0;
+  /// Whether the client has closed, half-closed or reset the connection by now, even if the end of its input
+  /// has not been read yet. Also true after `close`. It costs a system call. The router calls it too.
+  virtual bool has_peer_closed(client_id client) = 0;
   /// Ends the output, and leaves the input open. Precondition: no write is in progress.
   virtual void half_close(client_id client) = 0;
   /// Must be called once for every opened socket. Discards a write in progress.

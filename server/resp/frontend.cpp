@@ -6,6 +6,7 @@
 #include "server/resp/dispatch/client_access.hpp"
 #include "server/resp/dispatch/dispatcher.hpp"
 #include "server/resp/dispatch/pending_requests.hpp"
+#include "server/resp/monitoring/readiness.hpp"
 
 #include <fmt/format.h>
 
@@ -95,6 +96,35 @@ void frontend::on_responses(response_batch& batch) {
     std::visit([this](auto& alternative) { on_response(alternative); }, next);
 }
 
+void frontend::on_status_update(std::shared_ptr<const node_status> status) {
+  using namespace std::chrono_literals;
+  backend_.set_status(std::move(status));
+  data_.peers().update_members();
+  time_cut_off_ = is_cut_off() ? time_cut_off_ + 1s : 0s;
+  // Commands wait for a leader for the request timeout, which is several times as long as an election.
+  if (time_cut_off_ > 2 * std::max<duration>(backend_.request_timeout(), 5s))
+    close_data_clients();
+}
+
+bool frontend::is_cut_off() const {
+  const auto& status = backend_.get_cluster_status();
+  const auto self = std::ranges::find(status.members, status.id, &cluster_status::member::id);
+  return self != status.members.end() && !has_leader_contact(status, *self) && !data_.busy_script();
+}
+
+/// A client behind a load balancer tries another node only when its connection closes. Until then it would
+/// get errors, or wait in vain for elements and messages. Operators and monitoring agents stay connected.
+void frontend::close_data_clients() {
+  for (const auto& [id, connection] : data_.connections()) {
+    if (!connection->is_open() || (!connection->usage.has_used_data && connection->subscriptions.is_empty()))
+      continue;
+    data_.clients().record_disconnection(*connection, client_limit::no_leader);
+    data_.clients().end_input(*connection);
+    connection->close_after_reply();
+    backend_.wake(id);
+  }
+}
+
 void frontend::on_response(store_reply& reply) {
   if (!receiver_counts_.empty())
     reply.bytes = with_receiver_counts(reply.bytes);
@@ -160,6 +190,11 @@ void frontend::on_response(request_denied& denied) {
 void frontend::on_response(const request_blocked& blocked) {
   if (auto* const receiver = find(blocked.key.client))
     on_blocked(receiver->server, receiver->connection);
+}
+
+void frontend::on_response(const request_abandoned& abandoned) {
+  if (auto* const receiver = find(abandoned.key.client))
+    on_abandoned(receiver->connection, abandoned.key.ticket);
 }
 
 void frontend::on_response(const export_chunk& chunk) {

@@ -31,6 +31,8 @@ class frontend {
 
   void on_socket_event(socket_event& event);
   void on_responses(response_batch& batch);
+  /// The status that the router sends once per second.
+  void on_status_update(std::shared_ptr<const node_status> status);
   void on_peer_message(replica_id from, cluster::client_message& message);
   /// See `user_directory::set_node_password`. Clients stay logged in, as after CONFIG SET requirepass.
   void set_node_password(std::string_view password);
@@ -67,6 +69,7 @@ class frontend {
   void on_event(const socket_written& completion);
   void on_response(store_reply& reply);
   void on_response(const request_blocked& blocked);
+  void on_response(const request_abandoned& abandoned);
   void on_response(const status_ready& ready);
   void on_response(const export_chunk& chunk);
   void on_response(const export_aborted& failure);
@@ -84,6 +87,8 @@ class frontend {
   std::string with_receiver_counts(std::string_view store_reply);
   void check_logins();
   void announce_primary();
+  bool is_cut_off() const;
+  void close_data_clients();
   void send_requests();
   void flush_peers();
   void flush(client_id id);
@@ -100,6 +105,8 @@ class frontend {
   std::vector<receiver_count> receiver_counts_; ///< for the next reply
   router_settings sent_settings_;
   std::optional<node_endpoint> announced_primary_;
+  /// Counted in status updates, so that the time for which the process was paused does not count.
+  std::chrono::seconds time_cut_off_{0};
   bool is_draining_ = false;
 };
 

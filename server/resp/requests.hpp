@@ -32,12 +32,18 @@ struct trace_request {
   TROUPE_CODED_FIELDS("trace_request", 3, key, length);
 };
 
-/// Ends a blocking command as if it had timed out. If a retry is in flight and finds data, the client gets
-/// that instead.
+/// Ends the wait of a blocking command. If an attempt is in flight and finds data, the client gets that.
 struct unblock_request {
   cluster::request_key key;
-  bool with_error = false; ///< the reply is the error UNBLOCKED
+  bool with_error = false; ///< the reply is the error UNBLOCKED, instead of nil
   TROUPE_CODED_FIELDS("unblock_request", 4, key, with_error);
+};
+
+/// The connection is ending, but can still take a reply. Like `unblock_request`, except that the command ends
+/// with `request_abandoned`, and that its attempt is withdrawn if that is still possible.
+struct abandon_request {
+  cluster::request_key key;
+  TROUPE_CODED_FIELDS("abandon_request", 9, key);
 };
 
 /// The client has gone. Its blocking command must not consume any more data, and its export ends. Each of its
@@ -85,7 +91,7 @@ struct snapshot_request {
 /// A `store_request` blocks if its operation is a `run_command` in the phase `first_attempt`.
 using request = std::variant<cluster::store_request, status_request, read_barrier_request, trace_request,
                              unblock_request, cancel_request, kill_request, export_request, continue_export,
-                             snapshot_request, shard_request>;
+                             snapshot_request, shard_request, abandon_request>;
 
 /// The commands that CLIENT PAUSE holds back.
 enum class pause_mode : std::uint8_t { none, writes, all };
@@ -128,6 +134,13 @@ struct read_barrier_ended {
 struct request_blocked {
   cluster::request_key key;
   TROUPE_CODED_FIELDS("request_blocked", 5, key);
+};
+
+/// A blocking command has ended without data, because its connection is ending. It has not timed out, so the
+/// client must not get the nil that follows as its `store_reply`.
+struct request_abandoned {
+  cluster::request_key key;
+  TROUPE_CODED_FIELDS("request_abandoned", 9, key);
 };
 
 /// The batch's `status` was taken after this client's `status_request`.
@@ -193,10 +206,11 @@ struct keyspace_activity {
 };
 
 /// The `command` of a publication refers to the next `store_reply` of the batch.
-using response = std::variant<store_reply, read_barrier_ended, request_blocked, status_ready, remote_script,
-                              settings_changed, store::notification, store::publication,
-                              store::messages_dropped, export_chunk, export_aborted, users_changed,
-                              request_denied, keyspace_activity, events_skipped, shards_changed>;
+using response =
+    std::variant<store_reply, read_barrier_ended, request_blocked, status_ready, remote_script,
+                 settings_changed, store::notification, store::publication, store::messages_dropped,
+                 export_chunk, export_aborted, users_changed, request_denied, keyspace_activity,
+                 events_skipped, shards_changed, request_abandoned>;
 
 struct response_batch {
   std::vector<response> responses;

@@ -53,6 +53,7 @@ void core::handle(resp::request_batch& batch) {
       [&](const resp::read_barrier_request&) { clients_.start_barrier(); },
       [&](const resp::trace_request& request) { tracer_.start(request, monitor_.status().cluster); },
       [&](const resp::unblock_request& request) { clients_.unblock(request); },
+      [&](const resp::abandon_request& request) { clients_.abandon(request.key); },
       [&](const resp::cancel_request& request) { clients_.cancel(request.key); },
       [&](const resp::export_request& request) { clients_.start_export(request); },
       [&](const resp::continue_export& request) { clients_.exports().resume(request.key); },
@@ -73,6 +74,7 @@ void core::handle(response_credit) {
 // ---- from the raft actor
 
 void core::handle(const actors::role_changed& change) {
+  clients_.abandon_departed(); // before their attempts are sent to a new leader
   if (!replication_.on_role_changed(change.soft_state))
     return;
   shards_.set_leading(false);

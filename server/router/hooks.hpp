@@ -20,6 +20,8 @@ struct hooks {
   /// The members in the applied state, once the stored log is replayed and after each change. They exclude
   /// this node while it applies the entries that precede its join.
   std::function<void(const std::vector<cluster::peer_info>& members)> on_members_changed = nullptr;
+  /// See `client_sockets::has_peer_closed`. `actors::server` sets it.
+  std::function<bool(std::uint64_t client)> has_client_left = nullptr;
   /// Fills in the version, the operating system, its memory figures and the CPU times.
   std::function<void(resp::node_stats&)> read_process_stats = nullptr;
   /// Traces this node's actors for `length`, and then calls `on_done` once, on any thread.

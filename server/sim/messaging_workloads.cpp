@@ -52,30 +52,30 @@ bool is_justified(const workload_context& context, std::string_view reply, bool 
          (context.may_unblock && reply.starts_with("-UNBLOCKED client"));
 }
 
-} // namespace
-
-// ---- blocking commands
-
-task run_produce(conversation self) {
-  redis_client client(self.context.cluster, self.node);
+/// Blocks on a key of its own and leaves. An element that is pushed once its node could know that must stay.
+task leave_while_blocked(conversation self) {
+  auto& cluster = self.context.cluster;
+  const auto key = fmt::format("abandoned {}", self.request.number);
+  const auto pop = one_of<command>(self.rng, {{"BRPOP", key, "0"}, {"BLMPOP", "0", "1", key, "LEFT"}});
+  const auto leaver = cluster.sockets().connect(self.node);
+  cluster.sockets().send(leaver, wire::encode(select_reserved_database) + wire::encode(pop));
+  co_await delay(cluster, std::chrono::milliseconds(self.rng.below(1'000)));
+  cluster.sockets().disconnect(leaver);
+  while (!cluster.sockets().has_peer_closed(leaver))
+    co_await delay(cluster, 10ms);
+  redis_client client(cluster, cluster.ids()[self.rng.below(cluster.ids().size())]);
   client.send(select_reserved_database);
-  const bool in_transaction = self.rng.bernoulli(0.2);
-  if (in_transaction)
-    client.send({"MULTI"});
-  for (auto count = 1 + self.rng.below(3); count > 0; --count) {
-    const auto job = fmt::format("{}.{}", self.request.number, count);
-    client.send(
-        one_of<command>(self.rng, {{"RPUSH", "jobs", job},
-                                   {"EVAL", "return redis.call('lpush', 'jobs', ARGV[1], ARGV[1])", "0", job},
-                                   {"ZADD", "ranked jobs", "1", job},
-                                   {"XADD", "events", "MAXLEN", "4", "*", "job", job}}));
-  }
-  if (in_transaction)
-    client.send({"EXEC"});
-  co_await client.replies();
+  client.send({"RPUSH", key, "job"});
+  const auto pushed = co_await client.replies();
+  co_await delay(cluster, 1s);
+  client.send({"LPOP", key});
+  const auto popped = co_await client.replies();
+  if (pushed.back() == ":1\r\n" && is_null(popped.back()))
+    cluster.add_violation(fmt::format("a client that has left takes nothing: {} did on {}", to_string(pop),
+                                      to_string(self.node)));
 }
 
-task run_consume(conversation self) {
+task consume(conversation self) {
   using enum consumer_kind;
   auto& context = self.context;
   const auto kind = one_of(self.rng, {list, two_lists, move, sorted_set, group, group, stream});
@@ -107,6 +107,34 @@ task run_consume(conversation self) {
     if (!has_data(replies.back()))
       break;
   }
+}
+
+} // namespace
+
+// ---- blocking commands
+
+task run_produce(conversation self) {
+  redis_client client(self.context.cluster, self.node);
+  client.send(select_reserved_database);
+  const bool in_transaction = self.rng.bernoulli(0.2);
+  if (in_transaction)
+    client.send({"MULTI"});
+  for (auto count = 1 + self.rng.below(3); count > 0; --count) {
+    const auto job = fmt::format("{}.{}", self.request.number, count);
+    client.send(
+        one_of<command>(self.rng, {{"RPUSH", "jobs", job},
+                                   {"EVAL", "return redis.call('lpush', 'jobs', ARGV[1], ARGV[1])", "0", job},
+                                   {"ZADD", "ranked jobs", "1", job},
+                                   {"XADD", "events", "MAXLEN", "4", "*", "job", job}}));
+  }
+  if (in_transaction)
+    client.send({"EXEC"});
+  co_await client.replies();
+}
+
+task run_consume(conversation self) {
+  constexpr double leaving_share = 0.25;
+  return self.rng.bernoulli(leaving_share) ? leave_while_blocked(std::move(self)) : consume(std::move(self));
 }
 
 task run_pause_clients(conversation self) {

@@ -39,6 +39,9 @@ class virtual_sockets final : private resp::client_sockets {
   resp::client_sockets& listen(replica_id node, event_handler handler);
   /// Closes all connections of the node. What it has already written still arrives.
   void stop_listening(replica_id node);
+  bool has_peer_closed(client_id client) override {
+    return sockets_.at(client).has_input_ended || !sockets_.at(client).is_open;
+  }
 
  private:
   struct socket {

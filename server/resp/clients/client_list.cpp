@@ -53,10 +53,10 @@ void client_list::resume_postponed() {
 /// As in Redis, a blocked client that half-closes counts as disconnected.
 void client_list::end_input(connection& client) {
   client.phase = std::max(client.phase, connection_phase::input_ended);
-  if (!client.requests.is_blocked())
+  if (!client.requests.is_in_blocking_command() || client.requests.last == request_state::unblocked)
     return;
-  client.close_after_reply();
-  unblock(client, false);
+  client.requests.last = request_state::unblocked;
+  node_.submit(abandon_request{client.last_key()});
 }
 
 void client_list::unblock(connection& client, bool with_error) {

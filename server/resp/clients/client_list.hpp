@@ -35,7 +35,8 @@ class client_list {
   /// Makes all postponed commands check again whether they can run.
   void resume_postponed();
   std::vector<client_id> take_resumable() { return std::exchange(resumable_, {}); }
-  /// The client has half-closed the connection. It may still read, as `printf 'GET a\r\n' | nc ...` does.
+  /// No more input is read: the client has half-closed the connection, or the node is about to close it. The
+  /// client may still read, as `printf 'GET a\r\n' | nc ...` does. A blocking command is abandoned.
   void end_input(connection& client);
   /// Ends the wait of a blocked client; see `unblock_request`.
   void unblock(connection& client, bool with_error);

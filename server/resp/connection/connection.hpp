@@ -20,6 +20,7 @@ struct client_usage {
   std::uint64_t input_bytes = 0;
   std::uint64_t output_bytes = 0;
   std::uint64_t commands = 0;
+  bool has_used_data = false; ///< it has sent a command that reads or changes the data set, or publishes
 };
 
 /// What ends the wait of a command.
@@ -68,7 +69,7 @@ enum class request_state : unsigned char {
   exclusive,     ///< it has a `reply_hook`, waits for peers, or changes the users or the shards
   may_block,     ///< it is a blocking command
   blocked,       ///< the blocking command has found no data
-  unblocked,     ///< an `unblock_request` has been sent
+  unblocked,     ///< an `unblock_request` or an `abandon_request` has been sent
   export_chunk,  ///< it is an export, and the router owes a chunk
   export_output, ///< the socket has not taken that chunk yet
 };

@@ -11,6 +11,11 @@ namespace troupe::resp {
 
 namespace {
 
+bool uses_data(const store::command_info& command) {
+  using enum store::command_flag;
+  return command.has(write | readonly | may_replicate | calls_script) && !command.has(admin);
+}
+
 /// Resets the state that applies to one command.
 /// @param command  null if it was not executed
 void end_command(connection& client, const registered_command* command) {
@@ -117,6 +122,7 @@ verdict dispatch(server_state& server, connection& client, arg_span args) {
   if (command == nullptr)
     return reject_unknown(server.clients(), client, args, error);
   command_attempt attempt{client, server, *command, args};
+  client.usage.has_used_data |= uses_data(command->info());
   const bool is_queued = client.transaction.is_open() && !attempt.has(store::command_flag::not_queued);
   const auto result = is_queued ? pass_gates_to_queue(attempt) : pass_gates_to_run(attempt);
   progress.has_status = false;

@@ -191,9 +191,14 @@ void on_blocked(server_state& server, connection& client) {
     client.requests.last = request_state::blocked;
     show_once(server.monitors(), client, *client.output.replies.find(client.last_key().ticket));
   }
-  if (!client.is_open()) // it has half-closed while the first attempt was in flight
+  if (!client.is_open()) // the command was still buffered when the input ended
     server.clients().end_input(client);
   server.clients().report_memory(client);
+}
+
+void on_abandoned(connection& client, std::uint64_t ticket) {
+  client.close_after_reply();
+  client.output.replies.find(ticket)->is_suppressed = true;
 }
 
 void on_export_chunk(server_state& server, connection& client, const export_chunk& chunk) {

@@ -36,6 +36,8 @@ void on_activity(server_state& server, connection& client, std::uint64_t ticket,
                  const std::vector<store::event>& events);
 /// See `request_blocked`.
 void on_blocked(server_state& server, connection& client);
+/// See `request_abandoned`. As in Redis, the commands behind a blocked one do not run.
+void on_abandoned(connection& client, std::uint64_t ticket);
 void on_export_chunk(server_state& server, connection& client, const export_chunk& chunk);
 /// Fills the oldest gap in the client's `partial_reply`.
 void on_peer_result(server_state& server, connection& client, cluster::client_result result);

@@ -22,6 +22,7 @@ enum class client_limit : unsigned char {
   pattern_matching,
   redirect_timeout,
   export_aborted,
+  no_leader,
 };
 
 struct client_limit_info {
@@ -47,6 +48,7 @@ inline constexpr client_limit_info limit_infos[] = {
     {"redirect_timeout", "client_redirect_timeout_disconnections",
      "another node did not respond in time for CLIENT TRACKING REDIRECT"},
     {"export_aborted", "client_export_disconnections", "an export was aborted"},
+    {"no_leader", "client_no_leader_disconnections", "this node has lost contact with a leader"},
 };
 
 /// Produces at most one line per limit and interval, which covers all disconnections since the last one.

@@ -21,10 +21,7 @@ bool waits_for_streams(const store::command_info& info) { return info.blocks_on 
 /// Keeps the sum of the claims on a key from overflowing.
 constexpr std::size_t max_claim = UINT32_MAX;
 
-store::result result_without_data(bool is_error) {
-  return is_error ? store::result::error("UNBLOCKED client unblocked via CLIENT UNBLOCK")
-                  : store::result{std::string(resp::block_timeout_reply)};
-}
+store::result nil_result() { return store::result{std::string(resp::block_timeout_reply)}; }
 
 } // namespace
 
@@ -92,7 +89,7 @@ void blocked_requests::on_result(cluster::request_key key, store::result result,
     return finish(request, std::move(result));
   responses_.add_events(result.events);
   // A request that has blocked goes back into its queue, which knows whether there is enough for it.
-  if (result.status == store::blocking_status::has_data && !request.has_blocked())
+  if (result.status == store::blocking_status::has_data && !request.has_blocked() && !request.unblocked)
     return attempt(request, blocking_phase::first_attempt);
   if (!result.resolved.empty())
     request.command = std::move(result.resolved);
@@ -110,10 +107,8 @@ void blocked_requests::block(waiter& request, instant now) {
     request.deadline = timeout.count() == 0 ? never : request.arrived_at + timeout;
     responses_.add_blocked(request.key);
   }
-  if (request.unblocked_with_error.has_value())
-    return finish(request, result_without_data(*request.unblocked_with_error));
-  if (request.deadline <= now)
-    return finish(request, result_without_data(false));
+  if (request.unblocked || request.deadline <= now)
+    return finish(request, request.unblocked.value_or(end_reason::timeout));
   request.versions.clear();
   for (const auto& key : request.keys) {
     keys_[request.database][key].queues[request.awaited()].waiters.emplace(request.sequence, &request);
@@ -129,20 +124,35 @@ void blocked_requests::finish(waiter& request, store::result result) {
   remove(request);
 }
 
+void blocked_requests::finish(waiter& request, end_reason reason) {
+  if (reason == end_reason::abandoned)
+    responses_.add_abandoned(request.key);
+  finish(request, reason == end_reason::unblocked_with_error
+                      ? store::result::error("UNBLOCKED client unblocked via CLIENT UNBLOCK")
+                      : nil_result());
+}
+
 void blocked_requests::remove(waiter& request) {
   leave_queues(request);
   finish_retry(request);
   waiters_.erase(cluster::request_key(request.key));
 }
 
-void blocked_requests::unblock(cluster::request_key key, bool with_error) {
+void blocked_requests::unblock(cluster::request_key key, end_reason reason) {
   const auto found = waiters_.find(key);
   if (found == waiters_.end())
     return;
   if (found->second.has_attempt())
-    found->second.unblocked_with_error = with_error;
+    found->second.unblocked = reason;
   else
-    finish(found->second, result_without_data(with_error));
+    finish(found->second, reason);
+}
+
+void blocked_requests::abandon_attempt(cluster::request_key key) {
+  if (const auto found = waiters_.find(key); found != waiters_.end())
+    finish(found->second, end_reason::abandoned);
+  else // it was cancelled
+    responses_.add_result(key, nil_result());
 }
 
 void blocked_requests::cancel(cluster::request_key key) {
@@ -152,12 +162,12 @@ void blocked_requests::cancel(cluster::request_key key) {
   if (found->second.has_attempt()) // `on_result` replies
     remove(found->second);
   else
-    finish(found->second, result_without_data(false));
+    finish(found->second, end_reason::abandoned);
 }
 
 void blocked_requests::handle_timeouts(instant now) {
   while (next_deadline() <= now)
-    finish(*deadlines_.begin()->second, result_without_data(false));
+    finish(*deadlines_.begin()->second, end_reason::timeout);
 }
 
 /// The store itself refuses the requests that have an attempt in flight.

@@ -40,7 +40,12 @@ class blocked_requests {
   /// Redirects the requests whose slot has left. Call whenever the shard's state has changed.
   void on_shard_changed(instant now);
 
-  void unblock(cluster::request_key key, bool with_error);
+  /// Why a request ends without data.
+  enum class end_reason : unsigned char { timeout, unblocked_with_error, abandoned };
+  /// Ends a request. One with an attempt in flight ends only if that finds nothing.
+  void unblock(cluster::request_key key, end_reason reason);
+  /// Ends a request instead of executing the attempt that `take_attempts` has returned for it.
+  void abandon_attempt(cluster::request_key key);
   void cancel(cluster::request_key key);
   /// CLIENT PAUSE holds back retries.
   void set_pause(resp::pause_mode mode);
@@ -67,8 +72,8 @@ class blocked_requests {
     std::vector<std::uint64_t> versions{};
     instant deadline = never;
     std::vector<std::string> claims{}; ///< the keys that its retry counts on; empty unless one is in flight
-    /// Set by an `unblock` during a retry. It ends the request if the retry finds nothing.
-    std::optional<bool> unblocked_with_error{};
+    /// Set by an `unblock` during an attempt.
+    std::optional<end_reason> unblocked{};
 
     bool has_blocked() const { return sequence != 0; }
     /// Whether the result of an attempt is outstanding.
@@ -89,6 +94,7 @@ class blocked_requests {
   void attempt(const waiter& request, cluster::blocking_phase phase);
   void block(waiter& request, instant now);
   void finish(waiter& request, store::result result);
+  void finish(waiter& request, end_reason reason);
   void remove(waiter& request);
 
   void signal_key_ready(cluster::database_index database, std::string_view key);

@@ -124,7 +124,31 @@ void client_service::start_relayed(cluster::forwarded_publications message) {
       start_internal(std::move(next), [this, bytes](const cluster::typed_reply&) { relay_.release(*bytes); });
 }
 
+void client_service::unblock(const resp::unblock_request& request) {
+  using enum blocked_requests::end_reason;
+  blocked_.unblock(request.key, request.with_error ? unblocked_with_error : timeout);
+}
+
+void client_service::abandon(cluster::request_key key) {
+  outbox_.withdraw_attempt(key);
+  blocked_.unblock(key, blocked_requests::end_reason::abandoned);
+}
+
+void client_service::abandon_departed() {
+  for (const auto key : outbox_.blocking_attempts())
+    if (has_left(key))
+      abandon(key);
+}
+
+/// After a pause or a long step, the entries that wake a blocked client can be applied before the client
+/// network actor has read the end of its input. So the router looks at the socket itself.
+bool client_service::has_left(cluster::request_key key) const {
+  const auto& has_client_left = context_.setup.hooks.has_client_left;
+  return has_client_left && has_client_left(key.client);
+}
+
 void client_service::cancel(cluster::request_key key) {
+  outbox_.withdraw_attempt(key);
   blocked_.cancel(key);
   exports_.cancel(key);
   withheld_.cancel(key.client);
@@ -157,8 +181,13 @@ void client_service::serve_waiting() {
 /// An attempt that ends at once, such as a probe under the lease, can make the next command ready.
 void client_service::retry_blocked() {
   while (blocked_.has_attempts())
-    for (auto& attempt : blocked_.take_attempts())
-      start(std::move(attempt));
+    for (auto& attempt : blocked_.take_attempts()) {
+      const auto key = std::get<replication::requesters::blocked_client>(attempt.from).key;
+      if (!store::is_read_only(attempt.operation) && has_left(key))
+        blocked_.abandon_attempt(key);
+      else
+        start(std::move(attempt));
+    }
 }
 
 // ---- applying the log

@@ -36,7 +36,11 @@ class client_service {
   void start_export(const resp::export_request& request);
   /// Logs what the clients of another shard have published.
   void start_relayed(cluster::forwarded_publications message);
-  void unblock(const resp::unblock_request& request) { blocked_.unblock(request.key, request.with_error); }
+  void unblock(const resp::unblock_request& request);
+  /// See `resp::abandon_request`.
+  void abandon(cluster::request_key key);
+  /// Abandons the blocking commands with an attempt in the outbox whose clients have left.
+  void abandon_departed();
   void cancel(cluster::request_key key);
 
   /// Serves the queued reads that may be served, and retries the blocked commands whose keys are ready. Call
@@ -84,6 +88,7 @@ class client_service {
   void complete(const replication::requester& from, store::result result,
                 response_builder::reply_kind kind = response_builder::reply_kind::read);
   store::output_options output_options(bool needs_reply) const;
+  bool has_left(cluster::request_key key) const;
   void publish_users();
   void check_shard();
   void fail_if_unavailable();

@@ -240,9 +240,48 @@ TEST_CASE_FIXTURE(three_blocked_clients, "a disconnected client consumes no elem
 TEST_CASE_FIXTURE(held_node, "a client that half-closes during its probe does not block") {
   receive(first, "BLPOP q 0\r\nBLPOP q 0\r\n", true);
   step();
-  CHECK(read(first) == "nil");
+  CHECK(read(first) == "");
   CHECK(is_closed(first));
   CHECK(in_flight() == "");
+}
+
+TEST_CASE_FIXTURE(held_node, "a client that half-closes during a probe that finds data takes none") {
+  send(first, "BLPOP q 0");
+  apply_remote("RPUSH q a");
+  receive(first, "", true);
+  step();
+  CHECK(is_closed(first));
+  CHECK(in_flight() == "");
+}
+
+TEST_CASE("a shutdown closes the connection of a blocked client, and makes up no reply") {
+  for (const std::string blocking :
+       {"BLPOP q 0", "BRPOP q 100", "BLMOVE q r LEFT LEFT 0", "BZPOPMIN q 0", "BLMPOP 0 1 q LEFT",
+        "XREAD BLOCK 0 STREAMS x $", "XREADGROUP GROUP g c BLOCK 0 STREAMS x >"}) {
+    CAPTURE(blocking);
+    test::node_fixture node;
+    node.apply_remote("XGROUP CREATE x g $ MKSTREAM");
+    CHECK(node.send(node.first, "PING;" + blocking + ";SET behind 1") == "PONG");
+    node.send(node.second, "SUBSCRIBE news");
+    node.hold();
+    node.send(node.third, blocking); // it has not blocked yet
+    node.drain();
+    node.step_all();
+    for (const auto client : {node.first, node.second, node.third}) {
+      CHECK(node.read(client) == "");
+      CHECK(node.is_closed(client));
+    }
+    CHECK(node.in_flight() == "");
+  }
+}
+
+TEST_CASE_FIXTURE(held_node, "a shutdown delivers an element that a forwarded retry takes") {
+  block(first, "BLPOP q 0");
+  apply_remote("RPUSH q a");
+  drain();
+  step();
+  CHECK(read(first) == element_a);
+  CHECK(is_closed(first));
 }
 
 TEST_CASE_FIXTURE(held_node, "a client that is killed during its probe consumes no element") {

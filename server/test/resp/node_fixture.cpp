@@ -50,6 +50,12 @@ void node_fixture::resume_reading(client id) {
   on_socket_event(resp::socket_written{id});
 }
 
+void node_fixture::drain() {
+  frontend_.begin_drain();
+  frontend_.flush();
+  run_until_idle();
+}
+
 // ---- in place of the client network actor
 
 void node_fixture::on_socket_event(resp::socket_event event) {

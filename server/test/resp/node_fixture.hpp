@@ -19,6 +19,7 @@ struct fake_sockets : resp::client_sockets {
     output[to] += chunk.bytes();
     return !stalled.contains(to);
   }
+  bool has_peer_closed(resp::client_id id) override { return closed.contains(id); }
   void half_close(resp::client_id id) override { half_closed.insert(id); }
   void close(resp::client_id id) override { closed.insert(id); }
 
@@ -43,6 +44,8 @@ class node_fixture : public router_fixture {
   /// The client's unread replies, formatted by `format_reply` and separated by `; `.
   std::string read(client from);
   std::string read_bytes(client from) { return std::exchange(sockets_.output[from], {}); }
+  /// As on SIGTERM.
+  void drain();
   /// The client stops reading, until `resume_reading`.
   void stall(client id) { sockets_.stalled.insert(id); }
   /// Precondition: a write to the client has stalled.

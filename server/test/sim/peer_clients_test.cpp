@@ -80,19 +80,26 @@ TEST_CASE_FIXTURE(spread_clients, "peers: the clients of a partitioned node drop
   isolate({lost});
   subscribe(other);
   send(leaving, "UNSUBSCRIBE\r\n");
-  const auto refused = submit(lost, "SUBSCRIBE c");
   CHECK(!is_listed(other, client));
   run_for(3s);
   CHECK(subscribers(other) == 1);
   CHECK(subscribers(lost) == 1);
-  CHECK(await_reply(refused).starts_with("-CLUSTERDOWN"));
-  CHECK_FALSE(sockets().is_connected(refused));
-  heal();
+  heal(); // before the node closes the connections of its subscribers
   run_for(5s);
   CHECK(subscribers(other) == 2);
   CHECK(subscribers(other, "d") == 0);
   CHECK(subscribers(lost) == 2);
   CHECK(is_listed(other, client));
+}
+
+TEST_CASE_FIXTURE(spread_clients, "peers: a partitioned node refuses a new subscriber") {
+  const auto lost = follower();
+  isolate({lost});
+  const auto refused = submit(lost, "SUBSCRIBE c");
+  run_for(3s);
+  CHECK(subscribers(lost) == 0);
+  CHECK(await_reply(refused).starts_with("-CLUSTERDOWN"));
+  CHECK_FALSE(sockets().is_connected(refused));
 }
 
 TEST_CASE_FIXTURE(spread_clients, "peers: a restarted node has lost its clients, and counts the others'") {

@@ -183,7 +183,8 @@ TEST_CASE_FIXTURE(readonly_fixture,
   CHECK(ask(client, "GET k", 10s).starts_with('-'));
   heal();
   run_for(10s);
-  CHECK(ask(client, "GET k") == bulk("new"));
+  const auto next_client = connect_readonly(replica); // the node has closed the first connection
+  CHECK(ask(next_client, "GET k") == bulk("new"));
 }
 
 TEST_CASE_FIXTURE(readonly_fixture, "a node that has missed its removal refuses stale reads") {
