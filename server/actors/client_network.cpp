@@ -104,6 +104,8 @@ void client_network::end_event() {
     hooks_.on_users_changed(users);
   }
   frontend_.flush();
+  if (frontend_.has_written_pops())
+    frontend_.confirm_pops(to_micros(now()));
   send_to_peers();
   for (const auto& [limit, text] :
        frontend_.server().node().disconnections().take_lines(frontend_.server().now()))

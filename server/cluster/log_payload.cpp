@@ -49,7 +49,8 @@ bool is_valid_write(const log_payload& write) {
 /// The other operations have effects that belong to a whole entry, such as a checksum at its index.
 bool may_be_in_batch(const operation& op) {
   return std::holds_alternative<run_command>(op) || std::holds_alternative<run_transaction>(op) ||
-         std::holds_alternative<script_effects>(op) || std::holds_alternative<relay_publication>(op);
+         std::holds_alternative<script_effects>(op) || std::holds_alternative<relay_publication>(op) ||
+         std::holds_alternative<settle_pops>(op);
 }
 
 /// The first byte of an entry's data.

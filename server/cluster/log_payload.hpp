@@ -15,6 +15,7 @@
 #include "protocol/types.hpp"
 #include "server/cluster/blocking_phase.hpp"
 #include "server/cluster/disk_level.hpp"
+#include "server/cluster/pop_id.hpp"
 #include "server/cluster/script_effects.hpp"
 #include "server/cluster/setting.hpp"
 #include "server/cluster/shards/shard_changes.hpp"
@@ -103,6 +104,15 @@ struct change_settings {
   TROUPE_CODED_FIELDS("change_settings", 5, settings, only_if_unset, origin);
 };
 
+/// Ends held pops (decision 54). It replies OK, also if some have already ended.
+struct settle_pops {
+  static constexpr std::size_t max_count = 16'384; ///< of each list, so that the entry stays small
+
+  std::vector<pop_id> confirmed = {}; ///< their replies were sent, so their elements are dropped
+  std::vector<pop_id> returned = {};  ///< their elements go back to their keys
+  TROUPE_CODED_FIELDS("settle_pops", 14, confirmed, returned);
+};
+
 // ---- administrative operations
 
 /// Makes the payload's session the member's current one, unless its session is no longer `replaces`.
@@ -184,7 +194,7 @@ using operation =
     std::variant<run_command, run_transaction, watch_keys, get_settings, change_settings, script_effects,
                  open_session, add_member, replace_member, update_address, remove_member, request_transfer,
                  set_clock_offset, request_checksum, read_barrier, check_no_writes, found_cluster,
-                 change_shard, relay_publication, read_slot>;
+                 change_shard, relay_publication, read_slot, settle_pops>;
 
 /// Whether the operation applies to the cluster metadata instead of the keyspace.
 template <class Operation>
@@ -197,9 +207,10 @@ concept one_of_types = (std::is_same_v<T, Candidates> || ...);
 /// `store::authorize` does not compile. The two reads tell a client nothing, and the leader creates
 /// `script_effects` for a caller that it has authorized at the same position of the log.
 template <class Operation>
-concept internal_operation = one_of_types<Operation, read_barrier, check_no_writes, script_effects,
-                                          open_session, add_member, replace_member, update_address,
-                                          set_clock_offset, found_cluster, change_shard, relay_publication>;
+concept internal_operation =
+    one_of_types<Operation, read_barrier, check_no_writes, script_effects, open_session, add_member,
+                 replace_member, update_address, set_clock_offset, found_cluster, change_shard,
+                 relay_publication, settle_pops>;
 
 /// Null unless the operation has an `origin`.
 const operation_origin* origin_of(const operation& op);
@@ -237,8 +248,8 @@ struct payload_header {
 raft::entry_data encode_payload(const log_payload& payload);
 
 /// Encodes one write as `encode_payload` does, and several as a batch. A batch is valid if it has at most
-/// `max_batch_writes` commands, transactions, errors or relayed publications. Precondition: there is a write;
-/// those of a batch need no trial, and have consecutive sequence numbers in one session.
+/// `max_batch_writes` commands, transactions, errors, relayed publications or `settle_pops`. Precondition:
+/// there is a write; those of a batch need no trial, and have consecutive sequence numbers in one session.
 raft::entry_data encode_writes(std::span<const log_payload> writes);
 
 /// Returns the writes of an entry, in order. There are none in Raft's own entries, and none if any part is

@@ -1,6 +1,7 @@
 #pragma once
 // What a reply means. The server decides by this; the reply's bytes are only for the client.
 
+#include "server/cluster/pop_id.hpp"
 #include "server/cluster/shards/slot_table.hpp"
 
 #include <cstdint>
@@ -57,11 +58,16 @@ struct misdirected {
   bool retries_here = false;
 };
 
+/// The reply has popped elements, which the store holds until this node settles the pop.
+struct pop_held {
+  pop_id id = 0;
+};
+
 } // namespace outcomes
 
 using outcome = std::variant<outcomes::succeeded, outcomes::failed, outcomes::transaction_aborted,
                              outcomes::transaction_executed, outcomes::key_versions,
-                             outcomes::scripts_checked, outcomes::misdirected>;
+                             outcomes::scripts_checked, outcomes::misdirected, outcomes::pop_held>;
 
 /// Returns null unless the whole request has failed.
 inline const outcomes::failed* failure_of(const outcome& result) {

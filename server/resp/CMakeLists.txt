@@ -12,6 +12,7 @@ troupe_library(troupe_resp INSTALL
     clients/barrier_waiters.cpp
     clients/client_list.cpp
     clients/monitor_feed.cpp
+    clients/pop_tracker.cpp
     clients/role_change_closer.cpp
     clients/statistics.cpp
     commands/acl_commands.cpp

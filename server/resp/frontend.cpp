@@ -126,6 +126,12 @@ void frontend::close_data_clients() {
 }
 
 void frontend::on_response(store_reply& reply) {
+  if (reply.key.client == pop_tracker::own_id)
+    return pops_.on_reply(reply.key.ticket, cluster::failure_of(reply.outcome) != nullptr, !is_draining_);
+  if (const auto* const held = std::get_if<cluster::outcomes::pop_held>(&reply.outcome)) {
+    const auto* const receiver = find(reply.key.client);
+    pops_.on_held(receiver != nullptr ? &receiver->connection : nullptr, reply.key.ticket, held->id);
+  }
   if (!receiver_counts_.empty())
     reply.bytes = with_receiver_counts(reply.bytes);
   if (auto* const receiver = find(reply.key.client);
@@ -264,6 +270,7 @@ void frontend::on_response(const keyspace_activity& activity) {
 }
 
 void frontend::send_requests() {
+  pops_.submit();
   const auto current = data_.router_settings();
   if (backend_.has_requests() || current != sent_settings_)
     sink_({sent_settings_ = current, backend_.take_requests()});
@@ -318,7 +325,10 @@ void frontend::flush(client_id id) {
   if (woken == nullptr)
     return;
   auto& connection = woken->connection;
-  while (!woken->is_writing && connection.output.has_output()) {
+  while (!woken->is_writing) {
+    pops_.on_writable(connection);
+    if (!connection.output.has_output())
+      break;
     if (data_.router_settings() != sent_settings_) // the router must know of a change before the client does
       send_requests();
     next_output(woken->server, connection, woken->chunk);
@@ -329,6 +339,7 @@ void frontend::flush(client_id id) {
   closer_.check(connection, woken->is_reading);
   if (connection.is_closed() || (!woken->is_writing && connection.is_finished())) {
     closer_.close_socket(connection, woken->is_reading);
+    pops_.on_removed(id);
     woken->server.remove(connection);
     clients_.erase(id);
     backend_.wake(id); // another round, in which the clients that wait for its memory can go on
@@ -349,9 +360,9 @@ void frontend::begin_drain() {
 }
 
 bool frontend::is_idle() const {
-  return std::all_of(clients_.begin(), clients_.end(), [](const auto& entry) {
-    return !entry.second.is_writing && entry.second.connection.output.replies.is_empty();
-  });
+  return pops_.is_idle() && std::all_of(clients_.begin(), clients_.end(), [](const auto& entry) {
+           return !entry.second.is_writing && entry.second.connection.output.replies.is_empty();
+         });
 }
 
 } // namespace troupe::resp

@@ -1,6 +1,7 @@
 #pragma once
 // All client connections of a node: the state of the client network actor, without CAF.
 
+#include "server/resp/clients/pop_tracker.hpp"
 #include "server/resp/clients/role_change_closer.hpp"
 #include "server/resp/server_state.hpp"
 
@@ -26,7 +27,7 @@ class frontend {
   void update_time(monotonic_micros now);
   monotonic_micros next_deadline() const {
     return std::min({data_.next_deadline(), sentinel_.next_deadline(), backend_.barriers().next_deadline(),
-                     closer_.next_deadline()});
+                     closer_.next_deadline(), pops_.next_deadline()});
   }
 
   void on_socket_event(socket_event& event);
@@ -41,7 +42,11 @@ class frontend {
   /// Sends the new requests, writes output, requests input, and closes finished connections.
   void flush();
 
-  /// Whether all replies have been written.
+  /// If `flush` has written replies to held pops, pass a new reading of the clock to `confirm_pops`.
+  bool has_written_pops() const { return pops_.has_written_replies(); }
+  void confirm_pops(monotonic_micros now) { pops_.confirm_written(now); }
+
+  /// Whether all replies have been written, and their pops are confirmed.
   bool is_idle() const;
   /// The state of the data service, as opposed to the Sentinel port.
   server_state& server() { return data_; }
@@ -99,6 +104,7 @@ class frontend {
   server_state data_;
   server_state sentinel_;
   role_change_closer closer_{data_.settings(), backend_, data_.clients(), sockets_};
+  pop_tracker pops_{backend_, sockets_};
   std::unordered_map<client_id, client> clients_;
   std::vector<client_id> woken_;
   store::user_table_ptr checked_users_;         ///< that the logins were last checked against

@@ -49,6 +49,7 @@ struct node_stats {
     std::uint64_t resident = 0;
   } allocator;
   std::uint64_t lazy_free_objects = 0;
+  std::uint64_t held_pops = 0;               ///< see `redeliver-pops`
   std::uint64_t disk_available = UINT64_MAX; ///< including what the node can delete; the default: no limit
   std::uint64_t disk_reserve = 0;            ///< with less available, the node is low on space
   std::uint64_t dropped_log_lines = 0;

@@ -245,6 +245,9 @@ void set_events(settings& config, std::string_view value) {
       config.keyspace_events += letter;
 }
 
+std::string get_redelivered_keys(const settings& config) { return config.redelivered_keys; }
+void set_redelivered_keys(settings& config, std::string_view value) { config.redelivered_keys = value; }
+
 std::string get_percentiles(const settings& config) {
   return fmt::format("{}", fmt::join(config.latency_percentiles, " "));
 }
@@ -336,6 +339,9 @@ constexpr parameter rows[] = {
      choice<&settings::read_consistency, read_consistency::quorum, read_consistency::lease>("{quorum,lease}"),
      "how the leader confirms that it still leads before a read: by asking a majority, or by a lease, which "
      "is faster but relies on the rate of the nodes' clocks"},
+    {store::redeliver_pops_setting, cluster_wide, {"PATTERN...", get_redelivered_keys, set_redelivered_keys},
+     "the lists and sorted sets whose popped elements are delivered at least once, and may be delivered twice "
+     "after a failure; glob patterns, separated by spaces", "none"},
     {store::default_password_setting, password, {"PASSWORD"},
      "the password of user default. CONFIG GET returns an empty string, because only a hash is kept. At "
      "startup, use --password-file or TROUPE_PASSWORD instead", "none"},

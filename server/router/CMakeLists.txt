@@ -12,6 +12,7 @@ troupe_library(troupe_router INSTALL
     clients/client_reads.cpp
     clients/client_service.cpp
     clients/data_exports.cpp
+    clients/pop_returner.cpp
     clients/publication_relay.cpp
     clients/response_builder.cpp
     clients/withheld_replies.cpp

@@ -173,6 +173,7 @@ void core::on_state_changed() {
     stop_soon("another node is using this node's identity: was the data directory copied?");
   if (max_pause() != reported_max_pause_) // before a script makes use of a longer timeout
     report_progress();
+  monitor_.on_state_changed();
   publish_members();
   try_to_lead();
   update_loading();

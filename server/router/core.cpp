@@ -161,6 +161,7 @@ void core::handle(const cluster::notice_received& received) {
         if (monitor_.on_report(received.from, received.address, report))
           on_status_changed();
         disk_.on_peer_space(received.from, report);
+        clients_.pops().on_report(received.from, report.applied);
         replication_.members.notify_if_removed(received.from);
         snapshots_.update(); // the peer may have finished its own
         replication_.leader.on_space_changed();
@@ -233,6 +234,7 @@ void core::do_housekeeping() {
   tracer_.check_timeout();
   scripts_.check_kill_timeouts();
   clients_.exports().check_timeouts();
+  clients_.pops().check();
   report_progress();
   effects_.needs_storage_stats = true;
   effects_.status = make_status();

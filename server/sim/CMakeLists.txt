@@ -6,6 +6,7 @@ troupe_library(troupe_server_sim INSTALL PRECOMPILE caf
     acl_workloads.cpp
     cache_workload.cpp
     client_workloads.cpp
+    job_queue_workload.cpp
     key_workloads.cpp
     messaging_workloads.cpp
     random_requests.cpp

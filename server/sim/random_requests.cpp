@@ -135,6 +135,10 @@ class request_source {
       workload.pipeline = local_pipeline();
     return workload;
   }
+  /// Whether a workload can rely on its keys and its SELECT.
+  bool keeps_reserved_keys() const {
+    return !may_flush_all_ && std::ranges::count(workloads_, workload_kind::slow_script) == 0;
+  }
 
  private:
   /// Any command may get -BUSY, even SELECT. The other workloads would then check the wrong keys.
@@ -293,6 +297,23 @@ void add_read_back_clients(const schedule& plan, std::vector<planned_request>& a
   }
 }
 
+/// A pop is held for only a few milliseconds, so workers on all nodes start just before some of the faults.
+void add_job_workers(const schedule& plan, std::vector<planned_request>& all) {
+  constexpr std::uint64_t job_queue_rng_stream = 354;
+  constexpr std::size_t bursts = 3;
+  random_source rng(plan.seed, job_queue_rng_stream);
+  if (!plan.faults.empty() && !rng.bernoulli(0.3))
+    return;
+  for (std::size_t n = 0; n < bursts; ++n) {
+    const auto at = plan.faults.empty() ? uniform(rng, 0ms, plan.fault_phase) : rng.pick(plan.faults).at;
+    for (std::size_t node = 0; node < plan.setup.replicas; ++node) {
+      all.push_back(plan_request(rng, plan, std::max<duration>(at - 50ms, 0ms),
+                                 {workload_kind::job_queue, {}, 0, 70ms}));
+      all.back().to = replica_id{static_cast<std::uint16_t>(node)};
+    }
+  }
+}
+
 } // namespace
 
 void set_random_server_setup(random_source& rng, schedule& plan) {
@@ -353,6 +374,8 @@ std::vector<planned_request> random_server_requests(random_source& rng, const sc
     all.front().workload = planned_workload{workload_kind::slow_reader, {}, workload_of(all.front()).seed};
   add_steady_clients(plan, all);
   add_read_back_clients(plan, all);
+  if (source.keeps_reserved_keys())
+    add_job_workers(plan, all);
   std::ranges::stable_sort(all, {}, &planned_request::at);
   for (std::size_t i = 0; i < all.size(); ++i)
     all[i].number = i;

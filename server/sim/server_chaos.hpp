@@ -38,6 +38,7 @@ enum class workload_kind {
   revocation,
   repeat,
   read_back,
+  job_queue,
   disconnect,
 };
 
@@ -45,7 +46,7 @@ struct planned_workload {
   workload_kind kind = workload_kind::pipeline;
   std::vector<command> pipeline{}; ///< for pipeline, local_commands, repeat and disconnect
   std::uint64_t seed = 0;          ///< of the workload's own choices
-  duration length{0};              ///< for repeat
+  duration length{0};              ///< for repeat and job_queue
 };
 
 // These two throw std::bad_any_cast unless the schedule's target is `server_target`.

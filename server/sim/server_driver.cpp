@@ -59,6 +59,8 @@ task start_workload(conversation self) {
     return run_repeat(std::move(self));
   case workload_kind::read_back:
     return run_read_back(std::move(self));
+  case workload_kind::job_queue:
+    return run_job_queue(std::move(self));
   case workload_kind::disconnect:
     break;
   }
@@ -73,7 +75,9 @@ std::size_t count_pending(std::list<task>& tasks) {
 class server_driver final : public cluster_driver {
  public:
   server_driver(const schedule& plan, trace::recorder* recorder, note_logger log)
-      : seed_(plan.seed), cluster_(cluster_options_of(plan, recorder)),
+      : seed_(plan.seed),
+        has_faults_(!plan.faults.empty() || settings_of(plan).origin == cluster_origin::growth),
+        cluster_(cluster_options_of(plan, recorder)),
         nodes_(context_, {plan.seed, repair_rng_stream}, std::move(log)) {}
 
   node_driver& nodes() override { return nodes_; }
@@ -135,6 +139,7 @@ class server_driver final : public cluster_driver {
                                               return probe_service(context_, {}, {seed_, driver_rng_stream});
                                             },
                                             [this] { return check_counters(context_); },
+                                            [this] { return check_jobs(context_, has_faults_); },
                                             [this] { return check_subscriber_counts(context_); },
                                             [this] { return check_active_expiry(context_); }};
     for (const auto& start : checks)
@@ -147,6 +152,7 @@ class server_driver final : public cluster_driver {
   }
 
   std::uint64_t seed_;
+  bool has_faults_; ///< growing restarts a node
   server_cluster cluster_;
   workload_context context_{cluster_};
   server_nodes nodes_;

@@ -81,7 +81,8 @@ bool is_refused(const cluster::operation& op) {
 bool exceeds_maxmemory_at(const store::keyspace_state& state, wall_time time) {
   if (state.limits.maxmemory == 0)
     return false;
-  auto sum = state.scripts.used_bytes() + state.libraries.used_bytes() + state.users->used_bytes();
+  auto sum = state.scripts.used_bytes() + state.libraries.used_bytes() + state.users->used_bytes() +
+             state.pops.used_bytes();
   for (const auto& database : state.databases)
     for (const auto& [key, item] : database.items())
       sum += deadline(*item) > std::max(time, state.shared.now) ? database.used_bytes(key.view()) : 0;
@@ -255,6 +256,8 @@ void server_history::on_requests(const std::string& session, const resp::request
   clock_readings_.try_emplace(now, logical_clock_);
   for (const auto& any : batch.requests)
     if (const auto* const request = std::get_if<cluster::store_request>(&any)) {
+      if (std::holds_alternative<cluster::settle_pops>(request->operation)) // no client has sent it
+        continue;
       // WATCH may follow its read with a write under the same ticket. Only the write appears in the log.
       if (const auto earlier = by_key_.find(request->key); earlier != by_key_.end())
         observations_[earlier->second.index].id.mid += " (first part)";
@@ -293,7 +296,8 @@ std::string server_history::on_responses(const std::string& session, const resp:
     const bool has_given_up = as_blocking(request_of(op).operation) &&
                               (bytes == resp::block_timeout_reply || bytes.starts_with("-UNBLOCKED client"));
     op.has_no_effect = has_given_up || is_misdirected(reply->outcome) || bytes.starts_with("-CLUSTERDOWN") ||
-                       bytes.starts_with("-MASTERDOWN") || lacks_room(bytes);
+                       bytes.starts_with("-MASTERDOWN") || lacks_room(bytes) ||
+                       bytes.starts_with("-ERR redeliver-pops can be set only");
     if (op.has_no_effect || bytes.starts_with("-TIMEOUT"))
       continue;
     op.return_time = ++logical_clock_;

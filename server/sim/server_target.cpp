@@ -11,11 +11,11 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr std::array<std::string_view, 23> workload_names{
+constexpr std::array<std::string_view, 24> workload_names{
     "pipeline",      "local commands", "counter",     "lock",      "read and write", "watch",
     "stale reads",   "scripts",        "slow script", "produce",   "consume",        "wait forever",
     "pause clients", "publish",        "subscribe",   "cache",     "slow reader",    "oversized command",
-    "permissions",   "revocation",     "repeat",      "read back", "disconnect"};
+    "permissions",   "revocation",     "repeat",      "read back", "job queue",      "disconnect"};
 static_assert(workload_names.size() == static_cast<std::size_t>(workload_kind::disconnect) + 1);
 
 class redis_server final : public target {

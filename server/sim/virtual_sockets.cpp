@@ -115,6 +115,8 @@ bool virtual_sockets::write(client_id client, resp::output_chunk& chunk) {
   };
   const auto bytes = chunk.bytes();
   connection.unread_bytes += bytes.size();
+  if (connection.recorded_output != nullptr && !connection.has_input_ended)
+    *connection.recorded_output += bytes;
   if (!connection.has_input_ended && !network_.send(connection.to_client, "replies", bytes, deliver))
     reset(client);
   if (!connection.has_input_ended && connection.unread_bytes <= socket_buffer_bytes)

@@ -32,6 +32,10 @@ class virtual_sockets final : private resp::client_sockets {
   /// Called, outside of any actor, when data arrives or the connection ends. Null removes the callback.
   void on_readable(client_id client, std::function<void()> callback);
   void disconnect(client_id client);
+  /// Appends what the server writes while it cannot know that the client has left, even if that never
+  /// arrives.
+  /// @param copy  must live as long as the cluster runs
+  void record_output(client_id client, std::string& copy) { sockets_.at(client).recorded_output = &copy; }
 
   // ---- the server's side
 
@@ -53,6 +57,7 @@ class virtual_sockets final : private resp::client_sockets {
     std::string input{};
     bool has_input_ended = false;
     std::size_t unread_bytes = 0; ///< written by the server, and not yet read by the client
+    std::string* recorded_output = nullptr;
     // The client's end.
     bool is_connected = false;
     std::string output{};

@@ -50,12 +50,18 @@ struct subscriber {
   bool is_connected = true;
 };
 
+struct job_ledger {
+  std::vector<std::string> acknowledged;
+  std::list<std::string> sent; ///< to each worker; see `virtual_sockets::record_output`
+};
+
 /// What the workloads of a run share. Must outlive them.
 struct workload_context {
   server_cluster& cluster;
   counter_bounds transactions{};       ///< increments by WATCH and MULTI
   counter_bounds increments{};         ///< increments by INCR
   std::int64_t acknowledged_count = 0; ///< the highest value that INCR has returned in `run_stale_reads`
+  job_ledger jobs{};
   std::list<lock_attempt> locks{};
   std::map<client_id, blocked_client> blocked{};
   std::list<subscriber> subscribers{};
@@ -150,6 +156,14 @@ task run_slow_script(conversation self);
 task await_end_of_scripts(workload_context& context);
 void check_aborted_scripts(workload_context& context,
                            const std::vector<server_history::logged_publication>& log);
+
+// ---- `redeliver-pops`
+
+/// Pushes and pops jobs as fast as it can, and sometimes leaves without a reply.
+task run_job_queue(conversation self);
+/// Each acknowledged job is still queued, or a live node has sent it to a worker that had not left. Needs a
+/// healthy cluster without other clients.
+task check_jobs(workload_context& context, bool may_repeat);
 
 // ---- blocking commands and Pub/Sub
 

@@ -26,6 +26,7 @@ troupe_library(troupe_store INSTALL
     commands/lcs.cpp
     commands/lists.cpp
     commands/pubsub.cpp
+    commands/redelivery.cpp
     commands/scan.cpp
     commands/scripting.cpp
     commands/set_operations.cpp
@@ -42,6 +43,7 @@ troupe_library(troupe_store INSTALL
     commands/zset_range.cpp
     databases/database.cpp
     databases/hash_expiry_index.cpp
+    databases/held_pops.cpp
     databases/item.cpp
     databases/item_table.cpp
     databases/keyspace_view.cpp

@@ -49,8 +49,7 @@ result keyspace::apply(const entry_stamp& entry, cluster::database_index databas
   reply out;
   retention_gauge retention(state_, out);
   begin_entry(entry.time, options, out);
-  seed_random(entry);
-  state_.entry_index = entry.index;
+  use_stamp(entry);
   make_room_for(op);
   const auto bytes_before = state_.allocated_bytes();
   const auto heap_before = state_.shared.gauges.heap_bytes();
@@ -82,7 +81,7 @@ cluster::operation keyspace::evaluate(const entry_stamp& entry, cluster::databas
   const reply none;
   retention_gauge retention(state_, none);
   begin_entry(entry.time, {}, none);
-  seed_random(entry);
+  use_stamp(entry);
   make_room_for(op);
   auto evaluated = evaluate_operation(state_, database, std::move(op));
   finish_entry();
@@ -119,10 +118,12 @@ result keyspace::read(cluster::database_index database, const cluster::operation
   return outcome;
 }
 
-void keyspace::seed_random(const entry_stamp& entry) {
+void keyspace::use_stamp(const entry_stamp& entry) {
   constexpr unsigned offset_shift = 56; // no index gets this large
   state_.rng_seed = entry.index.value ^ (std::uint64_t{entry.offset} << offset_shift);
   state_.rng_stream = entry.term.value;
+  state_.entry_index = entry.index;
+  state_.entry_session = entry.session;
 }
 
 void keyspace::begin_entry(wall_time now, const output_options& options, const reply& out) {
@@ -204,12 +205,14 @@ std::unique_ptr<snapshot_writer> keyspace::take_snapshot() {
 }
 
 std::unique_ptr<snapshot_writer> keyspace::take_backup() {
+  const provisional_return returned(state_);
   auto writer = std::make_unique<snapshot_serializer>(state_, open_view());
   writer->isolate_shard();
   return writer;
 }
 
 std::unique_ptr<keyspace_view> keyspace::open_view() {
+  const provisional_return returned(state_);
   return std::make_unique<keyspace_view>(state_.client_databases(), &state_.shared);
 }
 
@@ -228,6 +231,7 @@ void keyspace::load_snapshot(raft::snapshot_reader& reader) {
   state_.shard = std::move(loaded.shard);
   state_.scripts = std::move(loaded.scripts);
   state_.libraries = std::move(loaded.libraries);
+  state_.pops = std::move(loaded.pops);
   state_.users = std::move(loaded.users);
   state_.use_settings(loaded.settings);
   for (std::size_t n = 0; n < keyspace_state::db_count; ++n) {
@@ -241,6 +245,7 @@ void keyspace::discard_keys() {
     view->drop();
   state_.scripts = {};
   state_.libraries = {};
+  state_.pops = {};
   for (auto& database : state_.databases)
     database.clear();
 }
@@ -313,7 +318,7 @@ keyspace_data::keyspace_data() {
 keyspace_data::~keyspace_data() = default;
 
 std::size_t keyspace_data::allocated_bytes() const {
-  std::size_t sum = 0;
+  auto sum = pops.used_bytes();
   for (const auto& database : databases)
     sum += database.allocated_bytes();
   return sum;

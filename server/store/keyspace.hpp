@@ -3,6 +3,7 @@
 
 #include "protocol/state_machine.hpp"
 #include "server/cluster/log_payload.hpp"
+#include "server/store/commands/redelivery.hpp"
 #include "server/store/databases/keyspace_view.hpp"
 #include "server/store/databases/savepoint.hpp"
 #include "server/store/dispatch/write_class.hpp"
@@ -21,7 +22,8 @@ struct entry_stamp {
   log_index index;
   term_number term;
   wall_time time;
-  std::size_t offset = 0; ///< the number of writes that precede this one in the entry
+  std::size_t offset = 0;     ///< the number of writes that precede this one in the entry
+  std::string_view session{}; ///< of the write
 };
 
 /// Executes the commands registered in commands.hpp. Replies are RESP3; see reply.hpp.
@@ -47,6 +49,7 @@ class keyspace final : public snapshottable {
   void set_min_view_allowance(std::size_t bytes) { state_.shared.min_view_allowance = bytes; }
 
   savepoint make_savepoint() { return savepoint(state_); }
+  provisional_return return_pops_provisionally() { return provisional_return(state_); }
   /// Replaces the default, a `step_counting_host`. The host must outlive its use.
   void set_script_host(script_host& host) { state_.host = &host; }
   /// Applies an entry that has no operation for the keyspace. Returns the events of expired keys.
@@ -73,7 +76,8 @@ class keyspace final : public snapshottable {
   void use_version(std::uint32_t version) { state_.version = std::min(version, max_version_); }
 
   std::unique_ptr<snapshot_writer> take_snapshot() override;
-  /// Like `take_snapshot`, but a shard leaves out its staged keys, and its state is `isolated()`.
+  /// Like `take_snapshot`, but held elements are back in their keys. A shard leaves out its staged keys, and
+  /// its state is `isolated()`.
   std::unique_ptr<snapshot_writer> take_backup();
   std::unique_ptr<raft::snapshot_reader> make_snapshot_reader() const override;
   void load_snapshot(raft::snapshot_reader& reader) override;
@@ -82,7 +86,8 @@ class keyspace final : public snapshottable {
   void discard_keys();
   /// Frees about a millisecond's worth of deleted data. Returns false if there was none.
   bool free_step();
-  /// The keys that clients can see. The view must not outlive the keyspace.
+  /// The keys that clients can see, with the held elements back in them. The view must not outlive the
+  /// keyspace.
   std::unique_ptr<keyspace_view> open_view();
   /// Drops the views that the memory budget no longer allows. Applying an entry does that too.
   void limit_views() { keyspace_view::make_room(state_.shared, 0); }
@@ -97,7 +102,7 @@ class keyspace final : public snapshottable {
   const keyspace_state& state() const { return state_; }
 
  private:
-  void seed_random(const entry_stamp& entry);
+  void use_stamp(const entry_stamp& entry);
   void begin_entry(wall_time now, const output_options& options, const reply& out);
   std::vector<event> finish_entry(std::size_t added_bytes = 0);
   result run(cluster::database_index database, const cluster::operation& op, bool may_write,

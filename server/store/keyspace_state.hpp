@@ -7,6 +7,7 @@
 #include "server/cluster/shards/shard_state.hpp"
 #include "server/store/acl/user_table.hpp"
 #include "server/store/databases/database.hpp"
+#include "server/store/databases/held_pops.hpp"
 #include "server/store/dispatch/command_info.hpp"
 #include "server/store/limits/meter.hpp"
 #include "server/store/lua/engine.hpp"
@@ -55,6 +56,7 @@ struct keyspace_metadata {
   std::uint32_t version = latest_command_version; ///< the active command set version
   script_cache scripts;
   function_libraries libraries;
+  held_pops pops;
   user_table_ptr users = user_table::initial();
   settings_ptr settings = std::make_shared<replicated_settings>();
   apply_limits limits;            ///< a copy of those in `settings`
@@ -72,7 +74,7 @@ struct keyspace_data : keyspace_metadata {
 
   /// A shard has only database 0 for its clients; see slots/staging.hpp.
   std::span<const database> client_databases() const { return {databases.data(), shard ? 1 : db_count}; }
-  /// Of all databases, including the keys that have expired.
+  /// Of the held pops and all databases, including the keys that have expired.
   std::size_t allocated_bytes() const;
 
   db_context shared;
@@ -88,6 +90,8 @@ struct execution_state {
   script_request* running_request = nullptr; ///< null unless Lua may run
   retention_gauge* retention = nullptr;      ///< null unless an entry is being applied or tried
   log_index entry_index;                     ///< of the current write
+  std::string_view entry_session;            ///< of the current write
+  bool may_hold_pop = false; ///< the current write is a single command; see commands/redelivery.hpp
   /// RNG seed and stream: the position and term of the current write. Arbitrary for reads.
   std::uint64_t rng_seed = 0;
   std::uint64_t rng_stream = 0;

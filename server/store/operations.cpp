@@ -1,6 +1,7 @@
 #include "server/store/operations.hpp"
 
 #include "server/store/acl/authorization.hpp"
+#include "server/store/commands/redelivery.hpp"
 #include "server/store/databases/savepoint.hpp"
 #include "server/store/dispatch/commands.hpp"
 #include "server/store/keyspace_state.hpp"
@@ -209,6 +210,7 @@ struct operation_executor {
       throw command_error{std::string(oom_error)};
     if (is_write && returns_long_string(state, db_index, args))
       throw_limit_error(state.limits, reply_limit);
+    state.may_hold_pop = is_write;
     execute(state, db_index, args, is_write, is_write ? state.replicated : state.local, out);
   }
 
@@ -323,6 +325,12 @@ struct operation_executor {
     out.ok();
   }
 
+  void operator()(const cluster::settle_pops& op) const {
+    require_write();
+    settle(state, op);
+    out.ok();
+  }
+
   void operator()(const cluster::read_slot& op) const { reply_with_slot(state, op, out); }
 
   template <class Operation>
@@ -368,6 +376,7 @@ void begin_request(keyspace_state& state, bool may_write) {
 /// Returns the outcome of a blocking command.
 blocking_state end_request(keyspace_state& state) {
   state.meter = {};
+  state.may_hold_pop = false;
   return std::exchange(state.blocking, {});
 }
 

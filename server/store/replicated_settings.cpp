@@ -66,6 +66,8 @@ bool replicated_settings::set(std::string_view name, std::string_view value) {
     notifications_ = *classes;
   } else if (name == stale_reads_setting) {
     allows_stale_reads_ = equals_ignore_case(value, "yes");
+  } else if (name == redeliver_pops_setting) {
+    redelivered_keys_ = value;
   }
   values_.insert_or_assign(std::string(name), std::string(value));
   return true;

@@ -21,6 +21,8 @@ inline constexpr std::string_view default_password_setting = "requirepass";
 inline constexpr std::string_view node_memory_setting = "node-memory";
 /// `yes` lets each node serve the reads of READONLY connections from its own state.
 inline constexpr std::string_view stale_reads_setting = "stale-reads";
+/// Glob patterns, separated by spaces: the keys whose popped elements are delivered at least once.
+inline constexpr std::string_view redeliver_pops_setting = "redeliver-pops";
 
 /// The event classes in Redis's order. `A` is an alias for the first ten.
 inline constexpr std::string_view event_letters = "g$lshzxetdnKEm";
@@ -31,8 +33,9 @@ std::optional<event_classes> parse_event_classes(std::string_view letters);
 /// Returns null unless `name` is one of the `named_limits`.
 const named_limit* find_limit(std::string_view name);
 
-/// The parameters that have been set, as text. The store interprets the limits, the keyspace events and the
-/// read consistency. It only keeps the others, for the Redis protocol layer of each node.
+/// The parameters that have been set, as text. The store interprets the limits, the keyspace events, the
+/// read consistency and `redeliver-pops`. It only keeps the others, for the Redis protocol layer of each
+/// node.
 class replicated_settings {
  public:
   using value_map = std::map<std::string, std::string, std::less<>>;
@@ -53,6 +56,8 @@ class replicated_settings {
   const event_classes& notifications() const { return notifications_; }
   bool allows_stale_reads() const { return allows_stale_reads_; }
   store::read_consistency read_consistency() const { return read_consistency_; }
+  /// The value of `redeliver_pops_setting`.
+  std::string_view redelivered_keys() const { return redelivered_keys_; }
 
  private:
   void set_node_memory(std::uint64_t bytes);
@@ -63,6 +68,7 @@ class replicated_settings {
   event_classes notifications_;
   bool allows_stale_reads_ = false;
   store::read_consistency read_consistency_ = store::read_consistency::quorum;
+  std::string redelivered_keys_;
 };
 
 /// Never null. A change makes a new object, so savepoints and snapshots share the old one.

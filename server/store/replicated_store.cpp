@@ -63,9 +63,9 @@ applied_entry replicated_store::apply(const raft::entry& entry, const cluster::l
   const auto* const origin = cluster::origin_of(payload->operation);
   const bool is_denied = origin != nullptr && !is_permitted(*keyspace_.state().users, *origin);
   auto admin = is_denied ? std::nullopt : cluster_.apply(*payload);
+  const entry_stamp stamp{entry.index, entry.term, entry.time, offset, payload->id.session};
   if (!admin)
-    return {.result = keyspace_.apply({entry.index, entry.term, entry.time, offset}, payload->database,
-                                      payload->operation, options)};
+    return {.result = keyspace_.apply(stamp, payload->database, payload->operation, options)};
   // The first session pins the version. Until then, reads use the latest one.
   if (cluster_.version() != old_version || std::holds_alternative<cluster::open_session>(payload->operation))
     keyspace_.use_version(cluster_.version());
@@ -73,10 +73,19 @@ applied_entry replicated_store::apply(const raft::entry& entry, const cluster::l
   return {.is_skipped = admin->is_skipped,
           .result = {.reply = std::move(admin->reply),
                      .outcome = std::move(admin->outcome),
-                     .events = keyspace_.advance_time(entry.time, options)},
+                     .events = return_orphaned_pops(stamp, options)},
           .transferee = admin->transferee,
           .replaced = admin->replaced,
           .is_checksum_requested = admin->is_checksum_requested};
+}
+
+std::vector<event> replicated_store::return_orphaned_pops(const entry_stamp& entry,
+                                                          const output_options& options) {
+  auto ids = keyspace_.state().pops.select(
+      [this](const held_pop& pop) { return cluster_.find_by_session(pop.session) == nullptr; });
+  if (ids.empty())
+    return keyspace_.advance_time(entry.time, options);
+  return keyspace_.apply(entry, 0, cluster::settle_pops{.returned = std::move(ids)}, options).events;
 }
 
 raft::entry_data replicated_store::speculation::execute(const entry_stamp& entry, raft::entry_data write) {
@@ -87,7 +96,7 @@ raft::entry_data replicated_store::speculation::execute(const entry_stamp& entry
   const bool is_tried = !writes.empty() && writes.front().needs_trial && has_commands(writes.front());
   for (std::size_t offset = 0; offset < writes.size(); ++offset) {
     if (auto& next = writes[offset]; has_commands(next))
-      evaluate({entry.index, entry.term, entry.time, offset}, next);
+      evaluate({entry.index, entry.term, entry.time, offset, next.id.session}, next);
     else
       heap_growth_ += store_.apply(logged, &next, {.needs_reply = false}, offset).result.allocated_bytes;
     if (heap_growth_ >= max_speculation_bytes) // no trial follows that would depend on the rest
@@ -118,6 +127,7 @@ void replicated_store::speculation::evaluate(const entry_stamp& entry, cluster::
 }
 
 backup_view replicated_store::take_backup(log_index index, term_number term) {
+  const auto returned = keyspace_.return_pops_provisionally(); // they can add keys
   auto metadata = cluster_;
   metadata.force_new_cluster();
   cluster::backup_header header{metadata.members().front().id, index, term, metadata.time(),

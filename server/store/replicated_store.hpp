@@ -78,6 +78,10 @@ class replicated_store final : public snapshottable {
   std::uint64_t checksum() const;
 
  private:
+  /// The keyspace's part of an administrative operation: time advances, and the pops of the sessions that
+  /// have ended are returned.
+  std::vector<event> return_orphaned_pops(const entry_stamp& entry, const output_options& options);
+
   cluster::cluster_state cluster_;
   store::keyspace keyspace_;
 };

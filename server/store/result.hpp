@@ -86,8 +86,16 @@ struct command_executed {
 /// Some `command_executed` events were dropped because of their size.
 struct commands_omitted {};
 
-using event = std::variant<key_ready, all_keys_ready, notification, publication, messages_dropped,
-                           key_modified, all_keys_modified, command_executed, commands_omitted>;
+/// Held elements could not be returned, because their key now has another type.
+struct elements_discarded {
+  std::uint8_t database = 0;
+  std::string key; ///< only its start
+  std::size_t count = 0;
+};
+
+using event =
+    std::variant<key_ready, all_keys_ready, notification, publication, messages_dropped, key_modified,
+                 all_keys_modified, command_executed, commands_omitted, elements_discarded>;
 
 /// Bounds the memory of one entry's events. A subscriber that is sent this much at once is disconnected
 /// anyway.

@@ -103,6 +103,7 @@ void memory_section(const info_source& source, section_writer add) {
     add("mem_clients_normal", source.server->clients().memory());
   add("number_of_cached_scripts", stats.scripts)("number_of_functions", stats.functions);
   add("number_of_libraries", stats.libraries)("lazyfree_pending_objects", stats.lazy_free_objects);
+  add("held_pops", stats.held_pops);
 }
 
 /// A snapshot counts as a background save, and the Raft log as the append-only file.

@@ -74,7 +74,7 @@ void blocked_requests::serve_ready_keys() {
 void blocked_requests::on_result(cluster::request_key key, store::result result, instant now) {
   const auto found = waiters_.find(key);
   if (found == waiters_.end()) // it was cancelled while the attempt was in flight
-    return responses_.add_result(key, std::move(result));
+    return responses_.add_result(key, std::move(result), response_builder::reply_kind::write);
   auto& request = found->second;
   if (withheld_replies::is_misdirected(result)) {
     withheld_.add(key, std::move(result), now);

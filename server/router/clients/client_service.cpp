@@ -14,6 +14,8 @@ constexpr std::string_view cluster_down_error =
 constexpr std::string_view forming_error =
     "CLUSTERDOWN The nodes in --initial-cluster have not joined yet. This command has had no effect.";
 constexpr std::string_view loading_error = "LOADING Redis is loading the dataset in memory";
+constexpr std::string_view old_members_error =
+    "ERR redeliver-pops can be set only when all members support it: upgrade them first";
 constexpr duration timeout_check_interval = std::chrono::milliseconds(250);
 
 std::string_view no_effect_error(const context& node) {
@@ -69,6 +71,9 @@ void client_service::start_write(pending_request request) {
   if (const auto error = members_.exhausted_memory_error();
       error && kind.tolerated == cluster::disk_level::ok && store::max_growth(request.operation) > 0)
     return complete(request.from, store::result::error(*error));
+  if (state_.keyspace().state().version < store::redelivery_version &&
+      store::enables_redelivery(request.operation))
+    return complete(request.from, store::result::error(old_members_error));
   outbox_.add(std::move(request), context_.now(), kind);
 }
 
@@ -206,6 +211,11 @@ void client_service::after_apply(const cluster::write_id* own_id, applied_entry&
   auto write = own_id ? replication_.writes.on_applied(own_id->sequence, applied.is_skipped) : std::nullopt;
   if (shard_ && write && replication::key_of(write->request.from))
     relay_.on_client_write(applied.result.events);
+  if (!applied.result.events.empty())
+    pops_.on_events(applied.result.events);
+  if (const auto* const held = std::get_if<cluster::outcomes::pop_held>(&applied.result.outcome);
+      held && write)
+    pops_.on_held(held->id, !write->timed_out);
   if (write && !write->timed_out)
     complete(write->request.from, std::move(applied.result), response_builder::reply_kind::write);
   else
@@ -258,6 +268,7 @@ void client_service::after_snapshot_load() {
   publish_users();
   check_shard();
   blocked_.signal_all_keys_ready();
+  pops_.after_snapshot_load();
   const auto* const member = state_.cluster().find_by_session(context_.setup.session);
   // The snapshot contains these writes, but not their replies.
   while (member != nullptr && outbox_.has_in_flight() && outbox_.front().sequence <= member->last_sequence) {

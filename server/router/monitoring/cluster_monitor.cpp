@@ -138,6 +138,7 @@ resp::node_stats cluster_monitor::node_stats() const {
   stats.is_snapshotting = local_report_.is_snapshotting;
   stats.used_memory = keyspace.used_bytes();
   stats.script_memory = keyspace.state().scripts.used_bytes() + keyspace.state().libraries.used_bytes();
+  stats.held_pops = keyspace.state().pops.all().size();
   stats.lazy_free_objects = keyspace.state().shared.lazy_free.size();
   const auto& counters = keyspace.state().shared.counters;
   stats.counters = {counters.hits, counters.misses, counters.expired_keys, counters.expired_fields};
@@ -407,18 +408,32 @@ void cluster_monitor::update_addresses() {
 void cluster_monitor::propose_initial_settings() {
   if (are_initial_settings_settled_)
     return;
-  const auto& wanted = context_.setup.options.initial_settings;
+  auto wanted = context_.setup.options.initial_settings;
+  is_redelivery_postponed_ =
+      context_.state.cluster().version() < store::redelivery_version &&
+      std::erase_if(wanted, [](const auto& setting) { return store::enables_redelivery(setting); }) > 0;
   const auto& values = context_.state.keyspace().state().settings->values();
   if (!std::ranges::all_of(wanted, [&](const auto& setting) { return values.contains(setting.name); }))
     return writes_.add_own(cluster::by_node(cluster::change_settings{wanted, true}));
   if (!context_.has_session()) // this node may be replaying older values
     return;
+  if (is_redelivery_postponed_) {
+    if (!std::exchange(has_warned_of_postponement_, true))
+      context_.host.log(actors::log_level::warning,
+                        "--redeliver-pops takes effect once all members support it");
+    return;
+  }
   are_initial_settings_settled_ = true;
   for (const auto& [name, value] : wanted)
     if (values.at(name) != value)
       context_.host.log(actors::log_level::warning,
                         fmt::format("ignoring --{0} {1}: the cluster uses {2}; change it with CONFIG SET {0}",
                                     name, value, values.at(name)));
+}
+
+void cluster_monitor::on_state_changed() {
+  if (is_redelivery_postponed_ && context_.state.cluster().version() >= store::redelivery_version)
+    propose_initial_settings();
 }
 
 /// An absent member keeps its last report. If this node has none, the member may be the smallest, so the

@@ -54,6 +54,8 @@ class cluster_monitor {
   /// Proposes those of the command line until the cluster has them all, and then warns of those that differ.
   /// Call before the first write of a client, and then periodically.
   void propose_initial_settings();
+  /// Proposes `--redeliver-pops` as soon as all members support it.
+  void on_state_changed();
   /// Makes `node-memory` the memory of the smallest member. Call on a leader when it becomes ready, and then
   /// periodically.
   void propose_node_memory();
@@ -95,6 +97,8 @@ class cluster_monitor {
   cluster::link_monitor links_;
   bool has_been_ready_ = false;
   bool are_initial_settings_settled_ = false;
+  bool is_redelivery_postponed_ = false;
+  bool has_warned_of_postponement_ = false;
   cluster::status_report local_report_;
   replica_id last_leader_ = no_replica; ///< the current leader, or else the previous one
   log_index timed_checksum_;            ///< the checksum that `checksum_at_` refers to

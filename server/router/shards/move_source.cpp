@@ -49,6 +49,9 @@ void move_source::advance() {
     move_->stream.reset();
     return freeze();
   }
+  move_->is_awaiting_pops = !(can_continue && move_->stream->is_final_round) && must_await_pops();
+  if (move_->is_awaiting_pops)
+    return;
   if (!can_continue)
     begin_stream();
   end_round();
@@ -96,6 +99,16 @@ bool move_source::take_acknowledgement() {
     move_->last_progress_at = context_.now();
   }
   return stream.acknowledged == staged;
+}
+
+bool move_source::must_await_pops() const {
+  constexpr duration max_wait = std::chrono::milliseconds(500);
+  const auto is_in_slot = [this](const store::held_pop& pop) {
+    return cluster::slot_of(pop.key) == move_->move.slot;
+  };
+  return move_->move.phase == cluster::move_phase::frozen &&
+         context_.now() < move_->last_progress_at + max_wait &&
+         !state_.keyspace().state().pops.select(is_in_slot).empty();
 }
 
 void move_source::begin_stream() {

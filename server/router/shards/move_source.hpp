@@ -21,6 +21,8 @@ class move_source {
   void on_tick() { proposal_.on_tick(); }
   /// Call only on the leader of a shard.
   void advance();
+  /// Whether `advance` must be called after each entry.
+  bool is_awaiting_pops() const { return move_ && move_->is_awaiting_pops; }
   /// Call when the leader changes.
   void reset() {
     move_.reset();
@@ -47,6 +49,7 @@ class move_source {
     unsigned streams = 0;
     unsigned rounds = 0;   ///< of all streams, including those that were given up
     std::string refusal{}; ///< from the target
+    bool is_awaiting_pops = false;
   };
 
   /// Null unless the target's status names this move.
@@ -57,6 +60,8 @@ class move_source {
   bool is_target_too_old() const;
   /// Returns false if the target no longer has what it has acknowledged.
   bool take_acknowledgement();
+  /// Whether the last view of the slot should wait, because it would return what is about to be confirmed.
+  bool must_await_pops() const;
   void begin_stream();
   void freeze();
   /// Freezes the slot or begins the next round, if the current one is complete.

@@ -42,7 +42,7 @@ void shard_coordinator::on_unreachable(const cluster::shard_unreachable& failure
 
 void shard_coordinator::on_applied() {
   if (monitor_.view())
-    has_work_ |= monitor_.on_applied();
+    has_work_ |= monitor_.on_applied() || source_.is_awaiting_pops();
   else if (context_.state.keyspace().state().shard)
     context_.fail("this node's cluster is a shard: start it with --topology sharded");
 }

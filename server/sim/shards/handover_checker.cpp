@@ -124,8 +124,13 @@ void handover_checker::track_export(std::size_t shard, const cluster::shard_stat
     return;
   if (!before.outgoing || before.outgoing->id != out->id)
     self.outgoing = {.began = shards_[shard]->now(), .started_at = self.keys().shared.now};
-  if (out->phase == cluster::move_phase::frozen)
+  if (out->phase == cluster::move_phase::frozen) {
     self.outgoing.keys = image_of(self.keys(), out->slot);
+    for (const auto& [id, pop] : self.keys().pops.all()) {
+      self.outgoing.keys.erase(pop->key);
+      self.outgoing.unsettled_keys.insert(pop->key);
+    }
+  }
   if (out->phase != cluster::move_phase::released)
     return;
   self.outgoing.released_at = self.keys().shared.now;
@@ -159,6 +164,7 @@ std::string handover_checker::compare(const export_record& source, const ledger&
                        first.sent_at.ms, source.started_at.ms, source.released_at.ms);
   const auto shift = first.staged_at.ms - first.sent_at.ms;
   auto acquired = image_of(target.keys(), slot);
+  std::erase_if(acquired, [&](const auto& moved) { return source.unsettled_keys.contains(moved.first); });
   for (const auto& [key, frozen] : source.keys) {
     const auto found = acquired.extract(key);
     if (!found && (frozen.deadline <= source.released_at ||

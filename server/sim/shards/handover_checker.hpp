@@ -53,6 +53,8 @@ class handover_checker {
     wall_time started_at{}, released_at{};
     term_number release_term{};
     slot_image keys{};
+    /// Those with held pops then. Their value depends on whether a confirmation precedes the last view.
+    std::set<std::string> unsettled_keys{};
   };
   /// Chunk 0 of the current stream.
   struct import_record {

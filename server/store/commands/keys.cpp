@@ -145,11 +145,12 @@ void swapdb(command_context& ctx) {
     throw command_error{"ERR invalid first DB index"};
   if (!parse_integer(ctx[2]))
     throw command_error{"ERR invalid second DB index"};
-  auto& left = ctx.state().databases[db_index_arg(ctx, 1)];
-  auto& right = ctx.state().databases[db_index_arg(ctx, 2)];
-  if (&left == &right)
+  const auto left = db_index_arg(ctx, 1);
+  const auto right = db_index_arg(ctx, 2);
+  if (left == right)
     return ctx.out.ok();
-  left.swap_with(right);
+  ctx.state().databases[left].swap_with(ctx.state().databases[right]);
+  ctx.state().pops.swap_databases(left, right);
   ctx.out.ok();
 }
 
@@ -161,12 +162,14 @@ void check_flush_mode(const command_context& ctx) {
 void flushdb(command_context& ctx) {
   check_flush_mode(ctx);
   ctx.db().clear();
+  ctx.state().pops.erase_if([&](const held_pop& pop) { return pop.database == ctx.db_index(); });
   ctx.out.ok();
 }
 void flushall(command_context& ctx) {
   check_flush_mode(ctx);
   for (std::size_t n = 0; n < ctx.state().client_databases().size(); ++n)
     ctx.state().databases[n].clear();
+  ctx.state().pops = {};
   ctx.out.ok();
 }
 

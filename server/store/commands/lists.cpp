@@ -2,6 +2,7 @@
 
 #include "server/store/commands/arguments.hpp"
 #include "server/store/commands/blocking.hpp"
+#include "server/store/commands/redelivery.hpp"
 #include "server/store/commands/sampling.hpp"
 #include "server/store/dispatch/commands.hpp"
 #include "server/store/text/numbers.hpp"
@@ -19,6 +20,8 @@ side parse_side(const command_context& ctx, std::size_t index) {
     return side::right;
   throw command_error::syntax();
 }
+
+pop_end to_pop_end(side list_end) { return list_end == side::left ? pop_end::front : pop_end::back; }
 
 void push(list& elements, side list_end, std::string_view element) {
   elements.insert(list_end == side::left ? 0 : elements.size(), element);
@@ -57,6 +60,7 @@ void pop(command_context& ctx, side list_end) {
     throw command_error::wrong_arity(ctx.name());
   const auto count = ctx.size() == 3 ? ctx.unsigned_arg(2) : 1;
   auto elements = ctx.open_for_write<list>(ctx[1]);
+  hold_pop(ctx, ctx[1], to_pop_end(list_end), count);
   if (!elements.exists())
     ctx.size() == 3 ? ctx.out.null_array() : ctx.out.null();
   else if (ctx.size() == 3)
@@ -80,6 +84,7 @@ void multi_pop(command_context& ctx, std::size_t index) {
     return;
   }
   auto elements = ctx.open_for_write<list>(*key);
+  hold_pop(ctx, *key, to_pop_end(from), count);
   ctx.out.array(2);
   ctx.out.bulk(*key);
   pop_many(ctx, elements, from, count);
@@ -96,6 +101,7 @@ void blocking_pop(command_context& ctx, side list_end) {
     return;
   }
   auto elements = ctx.open_for_write<list>(*key);
+  hold_pop(ctx, *key, to_pop_end(list_end), 1);
   ctx.out.array(2);
   ctx.out.bulk(*key);
   ctx.out.bulk(pop(elements.mutate(), list_end));

@@ -2,6 +2,7 @@
 
 #include "server/store/commands/arguments.hpp"
 #include "server/store/commands/blocking.hpp"
+#include "server/store/commands/redelivery.hpp"
 #include "server/store/commands/sampling.hpp"
 #include "server/store/commands/scan.hpp"
 #include "server/store/commands/zset_range.hpp"
@@ -254,6 +255,8 @@ void zrangestore(command_context& ctx) {
   store_result(ctx, ctx[1], std::move(selected));
 }
 
+pop_end to_pop_end(bool from_end) { return from_end ? pop_end::back : pop_end::front; }
+
 /// Pops `count` members from one end, and appends each with its score to the reply.
 void pop_many(command_context& ctx, write_guard<sorted_set>& zset, bool from_end, std::size_t count) {
   for (std::size_t n = 0; n < count; ++n) {
@@ -271,6 +274,7 @@ void pop(command_context& ctx, bool from_end) {
   const auto count = ctx.size() == 3 ? ctx.unsigned_arg(2) : 1;
   auto zset = ctx.open_for_write<sorted_set>(ctx[1]);
   const auto popped = std::min(count, zset->size());
+  hold_pop(ctx, ctx[1], to_pop_end(from_end), popped);
   if (popped == 0)
     ctx.out.array(0);
   else
@@ -296,6 +300,7 @@ void multi_pop(command_context& ctx, std::size_t index) {
   }
   auto zset = ctx.open_for_write<sorted_set>(*key);
   const auto popped = std::min(count, zset->size());
+  hold_pop(ctx, *key, to_pop_end(from_end), popped);
   ctx.out.array(2);
   ctx.out.bulk(*key);
   ctx.out.array(popped);
@@ -316,6 +321,7 @@ void blocking_pop(command_context& ctx, bool from_end) {
     return;
   }
   auto zset = ctx.open_for_write<sorted_set>(*key);
+  hold_pop(ctx, *key, to_pop_end(from_end), 1);
   ctx.out.array(3);
   ctx.out.bulk(*key);
   pop_many(ctx, zset, from_end, 1);

@@ -110,6 +110,9 @@ class write_classifier {
 cluster::write_class classify_without_commands(const cluster::operation& op) {
   if (std::holds_alternative<cluster::relay_publication>(op))
     return {false, disk_level::ok, 1}; // as PUBLISH
+  if (const auto* const settled = std::get_if<cluster::settle_pops>(&op);
+      settled && settled->returned.empty())
+    return {false, disk_level::full, 1};
   if (const auto* const script = std::get_if<cluster::script_effects>(&op))
     return {false, tolerated_level(*script)};
   // A move must be able to end on a full disk, and also to start: it makes room.

@@ -78,6 +78,17 @@ void event_collector::report_omitted_commands() {
     add(commands_omitted{});
 }
 
+/// The pops of one key share an event, if they follow each other.
+void event_collector::report_discarded(std::size_t database, std::string_view key, std::size_t count) {
+  constexpr std::size_t max_key_bytes = 128;
+  key = key.substr(0, max_key_bytes);
+  auto* const last = events_.empty() ? nullptr : std::get_if<elements_discarded>(&events_.back());
+  if (last && last->database == database && last->key == key)
+    last->count += count;
+  else
+    add(elements_discarded{static_cast<std::uint8_t>(database), std::string(key), count});
+}
+
 bool event_collector::reserve_message(std::size_t text_bytes) {
   used_.message_bytes += sizeof(event) + text_bytes;
   return used_.message_bytes <= max_message_bytes;

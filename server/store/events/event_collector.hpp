@@ -36,6 +36,7 @@ class event_collector {
   /// These two also work in a read, without `begin`.
   void report(command_executed executed);
   void report_omitted_commands();
+  void report_discarded(std::size_t database, std::string_view key, std::size_t count);
   bool is_empty() const { return events_.empty(); }
   /// Call before each command of a transaction.
   void set_position(std::size_t in_transaction) { position_.in_transaction = in_transaction; }

@@ -27,7 +27,8 @@ oom_policy command_oom_policy(const keyspace_state& state, arg_span args) {
 } // namespace
 
 std::size_t used_bytes(const keyspace_state& state) {
-  std::size_t sum = state.scripts.used_bytes() + state.libraries.used_bytes() + state.users->used_bytes();
+  std::size_t sum = state.scripts.used_bytes() + state.libraries.used_bytes() + state.users->used_bytes() +
+                    state.pops.used_bytes();
   const bool has_expired_keys = state.shared.earliest_expiry <= state.shared.now;
   for (const auto& database : state.databases)
     sum += has_expired_keys ? database.used_bytes() : database.allocated_bytes();

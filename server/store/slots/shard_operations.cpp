@@ -21,7 +21,8 @@ command_error not_a_shard() { return {"ERR This instance has cluster support dis
 void check_first_change(const keyspace_data& state, const cluster::shard_change& change) {
   if (!std::holds_alternative<cluster::enable_slots>(change))
     throw not_a_shard();
-  if (std::ranges::any_of(state.databases, [](const database& db) { return db.size() > 0; }))
+  if (!state.pops.empty() ||
+      std::ranges::any_of(state.databases, [](const database& db) { return db.size() > 0; }))
     throw command_error{"ERR This cluster has keys, so it cannot become a shard; import them into a new one"};
 }
 
@@ -53,6 +54,13 @@ void stage_or_give_up(keyspace_state& state, cluster::shard_state& next, const c
   }
 }
 
+/// The target has the held elements too, back in their keys.
+void delete_slot(keyspace_data& state, cluster::hash_slot slot) {
+  state.databases[0].erase_slot(slot);
+  state.pops.erase_if([slot](const held_pop& pop) { return cluster::slot_of(pop.key) == slot; });
+  state.shared.events.invalidate_all_keys();
+}
+
 void change_keys(keyspace_state& state, cluster::transition& step, const cluster::shard_change& change) {
   switch (step.effect) {
   case cluster::key_effect::none:
@@ -68,8 +76,7 @@ void change_keys(keyspace_state& state, cluster::transition& step, const cluster
     return state.databases[0].replace_slot(state.shard->incoming.value().slot,
                                            state.databases[staging_database]);
   case cluster::key_effect::delete_slot:
-    state.databases[0].erase_slot(state.shard->outgoing.value().slot);
-    return state.shared.events.invalidate_all_keys();
+    return delete_slot(state, state.shard->outgoing.value().slot);
   }
 }
 

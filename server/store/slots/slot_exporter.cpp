@@ -2,6 +2,7 @@
 
 #include "protocol/stable_hasher.hpp"
 #include "server/store/acl/rules.hpp"
+#include "server/store/commands/redelivery.hpp"
 #include "server/store/databases/keyspace_view.hpp"
 #include "server/store/keyspace_state.hpp"
 #include "server/store/snapshots/value_format.hpp"
@@ -63,6 +64,11 @@ class member_writer {
 
 namespace {
 
+std::unique_ptr<round_view> open_round(keyspace_data& state, cluster::hash_slot slot) {
+  const provisional_return returned(state);
+  return std::make_unique<round_view>(state, slot);
+}
+
 /// The last matching command rule decides, so only neighbours with the same sign may change places.
 void sort_rules(acl_selector& selector) {
   std::ranges::sort(selector.keys, {}, &key_rule::pattern);
@@ -96,7 +102,7 @@ struct slot_exporter::rounds {
 
   rounds(keyspace_data& source, cluster::hash_slot exported, std::size_t max_bytes)
       : state(source), slot(exported), chunk_bytes(max_bytes),
-        current(std::make_unique<round_view>(source, exported)) {}
+        current(slot_export::open_round(source, exported)) {}
 
   bool has_record() const { return !record.empty() || unwritten; }
   bool has_keys() const { return current->peek() || (previous && previous->peek()); }
@@ -213,7 +219,7 @@ bool slot_exporter::is_round_complete() const { return rounds_->is_complete; }
 void slot_exporter::begin_round() {
   auto& self = *rounds_;
   expects(self.is_complete);
-  self.previous = std::exchange(self.current, std::make_unique<rounds::round_view>(self.state, self.slot));
+  self.previous = std::exchange(self.current, slot_export::open_round(self.state, self.slot));
   if (!is_dropped())
     self.previous->next = self.previous->keys.slot_items().begin();
   self.is_complete = false;

@@ -13,7 +13,8 @@ struct keyspace_data;
 
 /// Works in rounds, each on a copy-on-write view of the slot. The first has all keys. A later one has only
 /// those that have changed or gone since the view before it. Staging all chunks in order reproduces the last
-/// view. Only the keyspace's thread may use it, and not under a savepoint.
+/// view, in which held elements are back in their keys. Only the keyspace's thread may use it, and not under
+/// a savepoint.
 class slot_exporter {
  public:
   static constexpr std::size_t min_chunk_bytes = 8;

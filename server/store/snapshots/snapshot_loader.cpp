@@ -20,6 +20,11 @@ cluster::library_function read_function(snapshot_parser& in) {
 
 constexpr auto max_time_ms = static_cast<std::uint64_t>(max_wall_time.ms) - 1;
 
+wall_time read_stored_expiry(snapshot_parser& in) {
+  const auto ms = static_cast<std::int64_t>(in.number(max_time_ms));
+  return ms == 0 ? max_wall_time : wall_time{ms};
+}
+
 } // namespace
 
 std::optional<std::string> snapshot_loader::read(std::string_view chunk, bool is_last) {
@@ -69,6 +74,8 @@ void snapshot_loader::read_record() {
     return read_script();
   if (type == "library")
     return read_library();
+  if (type == "pop")
+    return begin_held_pop();
   begin_item(type);
 }
 
@@ -79,13 +86,12 @@ void snapshot_loader::begin_item(std::string_view type) {
   item loaded{std::move(*empty_value)};
   const auto database = in_.number(keyspace_state::db_count - 1, "database index out of range");
   loaded.version = in_.number(state_.shared.last_version, "key version out of range");
-  if (const auto expires_at = static_cast<std::int64_t>(in_.number(max_time_ms)); expires_at != 0)
-    loaded.expires_at.ms = expires_at;
+  loaded.expires_at = read_stored_expiry(in_);
   const auto key = state_.databases[database].hashed(in_.text());
   const auto members = read_value_header(loaded.value, in_);
   if (loaded.version == 0 || (loaded.expires_at <= state_.shared.now && !has_field_expiries(loaded)))
     in_.fail("expired or unversioned key");
-  if (database < database_ || (database == database_ && key_ && *key_ >= key))
+  if (pop_id_ != 0 || database < database_ || (database == database_ && key_ && *key_ >= key))
     in_.fail("key out of order");
   if (state_.shard && database != 0 && !may_be_staged(*state_.shard, database, key.bytes, loaded))
     in_.fail("staged key without its move");
@@ -94,15 +100,41 @@ void snapshot_loader::begin_item(std::string_view type) {
 
   key_ = hashed_key(key);
   database_ = database;
-  item_ = std::move(loaded);
+  begin_members(std::move(loaded), members);
+}
+
+void snapshot_loader::begin_held_pop() {
+  const auto id = in_.number(state_.shared.last_version, "pop id out of range");
+  held_pop pop;
+  pop.session = in_.text();
+  pop.database = in_.number(state_.client_databases().size() - 1, "database index out of range");
+  pop.key = in_.text();
+  pop.expires_at = read_stored_expiry(in_);
+  pop.end = in_.number(1) == 1 ? pop_end::back : pop_end::front;
+  const auto type = in_.text();
+  if (in_.stopped())
+    return;
+  if (id <= pop_id_ || (type != list::type_name && type != sorted_set::type_name))
+    return in_.fail("invalid held pop");
+  item loaded{make_value(type).value()};
+  const auto members = read_value_header(loaded.value, in_);
+  if (in_.stopped())
+    return;
+  pop_id_ = id;
+  pop_ = std::move(pop);
+  begin_members(std::move(loaded), members);
+}
+
+void snapshot_loader::begin_members(item empty, std::uint64_t count) {
+  item_ = std::move(empty);
   verifier_ = {};
-  members_left_ = members;
+  members_left_ = count;
   if (members_left_ == 0)
     finish_item();
 }
 
 bool snapshot_loader::has_contents() const {
-  return key_ || !state_.users->is_initial() ||
+  return key_ || pop_id_ != 0 || !state_.users->is_initial() ||
          state_.scripts.all().size() + state_.libraries.all().size() > 0;
 }
 
@@ -208,8 +240,13 @@ void snapshot_loader::read_member() {
 }
 
 void snapshot_loader::finish_item() {
-  if (mode_ == mode::load)
-    state_.databases[database_].append(*key_, std::move(item_));
+  auto pop = std::exchange(pop_, std::nullopt);
+  if (mode_ != mode::load)
+    return;
+  if (!pop)
+    return state_.databases[database_].append(*key_, std::move(item_));
+  pop->elements = std::move(item_.value);
+  state_.pops.add(pop_id_, std::move(*pop));
 }
 
 } // namespace troupe::store

@@ -35,9 +35,11 @@ class snapshot_loader final : public raft::snapshot_reader {
   void read_watch_marker();
   void read_touched_version();
   void read_settings();
-  /// Whether users, keys, scripts or libraries have been read.
+  /// Whether users, keys, held pops, scripts or libraries have been read.
   bool has_contents() const;
   void begin_item(std::string_view type);
+  void begin_held_pop();
+  void begin_members(item empty, std::uint64_t count);
   void read_member();
   void finish_item();
 
@@ -50,6 +52,8 @@ class snapshot_loader final : public raft::snapshot_reader {
 
   std::size_t database_ = 0; ///< the database of the current or most recent item
   std::optional<hashed_key> key_;
+  cluster::pop_id pop_id_ = 0;  ///< of the current or most recent held pop
+  std::optional<held_pop> pop_; ///< set while `item_` gathers its elements
   item item_;
   value_verifier verifier_;        ///< of `item_`
   std::uint64_t members_left_ = 0; ///< of a string: its bytes

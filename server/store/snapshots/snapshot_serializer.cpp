@@ -8,6 +8,10 @@ namespace troupe::store {
 
 namespace {
 
+std::uint64_t to_stored_expiry(wall_time time) {
+  return time == max_wall_time ? 0 : static_cast<std::uint64_t>(time.ms);
+}
+
 void write_settings(std::string& out, const replicated_settings& settings) {
   if (settings.values().empty())
     return;
@@ -49,8 +53,7 @@ std::uint64_t max_snapshot_bytes(const keyspace_state& state) {
   constexpr std::uint64_t metadata_bytes = 512;
   constexpr std::uint64_t marker_bytes = 40;
   std::uint64_t bytes = state.scripts.used_bytes() + state.libraries.used_bytes() + state.users->used_bytes();
-  for (const auto& database : state.databases)
-    bytes += database.allocated_bytes(); // with the expired hashes, which a snapshot includes
+  bytes += state.allocated_bytes(); // with the expired hashes, which a snapshot includes
   // Most data takes more room in memory. The worst exception is a packed sorted set, where a member takes at
   // least 11 bytes, and one more in a snapshot. The rest of the eighth covers the blocks of the file.
   return bytes + bytes / 8 + marker_bytes * state.shared.watches.markers().size() + metadata_bytes;
@@ -59,7 +62,7 @@ std::uint64_t max_snapshot_bytes(const keyspace_state& state) {
 snapshot_serializer::snapshot_serializer(const keyspace_data& state, std::unique_ptr<keyspace_view> keys)
     : now_(state.shared.now), last_version_(state.shared.last_version), shard_(state.shard),
       users_(state.users), keys_(keys ? std::move(keys) : std::make_unique<keyspace_view>(state.databases)),
-      scripts_(state.scripts.all()), libraries_(state.libraries.all()),
+      pops_(state.pops.all()), scripts_(state.scripts.all()), libraries_(state.libraries.all()),
       markers_(state.shared.watches.markers()), settings_(state.settings) {
   for (const auto& database : state.databases)
     touched_versions_.push_back(database.touched_version());
@@ -92,6 +95,8 @@ bool snapshot_serializer::write_chunk(std::string& out, std::size_t bytes) {
       // All nodes reclaim a hash with field TTLs at the same entry, so it is included even if it has expired.
       if (entry->value->expires_at > now_ || has_field_expiries(*entry->value))
         begin_item(*entry, out);
+    } else if (next_pop_ < pops_.size()) {
+      begin_held_pop(out);
     } else if (next_script_ < scripts_.size()) {
       const auto& [sha1, script] = scripts_.at(next_script_++);
       write_text(out, "script");
@@ -111,6 +116,19 @@ bool snapshot_serializer::write_chunk(std::string& out, std::size_t bytes) {
     }
   }
   return false;
+}
+
+void snapshot_serializer::begin_held_pop(std::string& out) {
+  const auto& [id, pop] = pops_.at(next_pop_++);
+  write_text(out, "pop");
+  write_number(out, id);
+  write_text(out, pop->session);
+  write_number(out, pop->database);
+  write_text(out, pop->key);
+  write_number(out, to_stored_expiry(pop->expires_at));
+  write_number(out, pop->end == pop_end::back ? 1 : 0);
+  write_text(out, type_name(pop->elements));
+  value_.emplace(pop->elements);
 }
 
 void snapshot_serializer::write_watch_marker(std::string& out) {
@@ -136,8 +154,7 @@ void snapshot_serializer::begin_item(const item_table::entry& entry, std::string
   write_text(out, type_name(stored.value));
   write_number(out, keys_->database_index());
   write_number(out, stored.version);
-  write_number(out,
-               stored.expires_at == max_wall_time ? 0 : static_cast<std::uint64_t>(stored.expires_at.ms));
+  write_number(out, to_stored_expiry(stored.expires_at));
   write_text(out, entry.key.view());
   value_.emplace(stored.value);
 }

@@ -28,6 +28,7 @@ class snapshot_serializer final : public snapshot_writer {
 
  private:
   void begin_item(const item_table::entry& entry, std::string& out);
+  void begin_held_pop(std::string& out);
   void write_watch_marker(std::string& out);
   void write_touched_versions(std::string& out) const;
 
@@ -36,14 +37,16 @@ class snapshot_serializer final : public snapshot_writer {
   cluster::shard_state_ptr shard_;
   user_table_ptr users_;
   std::unique_ptr<keyspace_view> keys_;
+  held_pops::pop_tree pops_;
   tree<hashed_key, cached_script> scripts_;
   function_libraries::library_tree libraries_;
   watch_table::marker_tree markers_;
   std::vector<std::uint64_t> touched_versions_; ///< by database
   settings_ptr settings_;
   bool header_written_ = false;
-  std::optional<value_serializer> value_; ///< of the item being written
-  std::size_t next_script_ = 0;           ///< scripts follow the items
+  std::optional<value_serializer> value_; ///< of the item or the pop being written
+  std::size_t next_pop_ = 0;              ///< held pops follow the items
+  std::size_t next_script_ = 0;           ///< scripts follow the held pops
   std::size_t next_library_ = 0;          ///< libraries follow the scripts
   std::size_t next_marker_ = 0;           ///< WATCH markers follow the libraries
 };

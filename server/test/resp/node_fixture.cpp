@@ -52,7 +52,7 @@ void node_fixture::resume_reading(client id) {
 
 void node_fixture::drain() {
   frontend_.begin_drain();
-  frontend_.flush();
+  flush();
   run_until_idle();
 }
 
@@ -60,8 +60,13 @@ void node_fixture::drain() {
 
 void node_fixture::on_socket_event(resp::socket_event event) {
   frontend_.on_socket_event(event);
-  frontend_.flush();
+  flush();
   run_until_idle();
+}
+
+void node_fixture::flush() {
+  frontend_.flush();
+  frontend_.confirm_pops(to_micros(now()) + write_time);
 }
 
 void node_fixture::send_to_router(resp::request_batch batch) {
@@ -75,12 +80,12 @@ void node_fixture::on_local_effects(router::effects& effects) {
     server().node().set_status(std::move(effects.status));
   if (effects.responses)
     frontend_.on_responses(*effects.responses);
-  frontend_.flush();
+  flush();
 }
 
 void node_fixture::on_time_passed() {
   frontend_.update_time(to_micros(now()));
-  frontend_.flush();
+  flush();
 }
 
 } // namespace troupe::test

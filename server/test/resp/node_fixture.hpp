@@ -54,10 +54,13 @@ class node_fixture : public router_fixture {
   bool is_read(client id) const { return sockets_.reading.contains(id) && !is_closed(id); }
   bool is_closed(client id) const { return sockets_.closed.contains(id); }
   bool is_half_closed(client id) const { return sockets_.half_closed.contains(id); }
+  bool is_idle() const { return frontend_.is_idle(); }
   resp::connection& connection(client id) { return *server().connections().at(id); }
   resp::server_state& server() { return frontend_.server(); }
 
   static constexpr client first = 1, second = 2, third = 3;
+  /// How long the writes to the sockets seem to take.
+  std::chrono::milliseconds write_time{0};
   /// Sees each batch on its way from the front end to the router. May be null.
   std::function<void(const resp::request_batch&)> on_requests;
 
@@ -65,6 +68,7 @@ class node_fixture : public router_fixture {
   void on_local_effects(router::effects& effects) override;
   void on_time_passed() override;
   void on_socket_event(resp::socket_event event);
+  void flush();
   void send_to_router(resp::request_batch batch);
 
   fake_sockets sockets_;

@@ -1,0 +1,63 @@
+#include "server/router/clients/pop_returner.hpp"
+
+#include "server/store/rdb/format.hpp"
+
+#include <fmt/format.h>
+
+namespace troupe::router {
+
+void pop_returner::on_held(cluster::pop_id id, bool has_reply) {
+  last_own_ = id;
+  if (!has_reply)
+    unanswered_.insert(id);
+}
+
+void pop_returner::after_snapshot_load() {
+  for (const auto& [id, pop] : held().all())
+    if (id > last_own_ && pop->session == context_.setup.session)
+      on_held(id, false);
+}
+
+void pop_returner::on_events(const std::vector<store::event>& events) const {
+  for (const auto& event : events)
+    if (const auto* const lost = std::get_if<store::elements_discarded>(&event))
+      context_.host.log(
+          actors::log_level::warning,
+          fmt::format("redeliver-pops: discarding {} undelivered elements of key {} in database "
+                      "{}, because it now has another type",
+                      lost->count, store::rdb::quote_key(lost->key), lost->database));
+}
+
+/// A member that reports, but receives no entries, cannot deliver anything either.
+void pop_returner::on_report(replica_id from, log_index applied) {
+  if (auto& peer = peers_[from]; applied > peer.applied || applied >= context_.state.applied())
+    peer = {applied};
+}
+
+std::set<std::string_view> pop_returner::count_silence() {
+  const auto& cluster = context_.state.cluster();
+  std::erase_if(peers_, [&](const auto& peer) { return cluster.was_removed(peer.first); });
+  std::set<std::string_view> sessions;
+  for (const auto& member : cluster.members())
+    if (member.id != context_.self() && ++peers_[member.id].silent_checks > max_silent_checks)
+      sessions.insert(member.session);
+  return sessions;
+}
+
+/// It asks again for as long as a pop is held, because a write can time out.
+void pop_returner::check() {
+  const auto silent = count_silence();
+  if (context_.state.loading() || !context_.has_leader() || context_.is_catching_up)
+    return;
+  std::erase_if(unanswered_, [this](cluster::pop_id id) { return held().all().find(id) == nullptr; });
+  std::vector<cluster::pop_id> ids;
+  if (context_.is_leader() && !silent.empty())
+    ids = held().select([&](const store::held_pop& pop) { return silent.contains(pop.session); });
+  ids.insert(ids.end(), unanswered_.begin(), unanswered_.end());
+  if (ids.size() > cluster::settle_pops::max_count) // the latest go first
+    ids.erase(ids.begin(), ids.end() - cluster::settle_pops::max_count);
+  if (!ids.empty())
+    writes_.add_own(cluster::settle_pops{.returned = std::move(ids)});
+}
+
+} // namespace troupe::router

@@ -1,0 +1,48 @@
+#pragma once
+// Returns the held pops that no front end will settle (decision 54): those whose reply this node cannot
+// produce, and on the leader those of a silent member.
+
+#include "server/replication/write_forwarder.hpp"
+#include "server/router/context.hpp"
+
+#include <map>
+#include <set>
+
+namespace troupe::router {
+
+class pop_returner {
+ public:
+  /// Counting checks instead of time means that this node's own pause makes no peer look silent.
+  static constexpr unsigned max_silent_checks = 10;
+
+  pop_returner(const context& node, replication::write_forwarder& writes) : context_(node), writes_(writes) {}
+
+  /// Call when this node applies a pop of its own session.
+  /// @param has_reply  false if the client has already been told of a timeout
+  void on_held(cluster::pop_id id, bool has_reply);
+  /// A snapshot has the pops of the entries that it replaces, but not their replies.
+  void after_snapshot_load();
+  /// Warns of the elements that could not be returned.
+  void on_events(const std::vector<store::event>& events) const;
+  void on_report(replica_id from, log_index applied);
+  /// Call once per second.
+  void check();
+
+ private:
+  struct peer_progress {
+    log_index applied;
+    unsigned silent_checks = 0;
+  };
+
+  /// Counts a check, and returns the sessions of the members that have been silent for too long.
+  std::set<std::string_view> count_silence();
+  const store::held_pops& held() const { return context_.state.keyspace().state().pops; }
+
+  const context& context_;
+  replication::write_forwarder& writes_;
+  std::map<replica_id, peer_progress> peers_;
+  std::set<cluster::pop_id> unanswered_;
+  cluster::pop_id last_own_ = 0;
+};
+
+} // namespace troupe::router

@@ -1,0 +1,185 @@
+// What the store does with the pops of keys that match `redeliver-pops`.
+
+#include "server/store/snapshots/snapshot_loader.hpp"
+#include "server/test/store/keyspace_fixture.hpp"
+#include "test/support/snapshot_chunks.hpp"
+
+#include <doctest/doctest.h>
+
+namespace troupe::test::store_redelivery {
+
+namespace {
+
+struct held_fixture : keyspace_fixture {
+  held_fixture() {
+    submit(cluster::by_node(cluster::change_settings{{{"redeliver-pops", "jobs  q:*"}}}));
+    run("RPUSH jobs a b c d");
+    run("ZADD q:z 1 a 2 b 3.5 c");
+  }
+  /// Returns 0 if nothing is held.
+  cluster::pop_id pop(std::string_view line, cluster::database_index database = 0) {
+    const auto outcome = submit(cluster::run_command{to_command(line)}, database).outcome;
+    const auto* const held = std::get_if<cluster::outcomes::pop_held>(&outcome);
+    return held ? held->id : 0;
+  }
+  store::result give_back(std::vector<cluster::pop_id> ids) {
+    return submit(cluster::settle_pops{.returned = ids});
+  }
+  void confirm(cluster::pop_id id) { submit(cluster::settle_pops{.confirmed = {id}}); }
+  std::size_t held_count() const { return state.state().pops.all().size(); }
+  std::string contents() { return run("LRANGE jobs 0 -1") + run("ZRANGE q:z 0 -1 WITHSCORES"); }
+};
+
+void load(store::keyspace& target, const std::string& snapshot, std::size_t chunk_bytes) {
+  const auto reader = target.make_snapshot_reader();
+  REQUIRE(read_in_chunks(*reader, snapshot, chunk_bytes) == std::nullopt);
+  target.load_snapshot(*reader);
+}
+
+} // namespace
+
+TEST_CASE_FIXTURE(held_fixture, "held pops: every kind of pop returns its elements to where they were") {
+  const auto before = contents();
+  const auto bytes = state.used_bytes();
+  for (const auto* const line :
+       {"LPOP jobs", "RPOP jobs", "LPOP jobs 3", "RPOP jobs 9", "RPOP jobs 99999", "BLPOP none jobs 0",
+        "BRPOP jobs 0", "LMPOP 2 none jobs RIGHT COUNT 2", "BLMPOP 0 1 jobs LEFT", "ZPOPMIN q:z",
+        "ZPOPMAX q:z 2", "ZPOPMIN q:z 9", "BZPOPMIN q:z 0", "BZPOPMAX q:z 0", "ZMPOP 1 q:z MAX COUNT 2",
+        "BZMPOP 0 1 q:z MIN"}) {
+    CAPTURE(line);
+    const auto id = pop(line);
+    CHECK(id != 0);
+    CHECK(contents() != before);
+    give_back({id});
+    CHECK(contents() == before);
+    CHECK(state.used_bytes() == bytes);
+  }
+  give_back({pop("LPOP jobs"), pop("RPOP jobs"), pop("LPOP jobs"), pop("RPOP jobs")});
+  CHECK(contents() == before);
+}
+
+TEST_CASE_FIXTURE(held_fixture,
+                  "held pops: a pop ends once, and a late confirmation or return does nothing") {
+  const auto first = pop("LPOP jobs");
+  give_back({first});
+  const auto second = pop("LPOP jobs");
+  confirm(first);
+  give_back({first});
+  CHECK(held_count() == 1);
+  confirm(second);
+  give_back({second});
+  CHECK(run("LRANGE jobs 0 -1") == R"(["b" "c" "d"])");
+  CHECK(held_count() == 0);
+}
+
+TEST_CASE_FIXTURE(held_fixture, "held pops: other keys, other commands and older versions hold nothing") {
+  run("RPUSH tokens a");
+  run("SADD q:set a");
+  for (const auto* const line :
+       {"LPOP tokens", "LPOP jobs 0", "LPOP q:none", "LPOP q:z", "SPOP q:set", "LMOVE jobs q:l LEFT LEFT",
+        R"x(EVAL "return redis.call('lpop', 'jobs')" 0)x"})
+    CHECK(pop(line) == 0);
+  CHECK(run(multi({"LPOP jobs"})) == R"(["c"])");
+  state.use_version(store::redelivery_version - 1);
+  CHECK(pop("LPOP jobs") == 0);
+  CHECK(held_count() == 0);
+}
+
+TEST_CASE_FIXTURE(held_fixture, "held pops: they count as used memory, and return despite maxmemory") {
+  submit(cluster::run_command{{"RPUSH", "jobs", std::string(100'000, 'x')}});
+  const auto id = pop("RPOP jobs");
+  CHECK(state.used_bytes() > 100'000);
+  submit(set_limit("maxmemory", 1));
+  give_back({id});
+  CHECK(run("LLEN jobs") == "5");
+  confirm(pop("RPOP jobs"));
+  CHECK(state.used_bytes() < 100'000);
+}
+
+TEST_CASE_FIXTURE(held_fixture, "held pops: what happens to their key meanwhile") {
+  run("PEXPIRE jobs 1000");
+  const auto id = pop("LPOP jobs 4");
+  SUBCASE("an emptied key returns with its TTL") {
+    give_back({id});
+    CHECK(run("PTTL jobs") == "1000");
+  }
+  SUBCASE("it stays away if that has passed") {
+    now.ms += 1'000;
+    give_back({id});
+    CHECK(run("EXISTS jobs") == "0");
+  }
+  SUBCASE("a new key keeps its own TTL") {
+    now.ms += 1'000;
+    run("RPUSH jobs e");
+    give_back({id});
+    check_transcript("LLEN jobs -> 5\nPTTL jobs -> -1");
+  }
+  SUBCASE("a key of another type discards them, and says so") {
+    run("SET jobs text");
+    const auto events = give_back({id}).events;
+    REQUIRE(events.size() == 1);
+    CHECK(std::get<store::elements_discarded>(events[0]).count == 4);
+    CHECK(run("GET jobs") == R"("text")");
+  }
+  SUBCASE("only a flush of their database discards them") {
+    run("FLUSHDB", 1);
+    run("SWAPDB 0 2");
+    run("FLUSHDB");
+    CHECK(held_count() == 1);
+    run("FLUSHDB", 2);
+  }
+  SUBCASE("FLUSHALL discards them") { run("FLUSHALL", 1); }
+  SUBCASE("a script that is reverted discards nothing") {
+    submit(set_limit("max-script-time", 10));
+    CHECK(run(R"(EVAL "redis.call('flushall') while true do end" 0)").starts_with("ERR"));
+    give_back({id});
+    CHECK(run("LLEN jobs") == "4");
+  }
+  CHECK(held_count() == 0);
+}
+
+TEST_CASE_FIXTURE(held_fixture, "held pops: a member that was added again keeps its newer score") {
+  const auto id = pop("ZPOPMIN q:z");
+  run("ZADD q:z 9 a");
+  give_back({id});
+  CHECK(run("ZCARD q:z") == "3");
+  CHECK(run("ZRANK q:z a") == "2");
+}
+
+TEST_CASE_FIXTURE(held_fixture, "held pops: a return wakes blocked clients and is notified as a push") {
+  const auto id = pop("RPOP jobs");
+  options = {.wants_key_ready = true, .notifications = store::all_event_classes};
+  const auto events = give_back({id}).events;
+  REQUIRE(events.size() == 2);
+  CHECK(std::get<store::key_ready>(events[0]).key == "jobs");
+  CHECK(std::get<store::notification>(events[1]).name == "rpush");
+}
+
+TEST_CASE_FIXTURE(held_fixture,
+                  "held pops: a snapshot holds them, and a backup has them back in their keys") {
+  const auto before = contents();
+  const std::vector ids{pop("RPOP jobs 4"), pop("ZPOPMAX q:z 2")};
+  const auto with_held = snapshot();
+  std::string backup;
+  for (const auto writer = state.take_backup(); !writer->write_chunk(backup, 10);) {
+  }
+  CHECK(snapshot() == with_held); // the backup has changed nothing
+
+  keyspace_fixture restored;
+  load(restored.state, backup, 1'000);
+  CHECK(restored.state.state().pops.empty());
+  CHECK(restored.run("LRANGE jobs 0 -1") + restored.run("ZRANGE q:z 0 -1 WITHSCORES") == before);
+
+  for (const std::size_t chunk_bytes : {1U, 7U, 1'000U}) {
+    const auto bytes = state.used_bytes();
+    store::snapshot_loader verifier(store::snapshot_loader::mode::verify);
+    CHECK(read_in_chunks(verifier, with_held, chunk_bytes) == std::nullopt);
+    load(state, with_held, chunk_bytes);
+    CHECK(snapshot() == with_held);
+    CHECK(state.used_bytes() == bytes);
+  }
+  give_back(ids);
+  CHECK(contents() == before);
+}
+
+} // namespace troupe::test::store_redelivery
