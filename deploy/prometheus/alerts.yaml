@@ -88,6 +88,13 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.job }} uses {{ $value | humanizePercentage }} of maxmemory. Above it, writes are rejected."
+      # Expects a daily backup. The metric is 0 until the first, and a node that lags may have an older time.
+      - alert: TroupeBackupTooOld
+        expr: time() - max by (namespace, job) (troupe_last_backup_timestamp_seconds) > 25 * 3600
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} has not been backed up in the last 26 hours."
       - alert: TroupeClockSkew
         expr: abs(troupe_clock_skew_seconds) > 1
         for: 10m

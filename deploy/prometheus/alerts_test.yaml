@@ -238,3 +238,15 @@ tests:
         exp_alerts:
           - exp_labels: {job: troupe, severity: critical}
             exp_annotations: {summary: "A slot that leaves troupe serves no client. troupe-admin status names its target."}
+  - name: a backup is too old after 26 hours, by the node that knows the newest
+    interval: 5m
+    input_series:
+      - {series: 'troupe_last_backup_timestamp_seconds{job="troupe", instance="a"}', values: 0x400}
+      - {series: 'troupe_last_backup_timestamp_seconds{job="troupe", instance="b"}', values: 0x23 7200x376}
+    alert_rule_test:
+      - {alertname: TroupeBackupTooOld, eval_time: 27h}
+      - alertname: TroupeBackupTooOld
+        eval_time: 29h
+        exp_alerts:
+          - exp_labels: {job: troupe, severity: warning}
+            exp_annotations: {summary: "troupe has not been backed up in the last 26 hours."}

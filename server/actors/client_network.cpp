@@ -28,8 +28,7 @@ client_network::client_network(caf::actor_config& config, handles_ptr<server_han
           settings, *sockets, [this](resp::request_batch batch) { send_requests(std::move(batch)); },
           to_micros(now()), std::chrono::milliseconds(host_.wall_clock().ms), std::move(script)) {
   frontend_.server().node().set_budget(*budget);
-  if (!resp::is_redis_cluster(settings.topology))
-    frontend_.server().peers().enable(host_.self, cluster::initial_request_id(session_));
+  frontend_.server().peers().enable(host_.self, cluster::initial_request_id(session_));
   if (hooks_.load_users)
     frontend_.server().node().users().restore(hooks_.load_users());
 }

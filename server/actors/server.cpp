@@ -84,7 +84,8 @@ troupe::router::node_setup make_router_setup(const server_setup& setup, const st
           .hooks = std::move(hooks),
           .script = setup.script,
           .startup = startup,
-          .topology = setup.clients.topology};
+          .topology = setup.clients.topology,
+          .is_durable = setup.clients.is_durable};
 }
 
 } // namespace

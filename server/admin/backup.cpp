@@ -43,7 +43,9 @@ void back_up_node(const backup_arguments& arguments) {
   if (backup_download download(node); slots_of_backup(download.header()) == nullptr || node.is_one_shard) {
     fmt::print(stderr, "Backing up {} from {}\n", app::pluralize(download.header().keys, "key"),
                node.address);
-    return print_backup(write_backup(download.header(), download, arguments.to), arguments.to);
+    const auto manifest = write_backup(download.header(), download, arguments.to);
+    download.confirm();
+    return print_backup(manifest, arguments.to);
   }
   print_set(back_up_shards(node, arguments.to));
   fmt::print("Backup complete and verified: it has every slot once. Later writes are not included.\n"

@@ -7,7 +7,7 @@
 
 namespace troupe::admin {
 
-backup_download::backup_download(const endpoint& node) : node_(node) {
+backup_download::backup_download(const endpoint& node) : address_(node), node_(node) {
   node_.send({"TROUPE", "BACKUP"});
   const auto first = receive_part();
   const auto* const header = std::get_if<cluster::backup_header>(&first);
@@ -29,6 +29,19 @@ bool backup_download::write_chunk(std::string& out, std::size_t) {
   if (!end || end->checksum != hasher_.value())
     node_.fail("the backup was corrupted in transit");
   return true;
+}
+
+/// Sends the backup's age, because this machine's clock may be wrong, and the header has only the time of the
+/// last entry, which is long ago in an idle cluster.
+void backup_download::confirm() const {
+  try {
+    admin_client node(address_);
+    const auto age = (std::chrono::steady_clock::now() - started_at_) / std::chrono::seconds(1);
+    node.execute({"TROUPE", "BACKUP", "DONE", std::to_string(age)});
+  } catch (const std::exception& error) {
+    fmt::print(stderr, "Warning: the backup is complete, but the cluster has not recorded its time: {}\n",
+               error.what());
+  }
 }
 
 cluster::backup_part backup_download::receive_part() {

@@ -18,12 +18,16 @@ class backup_download final : public snapshot_writer {
   const cluster::backup_header& header() const { return header_; }
   /// Throws instead of returning true if the data does not have the node's checksum.
   bool write_chunk(std::string& out, std::size_t bytes) override;
+  /// Tells the cluster that the backup is stored and verified, for its metric. Only warns if that fails.
+  void confirm() const;
 
  private:
   cluster::backup_part receive_part();
 
+  endpoint address_;
   admin_client node_;
   std::string input_;
+  std::chrono::steady_clock::time_point started_at_ = std::chrono::steady_clock::now();
   cluster::backup_header header_;
   stable_hasher hasher_;
 };

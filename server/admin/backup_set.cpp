@@ -148,6 +148,8 @@ std::vector<backup_manifest> back_up_shards(const endpoint& node, const std::str
       return write_backup(downloads[n]->header(), *downloads[n], shard_directory(set, n));
     });
   });
+  for (const auto& download : downloads)
+    download->confirm();
   return manifests;
 }
 

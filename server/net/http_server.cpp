@@ -125,7 +125,7 @@ class http_server::http_connection : public std::enable_shared_from_this<http_co
   }
 
   bool is_authorized(const request& parsed) const {
-    return stream_->peer_common_name() || server_.accepts(view(parsed[http::field::authorization]));
+    return server_.accepts(view(parsed[http::field::authorization]), stream_->peer_common_name());
   }
 
   void send_error(std::string_view status, std::string_view reason) {
@@ -161,7 +161,8 @@ class http_server::http_connection : public std::enable_shared_from_this<http_co
   asio::steady_timer deadline_timer_;
 };
 
-http_server::http_server(asio::ssl::context* tls) : tls_(tls), thread_([this] { run(); }) {}
+http_server::http_server(asio::ssl::context* tls, resp::certificate_policy certificates)
+    : tls_(tls), certificates_(certificates), thread_([this] { run(); }) {}
 
 http_server::~http_server() {
   io_.stop();
@@ -219,15 +220,26 @@ void http_server::set_users(store::user_table_ptr users) {
   users_ = std::move(users);
 }
 
-bool http_server::accepts(std::string_view authorization) {
+bool http_server::accepts(std::string_view authorization,
+                          const std::optional<std::string>& certificate_name) {
+  if (certificate_name && certificates_.logs_in_as_default())
+    return true;
+  if (!certificate_name && certificates_.is_required())
+    return false;
   const auto credentials = decode_basic_authorization(authorization);
   std::string_view password = credentials;
   const auto name = store::take_until(password, ':');
   const auto hash = store::hash_password(password);
   const std::lock_guard lock(mutex_);
+  const auto may_run_info = [](const store::user_ptr& user) {
+    return user && user->is_enabled &&
+           !check_permission(*user, info_command, std::span(&info_command.name, 1));
+  };
+  const auto certified = certificate_name ? certificates_.user_of(*certificate_name) : "";
+  if (!certified.empty() && may_run_info(users_->find(certified)))
+    return true;
   const auto& user = users_->find(name);
-  return !credentials.empty() && user && user->is_enabled && has_password(*user, hash) &&
-         !check_permission(*user, info_command, std::span(&info_command.name, 1));
+  return !credentials.empty() && may_run_info(user) && has_password(*user, hash);
 }
 
 http_server::document_ptr http_server::find(const std::string& path) {

@@ -4,6 +4,7 @@
 #include "actors/runtime/asio.hpp"
 #include "server/net/listener.hpp"
 #include "server/net/pending_handshakes.hpp"
+#include "server/resp/certificate_policy.hpp"
 #include "server/store/acl/user_table.hpp"
 
 #include <boost/asio/executor_work_guard.hpp>
@@ -24,11 +25,11 @@ namespace troupe::net {
 /// cannot delay clients or Raft. All connections together use at most a few megabytes.
 ///
 /// Loopback clients need no authentication. Remote clients must present a certificate that `tls` trusts, or
-/// use Basic authentication with a password of an ACL user that may run INFO.
+/// use Basic authentication with a password of an ACL user that may run INFO. `certificates` can demand both.
 class http_server {
  public:
   /// @param tls  null for plaintext; must outlive the server
-  explicit http_server(asio::ssl::context* tls);
+  explicit http_server(asio::ssl::context* tls, resp::certificate_policy certificates = {});
   ~http_server();
   http_server(const http_server&) = delete;
   http_server& operator=(const http_server&) = delete;
@@ -62,11 +63,13 @@ class http_server {
   void add_connection(std::unique_ptr<stream> accepted);
   document_ptr find(const std::string& path);
   /// @param authorization  the value of that header
-  bool accepts(std::string_view authorization);
+  /// @param certificate_name  nullopt if the client has presented no certificate
+  bool accepts(std::string_view authorization, const std::optional<std::string>& certificate_name);
 
   asio::io_context io_{1};
   asio::executor_work_guard<asio::io_context::executor_type> work_{io_.get_executor()};
   asio::ssl::context* tls_;
+  resp::certificate_policy certificates_;
   std::vector<std::unique_ptr<listener>> listeners_;
   pending_handshakes handshakes_;
   std::list<std::weak_ptr<http_connection>> connections_; ///< oldest first

@@ -78,9 +78,10 @@ void tcp_sockets::on_accept(asio::ip::tcp::socket socket, resp::service service,
 void tcp_sockets::add(std::unique_ptr<stream> accepted, resp::service service) {
   const auto now = std::chrono::system_clock::now().time_since_epoch();
   const auto id = ids_.next(std::chrono::duration_cast<std::chrono::microseconds>(now));
+  const auto name = accepted->peer_common_name();
   events_.emplace_back(resp::socket_opened{id, address_of(accepted->socket(), false),
-                                           address_of(accepted->socket(), true), service,
-                                           accepted->peer_common_name().has_value()});
+                                           address_of(accepted->socket(), true), service, name.has_value(),
+                                           name.value_or("")});
   sockets_.emplace(id, std::make_shared<open_socket>(open_socket{std::move(accepted), service}));
   ++count_of(service);
 }

@@ -5,6 +5,7 @@ troupe_library(troupe_resp INSTALL
     server_state.cpp
     settings.cpp
     text.cpp
+    access/absent_commands.cpp
     access/acl_log.cpp
     access/login.cpp
     access/redaction.cpp

@@ -20,7 +20,8 @@ struct socket_opened {
   std::string address;       ///< such as `127.0.0.1:50123`
   std::string local_address; ///< the address that it connected to
   resp::service service = service::data;
-  bool has_certificate = false; ///< it presented a trusted certificate
+  bool has_certificate = false;   ///< it presented a trusted certificate
+  std::string certificate_name{}; ///< the common name in that
   TROUPE_CODED_FIELDS("socket_opened", 1, client, address);
 };
 

@@ -27,7 +27,11 @@ frontend::frontend(const settings& config, client_sockets& sockets, request_sink
                    unix_micros unix_now, std::shared_ptr<actors::running_script> script)
     : sockets_(sockets), sink_(std::move(sink)), backend_(now, unix_now, std::move(script)),
       data_(config, all_port_commands(), backend_),
-      sentinel_(for_sentinel(config), all_port_commands(), backend_) {}
+      sentinel_(for_sentinel(config), all_port_commands(), backend_) {
+  backend_.script().count_receivers = std::bind_front(&server_state::count_receivers, &data_);
+}
+
+frontend::~frontend() { backend_.script().count_receivers = nullptr; }
 
 void frontend::update_time(monotonic_micros now) {
   backend_.update_time(now);

@@ -22,6 +22,7 @@ class frontend {
   frontend(const settings& config, client_sockets& sockets, request_sink sink, monotonic_micros now,
            unix_micros unix_now,
            std::shared_ptr<actors::running_script> script = std::make_shared<actors::running_script>());
+  ~frontend();
 
   /// Also ends CLIENT PAUSE and closes idle clients. Call at `next_deadline`, and once per second.
   void update_time(monotonic_micros now);

@@ -20,6 +20,15 @@ namespace troupe::resp {
 
 inline constexpr std::size_t database_count = 16;
 
+/// The snapshots that this node has taken since it started.
+struct save_stats {
+  std::uint64_t count = 0;
+  std::uint64_t failures = 0;
+  bool has_last_failed = false;
+  std::int64_t last_time = 0;   ///< Unix time in seconds; as in Redis, that of the start until there is one
+  std::uint64_t last_index = 0; ///< of the newest snapshot, even if it was loaded
+};
+
 /// Store and process statistics for INFO and the metrics. Memory sizes are in bytes.
 struct node_stats {
   struct database {
@@ -40,8 +49,10 @@ struct node_stats {
   std::uint64_t maxmemory = 0; ///< 0: unlimited
   std::uint64_t resident_memory = 0;
   bool is_snapshotting = false;
-  std::uint64_t script_memory = 0; ///< the part of `used_memory` for scripts and functions
-  std::uint64_t system_memory = 0; ///< of the machine
+  save_stats saves{};
+  std::int64_t last_backup_time = 0; ///< of the cluster, as Unix time in seconds; 0: none
+  std::uint64_t script_memory = 0;   ///< the part of `used_memory` for scripts and functions
+  std::uint64_t system_memory = 0;   ///< of the machine
   /// For the whole process. All 0 in a build without jemalloc.
   struct allocator_stats {
     std::uint64_t allocated = 0;
@@ -117,6 +128,9 @@ struct cluster_status {
     std::string from, to;
   };
   std::vector<link> broken_links{};
+  bool has_removed_voter = false; ///< a former member is still a voter in the Raft configuration
+  /// Since this node last served clients with a leader that is online; nullopt if it never has.
+  std::optional<duration> leader_link_down_time{};
 
   topology_view view(resp::topology shape, std::string_view local_address = {}) const {
     // There are no endpoints until the router has started.
@@ -129,6 +143,7 @@ struct loading_status {
   std::uint64_t loaded_bytes = 0; ///< of the snapshot
   std::uint64_t total_bytes = 0;
   std::uint64_t remaining_entries = 0; ///< to replay after the snapshot
+  duration elapsed{0};
 };
 
 struct node_status {

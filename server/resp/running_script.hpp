@@ -6,6 +6,7 @@
 #include "server/store/acl/authorization.hpp"
 
 #include <atomic>
+#include <functional>
 #include <mutex>
 #include <optional>
 
@@ -14,7 +15,7 @@ namespace troupe::actors {
 /// How long a script runs before it lets the other actors run.
 inline constexpr duration script_yield_interval = std::chrono::milliseconds(5);
 
-/// Thread-safe. A script is published only after it has run for a few milliseconds.
+/// Its functions are thread-safe. A script is published only after it has run for a few milliseconds.
 class running_script {
  public:
   struct description {
@@ -38,9 +39,22 @@ class running_script {
     script_.reset();
     is_running_ = is_killed_ = false;
   }
+  /// Makes later attempts to kill the script fail. Returns whether an earlier one has succeeded.
+  bool withdraw() {
+    const std::lock_guard lock(mutex_);
+    script_.reset();
+    is_running_ = false;
+    return is_killed_;
+  }
   bool is_killed() const { return is_killed_; }
   /// @param value  changes every few milliseconds while Lua runs; 0: it does not run
   void set_heartbeat(std::uint64_t value) { heartbeat_.store(value, std::memory_order_relaxed); }
+
+  // ---- for the router and the client network actor, which share a thread
+
+  /// Counts the subscribers that a message would reach, on all nodes. A script needs the count at once, and a
+  /// copy in the router would double the memory of the channel names. Null while there is no front end.
+  std::function<std::size_t(cluster::subscription_kind kind, std::string_view channel)> count_receivers;
 
   // ---- for the network actors and the process
 

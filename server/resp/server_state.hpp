@@ -11,6 +11,17 @@
 
 namespace troupe::resp {
 
+/// Looks at the node's status, and returns a command's reply once it is known.
+/// @param is_overdue  the command has waited for the request timeout
+using effect_check = std::function<std::optional<cluster::typed_reply>(const backend& node, bool is_overdue)>;
+
+/// A command that has been accepted, and whose reply waits until it has had its effect.
+struct awaited_effect {
+  cluster::request_key key;
+  effect_check check;
+  monotonic_micros deadline;
+};
+
 class server_state {
  public:
   server_state(resp::settings config, const port_commands& commands, backend& node_backend);
@@ -48,6 +59,12 @@ class server_state {
   pubsub& channels() { return channels_; }
   peer_clients& peers() { return peers_; }
   client_tracking& tracking() { return tracking_; }
+  std::vector<awaited_effect>& awaited_effects() { return awaited_effects_; }
+
+  /// The subscribers that a message would reach, on all nodes and in every topology.
+  std::size_t count_receivers(subscription_kind kind, std::string_view channel) const {
+    return channels_.count_receivers(kind, channel) + peers_.count_hidden_receivers(kind, channel);
+  }
 
   // ---- changes that concern several parts
 
@@ -85,8 +102,9 @@ class server_state {
   monitor_feed monitors_{backend_, clients_};
   resp::barrier_waiters barrier_waiters_{settings_, backend_, clients_};
   pubsub channels_{clients_};
-  peer_clients peers_{backend_, clients_, channels_};
+  peer_clients peers_{backend_, clients_, channels_, is_redis_cluster(settings_.topology)};
   client_tracking tracking_{settings_, backend_, clients_, peers_};
+  std::vector<awaited_effect> awaited_effects_;
 
   monotonic_micros started_ = backend_.now();
   unix_micros started_unix_ = backend_.unix_time();

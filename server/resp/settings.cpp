@@ -423,6 +423,17 @@ void set_value(settings& config, const parameter& param, std::string_view value)
   }
 }
 
+/// Most ignored parameters only tune Redis. After an OK for one of these, the client would wait for something
+/// that never happens. Throws invalid_value.
+void refuse_false_promise(const settings& config, const parameter& param, std::string_view value) {
+  if (param.name == "save" && !value.empty() && !config.is_durable)
+    throw invalid_value("this node runs without --data, and saves nothing");
+  if (param.name == "loglevel" && !equals_ignore_case(value, param.value(config)))
+    throw invalid_value("it cannot be changed at runtime: restart the node with --log-level");
+  if (param.name == "latency-monitor-threshold" && to_integer(value) != 0)
+    throw invalid_value("no events are sampled: use SLOWLOG or LATENCY HISTOGRAM");
+}
+
 std::string format_value(const parameter& param, const std::string& value) {
   return param.type.name.find("SIZE") == std::string_view::npos ? value : with_size_units(value);
 }
@@ -526,6 +537,7 @@ config_changes parse_changes(const settings& config, arg_span args) {
     try {
       if (!seen.insert(param->current_name()).second)
         throw invalid_value("duplicate parameter");
+      parameter_table::refuse_false_promise(config, *param, args[n + 1]);
       changes.add(config, *param, args[n + 1]);
     } catch (const invalid_value& error) {
       return {fmt::format("ERR CONFIG SET failed (possibly related to argument '{}') - {}", args[n],

@@ -4,6 +4,7 @@
 
 #include "protocol/host_port.hpp"
 #include "server/cluster/setting.hpp"
+#include "server/resp/certificate_policy.hpp"
 #include "server/resp/limits.hpp"
 #include "server/resp/topology/topology.hpp"
 #include "server/resp/wire/parser.hpp"
@@ -36,7 +37,8 @@ struct output_limit {
 struct settings {
   resp::service service = service::data;
   resp::topology topology = topology::standalone;
-  std::string password{};      ///< see `user_directory::set_node_password`
+  std::string password{}; ///< see `user_directory::set_node_password`
+  certificate_policy certificates{};
   std::string name{};          ///< the node name
   std::uint16_t port = 6379;   ///< the client port
   std::uint16_t peer_port = 0; ///< 0 if disabled

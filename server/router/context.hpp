@@ -26,6 +26,7 @@ struct node_setup {
   std::shared_ptr<actors::running_script> script;
   actors::startup_work startup = {};
   resp::topology topology = resp::topology::standalone;
+  bool is_durable = true; ///< the node has a data directory
 };
 
 /// The only ways in which the router reaches its actor, other than by the effects that a step returns.

@@ -49,6 +49,12 @@ store::script_host::progress script_watchdog::poll(store::lua::arg_span command,
   return {elapsed, current_.is_killed};
 }
 
+/// The peer network actor has a thread of its own, and may have promised a kill since the last yield.
+bool script_watchdog::end_script() {
+  current_.is_killed |= current_.published != nullptr && context_.setup.script->withdraw();
+  return current_.is_killed;
+}
+
 /// A simulated clock advances only during a yield, so the script yields until the clock has caught up.
 store::script_host::progress script_watchdog::poll_simulated(store::lua::arg_span command, duration elapsed) {
   if (context_.actor.yield)
@@ -99,6 +105,12 @@ void script_watchdog::log(store::lua::log_level level, std::string_view message)
 
 std::string script_watchdog::info(store::lua::arg_span sections) {
   return resp::format_script_info(monitor_.current_status(), sections);
+}
+
+std::size_t script_watchdog::count_receivers(std::string_view channel, bool is_sharded) {
+  using kind = cluster::subscription_kind;
+  const auto& count = context_.setup.script->count_receivers;
+  return count ? count(is_sharded ? kind::shard_channel : kind::channel, channel) : 0;
 }
 
 // ---- a script on the leader

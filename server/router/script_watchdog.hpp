@@ -17,8 +17,11 @@ class script_watchdog final : public store::script_host {
   void end_request() override;
   void set_in_lua(bool is_in_lua) override;
   progress poll(store::lua::arg_span command, std::uint64_t steps) override;
+  bool end_script() override;
   void log(store::lua::log_level level, std::string_view message) override;
   std::string info(store::lua::arg_span sections) override;
+  std::int64_t last_save_time() override { return monitor_.saves().last_time; }
+  std::size_t count_receivers(std::string_view channel, bool is_sharded) override;
 
   // ---- a script on the leader
 

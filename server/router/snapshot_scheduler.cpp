@@ -103,8 +103,10 @@ void snapshot_scheduler::on_part_written(const actors::snapshot_written& respons
   if (auto snapshot = state_.snapshots().on_part_written(response)) {
     on_stored();
     context_.out.snapshot = std::move(snapshot);
+    members_.on_snapshot_ended(true);
   } else if (was_snapshotting && !state_.is_snapshotting()) {
     on_out_of_space();
+    members_.on_snapshot_ended(false);
   }
   update();
 }

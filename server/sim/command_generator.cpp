@@ -136,8 +136,10 @@ void command_generator::add_arg(std::string_view name) {
   args_.push_back(name == "numfields" ? "0" : generate_arg(name));
   if (name == "field" && numfields_position_ > 0 && rng_.below(50) > 0)
     args_[numfields_position_] = std::to_string(std::stoi(args_[numfields_position_]) + 1);
-  if (name == "key" && numkeys_position_ > 0 && rng_.below(50) > 0)
-    args_[numkeys_position_] = std::to_string(args_.size() - numkeys_position_ - 1);
+  if (name == "key" && numkeys_position_ > 0 && rng_.below(50) > 0) {
+    const auto given = args_.size() - numkeys_position_ - 1;
+    args_[numkeys_position_] = std::to_string(info_->name == "MSETEX" ? (given + 1) / 2 : given);
+  }
 }
 
 std::string command_generator::generate_arg(std::string_view name) {

@@ -241,10 +241,12 @@ task check_subscriber_counts(workload_context& context) {
   co_await listener.replies();
   observer.send({"PUBSUB", "NUMSUB", "fresh"});
   observer.send({"CLIENT", "LIST", "TYPE", "pubsub"});
+  observer.send({"EVAL", "return redis.call('publish', ARGV[1], 'm')", "0", "fresh"});
   const auto seen = co_await observer.replies();
-  if (!seen[0].ends_with(":1\r\n") || seen[1].find(" name=listener ") == std::string::npos)
+  const bool is_miscounted = seen[2].starts_with(':') && seen[2] != ":1\r\n"; // a limit may refuse the script
+  if (!seen[0].ends_with(":1\r\n") || seen[1].find(" name=listener ") == std::string::npos || is_miscounted)
     cluster.add_violation("a confirmed subscription is visible on all nodes: got " +
-                          to_string(command{seen[0], seen[1]}));
+                          to_string(command{seen[0], seen[1], seen[2]}));
 }
 
 void check_subscribers(workload_context& context,

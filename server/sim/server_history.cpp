@@ -102,6 +102,13 @@ bool needs_memory(const store::keyspace_state& state, const cluster::operation& 
   return single && is_denyoom(*single);
 }
 
+/// A replay does not know the subscribers. It assumes that there are none, but can try a script with one.
+struct replay_script_host final : store::step_counting_host {
+  using step_counting_host::step_counting_host;
+  std::size_t count_receivers(std::string_view, bool) override { return std::exchange(next_count, 0); }
+  std::size_t next_count = 0;
+};
+
 class reference_store final : public replay::model {
  public:
   reference_store(const std::vector<replica_id>& initial_members,
@@ -200,10 +207,15 @@ class reference_store final : public replay::model {
     if (found == scripts_.end())
       return;
     const auto& request = *found->second;
-    const auto expected = store::replicated_store::speculation(store_).execute(
-        {entry.index, entry.term, entry.time},
-        cluster::encode_payload({id, request_of(request).database, request_of(request).operation, true}));
-    if (expected != std::get<raft::entry_data>(entry.payload))
+    const auto try_write = [&](std::size_t receivers) {
+      script_host_.next_count = receivers;
+      return store::replicated_store::speculation(store_).execute(
+          {entry.index, entry.term, entry.time},
+          cluster::encode_payload({id, request_of(request).database, request_of(request).operation, true}));
+    };
+    // The effects may differ only if they depend on the reply to PUBLISH.
+    if (const auto expected = try_write(0);
+        expected != std::get<raft::entry_data>(entry.payload) && expected == try_write(1))
       outcome.violations.push_back(
           fmt::format("scripts see the state at their position in the log: entry {} is {}", entry.index.value,
                       to_string(request.command)));
@@ -241,7 +253,7 @@ class reference_store final : public replay::model {
                       to_string(wrong->second.node), index.value));
   }
 
-  store::step_counting_host script_host_{simulated_step_time};
+  replay_script_host script_host_{simulated_step_time};
   store::replicated_store store_;
   std::vector<cluster::log_payload> writes_; ///< of the current entry
   std::map<request_id, const replay::observation*> scripts_;

@@ -19,6 +19,8 @@ inline constexpr std::string_view default_password_setting = "requirepass";
 /// The memory of the smallest node, in bytes. The leader sets it, and the limits that are not set follow from
 /// it.
 inline constexpr std::string_view node_memory_setting = "node-memory";
+/// The Unix time of the newest backup that a client has confirmed, in seconds. CONFIG does not show it.
+inline constexpr std::string_view last_backup_setting = "last-backup-time";
 /// `yes` lets each node serve the reads of READONLY connections from its own state.
 inline constexpr std::string_view stale_reads_setting = "stale-reads";
 /// Glob patterns, separated by spaces: the keys whose popped elements are delivered at least once.

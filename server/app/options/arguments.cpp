@@ -22,6 +22,7 @@ namespace {
 using namespace std::chrono_literals;
 using actors::log_level;
 using resp::topology;
+using auth_mode = resp::certificate_policy::mode;
 
 // ---- the types of values
 
@@ -268,7 +269,14 @@ void add_startup_options(CLI::App& app, server_arguments& args, raw_options& raw
        "server certificate (PEM); requires clients to use TLS"},
       {"--tls-key", text("FILE", raw.tls.key), "private key of the server certificate (PEM)"},
       {"--tls-ca", text("FILE", raw.tls.ca),
-       "CA (PEM) whose client certificates authenticate without a password"}});
+       "CA (PEM) of the clients' certificates"},
+      {"--tls-auth-clients",
+       choice(clients.certificates.auth_clients, {{"login", auth_mode::login}, {"yes", auth_mode::yes},
+                                                  {"optional", auth_mode::optional}, {"no", auth_mode::no}}, "login"),
+       "login: a client with a certificate is user default, and needs no password. As in Valkey, the other "
+       "values never let it replace the password; yes requires a certificate, and no does not ask for one"},
+      {"--tls-auth-clients-user", choice(clients.certificates.names_user, {{"off", false}, {"CN", true}}, "off"),
+       "CN: a certificate logs in as the user that its common name names, instead of default"}});
   add("Monitoring", {
       {"--http-port", port(args.http_port),
        "port for /livez, /readyz, the dashboard and Prometheus /metrics; remote clients need a password or a "
@@ -429,6 +437,11 @@ void validate_combination(const CLI::App& app, const server_arguments& args) {
         app.count("--election-timeout") > 0 ? "--election-timeout" : "--heartbeat-interval",
         fmt::format("--election-timeout ({} ms) must be at least three times --heartbeat-interval ({} ms)",
                     timeouts.election.count(), timeouts.heartbeat.count()));
+  const auto& certificates = args.clients.certificates;
+  refuse_if(certificates.is_required() && app.count("--tls-ca") == 0, "--tls-auth-clients",
+            " yes requires --tls-ca");
+  refuse_if(certificates.names_user && (!args.tls || args.tls->ca.empty()), "--tls-auth-clients-user",
+            " CN requires --tls-ca, and excludes --tls-auth-clients no");
   const bool is_sharded = args.clients.topology == topology::sharded;
   refuse_if(is_sharded && args.data_dir.empty(), "--topology", " sharded requires --data");
   refuse_if(is_sharded && args.sentinel_port, "--topology",
@@ -454,6 +467,8 @@ void complete_arguments(const CLI::App& app, server_arguments& args, const raw_o
   args.clients.is_durable = !args.data_dir.empty();
   if (!raw.tls.certificate.empty())
     args.tls = raw.tls;
+  if (args.tls && args.clients.certificates.auth_clients == auth_mode::no)
+    args.tls->ca.clear(); // without a CA, the listeners ask for no certificate
   if (!raw.peer_certificates.empty())
     args.peer_tls = common::certificate_files(raw.peer_certificates, args.clients.name);
 }

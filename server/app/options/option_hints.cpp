@@ -27,7 +27,6 @@ constexpr std::string_view log_advice = "Troupe logs to standard error; redirect
 constexpr std::string_view replica_advice =
     "the nodes elect their leader; list them all in {0}initial-cluster. To copy from Redis, run "
     "`troupe-admin import`";
-constexpr std::string_view ca_advice = "clients with a certificate of {0}tls-ca log in without a password";
 
 /// The directives of redis-server. The first match counts.
 constexpr common::redis_habit server_habits[] = {
@@ -61,9 +60,7 @@ constexpr common::redis_habit server_habits[] = {
      "port = {0}"},
     {"tls-cert-file", "use {0}tls-cert", "tls-cert = {0}"},
     {"tls-key-file", "use {0}tls-key", "tls-key = {0}"},
-    {"tls-ca-cert-file", ca_advice,
-     "# tls-ca = {0}  # clients with a certificate of this CA would need no password"},
-    {"tls-auth-clients", ca_advice},
+    {"tls-ca-cert-file", "use {0}tls-ca, with {0}tls-auth-clients yes", "tls-ca = {0}"},
     {"tls-replication tls-cluster", "peers use TLS once {0}peer-certs is set"},
     {"unixsocket unixsocketperm", "Troupe listens on TCP only; see {0}bind and {0}port"},
     {"databases", "remove it: there are always 16 databases"},
@@ -107,6 +104,9 @@ directive_map parse_directives(const std::string& text) {
     else
       known = value;
   }
+  if (directives.contains(
+          "tls-ca-cert-file")) // Troupe's default would let a certificate replace the password
+    directives.emplace("tls-auth-clients", "yes");
   return directives;
 }
 

@@ -23,7 +23,7 @@ std::unique_ptr<net::http_server> start_http(const server_arguments& arguments, 
                                              const actors::host& host) {
   if (!arguments.http_port)
     return nullptr;
-  auto http = std::make_unique<net::http_server>(tls);
+  auto http = std::make_unique<net::http_server>(tls, arguments.clients.certificates);
   http->publish("/", "text/html; charset=utf-8", std::string(live_page()));
   http->publish_probe("/livez", "");
   http->publish_probe("/readyz", "the node is starting");

@@ -5,10 +5,16 @@
 
 namespace troupe::resp {
 
-login::login(const user_directory& users, const read_barriers& barriers, const socket_opened& socket)
+login::login(const user_directory& users, const read_barriers& barriers, const socket_opened& socket,
+             const certificate_policy& certificates)
     : users_(users), barriers_(barriers), is_local_(is_loopback(socket.address)),
-      has_certificate_(socket.has_certificate) {
+      has_certificate_(socket.has_certificate),
+      certified_user_(has_certificate_ ? certificates.user_of(socket.certificate_name) : "") {
   reset();
+}
+
+bool login::is_certified(const store::acl_user& candidate) const {
+  return !certified_user_.empty() && candidate.name == certified_user_;
 }
 
 bool login::accepts(const store::user_ptr& candidate, std::string_view password_hash) const {
@@ -16,11 +22,12 @@ bool login::accepts(const store::user_ptr& candidate, std::string_view password_
     return false;
   if (candidate->has_nopass)
     return candidate->id != cluster::default_user_id || is_trusted();
-  return password_hash.empty() ? has_certificate_ : has_password(*candidate, password_hash);
+  return password_hash.empty() ? is_certified(*candidate) : has_password(*candidate, password_hash);
 }
 
 void login::reset() {
-  user_ = users_.table()->default_user();
+  const auto named = certified_user_.empty() ? nullptr : users_.table()->find(certified_user_);
+  user_ = named && named->is_enabled ? named : users_.table()->default_user();
   password_hash_.clear();
   is_authenticated_ = accepts(user_, password_hash_);
   confirmed_by_ = is_authenticated_ ? barriers_.next() : 0;

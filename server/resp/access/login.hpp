@@ -12,7 +12,8 @@ namespace troupe::resp {
 class login {
  public:
   /// Begins with `reset`.
-  login(const user_directory& users, const read_barriers& barriers, const socket_opened& socket);
+  login(const user_directory& users, const read_barriers& barriers, const socket_opened& socket,
+        const certificate_policy& certificates);
 
   bool is_authenticated() const { return is_authenticated_; }
   /// `default` until the client is authenticated.
@@ -26,7 +27,7 @@ class login {
   bool is_provisional() const { return is_authenticated_ && !is_confirmed(); }
   cluster::caller caller() const { return {user_->id, is_confirmed() ? 0 : user_->credentials_revision}; }
 
-  /// Logs in as `default` if that needs no password, and otherwise logs out.
+  /// Logs in as the certificate's user, or else as `default` if that needs no password. Otherwise logs out.
   void reset();
   /// Returns false, and changes nothing, if the credentials are wrong.
   /// @param barrier  one that began after the client had sent them
@@ -37,6 +38,7 @@ class login {
   bool refresh();
 
  private:
+  bool is_certified(const store::acl_user& candidate) const;
   bool accepts(const store::user_ptr& candidate, std::string_view password_hash) const;
 
   const user_directory& users_;
@@ -47,6 +49,7 @@ class login {
   bool is_authenticated_ = false;
   bool is_local_;
   bool has_certificate_;
+  std::string certified_user_; ///< see `certificate_policy::user_of`
 };
 
 } // namespace troupe::resp

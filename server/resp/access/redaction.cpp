@@ -1,5 +1,6 @@
 #include "server/resp/access/redaction.hpp"
 
+#include "server/resp/access/absent_commands.hpp"
 #include "server/store/acl/password.hpp"
 #include "server/store/acl/rules.hpp"
 #include "server/store/dispatch/commands.hpp"
@@ -14,6 +15,10 @@ namespace troupe::resp {
 namespace {
 
 std::string_view validate_command_rule(const store::command_rule& rule, dispatch_table& commands) {
+  if (is_absent_command(rule.first_argument.empty()
+                            ? rule.command
+                            : fmt::format("{}|{}", rule.command, rule.first_argument)))
+    return {};
   const auto* const command = commands.find(rule.command);
   if (command == nullptr)
     return store::unknown_command_rule;
@@ -29,6 +34,26 @@ std::string_view validate_command_rule(const store::command_rule& rule, dispatch
   if (!rest.empty())
     return rule.allows ? "Allowing first-arg of a subcommand is not supported" : store::unknown_command_rule;
   return {};
+}
+
+/// Removes rules such as `-@json`, which match no command. The store cannot parse them, also in release
+/// 0.3.0.
+/// @param argument  one rule, or several of a selector, with or without its parentheses
+std::string without_absent_categories(std::string_view argument) {
+  std::string kept;
+  while (!argument.empty()) {
+    auto word = argument.substr(0, argument.find(' '));
+    const auto space = argument.substr(word.size(), 1);
+    argument.remove_prefix(word.size() + space.size());
+    const auto opening = word.substr(0, word.starts_with('(') ? 1 : 0);
+    word.remove_prefix(opening.size());
+    const auto rule = word.substr(0, word.size() - (word.ends_with(')') ? 1 : 0));
+    if ((rule.starts_with('+') || rule.starts_with('-')) &&
+        is_absent_category(store::to_lower(rule.substr(1))))
+      word.remove_prefix(rule.size());
+    kept.append(opening).append(word).append(space);
+  }
+  return kept;
 }
 
 /// Only the store knows whether a password to remove exists, so the check adds it instead.
@@ -69,7 +94,7 @@ hashed_setuser hash_passwords(arg_span args, const user_directory& users, dispat
   for (const auto rule : args.subspan(3))
     rules.push_back(rule.starts_with('>')   ? '#' + store::hash_password(rule.substr(1))
                     : rule.starts_with('<') ? '!' + store::hash_password(rule.substr(1))
-                                            : std::string(rule));
+                                            : without_absent_categories(rule));
   // The node's password ends with `nopass`. To keep `>new` from revoking it, the user gets it first.
   const auto node_password = users.node_password_in_effect();
   const auto is_password = [](const std::string& rule) {

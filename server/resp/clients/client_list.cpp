@@ -27,7 +27,9 @@ connection* client_list::find(client_id id) const {
 
 connection& client_list::add(const socket_opened& socket) {
   ++recorder_.counters().connections;
-  return *connections_.emplace(socket.client, std::make_unique<connection>(socket, node_)).first->second;
+  return *connections_
+              .emplace(socket.client, std::make_unique<connection>(socket, node_, settings_.certificates))
+              .first->second;
 }
 
 void client_list::erase(connection& client) {
@@ -172,8 +174,10 @@ void client_list::record_disconnection(const connection& client, client_limit li
 
 std::optional<std::string_view> client_list::check_admission(const connection& new_client) {
   std::string_view error;
-  if (const auto& user = *node_.users().table()->default_user();
-      user.is_enabled && user.has_nopass && !new_client.login.is_trusted())
+  if (settings_.certificates.is_required() && !new_client.socket.has_certificate)
+    error = "DENIED A client certificate is required, because tls-auth-clients is yes.";
+  else if (const auto& user = *node_.users().table()->default_user();
+           user.is_enabled && user.has_nopass && !new_client.login.is_trusted())
     error = "DENIED No password is set, so only loopback connections are accepted. To accept remote "
             "clients, use CONFIG SET requirepass, or start the server with TROUPE_PASSWORD, with "
             "--password-file, or with --tls-cert, --tls-key and --tls-ca.";

@@ -1,6 +1,10 @@
 // The TROUPE subcommands for cluster administration.
 
+#include "server/resp/commands/admin_commands.hpp"
+
 #include "server/resp/dispatch/pending_requests.hpp"
+#include "server/resp/text.hpp"
+#include "server/store/replicated_settings.hpp"
 #include "server/store/text/numbers.hpp"
 
 #include <fmt/format.h>
@@ -8,6 +12,23 @@
 #include <algorithm>
 
 namespace troupe::resp {
+
+void transfer_leadership(local_context& ctx, const std::string& name) {
+  using cluster::typed_reply;
+  const auto check = [name](const backend& node, bool is_overdue) -> std::optional<typed_reply> {
+    const auto& members = node.get_cluster_status().members;
+    const auto target = std::ranges::find(members, name, &cluster_status::member::name);
+    if (target != members.end() && target->is_leader)
+      return typed_reply::ok();
+    if (target != members.end() && target->role != "voter")
+      return typed_reply::error(fmt::format("ERR {} cannot lead, because it is not a voter yet", name));
+    if (is_overdue)
+      return typed_reply::error(fmt::format(
+          "ERR {} has not become the leader: it may be unreachable or lagging. See TROUPE MEMBERS", name));
+    return std::nullopt;
+  };
+  submit_and_await(ctx, cluster::request_transfer{name}, check);
+}
 
 namespace admin_handlers {
 namespace {
@@ -44,6 +65,20 @@ void members(local_context& ctx) {
   }
 }
 
+/// The log entry only ends the membership. The node counts towards the majority until Raft has committed a
+/// configuration without it, so an operator who stopped it earlier could lose the quorum.
+std::optional<cluster::typed_reply> check_removal(const backend& node, bool is_overdue) {
+  const auto& status = node.get_cluster_status();
+  // The removed node itself may never see that configuration. It exits when its peers tell it to.
+  const bool is_self = std::ranges::count(status.members, status.id, &cluster_status::member::id) == 0;
+  if (is_self || !status.has_removed_voter)
+    return cluster::typed_reply::ok();
+  if (is_overdue)
+    return cluster::typed_reply::error("ERR The node is no longer a member, but the majority still counts "
+                                       "it: leave it running until it exits");
+  return std::nullopt;
+}
+
 /// Rejects removing the last voter: it could not transfer leadership, and would stop accepting commands.
 void remove(local_context& ctx) {
   const auto name = ctx.args[2];
@@ -51,12 +86,26 @@ void remove(local_context& ctx) {
   std::erase_if(voters, [](const auto& member) { return member.role != "voter"; });
   if (voters.size() == 1 && voters.front().name == name)
     return ctx.reply.error("ERR cannot remove the last voter: add two more nodes first");
-  submit(ctx, cluster::remove_member{std::string(name)});
+  submit_and_await(ctx, cluster::remove_member{std::string(name)}, check_removal);
 }
 
-void backup(local_context& ctx) { begin_export(ctx, {.is_backup = true}); }
+/// `TROUPE BACKUP [DONE age-in-seconds]`. Only the client knows whether it has stored what a node has sent.
+void backup(local_context& ctx) {
+  if (ctx.args.size() == 2)
+    return begin_export(ctx, {.is_backup = true});
+  const bool is_done = ctx.args.size() == 4 && equals_ignore_case(ctx.args[2], "DONE");
+  const auto age = is_done ? store::parse_integer(ctx.args[3]).value_or(-1) : -1;
+  if (age < 0)
+    return ctx.reply.error("ERR syntax error");
+  const auto taken_at = ctx.server.unix_time() / std::chrono::seconds(1) - age;
+  if (taken_at <= ctx.server.node().get_stats().last_backup_time) // a later backup has overtaken this one
+    return ctx.reply.ok();
+  submit(ctx,
+         cluster::change_settings{{{std::string(store::last_backup_setting), std::to_string(taken_at)}}});
+}
+
 void checksum(local_context& ctx) { submit(ctx, cluster::request_checksum{}); }
-void transfer_leader(local_context& ctx) { submit(ctx, cluster::request_transfer{std::string(ctx.args[2])}); }
+void transfer_leader(local_context& ctx) { transfer_leadership(ctx, std::string(ctx.args[2])); }
 
 /// `TROUPE TRACE SECONDS`
 void trace(local_context& ctx) {
@@ -74,12 +123,15 @@ using store::no_keys;
 constexpr auto admin_flags = admin | noscript | stale | allow_paused;
 
 constexpr store::command_info table[] = {
-    {"TROUPE BACKUP", 2, backup, admin | noscript | no_multi | barrier | allow_paused | beyond_node, no_keys,
-     "cluster", "", "Streams a snapshot and closes the connection. Sent by troupe-admin backup."},
+    {"TROUPE BACKUP", -2, backup,
+     admin | noscript | no_multi | barrier | allow_paused | beyond_node | needs_status, no_keys, "cluster",
+     "[DONE age-in-seconds]",
+     "Streams a snapshot and closes the connection, or records that one was stored. Sent by troupe-admin "
+     "backup."},
     {"TROUPE CHECKSUM", 2, checksum, admin_flags | no_multi, no_keys, "cluster", "",
-     "Compares the state checksums of all nodes. TROUPE MEMBERS shows the result."},
+     "Starts to compare the state checksums of all nodes. TROUPE MEMBERS shows the result."},
     {"TROUPE TRANSFER-LEADER", 3, transfer_leader, admin_flags | no_multi, no_keys, "cluster", "name",
-     "Transfers leadership to the named node, if it is up to date."},
+     "Transfers leadership to the named node, and waits until it leads."},
     {"TROUPE MEMBERS", 2, members, admin_flags | allow_busy | needs_status, no_keys, "cluster", "",
      "Lists the cluster members as seen by this node."},
     {"TROUPE REMOVE", 3, remove, admin_flags | no_multi | needs_status, no_keys, "cluster", "name",

@@ -109,7 +109,7 @@ void run_on_all_nodes(local_context& ctx, cluster::client_operation operation, r
   if (!may_ask_peers && !only_reads)
     return ctx.reply.error(outdated_users_error(ctx.server.node()));
   auto local = run_client_operation(ctx.server, operation, &ctx.client);
-  if (!may_ask_peers || !ctx.server.peers().has_responsive_peer())
+  if (!may_ask_peers || !ctx.server.peers().has_peer_to_query())
     return format(ctx.reply, local);
   ctx.client.requests.partial_reply.add_gap(ctx.reply, ctx.position, std::move(local), std::move(format));
   ctx.server.clients().report_memory(ctx.client);

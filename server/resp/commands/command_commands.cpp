@@ -85,11 +85,11 @@ void add_step(store::reply& out, key_spec::range range) {
   add_field(out, "limit", range.limit);
 }
 
-void add_step(store::reply& out, key_spec::keynum) {
+void add_step(store::reply& out, key_spec::keynum keynum) {
   begin_step(out, "keynum", 3);
   add_field(out, "keynumidx", 0);
   add_field(out, "firstkey", 1);
-  add_field(out, "keystep", 1);
+  add_field(out, "keystep", keynum.step);
 }
 
 void add_key_spec(store::reply& out, const key_spec& spec) {

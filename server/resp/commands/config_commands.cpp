@@ -92,8 +92,9 @@ void reset_statistics(local_context& ctx) {
   ctx.reply.ok();
 }
 
-/// The server never writes its configuration file.
-void rewrite(local_context& ctx) { ctx.reply.error("ERR The server is running without a config file"); }
+void rewrite(local_context& ctx) {
+  ctx.reply.error("ERR Troupe never writes a config file: cluster-wide parameters are durable without it");
+}
 
 void add_limits(store::reply& reply, const settings& config) {
   reply.map(std::size(store::named_limits));

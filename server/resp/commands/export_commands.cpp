@@ -45,11 +45,14 @@ void replconf(local_context& ctx) {
 
 void sync(local_context& ctx) {
   const auto& options = ctx.client.session.exports;
-  if (!options.is_rdb_only)
+  // `redis-cli --cluster backup` sends no REPLCONF, but understands the end mark. A replica announces that it
+  // does, also before it falls back from PSYNC to SYNC.
+  const bool is_bare_sync = ctx.args.size() == 1 && !options.is_rdb_only && !options.accepts_eof_mark;
+  if (!is_bare_sync && !options.is_rdb_only)
     return ctx.reply.error(
         "ERR Redis replication is not supported: Troupe replicates with Raft. To get a dump "
         "file, use redis-cli --rdb (6.2 or later).");
-  if (!options.accepts_eof_mark)
+  if (!is_bare_sync && !options.accepts_eof_mark)
     return ctx.reply.error("ERR The size of the file is not known in advance: send REPLCONF capa eof first.");
   begin_export(
       ctx, {.dialect = options.is_valkey_9 ? store::rdb::dialect::valkey : ctx.server.settings().rdb_dialect,
@@ -67,7 +70,8 @@ constexpr store::command_info table[] = {
      "Sends a dump file, after REPLCONF rdb-only 1."},
     {"REPLCONF", -1, replconf, admin | noscript | loading | stale | allow_busy, no_keys, "server",
      "[option value ...]", "Sets the options for SYNC."},
-    {"SYNC", 1, sync, sync_flags, no_keys, "server", "", "Sends a dump file, after REPLCONF rdb-only 1."},
+    {"SYNC", 1, sync, sync_flags, no_keys, "server", "",
+     "Sends a dump file, unless the client is a replica."},
 };
 
 } // namespace

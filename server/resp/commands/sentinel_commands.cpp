@@ -1,8 +1,8 @@
 // ROLE, and the commands of the Sentinel port. Each node acts as one Sentinel, and reports the result of the
 // Raft election.
 
+#include "server/resp/commands/admin_commands.hpp"
 #include "server/resp/commands/reply_fields.hpp"
-#include "server/resp/dispatch/pending_requests.hpp"
 #include "server/resp/monitoring/info.hpp"
 
 #include <fmt/format.h>
@@ -180,7 +180,7 @@ void failover(local_context& ctx) {
   });
   if (followers.empty() || ctx.server.settings().topology == topology::standalone)
     return ctx.reply.error("NOGOODSLAVE No suitable replica to promote");
-  submit(ctx, cluster::request_transfer{std::ranges::min(followers, {}, &cluster_status::member::lag).name});
+  transfer_leadership(ctx, std::ranges::min(followers, {}, &cluster_status::member::lag).name);
 }
 
 using enum store::command_flag;
@@ -206,7 +206,7 @@ constexpr store::command_info sentinel_table[] = {
     {"SENTINEL CKQUORUM", 3, check_quorum, failover_flags, no_keys, "sentinel", "name",
      "Checks that a majority of the voters is reachable."},
     {"SENTINEL FAILOVER", 3, failover, failover_flags, no_keys, "sentinel", "name",
-     "Transfers leadership to another node."},
+     "Transfers leadership to another node, and waits until it leads."},
     {"SENTINEL GET-MASTER-ADDR-BY-NAME", 3, master_address, discovery_flags, no_keys, "sentinel", "name",
      "Returns the primary's address."},
     {"SENTINEL GET-PRIMARY-ADDR-BY-NAME", 3, master_address, discovery_flags, no_keys, "sentinel", "name",

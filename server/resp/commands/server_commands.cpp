@@ -1,7 +1,7 @@
 // Server management commands: INFO, SLOWLOG, MEMORY and others.
 
 #include "server/resp/commands/reply_fields.hpp"
-#include "server/resp/dispatch/context.hpp"
+#include "server/resp/dispatch/pending_requests.hpp"
 #include "server/resp/monitoring/info.hpp"
 #include "server/resp/monitoring/readiness.hpp"
 #include "server/resp/text.hpp"
@@ -138,7 +138,7 @@ void memory_stats(local_context& ctx) {
       {"total.allocated", stats.used_memory},
       {"keys.count", keys},
       {"keys.bytes-per-key", stats.used_memory / std::max<std::uint64_t>(keys, 1)},
-      {"allocator.resident", stats.resident_memory},
+      {"allocator.resident", stats.allocator.resident},
   };
   ctx.reply.map(std::size(fields));
   for (const auto& [name, value] : fields)
@@ -153,6 +153,10 @@ void malloc_stats(local_context& ctx) {
 }
 
 void memory_doctor(local_context& ctx) {
+  for (const auto& member : ctx.server.node().get_cluster_status().members)
+    if (member.is_reachable && member.last_report.is_memory_exhausted.value)
+      return ctx.reply.verbatim(
+          fmt::format("The node {} is out of memory. Writes that need memory are rejected.", member.name));
   const auto used = ctx.server.node().get_stats().used_memory;
   const auto limit = ctx.server.node().get_stats().maxmemory;
   constexpr std::uint64_t headroom_divisor = 10;
@@ -167,22 +171,61 @@ void ok(local_context& ctx) { ctx.reply.ok(); }
 void empty_array(local_context& ctx) { ctx.reply.array(0); }
 void zero(local_context& ctx) { ctx.reply.integer(0); }
 
-/// Returns the current time, because every write is logged before it is acknowledged.
-void lastsave(local_context& ctx) { ctx.reply.integer(seconds(ctx.server.unix_time())); }
+// ---- SAVE and its siblings. A snapshot of this node counts as a save, and as a rewrite of the log.
+
+void lastsave(local_context& ctx) { ctx.reply.integer(ctx.server.node().get_stats().saves.last_time); }
+
+/// Replies with an error and returns false if no snapshot would reach a disk.
+bool request_snapshot(local_context& ctx) {
+  if (!ctx.server.settings().is_durable) {
+    ctx.reply.error(
+        "ERR This node runs without --data, and saves nothing. To get a dump, use redis-cli --rdb");
+    return false;
+  }
+  ctx.server.node().submit(snapshot_request{});
+  return true;
+}
+
+void save(local_context& ctx) {
+  using cluster::typed_reply;
+  const auto before = ctx.server.node().get_stats().saves;
+  const auto applied = ctx.server.node().get_cluster_status().applied_index;
+  const auto check = [before, applied](const backend& node, bool is_overdue) -> std::optional<typed_reply> {
+    const auto& saves = node.get_stats().saves;
+    if (saves.count > before.count && saves.last_index >= applied) // one that was in progress may be older
+      return typed_reply::ok();
+    if (saves.failures > before.failures)
+      return typed_reply::error("ERR The snapshot has failed, because this node's disk is full");
+    if (is_overdue && !node.get_stats().is_snapshotting)
+      return typed_reply::error("ERR The snapshot was cancelled, because this node has loaded the leader's");
+    // A snapshot may need a new log entry. Otherwise it only takes time.
+    if (is_overdue &&
+        std::ranges::none_of(node.get_cluster_status().members, &cluster_status::member::is_leader))
+      return typed_reply::error(
+          "ERR The snapshot has not finished, and there is no leader. It stays scheduled");
+    return std::nullopt;
+  };
+  if (request_snapshot(ctx))
+    await_effect(ctx, check);
+}
 
 void bgsave(local_context& ctx) {
   const bool is_scheduled = ctx.args.size() == 2 && equals_ignore_case(ctx.args[1], "SCHEDULE");
   if (ctx.args.size() > 1 && !is_scheduled)
     return ctx.reply.error("ERR syntax error");
-  auto& node = ctx.server.node();
-  if (node.get_stats().is_snapshotting && !is_scheduled)
+  const bool is_busy = ctx.server.node().get_stats().is_snapshotting;
+  if (is_busy && !is_scheduled)
     return ctx.reply.error("ERR Background save already in progress");
-  node.submit(snapshot_request{});
-  ctx.reply.simple(node.get_stats().is_snapshotting ? "Background saving scheduled"
-                                                    : "Background saving started");
+  if (request_snapshot(ctx))
+    ctx.reply.simple(is_busy ? "Background saving scheduled" : "Background saving started");
 }
 
-void bgrewriteaof(local_context& ctx) { ctx.reply.simple("Background append only file rewriting started"); }
+void bgrewriteaof(local_context& ctx) {
+  const bool is_busy = ctx.server.node().get_stats().is_snapshotting;
+  if (request_snapshot(ctx))
+    ctx.reply.simple(is_busy ? "Background append only file rewriting scheduled"
+                             : "Background append only file rewriting started");
+}
 
 // ---- WAIT and WAITAOF
 
@@ -196,6 +239,8 @@ bool check_wait_timeout(local_context& ctx) {
 
 /// A quorum stored each write before it was acknowledged. One of its voters counts as the primary.
 std::int64_t acknowledging_replicas(local_context& ctx) {
+  if (ctx.client.requests.has_timed_out_write)
+    return 0;
   const auto& members = ctx.server.node().get_cluster_status().members;
   return std::ranges::count_if(members, [](const auto& member) { return member.role == "voter"; }) / 2;
 }
@@ -221,7 +266,7 @@ void waitaof(local_context& ctx) {
   if (*local == 1 && !is_durable)
     return ctx.reply.error("ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled.");
   ctx.reply.array(2);
-  ctx.reply.integer(is_durable);
+  ctx.reply.integer(is_durable && !ctx.client.requests.has_timed_out_write);
   ctx.reply.integer(is_durable ? acknowledging_replicas(ctx) : 0);
 }
 
@@ -229,15 +274,16 @@ using enum store::command_flag;
 using store::acl;
 using store::no_keys;
 
+constexpr auto save_flags = admin | noscript | no_async_loading | barrier | needs_status;
+
 constexpr store::command_info table[] = {
-    {"BGREWRITEAOF", 1, bgrewriteaof, admin | noscript | no_async_loading, no_keys, "server", "",
-     "No-op: the log is compacted automatically."},
-    {"BGSAVE", -1, bgsave, admin | noscript | no_async_loading | barrier | needs_status, no_keys, "server",
-     "[SCHEDULE]", "Starts a snapshot on this node, which compacts its log."},
+    {"BGREWRITEAOF", 1, bgrewriteaof, save_flags, no_keys, "server", "", "Alias of BGSAVE SCHEDULE."},
+    {"BGSAVE", -1, bgsave, save_flags, no_keys, "server", "[SCHEDULE]",
+     "Starts a snapshot on this node, which compacts its log."},
     {"INFO", -1, info, loading | stale | barrier | needs_status, no_keys, "server", "[section [section ...]]",
      "Returns server information and statistics.", acl::dangerous},
-    {"LASTSAVE", 1, lastsave, loading | stale | fast, no_keys, "server", "",
-     "Returns the current time: writes are persisted before the reply.", acl::admin | acl::dangerous},
+    {"LASTSAVE", 1, lastsave, loading | stale | fast | needs_status, no_keys, "server", "",
+     "Returns the time of this node's last snapshot, or else of its start.", acl::admin | acl::dangerous},
     {"LATENCY DOCTOR", 2, latency_doctor, admin | noscript | loading | stale | needs_status, no_keys,
      "server", "", "Reports the latency of commands, writes and log syncs on this node."},
     {"LATENCY GRAPH", 3, latency_graph, admin | noscript | loading | stale, no_keys, "server", "event",
@@ -251,7 +297,7 @@ constexpr store::command_info table[] = {
     {"LATENCY RESET", -2, zero, admin | noscript | loading | stale, no_keys, "server", "[event [event ...]]",
      "No-op: see SLOWLOG."},
     {"MEMORY DOCTOR", 2, memory_doctor, needs_status, no_keys, "server", "",
-     "Reports whether memory use is close to maxmemory."},
+     "Reports whether a node is out of memory, or the data is close to maxmemory."},
     {"MEMORY MALLOC-STATS", 2, malloc_stats, needs_status, no_keys, "server", "",
      "Returns the totals of the memory allocator."},
     {"MEMORY PURGE", 2, ok, no_flags, no_keys, "server", "", "No-op: memory is released automatically."},
@@ -260,8 +306,8 @@ constexpr store::command_info table[] = {
      "Always empty: modules are not supported."},
     {"MONITOR", 1, monitor, admin | noscript | loading | stale | no_multi, no_keys, "server", "",
      "Streams all commands that this node receives."},
-    {"SAVE", 1, ok, admin | noscript | no_async_loading | no_multi, no_keys, "server", "",
-     "No-op: writes are persisted before the reply."},
+    {"SAVE", 1, save, save_flags | no_multi, no_keys, "server", "",
+     "Takes a snapshot on this node, and waits until it is stored."},
     {"SLOWLOG GET", -2, slowlog_get, admin | loading | stale, no_keys, "server", "[count]",
      "Returns the slow log entries."},
     {"SLOWLOG LEN", 2, slowlog_len, admin | loading | stale, no_keys, "server", "",

@@ -32,8 +32,10 @@ std::string client_flag_letters(const connection& client) {
 
 } // namespace
 
-connection::connection(const socket_opened& opened, const backend& node)
-    : socket(opened), usage{node.now(), node.now()}, login(node.users(), node.barriers(), opened) {}
+connection::connection(const socket_opened& opened, const backend& node,
+                       const certificate_policy& certificates)
+    : socket(opened), usage{node.now(), node.now()},
+      login(node.users(), node.barriers(), opened, certificates) {}
 
 bool connection::is_finished() const {
   const bool is_input_done =

@@ -81,6 +81,7 @@ struct client_requests {
   resp::partial_reply partial_reply; ///< to the last command
   /// For MONITOR: what the scripts of the command that is being completed have called, by position.
   std::vector<store::command_executed> script_calls;
+  bool has_timed_out_write = false; ///< the last write got -TIMEOUT, so it may not be stored anywhere
 
   /// Whether the next command must wait for the last request.
   bool holds_input() const { return last != request_state::pipelined; }
@@ -130,7 +131,7 @@ enum class connection_phase : unsigned char {
 };
 
 struct connection {
-  connection(const socket_opened& opened, const backend& node);
+  connection(const socket_opened& opened, const backend& node, const certificate_policy& certificates);
   connection(const connection&) = delete;
   connection& operator=(const connection&) = delete;
 

@@ -213,6 +213,8 @@ void on_status_ready(server_state& server, connection& client) {
 }
 
 void run_deferred(server_state& server) {
+  if (!server.awaited_effects().empty())
+    check_awaited_effects(server);
   server.barrier_waiters().release();
   server.clients().check_budget();
   // The turn comes first, and then those that have waited, or the busiest clients would take all the room.

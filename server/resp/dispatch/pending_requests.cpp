@@ -44,7 +44,7 @@ void redirect(const backend& node, const connection& client, pending_reply& pend
 /// Returns whether the reply is final.
 bool run_hook(connection& client, pending_reply& pending, cluster::typed_reply& reply) {
   std::exchange(pending.hook, nullptr)(reply);
-  if (pending.hook) // the hook called `resubmit`
+  if (pending.hook) // another reply follows, as after `resubmit`
     return false;
   pending.is_suppressed = client.is_reply_suppressed() || reply.bytes.empty();
   pending.protocol = client.session.protocol;
@@ -57,6 +57,21 @@ bool run_hook(connection& client, pending_reply& pending, cluster::typed_reply& 
 void show_once(monitor_feed& monitors, const connection& client, pending_reply& pending) {
   if (!std::exchange(pending.is_monitored, true) && pending.command != nullptr)
     monitors.show(client, pending.command->info(), pending.args.args());
+}
+
+void add_awaited_effect(server_state& server, const connection& client, effect_check check) {
+  const auto timeout = std::chrono::duration_cast<monotonic_micros>(server.node().request_timeout());
+  server.awaited_effects().push_back({client.last_key(), std::move(check), server.now() + timeout});
+}
+
+/// A session applies its writes in order, so once one has succeeded, no earlier one is still on its way.
+void track_timeouts(connection& client, const pending_reply& pending, const cluster::typed_reply& reply) {
+  auto& has_timed_out = client.requests.has_timed_out_write;
+  if (const auto* const failure = cluster::failure_of(reply.outcome))
+    has_timed_out |= failure->code == "TIMEOUT";
+  else if (has_timed_out && pending.command != nullptr)
+    has_timed_out = !changes_state(pending.command->info()) &&
+                    !pending.command->info().has(store::command_flag::runs_transaction);
 }
 
 } // namespace
@@ -127,6 +142,24 @@ cluster::request_key defer_reply(local_context& ctx) {
   return ctx.client.last_key();
 }
 
+void await_effect(local_context& ctx, effect_check check) {
+  ctx.client.requests.last = request_state::exclusive;
+  ctx.server.clients().add_pending(ctx.client, ctx.client.usage.last_command, troupe::command(ctx.args));
+  add_awaited_effect(ctx.server, ctx.client, std::move(check));
+}
+
+void submit_and_await(local_context& ctx, cluster::operation operation, effect_check check) {
+  auto on_accepted = [&server = ctx.server, &client = ctx.client,
+                      check = std::move(check)](cluster::typed_reply& reply) {
+    if (reply.has_failed())
+      return;
+    // Another hook tells `run_hook` that this reply is not final.
+    client.output.replies.find(client.last_key().ticket)->hook = [](cluster::typed_reply&) {};
+    add_awaited_effect(server, client, check);
+  };
+  submit(ctx, std::move(operation), std::move(on_accepted), true);
+}
+
 void submit_shard_command(local_context& ctx, decltype(shard_request::command) command) {
   ctx.client.requests.last = request_state::exclusive;
   ctx.server.clients().add_pending(ctx.client, ctx.client.usage.last_command, troupe::command(ctx.args));
@@ -150,6 +183,7 @@ void on_reply(server_state& server, connection& client, std::uint64_t ticket, cl
   pending->is_in_router = false;
   if (std::holds_alternative<cluster::outcomes::misdirected>(reply.outcome))
     redirect(server.node(), client, *pending, reply);
+  track_timeouts(client, *pending, reply);
   confirm_login(server.node(), client, ticket, *pending, reply);
   client.output.on_executed(ticket);
   if (pending->tracks_reads)
@@ -211,6 +245,20 @@ void on_export_chunk(server_state& server, connection& client, const export_chun
   client.close_after_reply();
   client.output.replies.find(chunk.key.ticket)->is_suppressed = true; // the chunks were the reply
   on_reply(server, client, chunk.key.ticket, {});
+}
+
+void check_awaited_effects(server_state& server) {
+  for (auto& awaited : std::exchange(server.awaited_effects(), {})) {
+    auto* const client = server.clients().find(awaited.key.client);
+    if (client == nullptr)
+      continue;
+    if (auto reply = awaited.check(server.node(), server.now() >= awaited.deadline)) {
+      on_reply(server, *client, awaited.key.ticket, std::move(*reply));
+      server.node().wake(client->id());
+    } else {
+      server.awaited_effects().push_back(std::move(awaited));
+    }
+  }
 }
 
 void on_peer_result(server_state& server, connection& client, cluster::client_result result) {

@@ -23,6 +23,10 @@ verdict submit_query(command_attempt& attempt, cluster::operation read, reply_ho
 cluster::command_report wanted_report(server_state& server, const connection& client);
 /// Defers the reply to the current command, and excludes it from the latency statistics.
 cluster::request_key defer_reply(local_context& ctx);
+/// Defers the reply to the current command, and pauses input, until `check` returns one.
+void await_effect(local_context& ctx, effect_check check);
+/// Submits an operation that only starts something. If that succeeds, `check` decides the reply.
+void submit_and_await(local_context& ctx, cluster::operation operation, effect_check check);
 /// Pauses input until the router has replied.
 void submit_shard_command(local_context& ctx, decltype(shard_request::command) command);
 /// Sends a dump file as the reply to the current command, and then closes the connection.
@@ -39,6 +43,8 @@ void on_blocked(server_state& server, connection& client);
 /// See `request_abandoned`. As in Redis, the commands behind a blocked one do not run.
 void on_abandoned(connection& client, std::uint64_t ticket);
 void on_export_chunk(server_state& server, connection& client, const export_chunk& chunk);
+/// Sends the replies that `await_effect` has deferred, and that are known now.
+void check_awaited_effects(server_state& server);
 /// Fills the oldest gap in the client's `partial_reply`.
 void on_peer_result(server_state& server, connection& client, cluster::client_result result);
 

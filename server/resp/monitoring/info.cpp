@@ -106,19 +106,38 @@ void memory_section(const info_source& source, section_writer add) {
   add("held_pops", stats.held_pops);
 }
 
-/// A snapshot counts as a background save, and the Raft log as the append-only file.
+/// The percentage and the estimate cover the snapshot. As in Redis, the estimate is 1 while it is unknown.
+void add_loading_fields(const loading_status& loading, unix_micros now, section_writer add) {
+  const auto loaded = static_cast<double>(loading.loaded_bytes);
+  const auto total = static_cast<double>(loading.total_bytes);
+  const auto remaining = loaded > 0 ? in_seconds(loading.elapsed) * (total - loaded) / loaded : 0;
+  add("loading_start_time", (now - loading.elapsed) / std::chrono::seconds(1));
+  add("loading_total_bytes", loading.total_bytes)("loading_loaded_bytes", loading.loaded_bytes);
+  add("loading_loaded_perc", fmt::format("{:.2f}", total > 0 ? 100 * loaded / total : 100));
+  add("loading_eta_seconds", std::max<std::int64_t>(static_cast<std::int64_t>(remaining), 1));
+  add("loading_remaining_entries", loading.remaining_entries);
+}
+
+/// A snapshot counts as a background save and as a rewrite, and the Raft log as the append-only file.
 void persistence_section(const info_source& source, section_writer add) {
   auto& server = *source.server;
+  const auto& stats = source.stats;
   const auto& loading = server.node().loading();
   add("loading", loading ? 1 : 0);
-  if (loading) {
-    add("loading_total_bytes", loading->total_bytes)("loading_loaded_bytes", loading->loaded_bytes);
-    add("loading_remaining_entries", loading->remaining_entries);
-  }
-  add("rdb_bgsave_in_progress", source.stats.is_snapshotting ? 1 : 0);
-  if (source.stats.disk_available != UINT64_MAX)
-    add.bytes("disk_available", source.stats.disk_available).bytes("disk_reserve", source.stats.disk_reserve);
+  if (loading)
+    add_loading_fields(*loading, server.unix_time(), add);
+  const auto applied = source.cluster.applied_index;
+  const auto* const outcome = stats.saves.has_last_failed ? "err" : "ok";
+  add("rdb_changes_since_last_save", applied - std::min(applied, stats.saves.last_index));
+  add("rdb_bgsave_in_progress", stats.is_snapshotting ? 1 : 0)("rdb_last_save_time", stats.saves.last_time);
+  add("rdb_last_bgsave_status", outcome)("rdb_saves", stats.saves.count);
   add("aof_enabled", server.settings().is_durable ? 1 : 0);
+  add("aof_rewrite_in_progress", stats.is_snapshotting ? 1 : 0)("aof_last_bgrewrite_status", outcome);
+  add("aof_last_write_status", source.cluster.disk == cluster::disk_level::ok ? "ok" : "err");
+  if (!loading) // it is part of the data
+    add("last_backup_time", stats.last_backup_time);
+  if (stats.disk_available != UINT64_MAX)
+    add.bytes("disk_available", stats.disk_available).bytes("disk_reserve", stats.disk_reserve);
 }
 
 std::string format_kilobytes(std::uint64_t bytes) {
@@ -143,7 +162,7 @@ void stats_section(const info_source& source, section_writer add) {
     add("expired_fields", total.expired_fields - at_reset.expired_fields);
     add("expired_keys", total.expired_keys - at_reset.expired_keys);
     add("keyspace_hits", total.hits - at_reset.hits)("keyspace_misses", total.misses - at_reset.misses);
-    add("stale_reads", total.stale_reads - at_reset.stale_reads);
+    add("stale_reads", total.stale_reads - at_reset.stale_reads)("evicted_keys", 0);
   }
   using enum cluster::denial_reason;
   for (const auto reason : {auth, command, key, channel})
@@ -158,28 +177,51 @@ void stats_section(const info_source& source, section_writer add) {
   add("tracking_total_prefixes", server.tracking().prefix_count());
 }
 
+/// Monitoring agents read these fields together, and expect those that Redis adds while the link is down. A
+/// time is -1 if there is none.
+void add_replica_fields(const info_source& source, section_writer add) {
+  const auto& view = source.view;
+  const auto* const primary = view.primary();
+  const bool is_loading = view.self().is_loading;
+  const bool is_up = view.is_primary_up() && !is_loading;
+  add("master_host", primary ? primary->host : "?")("master_port", primary ? primary->port : 0);
+  add("master_link_status", is_up ? "up" : "down");
+  add("master_last_io_seconds_ago", is_up ? primary->silent_seconds : -1);
+  add("master_sync_in_progress", is_loading ? 1 : 0)("slave_repl_offset", view.self().applied_index);
+  if (is_loading && source.server != nullptr) {
+    const auto progress = source.server->node().loading().value_or(loading_status{});
+    add("master_sync_total_bytes", progress.total_bytes)("master_sync_read_bytes", progress.loaded_bytes);
+    add("master_sync_left_bytes", progress.total_bytes - progress.loaded_bytes);
+    add("master_sync_last_io_seconds_ago", primary ? primary->silent_seconds : -1);
+  }
+  if (const auto& down_time = source.cluster.leader_link_down_time; !is_up)
+    add("master_link_down_since_seconds", down_time ? *down_time / std::chrono::seconds(1) : -1);
+  const auto& members = source.cluster.members;
+  const auto self = std::ranges::find(members, source.cluster.id, &cluster_status::member::id);
+  add("slave_priority", self != members.end() && self->role == "voter" ? 100 : 0); // 0: it cannot be promoted
+  add("slave_read_only", 0);
+}
+
 /// Offsets are log indexes.
 void replication_section(const info_source& source, section_writer add) {
   const auto& view = source.view;
   const auto offset = view.self().applied_index;
   add("role", view.is_primary() ? "master" : "slave");
-  if (!view.is_primary()) {
-    const auto* const primary = view.primary();
-    add("master_host", primary ? primary->host : "?")("master_port", primary ? primary->port : 0);
-    add("master_link_status", view.is_primary_up() && !view.self().is_loading ? "up" : "down");
-    add("slave_repl_offset", offset)("slave_read_only", 0);
-  }
+  if (!view.is_primary())
+    add_replica_fields(source, add);
   const auto replicas = view.is_primary() ? view.replicas() : std::vector<const node_endpoint*>();
   add("connected_slaves", replicas.size());
   for (std::size_t n = 0; n < replicas.size(); ++n)
-    add(fmt::format("slave{}", n), fmt::format("ip={},port={},state=online,offset={}", replicas[n]->host,
-                                               replicas[n]->port, replicas[n]->applied_index));
+    add(fmt::format("slave{}", n),
+        fmt::format("ip={},port={},state=online,offset={},lag={}", replicas[n]->host, replicas[n]->port,
+                    replicas[n]->applied_index, replicas[n]->silent_seconds));
   add("master_replid", view.cluster_id())("master_repl_offset", offset);
 }
 
 void sentinel_section(const info_source& source, section_writer add) {
   const auto& view = source.view;
-  add("sentinel_masters", view.primary() ? 1 : 0);
+  add("sentinel_masters", view.primary() ? 1 : 0)("sentinel_tilt", 0);
+  add("sentinel_running_scripts", 0)("sentinel_scripts_queue_length", 0);
   if (const auto* const primary = view.primary())
     add("master0", fmt::format("name={},status={},address={}:{},slaves={},sentinels={}", sentinel_master_name,
                                view.is_primary_up() ? "ok" : "odown", primary->host, primary->port,

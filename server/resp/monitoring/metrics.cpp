@@ -85,6 +85,10 @@ void add_process(metrics_writer& out, server_state& server, const node_stats& st
     out.gauge("log_space_reserve_bytes",
               "With less space available, this node is low on space.")(stats.disk_reserve);
   }
+  if (!server.node().loading()) // it is part of the data
+    out.gauge("last_backup_timestamp_seconds",
+              "When the cluster's newest backup was taken, since the Unix epoch; 0 means never.")(
+        stats.last_backup_time);
   const auto keys = out.gauge("keys", "Number of keys per database.");
   for (std::size_t n = 0; n < stats.keyspace.size(); ++n)
     if (n == 0 || stats.keyspace[n].keys > 0)

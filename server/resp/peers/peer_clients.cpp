@@ -101,7 +101,7 @@ bool peer_clients::has_responsive_peer() const {
 
 std::optional<replica_id> peer_clients::node_of(client_id client) const {
   for (const auto& [id, node] : peers_)
-    if (is_client_of(client, id) && node.feed.is_started())
+    if (!hides_peers_ && is_client_of(client, id) && node.feed.is_started())
       return id;
   return std::nullopt;
 }
@@ -187,9 +187,9 @@ void peer_clients::on_message(replica_id from, cluster::subscriber_update& updat
   // A larger peer can have more subscriptions than fit here. Its subscribers get their messages in any case,
   // and only the counts that this node reports are too low.
   const bool has_room =
-      channels_.bytes() < max_command_bytes || node_.budget().level() == store::memory_level::ok;
+      remote_channels_.bytes() < max_command_bytes || node_.budget().level() == store::memory_level::ok;
   for (const auto& count : update.counts)
-    channels_.set_remote_count(from, count, has_room);
+    remote_channels_.set_remote_count(from, count, has_room);
   copy = {update.id, update.totals, update.is_complete, 0, copy.synchronizing_ticks};
   if (copy.is_complete)
     end_synchronizing(copy);
@@ -199,7 +199,7 @@ void peer_clients::on_message(replica_id from, cluster::subscriber_update& updat
 
 void peer_clients::discard_copy(replica_id id, count_copy& copy) {
   if (copy.last_id)
-    channels_.remove_remote_counts(id);
+    remote_channels_.remove_remote_counts(id);
   copy = {.synchronizing_ticks = copy.synchronizing_ticks};
 }
 
@@ -224,6 +224,8 @@ cluster::client_totals peer_clients::count_local_clients() const {
 
 cluster::client_totals peer_clients::totals() const {
   auto sum = count_local_clients();
+  if (hides_peers_)
+    return sum;
   for (const auto& [id, node] : peers_) {
     sum.connected += node.copy.totals.connected;
     sum.blocked += node.copy.totals.blocked;

@@ -22,8 +22,10 @@ class peer_clients {
   /// The tick without an update at which a peer's clients drop out of the counts.
   static constexpr int expiry_ticks = 6;
 
-  peer_clients(backend& node, client_list& clients, pubsub& channels)
-      : node_(node), clients_(clients), channels_(channels) {}
+  /// @param hides_peers  for Redis Cluster clients, which add up what the nodes report. The peers' counts are
+  ///   then kept apart from `channels`, and only scripts see them
+  peer_clients(backend& node, client_list& clients, pubsub& channels, bool hides_peers)
+      : node_(node), clients_(clients), channels_(channels), hides_peers_(hides_peers) {}
 
   // ---- for the owner
 
@@ -55,6 +57,12 @@ class peer_clients {
 
   /// Whether any peer responds. If not, nothing needs to wait.
   bool has_responsive_peer() const;
+  /// Whether CLIENT LIST and similar commands have a peer to `query`.
+  bool has_peer_to_query() const { return !hides_peers_ && has_responsive_peer(); }
+  /// The subscribers that a message would reach, and that `channels` does not count.
+  std::size_t count_hidden_receivers(cluster::subscription_kind kind, std::string_view channel) const {
+    return hidden_channels_.count_receivers(kind, channel);
+  }
   bool is_responsive(replica_id id) const { return peers_.contains(id) && peers_.at(id).feed.is_started(); }
   /// Whether the counts lack some that are about to arrive, as after startup. Postponed clients are resumed
   /// when this ends.
@@ -114,6 +122,9 @@ class peer_clients {
   backend& node_;
   client_list& clients_;
   pubsub& channels_;
+  bool hides_peers_;
+  pubsub hidden_channels_{clients_};
+  pubsub& remote_channels_ = hides_peers_ ? hidden_channels_ : channels_; ///< has the peers' counts
   replica_id self_ = no_replica;
   std::uint64_t last_id_ = 0; ///< of a query
   std::set<replica_id> members_;

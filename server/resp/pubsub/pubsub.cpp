@@ -216,6 +216,16 @@ void pubsub::remove_remote_counts(replica_id peer) {
     }
 }
 
+std::size_t pubsub::count_receivers(subscription_kind kind, std::string_view channel) const {
+  auto count = subscriber_count(kind, channel);
+  if (kind == subscription_kind::shard_channel)
+    return count;
+  channel_matcher matcher(channel, name_count(subscription_kind::pattern));
+  for (const auto& [pattern, subscribers] : of(subscription_kind::pattern))
+    count += matcher.matches(pattern).value_or(false) ? subscribers.size() : 0;
+  return count;
+}
+
 std::size_t pubsub::subscriber_count(subscription_kind kind, std::string_view name) const {
   const auto found = of(kind).find(name);
   return found == of(kind).end() ? 0 : found->second.size();

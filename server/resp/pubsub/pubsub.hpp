@@ -38,6 +38,8 @@ class pubsub {
 
   // The rest covers all nodes.
 
+  /// The number that `publish` would return.
+  std::size_t count_receivers(subscription_kind kind, std::string_view channel) const;
   /// Counts exact matches only.
   std::size_t subscriber_count(subscription_kind kind, std::string_view name) const;
   /// The channels or patterns that have at least one subscriber.

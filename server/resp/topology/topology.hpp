@@ -68,7 +68,8 @@ struct node_endpoint {
   bool was_leader = false; ///< it is the leader, or was the last one
   bool is_online = false;  ///< reachable, and not stalled
   bool is_loading = false;
-  bool is_advertised = false; ///< otherwise `host` is that of its peer address
+  bool is_advertised = false;      ///< otherwise `host` is that of its peer address
+  std::int64_t silent_seconds = 0; ///< since its last report, which it sends once per second
 
   bool serves_clients() const { return is_online && !is_loading; }
 };

@@ -17,6 +17,8 @@ std::string client_host(const cluster::status_report& report, std::string_view p
   return report.client_host.empty() ? host_part(peer_address) : report.client_host;
 }
 
+std::int64_t unix_seconds(const actors::host& host) { return host.wall_clock().ms / 1000; }
+
 } // namespace
 
 cluster_monitor::cluster_monitor(const context& node, replication::write_forwarder& writes)
@@ -28,6 +30,7 @@ cluster_monitor::cluster_monitor(const context& node, replication::write_forward
   local_report_.sentinel_port = advertised.sentinel_port;
   local_report_.http_port = advertised.http_port;
   local_report_.topology.value = resp::topology_name(node.setup.topology);
+  saves_.last_time = unix_seconds(node.host);
 }
 
 // ---- status
@@ -37,6 +40,9 @@ resp::node_status cluster_monitor::status() {
   auto current = current_status();
   has_been_ready_ =
       has_been_ready_ || resp::unready_reason(current.cluster, local_report_.is_loading).empty();
+  const auto is_online_leader = [](const auto& node) { return node.is_leader && node.is_online; };
+  if (!local_report_.is_loading && std::ranges::any_of(current.cluster.endpoints, is_online_leader))
+    leader_link_up_at_ = context_.now();
   return current;
 }
 
@@ -54,6 +60,10 @@ resp::node_status cluster_monitor::current_status() const {
   cluster.is_forming = context_.is_forming();
   cluster.topology = context_.setup.topology;
   cluster.is_commit_stalled = commit_stall_.is_stalled();
+  cluster.has_removed_voter = std::ranges::any_of(
+      state.configuration().voters, [&state](replica_id id) { return state.cluster().was_removed(id); });
+  if (leader_link_up_at_)
+    cluster.leader_link_down_time = context_.now() - *leader_link_up_at_;
   describe_links(cluster);
   return {node_stats(), std::move(cluster), context_.request_timeout()};
 }
@@ -116,8 +126,10 @@ std::vector<resp::node_endpoint> cluster_monitor::endpoints() const {
   std::vector nodes{endpoint(context_.self(), self ? self->address : std::string(), current_report())};
   nodes.front().peer_port = context_.setup.advertised.peer_port;
   for (const auto& [id, peer] : peers_)
-    if (!context_.state.cluster().was_removed(id))
+    if (!context_.state.cluster().was_removed(id)) {
       nodes.push_back(endpoint(id, peer.address, peer.report));
+      nodes.back().silent_seconds = (context_.now() - peer.heard_at) / std::chrono::seconds(1);
+    }
   return nodes;
 }
 
@@ -136,6 +148,8 @@ resp::node_stats cluster_monitor::node_stats() const {
   stats.libraries = keyspace.state().libraries.all().size();
   stats.functions = keyspace.state().libraries.function_count();
   stats.is_snapshotting = local_report_.is_snapshotting;
+  stats.saves = saves_;
+  stats.saves.last_index = context_.state.snapshots().last_snapshot().index.value;
   stats.used_memory = keyspace.used_bytes();
   stats.script_memory = keyspace.state().scripts.used_bytes() + keyspace.state().libraries.used_bytes();
   stats.held_pops = keyspace.state().pops.all().size();
@@ -148,6 +162,9 @@ resp::node_stats cluster_monitor::node_stats() const {
   for (const auto& [name, value] : context_.setup.options.initial_settings)
     if (name == store::maxmemory_limit.name && !settings.values().contains(name))
       stats.maxmemory = static_cast<std::uint64_t>(store::parse_integer(value).value_or(0));
+  if (const auto backup = settings.values().find(store::last_backup_setting);
+      backup != settings.values().end())
+    stats.last_backup_time = store::parse_integer(backup->second).value_or(0);
   stats.peak_memory = std::max(peak_memory_, stats.used_memory);
   if (context_.setup.hooks.read_process_stats)
     context_.setup.hooks.read_process_stats(stats);
@@ -244,6 +261,16 @@ void cluster_monitor::set_snapshotting(bool is_active) {
     report_now();
 }
 
+void cluster_monitor::on_snapshot_ended(bool is_stored) {
+  if (!context_.setup.is_durable) // it has only compacted the log
+    return;
+  ++(is_stored ? saves_.count : saves_.failures);
+  saves_.has_last_failed = !is_stored;
+  if (is_stored)
+    saves_.last_time = unix_seconds(context_.host);
+  context_.responses.request_status(); // SAVE may be waiting
+}
+
 void cluster_monitor::set_memory_exhausted(bool is_exhausted) {
   if (std::exchange(local_report_.is_memory_exhausted.value, is_exhausted) != is_exhausted)
     report_now();
@@ -298,8 +325,8 @@ bool cluster_monitor::on_report(replica_id from, const std::string& address,
                                 const cluster::status_report& report) {
   const bool is_new = !is_reachable(from);
   const auto entries_ahead = static_cast<std::int64_t>(report.applied.value - context_.state.applied().value);
-  peers_.insert_or_assign(from,
-                          peer_status{address, report, context_.now() + reachability_timeout, entries_ahead});
+  peers_.insert_or_assign(from, peer_status{address, report, context_.now() + reachability_timeout,
+                                            entries_ahead, context_.now()});
   if (is_new) // the reply also tells the peer that it is heard
     introduce_to(from);
   return is_new;

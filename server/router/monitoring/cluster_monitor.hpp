@@ -16,7 +16,7 @@ class cluster_monitor {
 
   /// The caller fills in the write and apply latencies.
   resp::node_status status();
-  /// Like `status`, but records neither a memory peak nor readiness. A script may call it on speculative
+  /// Like `status`, but records nothing, such as a memory peak. A script may call it on speculative
   /// state.
   resp::node_status current_status() const;
   /// The `members` of the status.
@@ -41,6 +41,9 @@ class cluster_monitor {
   std::optional<std::string> exhausted_memory_error() const;
   void set_memory_exhausted(bool is_exhausted);
   void set_snapshotting(bool is_active);
+  /// Call when a snapshot of this node has been stored, or has failed.
+  void on_snapshot_ended(bool is_stored);
+  const resp::save_stats& saves() const { return saves_; }
   void set_loading(bool is_loading) { local_report_.is_loading = is_loading; }
   /// Keeps the peer's last report.
   void mark_unreachable(replica_id id);
@@ -68,6 +71,7 @@ class cluster_monitor {
     /// The peer's applied index minus this node's when the report arrived. A later comparison would count the
     /// report's age as lag.
     std::int64_t entries_ahead;
+    instant heard_at;
   };
 
   bool is_reachable(const peer_status& peer) const { return context_.now() < peer.reachable_until; }
@@ -105,6 +109,8 @@ class cluster_monitor {
   instant checksum_at_ = context_.now();
   histogram sync_latency_;
   std::uint64_t peak_memory_ = 0;
+  resp::save_stats saves_;
+  std::optional<instant> leader_link_up_at_; ///< the latest status in which that link was up
 };
 
 } // namespace troupe::router

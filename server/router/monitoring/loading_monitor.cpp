@@ -77,11 +77,12 @@ std::optional<resp::loading_status> loading_monitor::status() const {
                                                                : 0;
   return resp::loading_status{loaded_bytes, load_->snapshot_bytes,
                               load_->last_index -
-                                  std::clamp(applied, load_->snapshot_index, load_->last_index)};
+                                  std::clamp(applied, load_->snapshot_index, load_->last_index),
+                              context_.now() - load_->started_at};
 }
 
 void loading_monitor::log_progress() const {
-  const auto [loaded_bytes, total_bytes, remaining_entries] = *status();
+  const auto [loaded_bytes, total_bytes, remaining_entries, elapsed] = *status();
   context_.host.log(actors::log_level::info,
                     fmt::format("loading: {} of {} MiB of the snapshot, {} log entries remaining",
                                 loaded_bytes >> 20, total_bytes >> 20, remaining_entries));

@@ -84,12 +84,17 @@ void restore(command_context& ctx) {
 using enum command_flag;
 using enum key_flag;
 
+constexpr std::string_view restore_syntax =
+    "key ttl serialized-value [REPLACE] [ABSTTL] [IDLETIME idle-time | FREQ frequency]";
+
 constexpr command_info command_defs[] = {
     {"DUMP", 2, dump, readonly, key_at(1, RO | access), "generic", "key",
      "Serializes a value in the RDB format.", acl::keyspace, since(3)},
     {"RESTORE", -4, restore, write | denyoom | relative_ttl, key_at(1, OW | update), "generic",
-     "key ttl serialized-value [REPLACE] [ABSTTL] [IDLETIME idle-time | FREQ frequency]",
-     "Creates a key from the output of DUMP.", acl::keyspace | acl::dangerous, since(3)},
+     restore_syntax, "Creates a key from the output of DUMP.", acl::keyspace | acl::dangerous, since(3)},
+    {"RESTORE-ASKING", -4, restore, write | denyoom | relative_ttl, key_at(1, OW | update), "server",
+     restore_syntax, "Alias of RESTORE, which MIGRATE on a node of a Redis Cluster sends.",
+     acl::keyspace | acl::dangerous, since(4)},
 };
 
 } // namespace

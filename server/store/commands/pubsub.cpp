@@ -8,11 +8,14 @@ namespace troupe::store::pubsub {
 
 namespace {
 
-/// Only a script sees the 0. A client gets the number of receivers from its node; see `publication::command`.
+/// A script runs only on the leader, and the log has its effects, so it may see a count that is not
+/// replicated. A client never sees the 0: its node writes the reply; see `publication::command`.
 template <bool is_sharded>
 void publish(command_context& ctx) {
-  ctx.state().shared.events.publish(ctx[1], ctx[2], is_sharded, ctx.out);
-  ctx.out.integer(0);
+  auto& state = ctx.state();
+  state.shared.events.publish(ctx[1], ctx[2], is_sharded, ctx.out);
+  const auto receivers = state.running_request ? state.host->count_receivers(ctx[1], is_sharded) : 0;
+  ctx.out.integer(static_cast<std::int64_t>(receivers));
 }
 
 using enum command_flag;

@@ -159,6 +159,53 @@ void msetnx(command_context& ctx) {
   ctx.out.integer(all_missing);
 }
 
+/// The arguments of `MSETEX numkeys key value [key value ...]`.
+struct msetex_options {
+  std::size_t pairs_end = 0; ///< the position after the last value
+  bool if_missing = false;
+  bool if_exists = false;
+  bool keep_ttl = false;
+  wall_time expires_at = max_wall_time;
+
+  explicit msetex_options(const command_context& ctx) {
+    const auto count = parse_integer(ctx[1]).value_or(0);
+    if (count < 1 || count > INT32_MAX)
+      throw command_error{"ERR invalid numkeys value or out of range"};
+    pairs_end = 2 + 2 * static_cast<std::size_t>(count);
+    if (pairs_end > ctx.size())
+      throw command_error::syntax();
+    std::optional<std::size_t> expire_option;
+    for (option_cursor args(ctx, pairs_end); !args.at_end();) {
+      if (!if_exists && args.accept("NX"))
+        if_missing = true;
+      else if (!if_missing && args.accept("XX"))
+        if_exists = true;
+      else if (!expire_option && args.accept("KEEPTTL"))
+        keep_ttl = true;
+      else if (keep_ttl || !accept_expire_option(args, expire_option))
+        throw command_error::syntax();
+    }
+    if (expire_option)
+      expires_at = parse_expire_time(ctx, *expire_option);
+  }
+};
+
+void msetex(command_context& ctx) {
+  const msetex_options options(ctx);
+  for (std::size_t n = 2; n < options.pairs_end; n += 2)
+    if (ctx.db().find(ctx[n]) ? options.if_missing : options.if_exists)
+      return ctx.out.integer(0);
+  for (std::size_t n = 2; n < options.pairs_end; n += 2) {
+    ctx.meter().poll();
+    const auto* const old = options.keep_ttl ? ctx.db().find(ctx[n]) : nullptr;
+    if (const auto expires_at = old ? old->expires_at : options.expires_at; expires_at <= ctx.now())
+      ctx.db().erase(ctx[n]);
+    else
+      ctx.db().put_string(ctx[n], ctx[n + 1], expires_at);
+  }
+  ctx.out.integer(1);
+}
+
 void strlen(command_context& ctx) {
   const auto* const value = ctx.find<byte_string>(ctx[1]);
   reply_size(ctx, value ? value->size() : 0);
@@ -283,6 +330,10 @@ constexpr command_info command_defs[] = {
      "Returns several strings."},
     {"MSET", -3, mset, write | denyoom, key_range(1, -1, OW | update, 2), "string",
      "key value [key value ...]", "Sets several strings.", cheap()},
+    {"MSETEX", -4, msetex, write | denyoom | ttl_option, numkeys_at(1, OW | update, 2), "string",
+     "numkeys key value [key value ...] [NX | XX] [EX seconds | PX milliseconds | EXAT unix-time-seconds | "
+     "PXAT unix-time-milliseconds | KEEPTTL]",
+     "Sets several strings, and gives them one time to live.", cheap(), since(4)},
     {"MSETNX", -3, msetnx, write | denyoom, key_range(1, -1, OW | insert, 2), "string",
      "key value [key value ...]", "Sets several strings if none of the keys exists.", cheap()},
     {"PSETEX", 4, psetex, write | denyoom | relative_ttl, key_at(1, OW | update), "string",

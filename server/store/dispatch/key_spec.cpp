@@ -37,9 +37,11 @@ std::optional<key_run> find_key_run(const key_spec& spec, std::span<const std::s
     return key_run{*begin, std::min(*begin + origin + range->last_key + 1, std::ssize(args)), range->step};
   }
   const auto count = remaining > 0 ? parse_integer(args.begin()[*begin]) : std::nullopt;
-  if (!count || *count < 1 || *count >= remaining)
+  const auto* const keynum = std::get_if<key_spec::keynum>(&spec.find_keys);
+  if (!keynum || !count || *count < 1 || *count >= remaining)
     return std::nullopt;
-  return key_run{*begin + 1, *begin + 1 + *count, 1};
+  const auto last = *begin + 1 + (*count - 1) * keynum->step;
+  return last < std::ssize(args) ? std::optional(key_run{*begin + 1, last + 1, keynum->step}) : std::nullopt;
 }
 
 } // namespace

@@ -50,7 +50,9 @@ struct key_spec {
     int limit; ///< if above 1, only the first 1/limit of the remaining arguments are keys
   };
   /// Begins with the number of keys, which follow immediately.
-  struct keynum {};
+  struct keynum {
+    int step;
+  };
 
   key_flag flags{};
   std::variant<unknown, index, keyword> begin_search;
@@ -88,9 +90,9 @@ constexpr key_specs key_range(int first, int last, key_flag flags, int step = 1)
 constexpr key_specs key_at(int position, key_flag flags) { return key_range(position, position, flags); }
 /// All arguments from `first` on.
 constexpr key_specs keys_from(int first, key_flag flags) { return key_range(first, -1, flags); }
-/// `numkeys key [key ...]`, with `numkeys` at `position`.
-constexpr key_specs numkeys_at(int position, key_flag flags) {
-  return key_specs({flags, key_spec::index{position}, key_spec::keynum{}});
+/// `numkeys key [key ...]`, with `numkeys` at `position`. Every `step`th argument is a key.
+constexpr key_specs numkeys_at(int position, key_flag flags, int step = 1) {
+  return key_specs({flags, key_spec::index{position}, key_spec::keynum{step}});
 }
 /// The first half of the arguments after `word`, as in `STREAMS key [key ...] id [id ...]`.
 constexpr key_specs half_after(std::string_view word, int start_from, key_flag flags) {

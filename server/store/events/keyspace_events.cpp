@@ -19,16 +19,22 @@ constexpr struct {
   std::string_view command;
   key_event event;
 } event_overrides[] = {
-    {"BITFIELD", {'$', "setbit"}}, {"BITOP", {'$', "set"}},        {"BLPOP", {'l', "lpop"}},
-    {"BRPOP", {'l', "rpop"}},      {"BZPOPMAX", {'z', "zpopmax"}}, {"BZPOPMIN", {'z', "zpopmin"}},
-    {"COPY", {'g', "copy_to"}},    {"DECR", {'$', "incrby"}},      {"DECRBY", {'$', "incrby"}},
-    {"GETSET", {'$', "set"}},      {"HMSET", {'h', "hset"}},       {"HSETNX", {'h', "hset"}},
-    {"INCR", {'$', "incrby"}},     {"LPUSHX", {'l', "lpush"}},     {"MOVE", {'g', "move_to"}},
-    {"MSET", {'$', "set"}},        {"MSETNX", {'$', "set"}},       {"PFMERGE", {'$', "pfadd"}},
-    {"PSETEX", {'$', "set"}},      {"RENAME", {'g', "rename_to"}}, {"RENAMENX", {'g', "rename_to"}},
-    {"RPUSHX", {'l', "rpush"}},    {"SETEX", {'$', "set"}},        {"SETNX", {'$', "set"}},
-    {"SORT", {'l', "sortstore"}},  {"ZINCRBY", {'z', "zincr"}},    {"HGETDEL", {'h', "hdel"}},
-    {"HGETEX", {'h', "hpersist"}}, {"HSETEX", {'h', "hset"}},      {"GEOADD", {'z', "zadd"}},
+    {"BITFIELD", {'$', "setbit"}},    {"BITOP", {'$', "set"}},
+    {"BLPOP", {'l', "lpop"}},         {"BRPOP", {'l', "rpop"}},
+    {"BZPOPMAX", {'z', "zpopmax"}},   {"BZPOPMIN", {'z', "zpopmin"}},
+    {"COPY", {'g', "copy_to"}},       {"DECR", {'$', "incrby"}},
+    {"DECRBY", {'$', "incrby"}},      {"GETSET", {'$', "set"}},
+    {"HMSET", {'h', "hset"}},         {"HSETNX", {'h', "hset"}},
+    {"INCR", {'$', "incrby"}},        {"LPUSHX", {'l', "lpush"}},
+    {"MOVE", {'g', "move_to"}},       {"MSET", {'$', "set"}},
+    {"MSETNX", {'$', "set"}},         {"PFMERGE", {'$', "pfadd"}},
+    {"PSETEX", {'$', "set"}},         {"RENAME", {'g', "rename_to"}},
+    {"RENAMENX", {'g', "rename_to"}}, {"RPUSHX", {'l', "rpush"}},
+    {"SETEX", {'$', "set"}},          {"SETNX", {'$', "set"}},
+    {"SORT", {'l', "sortstore"}},     {"ZINCRBY", {'z', "zincr"}},
+    {"HGETDEL", {'h', "hdel"}},       {"HGETEX", {'h', "hpersist"}},
+    {"HSETEX", {'h', "hset"}},        {"GEOADD", {'z', "zadd"}},
+    {"MSETEX", {'$', "set"}},         {"RESTORE-ASKING", {'g', "restore"}},
 };
 
 char event_class_of(std::string_view group) {
@@ -66,18 +72,23 @@ bool has_incr_option(event_args zadd) {
   return false;
 }
 
-/// Whether SET has an expiry option.
-bool has_expire_option(event_args set) {
-  for (std::size_t n = 3; n < set.size(); ++n) {
-    if (equals_ignore_case(set[n], "IFEQ")) {
+/// Whether the options of SET or MSETEX include an expiry time.
+bool has_expire_option(event_args options) {
+  for (std::size_t n = 0; n < options.size(); ++n) {
+    if (equals_ignore_case(options[n], "IFEQ")) {
       ++n; // skip the comparison value
       continue;
     }
     for (const auto* const unit : {"EX", "PX", "EXAT", "PXAT"})
-      if (equals_ignore_case(set[n], unit))
+      if (equals_ignore_case(options[n], unit))
         return true;
   }
   return false;
+}
+
+/// The `numkeys` of an MSETEX that has succeeded.
+std::size_t pair_count(event_args msetex) {
+  return static_cast<std::size_t>(parse_integer(msetex[1]).value());
 }
 
 key_event pop_event(std::string_view side) {
@@ -116,7 +127,8 @@ std::vector<key_event> write_events(std::string_view key, event_args args) {
   if (is_one_of({"ZADD"}) && has_incr_option(args))
     return {{'z', "zincr"}};
   const auto event = default_event(info);
-  if (is_one_of({"SETEX", "PSETEX"}) || (is_one_of({"SET"}) && has_expire_option(args)))
+  if (is_one_of({"SETEX", "PSETEX"}) || (is_one_of({"SET"}) && has_expire_option(args.subspan(3))) ||
+      (is_one_of({"MSETEX"}) && has_expire_option(args.subspan(2 + 2 * pair_count(args)))))
     return {event, {'g', "expire"}};
   return {event};
 }

@@ -35,9 +35,16 @@ class script_host {
   /// @param command  such as `EVAL script 0`
   /// @param steps  the work since the last call; see `element_steps`
   virtual progress poll(lua::arg_span command, std::uint64_t steps) = 0;
+  /// Called when a script has returned, so that it can no longer be killed. Returns whether it has been
+  /// killed since the last poll.
+  virtual bool end_script() { return false; }
   virtual void log(lua::log_level level, std::string_view message) = 0;
   /// The text of INFO.
   virtual std::string info(lua::arg_span sections) = 0;
+  /// The reply to LASTSAVE.
+  virtual std::int64_t last_save_time() = 0;
+  /// The reply to PUBLISH or SPUBLISH: the subscribers on all nodes.
+  virtual std::size_t count_receivers(std::string_view channel, bool is_sharded) = 0;
 
  protected:
   ~script_host() = default;
@@ -57,6 +64,8 @@ class step_counting_host : public script_host {
   }
   void log(lua::log_level, std::string_view) override {}
   std::string info(lua::arg_span) override { return {}; }
+  std::int64_t last_save_time() override { return 0; }
+  std::size_t count_receivers(std::string_view, bool) override { return 0; }
 
  private:
   std::chrono::nanoseconds step_time_;

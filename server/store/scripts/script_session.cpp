@@ -44,7 +44,7 @@ void time(script_session& session, arg_span, reply& out) {
   out.bulk(std::to_string(now % 1000 * 1000));
 }
 
-void lastsave(script_session& session, arg_span, reply& out) { out.integer(session.unix_time_ms() / 1000); }
+void lastsave(script_session& session, arg_span, reply& out) { out.integer(session.host().last_save_time()); }
 
 /// WAIT and WAITAOF cannot block here, and no node has stored the script's writes yet.
 void check_wait_arguments(arg_span args) {
@@ -105,6 +105,11 @@ bool is_noscript_local_command(std::string_view name) {
 }
 
 command_error not_allowed_error() { return {"ERR This Redis command is not allowed from script"}; }
+
+std::string killed_error(arg_span command) {
+  return fmt::format("ERR Script killed by user with {} KILL; this command had no effect",
+                     kind_of_script(command) == cluster::script_kind::function ? "FUNCTION" : "SCRIPT");
+}
 
 void check_arity(int arity, arg_span args) {
   if (arity > 0 ? args.size() != static_cast<std::size_t>(arity)
@@ -281,9 +286,7 @@ bool script_session::should_abort(std::uint64_t steps) {
   heap_origin_ = gauges.heap_bytes() - used; // the host may have run other actors
   elapsed_ = progress.elapsed;
   if (progress.is_killed)
-    abort_error_ =
-        fmt::format("ERR Script killed by user with {} KILL; this command had no effect",
-                    kind_of_script(command_) == cluster::script_kind::function ? "FUNCTION" : "SCRIPT");
+    abort_error_ = killed_error(command_);
   else if (progress.elapsed >= std::chrono::milliseconds(state_.limits.script_time_ms))
     abort_error_ = limit_error(state_.limits, script_time_limit);
   else if (used > 0 && exceeds_budget(*gauges.budget, static_cast<std::uint64_t>(used), 0))
@@ -294,6 +297,8 @@ bool script_session::should_abort(std::uint64_t steps) {
 void script_session::check_finished(lua::run_status status) const {
   if (!abort_error_.empty())
     throw command_error{abort_error_, true};
+  if (state_.host->end_script())
+    throw command_error{killed_error(command_), true};
   if (status != lua::run_status::finished)
     throw_limit_error(state_.limits, script_memory_limit);
 }

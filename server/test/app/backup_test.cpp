@@ -67,7 +67,13 @@ TEST_CASE("backup: a follower's backup restores the data, users, settings and fu
   std::ofstream(home / "password") << "pw\n";
   const auto as_user = fmt::format("{} --password-file {} --user ", home / "backup", home / "password");
   check_failure(run("backup", join_address(old.nodes[2]), as_user + "reader"), 2, "NOPERM");
+  const auto has_backup = [&] { // the read makes the node catch up
+    return client.get("last") == "acknowledged" &&
+           client.call("INFO persistence").find("last_backup_time:0") == std::string::npos;
+  };
+  CHECK(!has_backup());
   require_success(run("backup", join_address(old.nodes[2]), as_user + "saver"));
+  CHECK(has_backup());
   CHECK(run("verify", home / "backup").contains("2 keys"));
 
   server_process restored, joiner;

@@ -306,4 +306,10 @@ TEST_CASE("health: a redis.conf is rejected with its equivalent") {
   }
 }
 
+TEST_CASE("health: the equivalent of a redis.conf still requires both a certificate and the password") {
+  const temp_directory files;
+  std::ofstream(files / "redis.conf") << "port 0\ntls-port 7000\ntls-ca-cert-file ca.pem\n";
+  CHECK(run_server_command(files / "redis.conf").contains("tls-auth-clients = yes\ntls-ca = ca.pem\n"));
+}
+
 } // namespace troupe::test::health_test

@@ -172,4 +172,13 @@ TEST_CASE("tls: every listener resumes sessions, and the client certificate stil
   check_resumption(files.context("beta"), server.peer_port(), hello, "got another");
 }
 
+TEST_CASE("tls: with tls-auth-clients yes, a certificate does not replace the password") {
+  const credentials files;
+  server_process server;
+  server.start({"--password-file", files / "password", "--tls-cert", files / "alpha.pem", "--tls-key",
+                files / "alpha.key", "--tls-ca", files / "ca.pem", "--tls-auth-clients", "yes"});
+  check_resumption(files.context("beta"), server.port(), "PING\r\n", "-NOAUTH");
+  check_resumption(files.context("beta"), server.port(), "AUTH secret\r\n", "+OK");
+}
+
 } // namespace troupe::test::tls_test

@@ -1,7 +1,9 @@
-// Runs `--cluster check`, `info`, `reshard` and `rebalance` against three shards of three nodes.
+// Runs `--cluster check`, `info`, `call`, `backup`, `reshard` and `rebalance` against three shards of three nodes.
 // Arguments: the path of troupe-server, and one or more of redis-cli and valkey-cli.
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
+import { mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Redis } from "ioredis";
 import { Cluster } from "./cluster.mjs";
@@ -48,6 +50,11 @@ for (const cli of process.argv.slice(3)) {
   const weights = (...values) => ["--cluster-weight", ...[large, small, empty].map(({ id }, n) => `${id}=${values[n]}`)];
 
   check(16364, 20, 0);
+  assert.equal(manage("call", "PING").match(/PONG/g).length, 9);
+  const backups = mkdtempSync(`${tmpdir()}/troupe-backups-`);
+  manage("backup", backups);
+  assert.equal(readdirSync(backups).filter((name) => name.endsWith(".rdb")).length, 3);
+  rmSync(backups, { recursive: true });
   manage("reshard", "--cluster-from", small.id, "--cluster-to", empty.id, "--cluster-slots", 5, "--cluster-yes");
   check(16364, 15, 5);
   manage("rebalance", ...weights(1, 0, 0));

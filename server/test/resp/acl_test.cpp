@@ -107,6 +107,22 @@ TEST_CASE_FIXTURE(acl_fixture, "rules can name the commands of the Sentinel port
   CHECK(send(first, "ACL SETUSER app +sentinel|nosuch").starts_with("ERR"));
 }
 
+TEST_CASE_FIXTURE(acl_fixture, "rules can name the commands and categories that only Redis has") {
+  change(
+      "-migrate -MODULE|LOAD +cluster|links -sentinel|set -json.set -@JSON (+get -@search) '(-@bloom +set)'");
+  const auto users = send(first, "ACL LIST");
+  CHECK_MESSAGE(has(users, "-migrate -module|load +cluster|links -sentinel|set -json.set ("), users);
+  CHECK(has(users, "-@all +get) (resetchannels -@all +set)"));
+  CHECK(send(second, "SET app:k v") == "OK");
+  for (const std::string misspelt : {"-migrat", "-module|lod", "-jsn.set", "-@jsn", "-@json)", "'~a -@json'"})
+    CHECK_MESSAGE(send(first, "ACL SETUSER app " + misspelt).starts_with("ERR"), misspelt);
+}
+
+TEST_CASE_FIXTURE(acl_fixture, "key patterns apply to the keys of MSETEX, and not to its values") {
+  CHECK(send(second, "MSETEX 2 app:a other app:b other EX 10") == "1");
+  CHECK(send(second, "MSETEX 2 app:a 1 other 2") == key_denied);
+}
+
 TEST_CASE("the number of users is bounded") {
   auto table = *store::user_table::initial();
   while (table.entries().size() < store::user_table::max_users)

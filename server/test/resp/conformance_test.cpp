@@ -90,6 +90,8 @@ std::set<std::string> ignored_properties(const store::command_info& command, boo
     ignored.insert("arity");
   if (!command.blocks_on.empty())
     ignored.insert("noscript");
+  if (command.name == "RESTORE-ASKING") // no node replies ASK
+    ignored.insert("asking");
   if (command.name == "WAIT")
     ignored.insert({"noscript", "blocking", "@blocking"});
   if (command.name.starts_with("GEORADIUS") || command.name.starts_with("XREAD"))
@@ -136,7 +138,7 @@ TEST_CASE("every command has the arity, flags, ACL categories and key specificat
       servers.theirs.execute({"INFO", "server"}).find("redis_version:7.0.") != std::string::npos;
   for (const auto* const command : servers.node.server().commands().all()) {
     const auto name = store::display_name(command->info());
-    if (name.starts_with("troupe") || name == "delifeq" || name == "client|setinfo" ||
+    if (name.starts_with("troupe") || name == "delifeq" || name == "msetex" || name == "client|setinfo" ||
         name == "client|capa" || name == "client|no-touch" || name == "waitaof" || name == "script|show" ||
         name == "cluster|myshardid" || is_field_ttl_command(command->info()))
       continue; // not in Redis 7.0
@@ -158,8 +160,9 @@ TEST_CASE("COMMAND GETKEYS and GETKEYSANDFLAGS find the keys that Redis finds") 
     servers.check_same_reply(split_args("COMMAND GETKEYS " + command));
   testkit::command_generator generator(1);
   for (const auto* const command : store::all_commands()) {
-    if (command->group == "internal" || command->name == "DELIFEQ" || command->name == "SCRIPT SHOW" ||
-        command->has(store::command_flag::container) || is_field_ttl_command(*command))
+    if (command->group == "internal" || command->name == "DELIFEQ" || command->name == "MSETEX" ||
+        command->name == "SCRIPT SHOW" || command->has(store::command_flag::container) ||
+        is_field_ttl_command(*command))
       continue;
     for (int round = 0; round < 20; ++round) {
       auto args = generator.generate(*command);

@@ -245,6 +245,34 @@ TEST_CASE("a server without a password accepts only loopback clients") {
   CHECK_FALSE(admission_error(with_password, "10.0.0.1:5"));
 }
 
+TEST_CASE("a certificate replaces the password only of the user that the policy gives it") {
+  using mode = resp::certificate_policy::mode;
+  const auto user_of = [](resp::certificate_policy policy, const std::string& common_name) {
+    redis_fixture fixture({.password = "secret", .certificates = policy});
+    auto users = *store::user_table::initial();
+    users.put({.name = "app", .is_enabled = true, .passwords = {std::string(64, '0')}});
+    users.put({.name = "disabled"});
+    fixture.server.node().users().on_applied(std::make_shared<store::user_table>(std::move(users)));
+    const auto& login =
+        fixture.server.clients().add({9, "10.0.0.1:5", "", resp::service::data, true, common_name}).login;
+    return login.is_authenticated() ? login.user().name : "nobody";
+  };
+  CHECK(user_of({}, "app") == "default");
+  CHECK(user_of({mode::yes}, "app") == "nobody");
+  CHECK(user_of({mode::optional}, "default") == "nobody");
+  for (const auto auth_clients : {mode::login, mode::yes}) {
+    CHECK(user_of({auth_clients, true}, "app") == "app");
+    for (const auto* const name : {"unknown", "disabled", ""})
+      CHECK(user_of({auth_clients, true}, name) == "nobody");
+  }
+}
+
+TEST_CASE("tls-auth-clients yes refuses a client without a certificate, even a local one") {
+  redis_fixture fixture({.password = "secret", .certificates = {resp::certificate_policy::mode::yes}});
+  CHECK(admission_error(fixture, "127.0.0.1:5").value_or("").starts_with("DENIED A client certificate"));
+  CHECK_FALSE(admission_error(fixture, "10.0.0.1:5", true));
+}
+
 TEST_CASE("at maxclients, a connection that never sent a command is evicted first") {
   redis_fixture fixture({.max_clients = 2});
   fixture.send("PING\r\n");

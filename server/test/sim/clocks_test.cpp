@@ -215,7 +215,6 @@ TEST_CASE("clocks: commands take and report Unix time after a correction") {
     cluster.call(node, "SET x 1 PXAT 1");
     CHECK(cluster.call(node, "GET x") == nil);
     cluster.check_near(node, "EVAL \"return redis.call('time')\" 0", seconds, 1);
-    cluster.check_near(node, "LASTSAVE", seconds, 1);
     cluster.check_near(node, "XADD new * f v", ms, 500);
     CHECK(cluster.execute_integer(node, "XADD old * f v") >= old_id);
     CHECK(cluster.call(node, ".clock 5").starts_with("-ERR unknown command"));

@@ -156,6 +156,29 @@ TEST_CASE_FIXTURE(spread_clients, "peers: CLIENT PAUSE and UNPAUSE apply to all 
   CHECK(await_reply(writer, 1s) == "+OK\r\n");
 }
 
+TEST_CASE("peers: a script that publishes until nobody receives sees the subscribers of every node") {
+  const std::string until_unheard = "EVAL \"local n = 0 while redis.call(ARGV[1], 'c' .. n, 'm') > 0 do "
+                                    "n = n + 1 end return n\" 0 ";
+  for (const auto shape : {resp::topology::standalone, resp::topology::cluster}) {
+    spread_clients nodes({.topology = shape});
+    nodes.network().set_quality({.delay = 20ms, .jitter = {}});
+    const auto first = nodes.subscribe(node_a, "SUBSCRIBE c0");
+    nodes.subscribe(node_b, "PSUBSCRIBE c[12]");
+    nodes.subscribe(node_c, "SUBSCRIBE c3");
+    nodes.subscribe(nodes.follower(), "SSUBSCRIBE c0");
+    for (const auto node : nodes.ids()) {
+      CHECK(nodes.call(node, until_unheard + "publish") == ":4\r\n");
+      CHECK(nodes.call(node, until_unheard + "spublish") == ":1\r\n");
+    }
+    nodes.run_for(100ms);
+    nodes.read(first);
+    nodes.send(first, "UNSUBSCRIBE\r\n");
+    nodes.await_reply(first);
+    for (const auto node : nodes.ids())
+      CHECK(nodes.call(node, until_unheard + "publish") == ":0\r\n");
+  }
+}
+
 TEST_CASE("peers: in the cluster topology, each node reports only its own clients") {
   spread_clients nodes({.topology = resp::topology::cluster});
   const auto client = nodes.subscribe(node_a);

@@ -98,9 +98,20 @@ TEST_CASE("SYNC: exports are limited in number, and end with a client that is go
   CHECK(cluster.read_to_end(stalled).size() < 3'000'000);
 }
 
+TEST_CASE("SYNC: redis-cli --cluster backup gets a file, although it sends no REPLCONF") {
+  export_fixture cluster;
+  cluster.call(node_a, "SET small abc");
+  const auto client = cluster.submit(node_b, "SYNC");
+  CHECK(string_sizes(cluster.read_to_end(client)) == std::set<std::string>{"small=3"});
+}
+
 TEST_CASE("SYNC: a Redis replica is refused") {
   export_fixture cluster;
   CHECK(cluster.call(node_a, "PSYNC ? -1").starts_with("-ERR Redis replication is not supported"));
+  const auto replica = cluster.submit(node_a, "REPLCONF capa eof capa psync2");
+  REQUIRE(cluster.await_reply(replica) == "+OK\r\n");
+  cluster.send(replica, "SYNC\r\n");
+  CHECK(cluster.await_reply(replica).starts_with("-ERR Redis replication is not supported"));
 }
 
 } // namespace troupe::test::exports

@@ -153,7 +153,8 @@ TEST_CASE("an older node that was removed is not asked to confirm while it is st
   cluster.run_for(2s);
   cluster.crash(node_b); // so the leader cannot do without the vote of the older node
   cluster.run_for(5s);
-  REQUIRE(cluster.call(node_a, "TROUPE REMOVE " + cluster.name_of(node_c)) == "+OK\r\n");
+  REQUIRE(cluster.call(node_a, "TROUPE REMOVE " + cluster.name_of(node_c))
+              .starts_with("-ERR The node is no longer a member"));
   cluster.run_for(3s);
   REQUIRE(cluster.state(node_a).cluster().version() == store::latest_command_version);
   REQUIRE(cluster.core(node_a).active_configuration().is_voter(node_c));

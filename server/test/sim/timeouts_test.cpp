@@ -93,7 +93,8 @@ TEST_CASE("leadership is transferred under load on slow disks") {
   timeout_fixture cluster({.replicas = 3, .storage_latency = 2s});
   cluster.run_for(20s);
   const auto target = cluster.followers().front();
-  const auto client = cluster.submit(target, "TROUPE TRANSFER-LEADER " + cluster.name_of(target));
+  cluster.submit(target, "TROUPE TRANSFER-LEADER " + cluster.name_of(target));
+  const auto client = cluster.connect(target);
   for (int i = 0; i < 40; ++i, cluster.run_for(500ms))
     cluster.send(client, "INCR n\r\n");
   CHECK(cluster.elect() == target);

@@ -114,6 +114,28 @@ TEST_CASE("integer overflow is rejected and float increments are platform-indepe
   )");
 }
 
+TEST_CASE("MSETEX sets all of its keys or none, with one TTL") {
+  keyspace_fixture().check_transcript(R"(
+    MSETEX 2 a 1 b 2 PX 1000 -> 1
+    PTTL b -> 1000
+    MSETEX 2 a 3 c 3 NX -> 0
+    MSETEX 2 a 3 c 3 XX -> 0
+    MGET a c -> ["1" nil]
+    MSETEX 2 a 4 c 4 KEEPTTL -> 1
+    PTTL a -> 1000
+    PTTL c -> -1
+    MSETEX 1 a EX XX -> 1
+    PTTL a -> -1
+    MSETEX 2 b 5 d 5 PXAT 1 -> 1
+    EXISTS b d -> 0
+    MSETEX 0 a 1 -> ERR invalid numkeys value or out of range
+    MSETEX 2 a 1 b -> ERR syntax error
+    MSETEX 1 a 1 NX XX -> ERR syntax error
+    MSETEX 1 a 1 EX 1 KEEPTTL -> ERR syntax error
+    MSETEX 1 a 1 NX EX 0 -> ERR invalid expire time in 'msetex' command
+  )");
+}
+
 TEST_CASE("SET IFEQ and DELIFEQ implement a lock without scripts") {
   keyspace_fixture().check_transcript(R"(
     SET lock me NX PX 1000 -> OK

@@ -88,6 +88,25 @@ TEST_CASE_FIXTURE(leader_and_follower, "the leader runs the read-only scripts of
         "[1 \"1\" 2 \"2\"]");
 }
 
+TEST_CASE_FIXTURE(leader_and_follower, "a follower gets the subscriber count that a script has seen") {
+  struct subscribed_host final : store::step_counting_host {
+    std::size_t count_receivers(std::string_view, bool) override { return 3; }
+  } subscribed;
+  leader.state.set_script_host(subscribed);
+  CHECK(write(cluster::run_command{
+            {"EVAL", "return redis.call('incrby', 'n', redis.call('publish', 'c', 'm'))", "0"}}) == "3");
+}
+
+TEST_CASE_FIXTURE(leader_and_follower, "a script that is killed after its last poll has no effect") {
+  struct late_killer final : store::step_counting_host {
+    bool end_script() override { return true; }
+  } killer;
+  leader.state.set_script_host(killer);
+  CHECK(write(cluster::run_command{{"EVAL", "return redis.call('set', 'k', 1)", "0"}})
+            .starts_with("ERR Script killed"));
+  CHECK(leader.run("EXISTS k") == "0");
+}
+
 TEST_CASE_FIXTURE(leader_and_follower, "a script that reaches the log unevaluated is an error") {
   const auto applied =
       follower.state.apply({{1}, {1}, {}}, 0, cluster::run_command{{"EVAL", "return 1", "0"}}, {});
