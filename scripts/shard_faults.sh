@@ -1,4 +1,4 @@
-# The part of scripts/faults that only --shards needs. The shards are a, b and c; c starts and ends without slots.
+# The part of scripts/faults that only --shards and --lose-shard need. The shards are a, b and c; c starts and ends without slots.
 
 names="a1 a2 a3 b1 b2 b3 c1 c2 c3"
 tags="0 1 2 3 4 5 6 7" # troupe-server-tools live uses these hash tags
@@ -147,4 +147,70 @@ test_shards() {
     require_running && check_shards && return
   keep_data
   return 1
+}
+
+# ---- --lose-shard
+
+lost_keys=400
+
+# start_shard SHARD FIRST_PORT
+start_shard() {
+  start_group "$(nodes_of "$1")" "$2" --topology sharded
+  # shellcheck disable=SC2046  # word splitting is intended
+  await_group $(nodes_of "$1")
+}
+
+# each_key COMMAND: prints it for each key, with & replaced by the key.
+each_key() { seq "$lost_keys" | sed "s/.*/$1/"; }
+has_stored_keys() { [ "$(each_key 'set & &' | cli a1 -c | grep -cx OK)" = "$lost_keys" ]; }
+count_kept_keys() { each_key 'get &' | cli "$1" -c | grep -cx '[0-9][0-9]*'; }
+is_healthy() { "$bin/troupe-admin" status "$(address_of "$1")" >"$work_dir/status" 2>&1; }
+
+# back_up_newest SHARD: backs up each directory, and prints the backup with the highest index.
+back_up_newest() {
+  for node in $(nodes_of "$1"); do
+    "$bin/troupe-admin" backup "$work_dir/$node" "$work_dir/$node-backup" |
+      sed -n "s,.* up to index \([0-9]*\).*,\1 $work_dir/$node-backup,p"
+  done | sort -n | tail -n 1 | cut -d ' ' -f 2
+}
+
+# lose_shard LOST SURVIVOR FIRST_PORT: slots move from a to b. Shard c replaces the lost one.
+lose_shard() {
+  server=$bin/troupe-server cli_seconds=120
+  create_work_dir
+  start_shard a "$3" && join_shard a1 0 2 "$3"
+  start_shard b $(($3 + 3)) && join_shard b1 1 2 "$3"
+  await has_stored_keys
+  lost_name=$(info "${1}1" shard_name)
+  each_key 'cluster keyslot &' | cli a1 | sort -un |
+    awk -v target="$(info b1 shard_name)" '$1 < 8192 { print "cluster setslot", $1, "migrating", target }' |
+    cli a1 >"$work_dir/moves" &
+  sleep "0.$(shuf -n 1 -i 200-999)"
+  # shellcheck disable=SC2046  # word splitting is intended
+  kill_process $(nodes_of "$1")
+  sleep 2
+  open_move="$(info "${2}1" shard_move_out) $(info "${2}1" shard_move_in)"
+
+  backup=$(back_up_newest "$1")
+  await replies OK "${2}1" cluster forget "$lost_name" force
+  "$bin/troupe-admin" restore "$backup" "$work_dir/c1" >/dev/null
+  start_shard c $(($3 + 6))
+  await replies OK c1 cluster meet 127.0.0.1 "$(port_of "${2}1")"
+  wait_seconds=30 wait_until is_healthy c1 || { cat "$work_dir/status" >&2 && exit 1; }
+  kept=$(count_kept_keys "${2}1")
+  echo "Lost shard $1, with the moves $open_move at the other: $kept of $lost_keys keys are left."
+  [ "$kept" = "$lost_keys" ]
+}
+
+# lose_shards RUNS: two at a time, because most of a run is the wait of CLUSTER FORGET FORCE.
+lose_shards() {
+  port=${FAULTS_PORT:-7600} failures=0
+  for _ in $(seq $((($1 + 1) / 2))); do
+    lose_shard a b "$port" &
+    first=$!
+    lose_shard b a $((port + 10)) &
+    for job in $first $!; do wait "$job" || failures=$((failures + 1)); done
+  done
+  echo "$failures of $((($1 + 1) / 2 * 2)) runs have failed."
+  [ "$failures" = 0 ]
 }

@@ -34,7 +34,7 @@ struct open_move {
 struct listed_shard {
   std::string name;
   slot_list slots;
-  std::int64_t keys = 0, used_memory = 0;
+  std::optional<std::int64_t> keys, used_memory; ///< unknown until it has reported to that node
   std::optional<open_move> move_out, move_in;
   std::vector<std::string> addresses; ///< those of online nodes first
 };
@@ -120,8 +120,8 @@ listed_shard parse_shard(std::string_view line, const std::vector<std::string>& 
   }
   return {fields["name"],
           parse_slots(fields["ranges"]),
-          fields.number("keys"),
-          fields.number("used_memory"),
+          store::parse_integer(fields["keys"]),
+          store::parse_integer(fields["used_memory"]),
           parse_move(fields["move_out"]),
           parse_move(fields["move_in"]),
           addresses};
@@ -147,9 +147,12 @@ void examine(const endpoint& node, cluster_report& report) {
   const bool is_unavailable = fields["raft_health"] == resp::health_name(verdict::unavailable);
   for (const auto& text : fields.list("raft_problem"))
     report.add_problem(is_unavailable ? verdict::unavailable : verdict::degraded, text);
-  for (const auto& line : fields.list("shard"))
-    report.shards.push_back(
-        parse_shard(line, fields.list(fmt::format("shard{}_node", report.shards.size()))));
+  if (fields["shard_state"] == "starting") // its table is unknown, not empty
+    report.add_problem(verdict::unavailable, "ask another node about the shards");
+  else
+    for (const auto& line : fields.list("shard"))
+      report.shards.push_back(
+          parse_shard(line, fields.list(fmt::format("shard{}_node", report.shards.size()))));
   if (report.health == verdict::unavailable)
     return;
   // Only a read proves that the leader still has a quorum. A monitoring user may not be allowed to.
@@ -258,18 +261,27 @@ void print_move(std::string_view direction, const std::optional<open_move>& move
     fmt::print("slot {} is moving {} shard {} ({})\n", move->slot, direction, move->shard, move->phase);
 }
 
+std::string describe_size(const listed_shard& listed) {
+  if (!listed.keys || !listed.used_memory)
+    return "size unknown";
+  return fmt::format("{}, {}", app::pluralize(static_cast<std::uint64_t>(*listed.keys), "key"),
+                     format_megabytes(static_cast<std::uint64_t>(*listed.used_memory)));
+}
+
 void print_text(const cluster_report& total, const std::vector<shard_report>& shards) {
   std::int64_t keys = 0;
   for (const auto& [listed, group] : shards) {
-    keys += listed.keys;
-    fmt::print("shard {}: {}, {}, {}, {}\n", listed.name, resp::health_name(group.health),
-               describe_slots(listed.slots), app::pluralize(static_cast<std::uint64_t>(listed.keys), "key"),
-               format_megabytes(static_cast<std::uint64_t>(listed.used_memory)));
+    keys += listed.keys.value_or(0);
+    fmt::print("shard {}: {}, {}, {}\n", listed.name, resp::health_name(group.health),
+               describe_slots(listed.slots), describe_size(listed));
     print_move("to", listed.move_out);
     print_move("from", listed.move_in);
     group.members.empty() ? fmt::print("\n") : print_members(group);
   }
-  print_verdict(total, fmt::format(" ({}, {})", app::pluralize(shards.size(), "shard"),
+  const bool are_all_counted =
+      std::ranges::all_of(shards, [](const shard_report& shard) { return shard.listed.keys.has_value(); });
+  print_verdict(total, fmt::format(" ({}, {}{})", app::pluralize(shards.size(), "shard"),
+                                   are_all_counted ? "" : "at least ",
                                    app::pluralize(static_cast<std::uint64_t>(keys), "key")));
 }
 

@@ -32,6 +32,10 @@ class peer_exchange : public framed_connection<peer_exchange> {
   }
   void cancel();
   bool has_reached_listener() const { return stream_ || dialer_->is_handshaking(); }
+  /// Whether it has timed out on an open connection, as with a process that is paused. Only for `on_done`.
+  bool is_unanswered() const {
+    return has_reached_listener() && deadline_timer_.expiry() <= std::chrono::steady_clock::now();
+  }
   /// Keeps the connection open. Only for `on_done`, after a reply that nothing follows.
   std::unique_ptr<net::stream> release_stream() { return std::move(stream_); }
 

@@ -107,7 +107,7 @@ void shard_link::enqueue(const cluster::shard_contact& to, std::string_view byte
   if (!is_new)
     return void((*found)->queue += bytes);
   if (is_full())
-    return report_failure(to, "too many connections to other shards");
+    return report_failure({to, "too many connections to other shards", true});
   const auto pending = dials_.emplace_back(std::make_shared<dial>(transport_.io(), to));
   pending->queue = bytes;
   start_attempt(pending);
@@ -151,6 +151,7 @@ void shard_link::on_reply(const dial_ptr& pending, const peer_exchange::result<s
 }
 
 void shard_link::on_failure(const dial_ptr& pending, const std::string& reason) {
+  const bool may_be_running = pending->exchange && pending->exchange->is_unanswered();
   pending->exchange = nullptr;
   std::string().swap(pending->queue);
   pending->timer.expires_after(
@@ -164,13 +165,13 @@ void shard_link::on_failure(const dial_ptr& pending, const std::string& reason) 
     else
       start_attempt(waiting);
   });
-  report_failure(pending->to, reason);
+  report_failure({pending->to, reason, may_be_running});
 }
 
-void shard_link::report_failure(const cluster::shard_contact& to, const std::string& reason) {
-  log_rarely(fmt::format("failed to connect to {}: {}", describe(to), reason));
-  if (to.node.empty())
-    callbacks_.on_events({cluster::shard_unreachable{to, reason}});
+void shard_link::report_failure(const cluster::shard_unreachable& failure) {
+  log_rarely(fmt::format("failed to connect to {}: {}", describe(failure.to), failure.reason));
+  if (failure.to.node.empty())
+    callbacks_.on_events({failure});
 }
 
 // ---- connections

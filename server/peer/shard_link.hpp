@@ -42,7 +42,7 @@ class shard_link final : private shard_connection::owner {
   void start_attempt(const dial_ptr& pending);
   void on_reply(const dial_ptr& pending, const peer_exchange::result<shard_hello>& result);
   void on_failure(const dial_ptr& pending, const std::string& reason);
-  void report_failure(const cluster::shard_contact& to, const std::string& reason);
+  void report_failure(const cluster::shard_unreachable& failure);
   void add_connection(shard_connection::remote_node remote, std::unique_ptr<net::stream> established,
                       std::string first_frames);
   void close_outdated(const shard_connection::remote_node& newest);

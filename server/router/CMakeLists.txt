@@ -20,6 +20,7 @@ troupe_library(troupe_router INSTALL
     monitoring/disk_monitor.cpp
     monitoring/loading_monitor.cpp
     monitoring/trace_coordinator.cpp
+    shards/forget_tasks.cpp
     shards/move_source.cpp
     shards/move_target.cpp
     shards/shard_admin.cpp

@@ -185,6 +185,11 @@ void server_cluster::receive(replica_id node, const cluster::shard_contact& to, 
     static_cast<server_process&>(*find(node).process).on_link_event(std::move(message));
 }
 
+void server_cluster::receive(replica_id node, cluster::shard_unreachable failure) {
+  if (running(node))
+    static_cast<server_process&>(*find(node).process).on_link_event(std::move(failure));
+}
+
 // ---- clients
 
 std::optional<std::string> server_cluster::execute(const command& request, replica_id node,

@@ -53,6 +53,8 @@ class server_cluster : public virtual_cluster {
   virtual_sockets& sockets() { return sockets_; }
   /// Delivers a message from another shard, unless the node does not serve, or is not the one in `to`.
   void receive(replica_id node, const cluster::shard_contact& to, cluster::from_shard message);
+  /// Tells a node that it has failed to connect to another shard, unless it does not serve.
+  void receive(replica_id node, cluster::shard_unreachable failure);
 
   // ---- nodes and faults (virtual_cluster has more)
 

@@ -206,7 +206,10 @@ std::unique_ptr<snapshot_writer> keyspace::take_snapshot() {
 
 std::unique_ptr<snapshot_writer> keyspace::take_backup() {
   const provisional_return returned(state_);
-  auto writer = std::make_unique<snapshot_serializer>(state_, open_view());
+  // A complete copy is the only one from the release of its slot until the acquisition.
+  const bool has_copy = state_.shard && state_.shard->incoming && state_.shard->incoming->is_complete;
+  auto keys = has_copy ? std::make_unique<keyspace_view>(state_.databases, &state_.shared) : open_view();
+  auto writer = std::make_unique<snapshot_serializer>(state_, std::move(keys));
   writer->isolate_shard();
   return writer;
 }

@@ -76,8 +76,8 @@ class keyspace final : public snapshottable {
   void use_version(std::uint32_t version) { state_.version = std::min(version, max_version_); }
 
   std::unique_ptr<snapshot_writer> take_snapshot() override;
-  /// Like `take_snapshot`, but held elements are back in their keys. A shard leaves out its staged keys, and
-  /// its state is `isolated()`.
+  /// Like `take_snapshot`, but held elements are back in their keys. A shard leaves out an incomplete copy,
+  /// and its state is `isolated()`.
   std::unique_ptr<snapshot_writer> take_backup();
   std::unique_ptr<raft::snapshot_reader> make_snapshot_reader() const override;
   void load_snapshot(raft::snapshot_reader& reader) override;

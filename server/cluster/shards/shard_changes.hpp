@@ -49,7 +49,8 @@ struct leave_cluster {
   TROUPE_CODED_FIELDS("leave_cluster", 5, generation);
 };
 
-/// CLUSTER FORGET FORCE: gives up a lost shard. Its slots have no owner afterwards.
+/// CLUSTER FORGET FORCE: gives up a lost shard. Its slots have no owner afterwards. A complete copy from it
+/// is kept, and so is the proof of a release to it.
 struct remove_shard {
   std::string name;
   TROUPE_CODED_FIELDS("remove_shard", 6, name);
@@ -99,7 +100,7 @@ struct import_chunk {
                       data);
 };
 
-/// The source has released the slot. Makes the staged keys visible.
+/// The source has released the slot, or the operator accepts a kept copy. Makes the staged keys visible.
 struct acquire_slot {
   std::string source;
   move_id id;
@@ -109,7 +110,7 @@ struct acquire_slot {
 struct discard_import {
   std::string source;
   move_id id;
-  bool is_cancelled = false; ///< the source has ended the move; otherwise the copy has only stalled
+  bool is_cancelled = false; ///< the copy is outdated or unwanted; otherwise it has only stalled
   TROUPE_CODED_FIELDS("discard_import", 13, source, id, is_cancelled);
 };
 

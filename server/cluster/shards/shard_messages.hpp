@@ -31,8 +31,11 @@ struct shard_status {
   std::string write_refusal = {};                 ///< why the shard refuses writes; empty if it accepts them
   encoding::added<1, std::uint32_t> version = {}; ///< the shard's cluster version; 0 from release 0.3.0
   encoding::added<2, bool> is_importing = {};     ///< an entry of an incoming move waits to be applied
+  encoding::added<3, recovery_record> recovery = {}; ///< that of `state`, which travels without it
+  encoding::added<4, std::vector<std::string>> heard_shards = {}; ///< whose statuses reach any of its nodes
   TROUPE_CODED_FIELDS("shard_status", 1, term, applied, state, nodes, keys, used_memory, maxmemory,
-                      users_digest, functions_digest, write_refusal, version, is_importing);
+                      users_digest, functions_digest, write_refusal, version, is_importing, recovery,
+                      heard_shards);
 };
 
 template <class Member>
@@ -125,12 +128,13 @@ struct from_shard {
   TROUPE_FIELDS("from_shard", from, message);
 };
 
-/// From the link to the router, so that CLUSTER MEET can say why it has failed. The link reports only
-/// contacts without a node name.
+/// From the link to the router, so that CLUSTER MEET can say why it has failed, and CLUSTER FORGET FORCE can
+/// tell that a node is stopped. The link reports only contacts without a node name.
 struct shard_unreachable {
   shard_contact to;
   std::string reason;
-  TROUPE_FIELDS("shard_unreachable", to, reason);
+  bool may_be_running = false; ///< it has accepted the connection and is silent, or it was not even tried
+  TROUPE_FIELDS("shard_unreachable", to, reason, may_be_running);
 };
 
 } // namespace troupe::cluster

@@ -85,11 +85,40 @@ struct cancelled_move {
   TROUPE_FIELDS("cancelled_move", id, reason);
 };
 
+/// From this cluster version on, a shard keeps a `recovery_record`, and a complete copy whose source has
+/// left.
+inline constexpr std::uint32_t shard_recovery_version = 4;
+
+/// A move that has ended after its release, but before its target has confirmed it: one of the two was lost.
+struct unconfirmed_release {
+  std::string source;
+  move_id id;
+  hash_slot slot = 0;
+  slot_epoch epoch = 0; ///< of the source's ownership
+  bool operator==(const unconfirmed_release&) const = default;
+  TROUPE_FIELDS("unconfirmed_release", source, id, slot, epoch);
+};
+
+/// What a shard remembers because a shard was lost or replaced.
+struct recovery_record {
+  std::string predecessor = {}; ///< the shard from whose backup this one was restored
+  move_id last_cancelled = {};  ///< the backup is at least as new as the copies of its moves up to this one
+  /// Each proves to the holder of the copy that it may serve it. It stays until the slot has a new owner.
+  std::vector<unconfirmed_release> releases = {};
+  /// The other shards that claim slots of this one, with an epoch that is no lower.
+  slot_table rivals = {};
+
+  /// Must hold before a decoded record is used.
+  bool is_valid() const;
+  bool operator==(const recovery_record&) const = default;
+  TROUPE_FIELDS("recovery_record", predecessor, last_cancelled, releases, rivals);
+};
+
 enum class slot_access : std::uint8_t {
   served,
   paused,     ///< frozen or released: the reply waits until the move has ended
   foreign,    ///< the table names another shard
-  unassigned, ///< it has no owner, or this shard does not serve at all
+  unassigned, ///< it has no owner or two, or this shard does not serve at all
 };
 
 struct shard_state {
@@ -106,6 +135,9 @@ struct shard_state {
   cancelled_move last_cancelled = {};
   std::uint64_t completed_moves = 0; ///< outgoing ones
   std::uint64_t cancelled_moves = 0;
+  /// Not among the encoded fields, because a status has the state in its middle. A status and a snapshot each
+  /// append it as an added field.
+  recovery_record recovery = {};
 
   /// Precondition: slot < slot_count.
   slot_access access(hash_slot slot) const;
@@ -113,7 +145,11 @@ struct shard_state {
   std::vector<slot_range> stored_slots() const;
   /// Returns null if the shard is unknown or has left.
   const shard_entry* find(std::string_view shard) const;
-  /// What a backup keeps: the stored slots, without the directory, hints and moves.
+  /// The complete copy of a move whose source no longer has the slot, or is unknown; otherwise null. It may
+  /// be the last copy, or an outdated one, so it is neither served nor discarded without proof.
+  const incoming_move* kept_copy() const;
+  /// What a backup keeps: its own slots, a complete copy, and how its moves have ended, but neither the
+  /// directory nor hints.
   shard_state isolated() const;
   /// Must hold before a decoded state is used.
   bool is_valid() const;

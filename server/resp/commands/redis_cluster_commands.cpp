@@ -21,6 +21,27 @@ std::vector<listed_shard> list(const local_context& ctx) {
                      ctx.client.local_address());
 }
 
+/// False if the slots that the list lacks may have an owner: this node has restarted, and has not applied its
+/// log yet, or it knows no address of their shard.
+bool is_complete(const local_context& ctx, const std::vector<listed_shard>& all) {
+  std::size_t listed = 0;
+  for (const auto& shard : all)
+    listed += count_slots(shard.slots);
+  auto& node = ctx.server.node();
+  const auto& state = own_shard_state(node.shards().get());
+  return listed == cluster::slot_count ||
+         (node.get_cluster_status().has_caught_up && !state.name.empty() &&
+          listed + count_slots(state.table.slots_of({})) == cluster::slot_count);
+}
+
+template <void (*handler)(local_context&, const std::vector<listed_shard>&)>
+void with_owners(local_context& ctx) {
+  const auto all = list(ctx);
+  if (!is_complete(ctx, all))
+    return ctx.reply.error("CLUSTERDOWN This node does not know the owners of the slots yet");
+  handler(ctx, all);
+}
+
 void add_slot_range(store::reply& reply, cluster::slot_range range, const listed_shard& owner) {
   std::vector<const listed_node*> nodes;
   for (const auto& node : owner.nodes)
@@ -38,8 +59,7 @@ void add_slot_range(store::reply& reply, cluster::slot_range range, const listed
   }
 }
 
-void slots(local_context& ctx) {
-  const auto all = list(ctx);
+void slots(local_context& ctx, const std::vector<listed_shard>& all) {
   std::vector<std::pair<cluster::slot_range, const listed_shard*>> ranges;
   for (const auto& shard : all)
     for (const auto range : shard.slots)
@@ -50,9 +70,7 @@ void slots(local_context& ctx) {
     add_slot_range(ctx.reply, range, *owner);
 }
 
-bool is_master(const listed_shard& shard, const listed_node& node) {
-  return shard.has_master && &node == &shard.nodes.front();
-}
+bool is_master(const listed_shard& shard, const listed_node& node) { return &node == &shard.nodes.front(); }
 
 void add_shard(store::reply& reply, const listed_shard& shard) {
   reply.map(2);
@@ -77,8 +95,7 @@ void add_shard(store::reply& reply, const listed_shard& shard) {
   }
 }
 
-void shards(local_context& ctx) {
-  const auto all = list(ctx);
+void shards(local_context& ctx, const std::vector<listed_shard>& all) {
   ctx.reply.array(all.size());
   for (const auto& shard : all)
     add_shard(ctx.reply, shard);
@@ -89,9 +106,8 @@ std::string describe(const listed_shard& shard, const listed_node& node) {
   const bool has_slots = is_master(shard, node) && !shard.slots.empty();
   return fmt::format("{} {}:{}@{} {}{}{} {} 0 0 {} {}{}", node.id, node.host, node.port, node.peer_port,
                      node.is_self ? "myself," : "", is_master(shard, node) ? "master" : "slave",
-                     node.has_failed ? ",fail" : "",
-                     is_master(shard, node) || !shard.has_master ? "-" : shard.nodes.front().id, shard.term,
-                     node.is_online ? "connected" : "disconnected",
+                     node.has_failed ? ",fail" : "", is_master(shard, node) ? "-" : shard.nodes.front().id,
+                     shard.term, node.is_online ? "connected" : "disconnected",
                      has_slots ? " " + cluster::to_string(shard.slots) : "");
 }
 
@@ -105,8 +121,7 @@ std::string describe_move(const local_context& ctx, const std::vector<listed_sha
   return target == all.end() ? "" : fmt::format(" [{}->-{}]", move.slot, target->nodes.front().id);
 }
 
-void nodes(local_context& ctx) {
-  const auto all = list(ctx);
+void nodes(local_context& ctx, const std::vector<listed_shard>& all) {
   std::string text;
   for (const auto& shard : all)
     for (const auto& node : shard.nodes)
@@ -132,6 +147,8 @@ void replicas(local_context& ctx) {
 /// The state is that of this node's shard, as in Redis without `cluster-require-full-coverage`.
 void cluster_info(local_context& ctx) {
   const auto all = list(ctx);
+  if (!is_complete(ctx, all))
+    return ctx.reply.verbatim("cluster_state:fail\r\n");
   std::size_t assigned = 0, served = 0, known_nodes = 0, owners = 0;
   std::uint64_t epoch = 0;
   for (const auto& shard : all) {
@@ -191,15 +208,15 @@ constexpr store::command_info table[] = {
      "Returns the id of this node."},
     {"CLUSTER MYSHARDID", 2, if_enabled<my_shard_id>, stale | needs_status, no_keys, "cluster", "",
      "Returns the id of this node's shard."},
-    {"CLUSTER NODES", 2, if_enabled<nodes>, stale | needs_status | lists_owners, no_keys, "cluster", "",
-     "Lists the masters and their reachable replicas."},
+    {"CLUSTER NODES", 2, if_enabled<with_owners<nodes>>, stale | needs_status | lists_owners, no_keys,
+     "cluster", "", "Lists the masters and their reachable replicas."},
     {"CLUSTER REPLICAS", 3, if_enabled<replicas>, admin | stale | needs_status, no_keys, "cluster", "node-id",
      "Lists the reachable replicas of a master."},
-    {"CLUSTER SHARDS", 2, if_enabled<shards>, stale | needs_status, no_keys, "cluster", "",
+    {"CLUSTER SHARDS", 2, if_enabled<with_owners<shards>>, stale | needs_status, no_keys, "cluster", "",
      "Returns the mapping of slots to shards."},
     {"CLUSTER SLAVES", 3, if_enabled<replicas>, admin | stale | needs_status, no_keys, "cluster", "node-id",
      "Deprecated alias of REPLICAS."},
-    {"CLUSTER SLOTS", 2, if_enabled<slots>, stale | needs_status, no_keys, "cluster", "",
+    {"CLUSTER SLOTS", 2, if_enabled<with_owners<slots>>, stale | needs_status, no_keys, "cluster", "",
      "Returns the mapping of slots to nodes."},
     {"READONLY", 1, set_readonly<true>, loading | stale | fast, no_keys, "cluster", "",
      "Accepts stale reads on this connection, if stale-reads is yes.", acl::connection},

@@ -90,11 +90,12 @@ bool check_master_name(local_context& ctx) {
   return false;
 }
 
+/// An empty list would say that there is no such master, and after an error redis-py asks no other Sentinel.
+/// So a node that knows no primary lists itself, as one that is down.
 void masters(local_context& ctx) {
   const auto view = ctx.view_topology();
-  ctx.reply.array(view.primary() ? 1 : 0);
-  if (view.primary())
-    add_primary(ctx, view, *view.primary());
+  ctx.reply.array(1);
+  add_primary(ctx, view, view.primary_or_self());
 }
 
 void master(local_context& ctx) {

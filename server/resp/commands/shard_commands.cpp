@@ -1,7 +1,9 @@
 // The CLUSTER subcommands that set shards up and move slots. The router carries them out.
 
 #include "protocol/host_port.hpp"
+#include "server/cluster/shards/shard_validation.hpp"
 #include "server/resp/dispatch/pending_requests.hpp"
+#include "server/resp/monitoring/shard_summary.hpp"
 #include "server/resp/text.hpp"
 #include "server/store/text/numbers.hpp"
 
@@ -92,7 +94,10 @@ void forget(local_context& ctx) {
   const bool is_forced = ctx.args.size() == 4 && equals_ignore_case(ctx.args[3], "FORCE");
   if (ctx.args.size() > 3 && !is_forced)
     return ctx.reply.error("ERR syntax error");
-  if (auto shard = parse_shard(ctx, ctx.args[2]))
+  // Another shard may have got the same command, and have told this one.
+  const auto& directory = own_shard_state(ctx.server.node().shards().get()).directory;
+  const bool is_name = cluster::find_entry(directory, ctx.args[2]) != nullptr;
+  if (auto shard = is_name ? std::string(ctx.args[2]) : parse_shard(ctx, ctx.args[2]))
     submit_shard_command(ctx, shard_commands::forget{std::move(*shard), is_forced});
 }
 
@@ -104,14 +109,21 @@ void set_slot(local_context& ctx) {
   const auto is = [&](std::string_view action, std::size_t count) {
     return equals_ignore_case(ctx.args[3], action) && ctx.args.size() == 4 + count;
   };
+  const bool is_forced = equals_ignore_case(ctx.args.back(), "FORCE") && (is("STABLE", 1) || is("NODE", 2));
   if (is("STABLE", 0))
     return ctx.reply.ok();
-  if (!is("IMPORTING", 1) && !is("MIGRATING", 1) && !is("NODE", 1))
+  if (is_forced && is("STABLE", 1))
+    return submit_shard_command(ctx, shard_commands::resolve_copy{*slot, false});
+  if (!is_forced && !is("IMPORTING", 1) && !is("MIGRATING", 1) && !is("NODE", 1))
     return ctx.reply.error("ERR Invalid CLUSTER SETSLOT action or number of arguments. Try CLUSTER HELP");
   auto shard = parse_shard(ctx, ctx.args[4]);
   if (!shard)
     return;
-  if (is("MIGRATING", 1))
+  if (is_forced && *shard != ctx.server.node().shards()->state->name)
+    ctx.reply.error("ERR Send NODE with FORCE to the shard that keeps the copy, and name that shard");
+  else if (is_forced)
+    submit_shard_command(ctx, shard_commands::resolve_copy{*slot, true});
+  else if (is("MIGRATING", 1))
     submit_shard_command(ctx, shard_commands::move_slot{*slot, std::move(*shard)});
   else if (is("NODE", 1))
     submit_shard_command(ctx, shard_commands::await_owner{*slot, std::move(*shard)});
@@ -195,8 +207,10 @@ constexpr store::command_info table[] = {
     {"CLUSTER MEET", -4, if_sharded<meet>, change_flags, no_keys, "cluster", "host port [peer-port]",
      "Links this shard with that of another node."},
     {"CLUSTER SETSLOT", -4, if_sharded<set_slot>, change_flags, no_keys, "cluster",
-     "slot <IMPORTING node-id | MIGRATING node-id | NODE node-id | STABLE>",
-     "MIGRATING moves the slot with its keys. NODE waits until this node knows the new owner."},
+     "slot <IMPORTING node-id | MIGRATING node-id | NODE node-id [FORCE] | STABLE [FORCE]>",
+     "MIGRATING moves the slot with its keys. NODE waits until this node knows the new owner. FORCE serves "
+     "or "
+     "discards a copy that was kept when a shard was lost."},
     {"CLUSTER BUMPEPOCH", 2, if_sharded<reject_epoch>, admin_flags, no_keys, "cluster", "", no_epoch_change},
     {"CLUSTER DELSLOTS", -3, if_sharded<reject_slot_removal>, admin_flags, no_keys, "cluster", "",
      no_slot_removal},

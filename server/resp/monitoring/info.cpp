@@ -220,12 +220,12 @@ void replication_section(const info_source& source, section_writer add) {
 
 void sentinel_section(const info_source& source, section_writer add) {
   const auto& view = source.view;
-  add("sentinel_masters", view.primary() ? 1 : 0)("sentinel_tilt", 0);
+  const auto& primary = view.primary_or_self();
+  add("sentinel_masters", 1)("sentinel_tilt", 0);
   add("sentinel_running_scripts", 0)("sentinel_scripts_queue_length", 0);
-  if (const auto* const primary = view.primary())
-    add("master0", fmt::format("name={},status={},address={}:{},slaves={},sentinels={}", sentinel_master_name,
-                               view.is_primary_up() ? "ok" : "odown", primary->host, primary->port,
-                               view.replicas().size(), view.other_sentinels().size() + 1));
+  add("master0", fmt::format("name={},status={},address={}:{},slaves={},sentinels={}", sentinel_master_name,
+                             view.is_primary_up() ? "ok" : "odown", primary.host, primary.port,
+                             view.replicas().size(), view.other_sentinels().size() + 1));
 }
 
 void cpu_section(const info_source& source, section_writer add) {
@@ -324,14 +324,16 @@ std::string format_shard(const shard_summary& next) {
   const auto leader = std::ranges::find(nodes, true, &cluster::node_condition::is_leader);
   const auto& out = next.state.outgoing;
   const auto& in = next.state.incoming;
+  const auto if_reported = [&](const auto& value) { return next.shard.status ? fmt::to_string(value) : "?"; };
   return fmt::format(
       "name={},slots={},ranges={},keys={},used_memory={},maxmemory={},reachable={},leader={},move_out={},"
       "move_in={},moves_completed={},moves_cancelled={},nodes={},write_refusal={}",
-      next.shard.name, count_slots(next.slots), cluster::to_string(next.slots), next.status.keys,
-      next.status.used_memory, next.status.maxmemory, next.shard.is_reachable ? 1 : 0,
-      leader == nodes.end() ? "" : leader->node.name,
-      out ? fmt::format("{} {} {}", out->slot, to_string(out->phase), out->target) : "none",
-      in ? fmt::format("{} {} {}", in->slot, incoming_phase_name(in->is_complete), in->source) : "none",
+      next.shard.name, count_slots(next.slots), cluster::to_string(next.slots), if_reported(next.status.keys),
+      if_reported(next.status.used_memory), if_reported(next.status.maxmemory),
+      next.shard.is_reachable ? 1 : 0, leader == nodes.end() ? "" : leader->node.name,
+      if_reported(out ? fmt::format("{} {} {}", out->slot, to_string(out->phase), out->target) : "none"),
+      if_reported(in ? fmt::format("{} {} {}", in->slot, incoming_phase_name(in->is_complete), in->source)
+                     : "none"),
       next.state.completed_moves, next.state.cancelled_moves, nodes.size(), next.status.write_refusal);
 }
 
@@ -353,7 +355,9 @@ void add_own_shard(const cluster::shard_state& state, section_writer add) {
                      : state.has_left   ? "left"
                      : state.is_serving ? "ok"
                                         : "unassigned");
-  add("shard_slots", is_enabled ? count_slots(state.table.slots_of(state.name)) : 0);
+  if (!is_enabled) // a node that has restarted without a quorum may have slots, and not know them
+    return;
+  add("shard_slots", count_slots(state.table.slots_of(state.name)));
   add("shard_slots_unassigned", count_slots(state.table.slots_of({})));
   const auto& out = state.outgoing;
   const auto& in = state.incoming;

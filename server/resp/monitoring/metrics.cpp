@@ -200,25 +200,31 @@ void add_shards(metrics_writer& out, const shard_view* view) {
       if (!next.shard.name.empty())
         family("shard", next.shard.name, value_of(next));
   };
+  const auto if_reported = [&](const metric& family, auto&& value_of) {
+    for (const auto& next : shards)
+      if (next.shard.status)
+        family("shard", next.shard.name, value_of(next));
+  };
   per_shard(out.gauge("shard_slots", "Number of hash slots that the shard owns."),
             [](const auto& next) { return count_slots(next.slots); });
-  per_shard(out.gauge("shard_keys", "Number of keys in the shard."),
-            [](const auto& next) { return next.status.keys; });
-  per_shard(out.gauge("shard_memory_bytes", "Memory used by the shard's dataset."),
-            [](const auto& next) { return next.status.used_memory; });
-  per_shard(out.gauge("shard_memory_limit_bytes", "The shard's maxmemory setting; 0 means unlimited."),
-            [](const auto& next) { return next.status.maxmemory; });
+  if_reported(out.gauge("shard_keys", "Number of keys in the shard."),
+              [](const auto& next) { return next.status.keys; });
+  if_reported(out.gauge("shard_memory_bytes", "Memory used by the shard's dataset."),
+              [](const auto& next) { return next.status.used_memory; });
+  if_reported(out.gauge("shard_memory_limit_bytes", "The shard's maxmemory setting; 0 means unlimited."),
+              [](const auto& next) { return next.status.maxmemory; });
   per_shard(out.gauge("shard_up", "Whether this node hears from a leader of the shard."),
             [](const auto& next) { return next.shard.is_reachable ? 1 : 0; });
-  per_shard(out.gauge("shard_refuses_writes", "Whether the shard refuses writes, as above maxmemory."),
-            [](const auto& next) { return next.status.write_refusal.empty() ? 0 : 1; });
+  if_reported(out.gauge("shard_refuses_writes", "Whether the shard refuses writes, as above maxmemory."),
+              [](const auto& next) { return next.status.write_refusal.empty() ? 0 : 1; });
 }
 
 void add_own_shard(metrics_writer& out, const cluster::shard_state& state) {
   using enum cluster::move_phase;
   out.gauge("shard_serving", "Whether this node's shard serves its slots.")(serves_clients(state) ? 1 : 0);
-  out.gauge("shard_unassigned_slots",
-            "Number of hash slots without an owner.")(count_slots(state.table.slots_of({})));
+  const auto unassigned = out.gauge("shard_unassigned_slots", "Number of hash slots without an owner.");
+  if (!state.name.empty())
+    unassigned(count_slots(state.table.slots_of({})));
   const auto outgoing = out.gauge("shard_outgoing_move", "Whether a slot is leaving, and in this phase.");
   for (const auto phase : {copying, frozen, released})
     outgoing("phase", to_string(phase), state.outgoing && state.outgoing->phase == phase ? 1 : 0);

@@ -3,6 +3,7 @@
 #include "server/resp/monitoring/readiness.hpp"
 #include "server/resp/monitoring/shard_summary.hpp"
 #include "server/resp/server_state.hpp"
+#include "server/resp/topology/slot_router.hpp"
 
 #include <fmt/format.h>
 
@@ -75,24 +76,51 @@ void add_recent_refusals(server_state& server, std::vector<problem>& problems) {
   }
 }
 
+/// What the loss or the replacement of a shard has left for the operator to decide.
+void add_recovery_problems(const cluster::shard_state& state, std::vector<problem>& problems) {
+  for (const auto& entry : state.directory)
+    if (const auto slots = state.recovery.rivals.slots_of(entry.name); !slots.empty())
+      problems.push_back(
+          {fmt::format(
+               "shard {} claims {} hash slots of this shard too, beginning with {}, so this shard does not "
+               "serve them: stop one of the two, and remove it with CLUSTER FORGET NAME FORCE",
+               entry.name, count_slots(slots), slots.front().first),
+           write_failure::not_serving, health::unavailable});
+  if (const auto* const copy = state.kept_copy())
+    problems.push_back(
+        {fmt::format("this shard keeps a copy of slot {0} from shard {1}, which may be the last or "
+                     "an outdated one: restore the lost shard, or decide with CLUSTER SETSLOT {0} "
+                     "NODE {2} FORCE to serve it, or STABLE FORCE to discard it",
+                     copy->slot, copy->source, state.name)});
+}
+
 /// None of these affects readiness: slots are assigned after the nodes have become ready.
 void add_shard_problems(server_state& server, std::vector<problem>& problems) {
   const auto* const view = server.node().shards().get();
   const auto& state = own_shard_state(view);
+  if (state.has_left && !state.stored_slots().empty())
+    return problems.push_back({"this shard was removed by force, and no longer serves its slots",
+                               write_failure::not_serving, health::unavailable});
   if (state.has_left)
     return problems.push_back({"this shard has left its cluster"});
+  if (state.name.empty())
+    return problems.push_back(
+        {"this node does not know the owners of the slots yet", write_failure::not_serving});
   if (const auto unassigned = count_slots(state.table.slots_of({})); unassigned > 0)
     problems.push_back({fmt::format("{} hash slots have no owner{}", unassigned,
                                     state.is_serving ? "" : ", so this shard serves no keys yet"),
                         state.is_serving ? std::nullopt : std::optional(write_failure::not_serving)});
-  for (std::size_t n = 1; view && n < view->shards.size(); ++n)
-    if (!view->shards[n].is_reachable)
-      problems.push_back({fmt::format("shard {} is unreachable or has no leader", view->shards[n].name)});
-  if (state.outgoing && server.time_released() >= problem_window)
+  for (const auto& other : std::span(view->shards).subspan(1))
+    if (!other.is_reachable)
+      problems.push_back({fmt::format("shard {} is unreachable or has no leader", other.name)});
+  const auto* const move = released_move(&state);
+  const auto* const target = move ? view->find(move->target) : nullptr;
+  if (target != nullptr && (server.time_released() >= problem_window || !target->is_reachable))
     problems.push_back(
-        {fmt::format("slot {} is unavailable until shard {} confirms that it has taken it over",
-                     state.outgoing->slot, state.outgoing->target),
-         write_failure::stalled});
+        {fmt::format("slot {} is unavailable until shard {} confirms that it has taken it over", move->slot,
+                     move->target),
+         write_failure::stalled, health::unavailable});
+  add_recovery_problems(state, problems);
 }
 
 } // namespace

@@ -10,15 +10,15 @@ namespace {
 
 listed_shard list_own_shard(topology shape, const cluster_status& status, std::string_view local_address) {
   const auto view = status.view(shape, local_address);
-  // Clients must learn who has the slots of a shard, even while that has no leader.
-  const auto* const master = view.primary() || shape != topology::sharded ? view.primary() : &view.self();
+  // Clients must learn who has the slots of a shard, even while that has no leader: some never ask again
+  // after an empty map.
+  const auto* const master = &view.primary_or_self();
   auto nodes = view.replicas();
   std::erase(nodes, master);
-  if (master)
-    nodes.insert(nodes.begin(), master);
+  nodes.insert(nodes.begin(), master);
   if (std::ranges::count(nodes, &view.self()) == 0)
     nodes.push_back(&view.self());
-  listed_shard shard{.name = status.name, .term = status.term, .has_master = master != nullptr};
+  listed_shard shard{.name = status.name, .term = status.term};
   for (const auto* const node : nodes)
     shard.nodes.push_back({.id = view.node_id(*node),
                            .host = node->host,
@@ -45,13 +45,12 @@ listed_node list_other_node(const cluster::node_condition& condition, std::strin
           .is_online = condition.is_online};
 }
 
-listed_shard list_other_shard(const shard_view::shard& other, std::string_view local_address) {
+/// Returns nullopt if no address is known.
+std::optional<listed_shard> list_other_shard(const shard_view::shard& other, std::string_view local_address) {
   const auto* const master = preferred_node(other);
-  listed_shard shard{.name = other.name,
-                     .term = other.status ? other.status->term.value : 0,
-                     .has_master = master != nullptr};
   if (master == nullptr)
-    return shard;
+    return std::nullopt;
+  listed_shard shard{.name = other.name, .term = other.status ? other.status->term.value : 0};
   shard.nodes.push_back(list_other_node(*master, local_address));
   shard.nodes.front().has_failed = !other.is_reachable;
   for (const auto& next : other.nodes)
@@ -65,17 +64,17 @@ listed_shard list_other_shard(const shard_view::shard& other, std::string_view l
 std::vector<listed_shard> list_shards(topology shape, const cluster_status& status, const shard_view* shards,
                                       std::string_view local_address) {
   std::vector listed{list_own_shard(shape, status, local_address)};
-  if (shape != topology::sharded && listed.front().has_master)
+  if (shape != topology::sharded)
     listed.front().slots = {{0, cluster::slot_count - 1}};
   if (shards == nullptr || !shards->state)
     return listed;
   listed.front().slots = shards->state->table.slots_of(shards->state->name);
   for (std::size_t n = 1; n < shards->shards.size(); ++n) {
     auto other = list_other_shard(shards->shards[n], local_address);
-    if (!other.has_master)
+    if (!other)
       continue;
-    other.slots = shards->state->table.slots_of(other.name);
-    listed.push_back(std::move(other));
+    other->slots = shards->state->table.slots_of(other->name);
+    listed.push_back(std::move(*other));
   }
   return listed;
 }

@@ -21,12 +21,11 @@ struct listed_node {
 struct listed_shard {
   std::string name;
   std::uint64_t term = 0;
-  /// The master, the replicas that serve clients, and this node even if it is neither.
+  /// The master, the replicas that serve clients, and this node even if it is neither. Never empty.
   std::vector<listed_node> nodes{};
-  bool has_master = false;
-  std::vector<cluster::slot_range> slots{}; ///< empty without a master
+  std::vector<cluster::slot_range> slots{};
 
-  bool is_up() const { return has_master && !nodes.front().has_failed; }
+  bool is_up() const { return !nodes.front().has_failed; }
 };
 
 /// This node's own shard comes first.

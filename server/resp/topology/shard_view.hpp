@@ -61,13 +61,20 @@ struct await_owner {
   TROUPE_CODED_FIELDS("await_owner", 5, slot, owner);
 };
 
+/// SETSLOT NODE FORCE and SETSLOT STABLE FORCE: the operator's decision on `shard_state::kept_copy`.
+struct resolve_copy {
+  cluster::hash_slot slot = 0;
+  bool is_accepted = false; ///< otherwise it is discarded
+  TROUPE_CODED_FIELDS("resolve_copy", 6, slot, is_accepted);
+};
+
 } // namespace shard_commands
 
 /// The response is a `store_reply`, always and once. The front end has authorized the command.
 struct shard_request {
   cluster::request_key key;
   std::variant<shard_commands::add_slots, shard_commands::meet, shard_commands::forget,
-               shard_commands::move_slot, shard_commands::await_owner>
+               shard_commands::move_slot, shard_commands::await_owner, shard_commands::resolve_copy>
       command;
   TROUPE_CODED_FIELDS("shard_request", 50, key, command);
 };

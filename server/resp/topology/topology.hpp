@@ -86,6 +86,8 @@ class topology_view {
   /// In `standalone`, this node. Otherwise the leader, or during an election the previous one. Null if this
   /// node knows of none, or was that leader itself.
   const node_endpoint* primary() const { return primary_ ? &nodes_[*primary_] : nullptr; }
+  /// For the replies in which no primary would mean that none exists. See `is_primary_up`.
+  const node_endpoint& primary_or_self() const { return nodes_[primary_.value_or(0)]; }
   bool is_primary() const { return primary() == &self(); }
   /// Whether clients should be sent to the primary.
   bool is_primary_up() const;

@@ -45,6 +45,9 @@ class cluster_monitor {
   void on_snapshot_ended(bool is_stored);
   const resp::save_stats& saves() const { return saves_; }
   void set_loading(bool is_loading) { local_report_.is_loading = is_loading; }
+  void set_heard_shards(std::vector<std::string> names) {
+    local_report_.heard_shards.value = std::move(names);
+  }
   /// Keeps the peer's last report.
   void mark_unreachable(replica_id id);
   void update(peer_stats stats) { traffic_ = std::move(stats.traffic); }

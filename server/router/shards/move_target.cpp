@@ -1,6 +1,7 @@
 #include "server/router/shards/move_target.hpp"
 
 #include "server/cluster/shards/handover.hpp"
+#include "server/cluster/shards/shard_validation.hpp"
 #include "server/router/shards/move_limits.hpp"
 #include "server/store/slots/staging.hpp"
 
@@ -72,13 +73,46 @@ bool move_target::has_ended_at_source(const std::string& source, cluster::move_i
          !(status->state.outgoing && status->state.outgoing->id == id);
 }
 
+bool move_target::is_released(const cluster::incoming_move& incoming) const {
+  // A shard that was restored from the target has its copy, but must not acquire the slot beside it.
+  const cluster::outgoing_move released{incoming.id, incoming.slot, monitor_.state()->name,
+                                        cluster::move_phase::released};
+  if (const auto* const source = monitor_.status_of(incoming.source);
+      source && source->state.outgoing == released)
+    return true;
+  const cluster::unconfirmed_release proof{incoming.source, incoming.id, incoming.slot, incoming.epoch};
+  return std::ranges::any_of(monitor_.reports(), [&](const auto& next) {
+    return std::ranges::count(next.second.status->recovery.value.releases, proof) > 0;
+  });
+}
+
+bool move_target::is_outdated(const cluster::incoming_move& incoming) const {
+  const auto& own = *monitor_.state();
+  if (has_ended_at_source(incoming.source, incoming.id)) {
+    // The move may instead have ended because the source has given this shard up.
+    const auto& source = monitor_.status_of(incoming.source)->state;
+    return !incoming.is_complete ||
+           (source.find(own.name) && !source.table.find(incoming.slot).owner.empty());
+  }
+  // If the source has never been in the directory, both shards were restored, and the backup still has the
+  // copy.
+  const bool is_from_backup = cluster::find_entry(own.directory, incoming.source) == nullptr;
+  return std::ranges::any_of(monitor_.reports(), [&](const auto& next) {
+    const auto& recovery = next.second.status->recovery.value;
+    const auto& owner = next.second.status->state.table.find(incoming.slot).owner;
+    return recovery.predecessor == incoming.source &&
+           (is_from_backup ? !owner.empty() : owner == next.first && recovery.last_cancelled >= incoming.id);
+  });
+}
+
 void move_target::end_import(const cluster::incoming_move& incoming) {
-  const auto* const status = monitor_.status_of(incoming.source);
-  const auto* const outgoing =
-      status != nullptr && status->state.outgoing ? &*status->state.outgoing : nullptr;
-  if (outgoing != nullptr && outgoing->id == incoming.id && outgoing->phase == cluster::move_phase::released)
-    ending_.propose(cluster::acquire_slot{incoming.source, incoming.id});
-  else if (has_ended_at_source(incoming.source, incoming.id))
+  if (is_released(incoming)) {
+    const auto& owner = monitor_.state()->table.find(incoming.slot).owner;
+    if (owner.empty() || owner == incoming.source) // otherwise the entry would fail again and again
+      ending_.propose(cluster::acquire_slot{incoming.source, incoming.id});
+    return;
+  }
+  if (is_outdated(incoming))
     ending_.propose(cluster::discard_import{incoming.source, incoming.id, true});
   else if (!incoming.is_complete &&
            context_.now() >= last_progress_at_ + import_stall_timeout + context_.timeout_extension)
@@ -116,7 +150,7 @@ void move_target::propose_chunks(const std::string& source, arriving_stream& arr
       arriving.chunks.erase(arriving.chunks.begin());
       continue;
     }
-    auto result = cluster::apply_change(state, chunk, {}, {});
+    auto result = cluster::apply_change(state, chunk, context_.state.keyspace().state().version);
     auto* const passed = std::get_if<cluster::transition>(&result);
     if (passed == nullptr)
       return;

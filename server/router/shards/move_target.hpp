@@ -34,6 +34,10 @@ class move_target {
   };
 
   bool has_ended_at_source(const std::string& source, cluster::move_id id) const;
+  /// Whether the source, or a shard that was restored from it, reports the release of the slot.
+  bool is_released(const cluster::incoming_move& incoming) const;
+  /// Whether the copy is incomplete and its move has ended, or another shard has keys that are no older.
+  bool is_outdated(const cluster::incoming_move& incoming) const;
   void end_import(const cluster::incoming_move& incoming);
   void on_chunk_applied(const std::string& source, cluster::move_id id, const cluster::typed_reply& reply);
   /// Empty if this shard can take further chunks.

@@ -8,10 +8,10 @@ constexpr duration shard_tick_interval = std::chrono::milliseconds(250);
 
 } // namespace
 
-shard_coordinator::shard_coordinator(const context& node, state_machine& state,
-                                     const cluster_monitor& members, const disk_monitor& disk,
-                                     const replication::timekeeper& time, client_service& clients)
-    : context_(node), proposer_(clients, has_work_), monitor_(node, members, disk),
+shard_coordinator::shard_coordinator(const context& node, state_machine& state, cluster_monitor& members,
+                                     const disk_monitor& disk, const replication::timekeeper& time,
+                                     client_service& clients)
+    : context_(node), members_(members), proposer_(clients, has_work_), monitor_(node, members, disk),
       learner_(node, members, monitor_, proposer_), source_(node, state, time, monitor_, proposer_) {}
 
 void shard_coordinator::submit(resp::shard_request request) {
@@ -79,6 +79,7 @@ void shard_coordinator::run() {
 void shard_coordinator::on_tick() {
   next_tick_ = context_.now() + shard_tick_interval;
   monitor_.on_tick();
+  members_.set_heard_shards(monitor_.heard_shards());
   learner_.on_tick();
   source_.on_tick();
   target_.on_tick();

@@ -14,7 +14,7 @@ namespace troupe::router {
 /// and failures wait for that timer.
 class shard_coordinator {
  public:
-  shard_coordinator(const context& node, state_machine& state, const cluster_monitor& members,
+  shard_coordinator(const context& node, state_machine& state, cluster_monitor& members,
                     const disk_monitor& disk, const replication::timekeeper& time, client_service& clients);
 
   const shard_monitor& monitor() const { return monitor_; }
@@ -36,6 +36,7 @@ class shard_coordinator {
   void on_tick();
 
   const context& context_;
+  cluster_monitor& members_;
   bool has_work_ = true;
   bool is_leading_ = false;
   instant next_tick_;

@@ -47,7 +47,7 @@ std::optional<cluster::shard_change> shard_learner::change_for(const cluster::sh
   auto change = has_met(status.state, state) && (state.has_left || !monitor_.status_of(status.state.name))
                     ? cluster::shard_change(cluster::add_shard{knowledge_in(status)})
                     : cluster::shard_change(cluster::learn_slots{knowledge_in(status)});
-  const auto result = cluster::apply_change(state, change, {}, {});
+  const auto result = cluster::apply_change(state, change, context_.state.keyspace().state().version);
   const auto* const passed = std::get_if<cluster::transition>(&result);
   return passed != nullptr && passed->next != state ? std::optional(std::move(change)) : std::nullopt;
 }

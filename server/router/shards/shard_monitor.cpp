@@ -6,6 +6,8 @@
 
 #include <fmt/format.h>
 
+#include <set>
+
 namespace troupe::router {
 
 namespace {
@@ -87,6 +89,26 @@ bool shard_monitor::is_reachable(std::string_view shard) const {
   return silence_of(shard) < shard_leader_timeout;
 }
 
+duration shard_monitor::time_unheard(std::string_view shard) const {
+  return std::min(silence_of(shard), context_.now() - started_at_);
+}
+
+std::vector<std::string> shard_monitor::heard_shards() const {
+  std::vector<std::string> names;
+  for (const auto& [name, newest] : reports_)
+    if (silence_of(name) < shard_timeout)
+      names.push_back(name);
+  return names;
+}
+
+bool shard_monitor::is_heard_elsewhere(const std::string& shard) const {
+  return std::ranges::binary_search(heard_by_members_, shard) ||
+         std::ranges::any_of(reports_, [&](const auto& next) {
+           return is_reachable(next.first) &&
+                  std::ranges::count(next.second.status->heard_shards.value, shard) > 0;
+         });
+}
+
 instant shard_monitor::stall_deadline(std::string_view target, instant last_progress_at) const {
   const auto found = reports_.find(target);
   const auto busy_at = found == reports_.end() ? instant() : found->second.importing_at;
@@ -163,6 +185,13 @@ void shard_monitor::log_changes(const cluster::shard_state& before, const cluste
     log(actors::log_level::info, "this shard has left the cluster");
   else if (after.has_left && !before.has_left)
     log(actors::log_level::error, "this shard was removed by force, and no longer serves its slots");
+  if (const auto* const copy = after.kept_copy(); copy != nullptr && before.kept_copy() == nullptr)
+    log(actors::log_level::warning,
+        fmt::format("keeping the copy of slot {} from shard {} until it is known how its move has ended",
+                    copy->slot, copy->source));
+  if (after.recovery.rivals != before.recovery.rivals && after.recovery.rivals != cluster::slot_table())
+    log(actors::log_level::error,
+        "another shard claims slots of this one, which no longer serves them: see troupe-admin status");
   for (const auto& entry : after.directory)
     if (entry.has_left == (before.find(entry.name) != nullptr))
       log(actors::log_level::info,
@@ -185,8 +214,11 @@ void shard_monitor::update_digests() {
 
 void shard_monitor::update_nodes() {
   nodes_.clear();
+  std::set<std::string> heard;
   for (const auto& member : members_.members()) {
     const auto& latest = member.last_report;
+    if (member.is_reachable)
+      heard.insert(latest.heard_shards.value.begin(), latest.heard_shards.value.end());
     auto address = parse_host_port(member.address).value_or(host_port{});
     if (const auto port = context_.setup.advertised.peer_port;
         member.id == to_string(context_.self()) && port != 0)
@@ -199,6 +231,7 @@ void shard_monitor::update_nodes() {
          latest.applied,
          latest.http_port});
   }
+  heard_by_members_.assign(heard.begin(), heard.end());
 }
 
 void shard_monitor::update_own_status() {
@@ -221,7 +254,9 @@ void shard_monitor::update_own_status() {
                                                                     functions_digest_,
                                                                     std::move(write_refusal),
                                                                     {keyspace.state().version},
-                                                                    {is_importing_}});
+                                                                    {is_importing_},
+                                                                    {applied_->recovery},
+                                                                    {heard_by_members_}});
 }
 
 // ---- the view

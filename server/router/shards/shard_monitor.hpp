@@ -40,6 +40,12 @@ class shard_monitor {
   /// The node that has sent that status.
   std::optional<cluster::shard_contact> leader_of(std::string_view shard) const;
   bool is_reachable(std::string_view shard) const;
+  /// For how long no status of the shard has arrived, but at most since this node has started.
+  duration time_unheard(std::string_view shard) const;
+  /// The shards whose statuses have reached this node in the last few seconds.
+  std::vector<std::string> heard_shards() const;
+  /// Whether the same holds for another node of this shard, or for a node of a third.
+  bool is_heard_elsewhere(const std::string& shard) const;
   /// When a move to this shard has stalled, unless it makes further progress. Without the extension for high
   /// latency.
   instant stall_deadline(std::string_view target, instant last_progress_at) const;
@@ -90,6 +96,7 @@ class shard_monitor {
   bool is_view_stale_ = true;
 
   std::vector<cluster::node_condition> nodes_;
+  std::vector<std::string> heard_by_members_; ///< see `heard_shards`; sorted
   bool are_nodes_stale_ = true;
   requirements requirements_;
   std::uint64_t users_digest_ = 0;
@@ -98,6 +105,7 @@ class shard_monitor {
   shard_status_ptr own_status_;
 
   std::map<std::string, report, std::less<>> reports_;
+  instant started_at_ = context_.now();
   /// Leaders of shards that have left, and that report until they hear that this shard knows.
   std::map<std::string, cluster::shard_contact> departed_;
   cluster::shard_state_ptr reported_; ///< in the last status; null if all shards must get the next one

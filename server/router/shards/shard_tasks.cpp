@@ -3,97 +3,19 @@
 #include "protocol/overloaded.hpp"
 #include "server/cluster/shards/handover.hpp"
 #include "server/cluster/shards/shard_validation.hpp"
+#include "server/router/shards/basic_task.hpp"
 #include "server/store/slots/slot_exporter.hpp"
 
 #include <fmt/format.h>
 
 namespace troupe::router {
 
+namespace shard_tasks {
 namespace {
-
-using cluster::typed_reply;
-using maybe_reply = std::optional<typed_reply>;
-
-/// Long enough for the next status of another shard.
-constexpr duration status_wait_timeout = std::chrono::seconds(1);
-/// Long enough for an election, or for the end of the previous move.
-constexpr duration shard_wait_timeout = std::chrono::seconds(3);
-constexpr duration retransmit_interval = std::chrono::milliseconds(500);
-
-/// Why a command cannot proceed. The command fails with `error` if it is still blocked `timeout` after its
-/// start.
-struct blocker {
-  std::string error;
-  duration timeout{0};
-};
 
 blocker unreachable_shard(std::string_view shard) {
   return {fmt::format("ERR Shard {} is unreachable", shard), shard_wait_timeout};
 }
-
-/// What all tasks share: a timeout, and at most one entry at a time.
-class basic_task : public shard_task {
- public:
-  void on_reply(typed_reply reply) override {
-    has_entry_ = true;
-    entry_reply_ = std::move(reply);
-  }
-
- protected:
-  explicit basic_task(shard_task_context context)
-      : context_(std::move(context)), started_at_(context_.node.now()) {}
-
-  void propose(cluster::shard_change change) {
-    has_entry_ = true;
-    context_.proposer.propose(std::move(change), context_.to_task);
-  }
-  void send(cluster::to_shard message) const { context_.node.out.to_shards.push_back(std::move(message)); }
-  const cluster::shard_state& state() const { return *context_.monitor.state(); }
-  instant now() const { return context_.node.now(); }
-  /// Returns nullopt until the timeout has expired.
-  maybe_reply fail_after_timeout(const blocker& found) const {
-    const auto extension =
-        found.timeout == duration::zero() ? duration::zero() : context_.node.timeout_extension;
-    return now() < started_at_ + found.timeout + extension ? maybe_reply() : typed_reply::error(found.error);
-  }
-  /// Returns true once per `retransmit_interval`, because a request to another shard may be lost.
-  bool should_send_now() {
-    if (now() < next_request_at_)
-      return false;
-    next_request_at_ = now() + retransmit_interval;
-    return true;
-  }
-
-  const shard_task_context& context() const { return context_; }
-
-  bool has_entry_ = false;  ///< it has proposed one, or has a reply in its place
-  maybe_reply entry_reply_; ///< empty until that has ended
-
- private:
-  shard_task_context context_;
-  instant started_at_;
-  instant next_request_at_;
-};
-
-/// A command that is a single entry.
-class entry_task final : public basic_task {
- public:
-  entry_task(const shard_task_context& task_context, cluster::shard_change change)
-      : basic_task(task_context), change_(std::move(change)) {}
-  /// For a command that needs no entry after all.
-  entry_task(const shard_task_context& task_context, typed_reply reply) : basic_task(task_context) {
-    on_reply(std::move(reply));
-  }
-
-  maybe_reply advance() override {
-    if (!has_entry_)
-      propose(std::move(change_));
-    return entry_reply_;
-  }
-
- private:
-  cluster::shard_change change_;
-};
 
 /// The other shard commits `add_shard` first, and then this one.
 class meet_task final : public basic_task {
@@ -130,72 +52,6 @@ class meet_task final : public basic_task {
  private:
   std::string address_;
   std::uint64_t id_;
-};
-
-/// Asks another shard to leave, and waits until this one has recorded that.
-class forget_task final : public basic_task {
- public:
-  forget_task(const shard_task_context& task_context, const cluster::shard_entry& shard, std::uint64_t id)
-      : basic_task(task_context), shard_(shard.name), request_{id, shard.generation} {}
-
-  maybe_reply advance() override {
-    if (const auto* const entry = state().find(shard_); !entry || entry->generation != request_.generation)
-      return typed_reply::ok();
-    if (!rejection_.empty())
-      return typed_reply::error(rejection_);
-    if (!has_sent_)
-      if (const auto found = find_blocker())
-        return fail_after_timeout(*found);
-    has_sent_ = true;
-    if (const auto leader = context().monitor.leader_of(shard_); leader && should_send_now())
-      send({*leader, request_});
-    return fail_after_timeout(
-        {fmt::format("TIMEOUT Shard {} has not answered. It may or may not leave.", shard_),
-         shard_wait_timeout + context().node.setup.options.request_timeout});
-  }
-
-  void on_message(const cluster::from_shard& received) override {
-    if (const auto* const refused = std::get_if<cluster::leave_refused>(&received.message);
-        refused != nullptr && refused->id == request_.id && received.from.shard == shard_)
-      rejection_ = refused->reason;
-  }
-
- private:
-  /// A request that would be refused is not sent, because a late copy of it could succeed.
-  std::optional<blocker> find_blocker() const {
-    if (!context().monitor.is_reachable(shard_))
-      return blocker{fmt::format("ERR Shard {} is unreachable. If it is lost for good, add FORCE", shard_),
-                     shard_wait_timeout};
-    if (auto reason = cluster::find_reason_to_stay(context().monitor.status_of(shard_)->state))
-      return blocker{std::move(reason->message), status_wait_timeout};
-    return std::nullopt;
-  }
-
-  std::string shard_;
-  cluster::leave_request request_;
-  bool has_sent_ = false;
-  std::string rejection_;
-};
-
-/// FORGET of this node's own shard. Its nodes may be deleted after the reply, so another shard must know by
-/// then.
-class leave_task final : public basic_task {
- public:
-  explicit leave_task(const shard_task_context& task_context) : basic_task(task_context) {}
-
-  maybe_reply advance() override {
-    if (!has_entry_)
-      propose(cluster::leave_cluster{state().generation});
-    const auto knows = [this](const cluster::shard_entry& entry) {
-      const auto* const other = context().monitor.status_of(entry.name);
-      const auto* const self = other ? cluster::find_entry(other->state.directory, state().name) : nullptr;
-      return self != nullptr && self->has_left && self->generation == state().generation;
-    };
-    if (!entry_reply_ || entry_reply_->has_failed() || std::ranges::any_of(state().directory, knows))
-      return entry_reply_;
-    return fail_after_timeout({"TIMEOUT This shard has left, but no other shard has confirmed that yet.",
-                               context().node.setup.options.request_timeout});
-  }
 };
 
 /// Starts a move, or joins it if it is in progress, and waits for its end. The leaders do the rest.
@@ -250,7 +106,8 @@ class move_task final : public basic_task {
   }
 
   std::optional<blocker> find_blocker() {
-    const auto result = cluster::apply_change(state(), cluster::start_move{slot_, target_}, {}, {});
+    const auto result = cluster::apply_change(state(), cluster::start_move{slot_, target_},
+                                              context().node.state.keyspace().state().version);
     if (const auto* const refused = std::get_if<cluster::refusal>(&result)) {
       // After a MEET, this shard may not have heard of all slots yet.
       const bool is_owner = state().table.find(slot_).owner == state().name;
@@ -276,6 +133,8 @@ class move_task final : public basic_task {
       return blocked_by("it has left the cluster");
     if (!target.state.is_serving)
       return blocked_by("it does not know the owners of all slots");
+    if (const auto* const copy = target.state.kept_copy())
+      return blocked_by(fmt::format("it keeps a copy of slot {}; see troupe-admin status", copy->slot));
     if (target.state.incoming)
       return blocked_by(fmt::format("it is still importing slot {}", target.state.incoming->slot),
                         shard_wait_timeout);
@@ -344,9 +203,11 @@ class await_owner_task final : public basic_task {
 };
 
 } // namespace
+} // namespace shard_tasks
 
 std::unique_ptr<shard_task> make_shard_task(const shard_task_context& context,
                                             const resp::shard_request& request, std::uint64_t id) {
+  using namespace shard_tasks;
   namespace commands = resp::shard_commands;
   using task_ptr = std::unique_ptr<shard_task>;
   const auto propose = [&](cluster::shard_change change) -> task_ptr {
@@ -360,21 +221,14 @@ std::unique_ptr<shard_task> make_shard_task(const shard_task_context& context,
       [&](const commands::meet& command) -> task_ptr {
         return std::make_unique<meet_task>(context, command.peer_address, id);
       },
-      [&](const commands::forget& command) -> task_ptr {
-        const auto& state = *context.monitor.state();
-        if (!command.is_forced && command.shard == state.name)
-          return std::make_unique<leave_task>(context);
-        if (const auto* const entry = state.find(command.shard); entry != nullptr && !command.is_forced)
-          return std::make_unique<forget_task>(context, *entry, id);
-        // It cannot be undone, so a mistaken name must not end a shard that works.
-        if (command.is_forced && context.monitor.is_reachable(command.shard))
-          return reply(typed_reply::error(fmt::format(
-              "ERR Shard {} is running. FORCE is only for a shard that is lost, and whose nodes are stopped",
-              command.shard)));
-        if (command.is_forced)
-          return propose(cluster::remove_shard{command.shard});
-        const bool has_left = cluster::find_entry(state.directory, command.shard) != nullptr;
-        return reply(has_left ? typed_reply::ok() : typed_reply::error("ERR Unknown shard " + command.shard));
+      [&](const commands::forget& command) { return make_forget_task(context, command, id); },
+      [&](const commands::resolve_copy& command) {
+        const auto* const copy = context.monitor.state()->kept_copy();
+        if (copy == nullptr || copy->slot != command.slot)
+          return reply(
+              typed_reply::error(fmt::format("ERR This shard keeps no copy of slot {}", command.slot)));
+        return command.is_accepted ? propose(cluster::acquire_slot{copy->source, copy->id})
+                                   : propose(cluster::discard_import{copy->source, copy->id, true});
       },
       [&](const commands::move_slot& command) -> task_ptr {
         return std::make_unique<move_task>(context, command);
@@ -390,7 +244,7 @@ void propose_meeting(const shard_monitor& monitor, shard_proposer& proposer,
                      const cluster::shard_contact& from, const cluster::shard_status& sender,
                      const shard_proposer::reply_handler& on_reply) {
   if (sender.state.name != from.shard)
-    return on_reply(typed_reply::error("ERR The other node has sent the status of another shard"));
+    return on_reply(cluster::typed_reply::error("ERR The other node has sent the status of another shard"));
   auto other = knowledge_in(monitor.with_addresses(sender, from));
   const auto& own = monitor.own_status();
   // The other side checks its own nodes against this side's directory.
@@ -405,7 +259,7 @@ void propose_meeting(const shard_monitor& monitor, shard_proposer& proposer,
           !name.empty() &&
           std::ranges::find(entry.nodes, name, &cluster::shard_node::name) != entry.nodes.end())
         return on_reply(
-            typed_reply::error(cluster::shared_node_name(name, own.state.name, entry.name).message));
+            cluster::typed_reply::error(cluster::shared_node_name(name, own.state.name, entry.name).message));
   }
   proposer.propose(cluster::add_shard{std::move(other)}, on_reply);
 }

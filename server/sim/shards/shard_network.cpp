@@ -69,7 +69,20 @@ void shard_network::send(shard_machine from, cluster::shard_contact sender, clus
   peer::append_shard_frame(frame, envelope.message);
   sent_.push_back({from, *to, std::move(sender), std::move(envelope.to), std::move(frame)});
   earlier.push_back(&sent_.back());
-  replay(sent_.back());
+  const auto& sent = sent_.back();
+  // CLUSTER FORGET FORCE names the shard but no node, to learn which nodes are stopped.
+  if (auto& own = *shards_[from.shard];
+      !sent.receiver.shard.empty() && sent.receiver.node.empty() && !can_connect(sent))
+    return own.schedule_for(from.node, own.now(), [&own, &sent] {
+      own.receive(sent.from.node, cluster::shard_unreachable{sent.receiver, "cannot connect"});
+    });
+  replay(sent);
+}
+
+bool shard_network::can_connect(const packet& sent) const {
+  const auto from = endpoint(sent.from.shard), to = endpoint(sent.to.shard);
+  return shards_[sent.to.shard]->running(sent.to.node) && !links_.is_cut(from, to) &&
+         !links_.is_cut(to, from) && (!admits_ || admits_(sent));
 }
 
 void shard_network::replay(const packet& old) {

@@ -58,6 +58,7 @@ class shard_network {
   void set_replay_probability(double probability) { replay_probability_ = probability; }
 
  private:
+  bool can_connect(const packet& sent) const;
   void schedule_delivery(instant arrival);
 
   const shard_list& shards_;

@@ -1,6 +1,6 @@
 #include "server/store/snapshots/snapshot_loader.hpp"
 
-#include "protocol/encoding.hpp"
+#include "protocol/added_field.hpp"
 #include "server/store/keyspace_state.hpp"
 #include "server/store/slots/staging.hpp"
 
@@ -146,6 +146,9 @@ void snapshot_loader::read_shard() {
     return in_.fail("record out of order");
   auto shard = std::make_shared<cluster::shard_state>();
   encoding::serializer<cluster::shard_state>::read(bytes, *shard);
+  encoding::added<1, cluster::recovery_record> recovery;
+  encoding::serializer<decltype(recovery)>::read(bytes, recovery);
+  shard->recovery = std::move(recovery.value);
   if (!bytes.is_at_end() || !shard->is_valid())
     return in_.fail("invalid shard");
   state_.shard = std::move(shard);

@@ -1,6 +1,6 @@
 #include "server/store/snapshots/snapshot_serializer.hpp"
 
-#include "protocol/encoding.hpp"
+#include "protocol/added_field.hpp"
 #include "protocol/snapshot_format.hpp"
 #include "server/store/keyspace_state.hpp"
 
@@ -26,6 +26,7 @@ void write_settings(std::string& out, const replicated_settings& settings) {
 void write_shard(std::string& out, const cluster::shard_state& shard) {
   std::string bytes;
   encoding::write(bytes, shard);
+  encoding::write(bytes, encoding::added<1, cluster::recovery_record>{shard.recovery});
   write_text(out, "shard");
   write_text(out, bytes);
 }

@@ -18,7 +18,7 @@ struct lone_shard {
   /// The error, or nothing.
   std::string apply(const shard_change& change) {
     REQUIRE(is_valid(change));
-    auto result = apply_change(state, change, ++applied, time);
+    auto result = apply_change(state, change, version, ++applied, time);
     if (const auto* const refused = std::get_if<refusal>(&result))
       return refused->message;
     state = std::get<transition>(result).next;
@@ -71,6 +71,7 @@ struct lone_shard {
   std::string node;
   shard_state state;
   key_effect effect = key_effect::none;
+  std::uint32_t version = shard_recovery_version;
   log_index applied;
   wall_time time{1'000};
 };
@@ -236,20 +237,103 @@ TEST_CASE_FIXTURE(three_shards, "a move ends when its partner is removed by forc
     a.passes(remove_shard{"c"});
     CHECK(a.state.access(0) == slot_access::served);
   }
-  SUBCASE("a released slot is lost with the target") {
+  SUBCASE("the source keeps the proof of a release") {
     a.passes(release_slot{id});
     b.passes(remove_shard{"c"});
     a.learn(b);
     CHECK_FALSE(a.state.outgoing);
+    CHECK(a.state.recovery.releases == std::vector<unconfirmed_release>{{"a", id, 0, 1}});
     CHECK(a.state.access(0) == slot_access::unassigned);
     CHECK(a.state.access(1) == slot_access::served);
   }
-  SUBCASE("the target discards its copy") {
+  SUBCASE("the target keeps a complete copy, and does not serve it") {
+    c.passes(remove_shard{"a"});
+    CHECK(c.effect == key_effect::none);
+    CHECK(c.state.kept_copy() != nullptr);
+    CHECK(c.state.access(0) == slot_access::unassigned);
+    CHECK(c.refuses(leave_cluster{}, "importing"));
+  }
+  SUBCASE("the entries of release 0.3.0 keep their results") {
+    a.version = c.version = 3;
+    a.passes(release_slot{id});
+    a.passes(remove_shard{"c"});
+    CHECK(a.state.recovery == recovery_record{});
     c.passes(remove_shard{"a"});
     CHECK(c.effect == key_effect::clear_staging);
     CHECK(c.refuses(acquire_slot{"a", id}));
     CHECK(c.state.access(0) == slot_access::unassigned);
   }
+}
+
+TEST_CASE_FIXTURE(three_shards, "a kept copy outlasts a shard that claims its slot") {
+  const auto id = a.copy_to(c, 0);
+  b.passes(remove_shard{"a"});
+  lone_shard empty("empty", {{0, 99}});
+  empty.meet(b);
+  b.learn(empty);
+  SUBCASE("the target hears of both at once") {}
+  SUBCASE("the target has forgotten the source before") { c.passes(remove_shard{"a"}); }
+  c.learn(b);
+  CHECK(c.owner_of(0) == "empty");
+  CHECK(c.state.kept_copy() != nullptr);
+  CHECK(c.refuses(acquire_slot{"a", id}, "owns slot 0"));
+}
+
+TEST_CASE_FIXTURE(three_shards, "a copy is discarded if its source has given the slot to a third shard") {
+  c.learn(a);
+  a.passes(cancel_move{a.copy_to(c, 0), ""});
+  a.move_to(b, 0);
+  b.passes(remove_shard{"a"});
+  c.learn(b);
+  CHECK_FALSE(c.state.incoming);
+}
+
+TEST_CASE_FIXTURE(three_shards, "a backup has the copy of a move, and how the move has ended") {
+  const auto id = a.copy_to(b, 0);
+  CHECK(a.restored_as("r").state.recovery == recovery_record{"a", id});
+  a.passes(release_slot{id});
+  const auto source = a.restored_as("r").restored_as("s");
+  CHECK(source.state.stored_slots() == std::vector<slot_range>{{1, 99}});
+  CHECK(source.state.recovery.releases == std::vector<unconfirmed_release>{{"a", id, 0, 1}});
+  auto target = b.restored_as("t");
+  CHECK(target.effect == key_effect::none);
+  CHECK(target.state.kept_copy() != nullptr);
+  CHECK(target.refuses(claim_slots{{{0, 0}}}, "keeps a copy"));
+}
+
+TEST_CASE_FIXTURE(three_shards, "of two shards that claim a slot, at most one serves it") {
+  b.passes(remove_shard{"a"});
+  c.passes(remove_shard{"a"});
+  lone_shard x("x", {{0, 99}}), y("y", {{50, 50}});
+  const auto exchange = [&] {
+    x.meet(b);
+    y.meet(c);
+    b.learn(c);
+    c.learn(b);
+    x.learn(b);
+    y.learn(c);
+    x.learn(y);
+    y.learn(x);
+  };
+  SUBCASE("equal epochs") {
+    exchange();
+    CHECK(x.state.access(50) == slot_access::unassigned);
+    CHECK(x.refuses(start_move{50, "b"}, "Shard y claims slot 50 too"));
+  }
+  SUBCASE("a higher epoch") {
+    x.state.table.assign({{50, 50}, "x", 7});
+    exchange();
+    CHECK(x.state.access(50) == slot_access::served);
+    b.learn(x);
+    x.move_to(b, 50);
+    y.learn(b);
+    y.passes(remove_shard{"x"}); // the slot is no longer its own
+  }
+  CHECK(x.state.access(49) == slot_access::served);
+  CHECK(y.state.access(50) == slot_access::unassigned);
+  CHECK(y.state.stored_slots() == std::vector<slot_range>{{50, 50}});
+  x.passes(remove_shard{"y"});
+  CHECK(x.state.recovery.rivals == slot_table());
 }
 
 TEST_CASE_FIXTURE(three_shards, "a shard that learns of its removal stops serving, and keeps its keys") {
@@ -310,6 +394,7 @@ TEST_CASE_FIXTURE(three_shards, "what another shard sends is checked before it i
   CHECK_FALSE(is_valid_after([](shard_state& state) { state.directory[0].name = "a"; }));
   CHECK_FALSE(is_valid_after([](shard_state& state) { state.table.assign({{7, 7}, "b\r\n+OK", 9}); }));
   CHECK_FALSE(is_valid_after([](shard_state& state) { state.directory[0].nodes.resize(300'000); }));
+  CHECK_FALSE(is_valid_after([](shard_state& state) { state.recovery.releases = {{"a", {}, 16384}}; }));
   CHECK_FALSE(is_valid(shard_message(slot_chunk{{"a", {}, 16384}})));
   CHECK_FALSE(is_valid(shard_change(claim_slots{{{2, 1}}})));
 }

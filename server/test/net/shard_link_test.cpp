@@ -57,6 +57,7 @@ struct node {
         last_sender = received->from;
       } else {
         failures.push_back(std::get<cluster::shard_unreachable>(event).reason);
+        may_be_running = std::get<cluster::shard_unreachable>(event).may_be_running;
       }
   }
   void send(const cluster::shard_contact& to, std::uint64_t id, std::size_t bytes = 0) {
@@ -69,6 +70,7 @@ struct node {
   id_list ids;
   cluster::shard_contact contact, last_sender;
   std::vector<std::string> failures, log;
+  bool may_be_running = false; ///< in the last failure
   peer::tcp_transport transport;
 };
 
@@ -221,6 +223,7 @@ TEST_CASE_FIXTURE(fixture, "shard link: a node is reached again after an outage,
   stop(first);
   for (int attempt = 0; attempt < 3; ++attempt)
     CHECK(meet_error(alpha, contact.address) == "Connection refused");
+  CHECK_FALSE(alpha.may_be_running);
   CHECK(alpha.log.size() == 1);
   auto& beta = start("b", "beta", {.port = port});
   alpha.send({"", "", contact.address}, 1);

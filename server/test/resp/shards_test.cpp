@@ -94,6 +94,9 @@ TEST_CASE_FIXTURE(new_shard, "a shard serves no key before its slots are enabled
   };
   check_refusals();
   CHECK(has(send(first, "INFO shards"), "shard_state:starting"));
+  CHECK(!has(send(first, "INFO shards"), "shard_slots"));
+  for (const auto* const line : {"CLUSTER SLOTS", "CLUSTER SHARDS", "CLUSTER NODES"})
+    CHECK(has(send(first, line), "CLUSTERDOWN This node does not know the owners"));
   REQUIRE(change_shard(cluster::enable_slots{"aa"}) == "OK");
   REQUIRE(change_shard(cluster::claim_slots{{{0, 8'191}}}) == "OK");
   check_refusals();
@@ -167,11 +170,15 @@ TEST_CASE_FIXTURE(two_shards, "commands fail after the request timeout if a move
   send(second, "SSUBSCRIBE b");
   advance(request_timeout - 1s);
   CHECK(read(first) + read(second) == "");
+  CHECK(has(problems(), "slot 3300")); // the target has fallen silent
+  report(target_status());
   CHECK(!has(problems(), "slot 3300"));
   advance(2s);
+  report(target_status());
   CHECK(read(first) == resp::unfinished_move_error);
   CHECK(read(second) == resp::unfinished_move_error);
   CHECK(has(problems(), "slot 3300 is unavailable until shard bb"));
+  CHECK(resp::overall_health(resp::find_problems(server())) == resp::health::unavailable);
   finish();
   CHECK(read(first) + read(second) == "");
   CHECK(!has(problems(), "slot 3300"));
@@ -294,6 +301,21 @@ TEST_CASE_FIXTURE(two_shards, "CLUSTER lists every shard, also one without slots
     CHECK_MESSAGE(has(info, part), std::string(part));
 }
 
+TEST_CASE_FIXTURE(two_shards, "FORGET FORCE waits until no node of the shard accepts a connection") {
+  const auto fail_to_connect = [&](const std::string& address, bool may_be_running) {
+    deliver(cluster::shard_unreachable{{"bb", "", address}, "failed", may_be_running});
+    advance(1s);
+    return read(first);
+  };
+  advance(2s);
+  send(first, "CLUSTER FORGET bb FORCE");
+  CHECK(fail_to_connect("y:17", false) == ""); // too early to count
+  advance(8s);
+  CHECK(fail_to_connect("x:17", false) == "");
+  CHECK(fail_to_connect("y:17", true) == "");
+  CHECK(fail_to_connect("y:17", false) == "OK");
+}
+
 TEST_CASE_FIXTURE(observed_shards, "the commands that change shards reach the router") {
   namespace commands = resp::shard_commands;
   // Each pair is a command and the start of its reply. No other shard answers.
@@ -305,10 +327,10 @@ TEST_CASE_FIXTURE(observed_shards, "the commands that change shards reach the ro
       {"SETSLOT 1 STABLE", "OK"},
       {"SETSLOT 1 MIGRATING " + target_id, "ERR Shard bb is unreachable"},
       {"SETSLOT 1 NODE " + resp::cluster_node_id("bb", "3"), "ERR Shard bb does not own slot 1."},
-      {"FORGET bb FORCE", "OK"}};
+      {"FORGET bb FORCE", "ERR Shard bb may be running"}};
   for (const auto& [command, expected] : examples) {
     auto reply = send(first, "CLUSTER " + command);
-    advance(request_timeout + 1s);
+    advance(12s);
     reply += read(first);
     CHECK_MESSAGE(reply.starts_with(expected), reply);
   }

@@ -85,6 +85,22 @@ TEST_CASE("during an election, the previous leader is reported as down") {
       {{"SENTINEL GET-MASTER-ADDR-BY-NAME mymaster", R"(["b" "2"])"}, {"SENTINEL MASTERS", "s_down"}});
 }
 
+TEST_CASE("a node that has never known a leader reports a master that is down, not none") {
+  follower data(topology::cluster), sentinel(topology::sentinel, service::sentinel);
+  for (auto* const node : {&data, &sentinel}) {
+    node->status.endpoints.resize(1);
+    node->report_status();
+  }
+  data.expect({{"CLUSTER SLOTS", R"([[0 16383 ["127.0.0.1" 1 )"},
+               {"CLUSTER SHARDS", R"("slots" [0 16383])"},
+               {"CLUSTER NODES", "myself,master,fail - 0 0 0 connected 0-16383"},
+               {"CLUSTER INFO", "cluster_state:fail"},
+               {"CLUSTER INFO", "cluster_slots_assigned:16384"}});
+  sentinel.expect({{"SENTINEL MASTERS", "s_down"},
+                   {"INFO sentinel", "status=odown"},
+                   {"SENTINEL GET-MASTER-ADDR-BY-NAME mymaster", "IDONTKNOW"}});
+}
+
 TEST_CASE("only the discovery commands of Redis Cluster use an older status, and for at most 100 ms") {
   follower node(topology::cluster);
   auto& leader = node.status.endpoints[1];

@@ -225,6 +225,57 @@ TEST_CASE_FIXTURE(three_shards, "shards: a lost shard is given up by force, and 
   CHECK(holder(cluster::slot_of("a")) == replacement);
 }
 
+TEST_CASE_FIXTURE(three_shards, "shards: a shard that may be alive is not given up by force") {
+  const auto asked = follower(source);
+  const auto nodes = shard(target).ids();
+  const auto forget = [&] { return call(asked, "CLUSTER FORGET " + name(target) + " FORCE"); };
+  const auto cut_off = [&](std::function<bool(shard_machine)> is_cut) {
+    network().set_filter([is_cut](const auto& packet) {
+      return !(packet.from.shard == target && is_cut(packet.to)) &&
+             !(packet.to.shard == target && is_cut(packet.from));
+    });
+    run_for(12s);
+  };
+  SUBCASE("its nodes are paused") {
+    for (const auto id : nodes)
+      shard(target).pause(id);
+    run_for(12s);
+    CHECK(is_error(forget(), "not known to be stopped"));
+    for (const auto id : nodes)
+      shard(target).resume(id);
+  }
+  SUBCASE("it has a node, but no leader") {
+    shard(target).crash(nodes[0]);
+    shard(target).crash(nodes[1]);
+    run_for(12s);
+    CHECK(is_error(forget(), shard(target).name_of(nodes[2])));
+  }
+  SUBCASE("all its nodes restart") {
+    crash_shard(target);
+    run_for(2s);
+    shard(target).schedule_at(now() + 4s, [&] { shard(target).start_all(); });
+    CHECK(is_error(forget(), "is running"));
+  }
+  SUBCASE("the asked node has just started, and is not connected yet") {
+    network().cut(source, target);
+    network().cut(spare, target);
+    shard(source).crash(asked.node);
+    shard(source).start(asked.node);
+    run_for(1s);
+    shard(source).schedule_at(now() + 3s, [&] { network().links().heal(); });
+    CHECK(is_error(forget(), "is running"));
+  }
+  SUBCASE("only a third shard hears it") {
+    cut_off([](shard_machine node) { return node.shard == source; });
+    CHECK(is_error(forget(), "other nodes hear"));
+  }
+  SUBCASE("only another node of the asked shard hears it") {
+    cut_off([&](shard_machine node) { return node == asked || node.shard == spare; });
+    CHECK(is_error(forget(), "other nodes hear"));
+  }
+  CHECK(state(source).find(name(target)) != nullptr);
+}
+
 TEST_CASE_FIXTURE(three_shards, "shards: giving up the target of a released slot frees the source") {
   hold(move_stage::released);
   crash_shard(target);

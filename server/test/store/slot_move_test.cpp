@@ -187,7 +187,7 @@ TEST_CASE_FIXTURE(two_shards, "slots: staged keys are invisible, cause no events
   CHECK(rdb().find("{b}") != std::string::npos);
 }
 
-TEST_CASE_FIXTURE(two_shards, "slots: a backup has neither staged keys nor moves, and names its slots") {
+TEST_CASE_FIXTURE(two_shards, "slots: a backup has no incomplete copy, and names its slots") {
   fill();
   target.run("SET {a} v");
   slot_move move(source, target, slot_b);

@@ -1,0 +1,24 @@
+#pragma once
+// The part of handover.hpp's rules that takes in what other shards know: who has joined or left, and who owns
+// which slot. Each `version` is the cluster version.
+
+#include "server/cluster/shards/handover.hpp"
+
+namespace troupe::cluster {
+
+using verdict = std::variant<transition, refusal>;
+
+/// Precondition: the sender has not left.
+verdict meet_shard(shard_state state, const shard_knowledge& other, std::uint32_t version);
+verdict merge_knowledge(const shard_state& state, const shard_knowledge& other, std::uint32_t version);
+transition remove_by_force(shard_state state, const shard_entry& lost, std::uint32_t version);
+
+// ---- steps that the other rules take too
+
+refusal removed_by_force(std::string_view shard);
+void assign_slot(slot_table& table, hash_slot slot, std::string owner, slot_epoch epoch);
+void update_serving(shard_state& state);
+void cancel_outgoing(shard_state& state, std::string reason);
+void discard_incoming(transition& result);
+
+} // namespace troupe::cluster
