@@ -65,6 +65,7 @@ raft_runner::behavior_type raft_runner::make_behavior() {
       [this](reconfigure& request) { step(raft::reconfigure{std::move(request.configuration)}); },
       [this](desired_members& desired) {
         desired_members_ = std::move(desired.ids);
+        desired_since_ = core_.commit_index();
         reconcile_membership();
       },
       [this](flush) { step(raft::propose{std::exchange(batch_, {})}); },
@@ -289,7 +290,7 @@ void raft_runner::on_tick(const raft_tick& tick) {
 void raft_runner::reconcile_membership() {
   if (desired_members_.empty() || core_.role() != raft::role_kind::leader)
     return;
-  if (auto change = raft::next_membership_change(desired_members_, core_, now()))
+  if (auto change = raft::next_membership_change(desired_members_, core_, now(), desired_since_))
     step(std::move(*change));
 }
 

@@ -93,6 +93,7 @@ class raft_runner : public actor_base<raft_actor, consensus_handles> {
   std::vector<replica_id> desired_members_; ///< sorted; empty: no change requested
 
   std::optional<raft_view> last_traced_; ///< baseline for the next trace delta
+  log_index desired_since_;              ///< the commit index when `desired_members_` was set
 };
 
 } // namespace troupe::actors

@@ -1,6 +1,5 @@
 #include "actors/disk/durable_paths.hpp"
 
-#include "actors/disk/posix_file_system.hpp"
 #include "actors/disk/recover.hpp"
 
 #include <fmt/format.h>
@@ -50,6 +49,13 @@ void remove_abandoned(const std::string& directory) {
 
 } // namespace
 
+void output_directory::sync_directory() {
+  try {
+    posix_file_system::sync_directory();
+  } catch (const directory_sync_unsupported&) { // NOLINT(bugprone-empty-catch): no more can be done there
+  }
+}
+
 bool is_absent_or_empty(const std::string& directory) {
   return is_absent(directory) ||
          posix_file_system(directory, posix_file_system::access::unlocked).list().empty();
@@ -65,8 +71,8 @@ void create_private_directories(const std::filesystem::path& directory) {
 }
 
 void write_private_file(const std::filesystem::path& path, std::string_view bytes) {
-  posix_file_system files(path.has_parent_path() ? path.parent_path() : ".",
-                          posix_file_system::access::unlocked);
+  output_directory files(path.has_parent_path() ? path.parent_path() : ".",
+                         posix_file_system::access::unlocked);
   const auto name = path.filename().string();
   const auto temporary = name + std::string(temporary_suffix);
   // A leftover would keep its permissions.
@@ -92,7 +98,9 @@ void publish_data_directory(const std::string& directory,
     }
   };
   if (!is_absent(directory)) { // rename() cannot replace a mount point
-    posix_file_system target(directory, posix_file_system::access::exclusive);
+    output_directory target(directory, posix_file_system::access::exclusive);
+    if (!target.list().empty()) // the caller has looked without the lock, perhaps long ago
+      throw disk_error(directory + ": is not empty");
     populate_or_remove(target.path_of(temporary_name));
     return move_out_of(temporary_name, target);
   }

@@ -1,12 +1,22 @@
 #pragma once
 // Crash-safe creation of files and directories outside the log. All functions throw disk_error with the path.
 
+#include "actors/disk/posix_file_system.hpp"
+
 #include <filesystem>
 #include <functional>
 #include <string>
 #include <string_view>
 
 namespace troupe::disk {
+
+/// Where a tool writes its result. Unlike a node's data directory, it may be on a file system that cannot
+/// sync directories: the files are still synced, and nothing has been acknowledged to a client.
+class output_directory final : public posix_file_system {
+ public:
+  using posix_file_system::posix_file_system;
+  void sync_directory() override;
+};
 
 /// Whether `directory` is absent, or contains only entries that posix_file_system::list() skips.
 bool is_absent_or_empty(const std::string& directory);

@@ -30,16 +30,24 @@ auto access_retained(const file_system& files, const std::string& name, Access a
 } // namespace
 
 log_history::log_history(const std::string& data_dir)
-    : files_(data_dir, posix_file_system::access::unlocked) {
-  auto names = files_.list(); // first, so that a file that moves meanwhile is seen at least once
-  if (std::error_code ignored; std::filesystem::is_directory(files_.path_of(history_name), ignored))
+    : files_(std::make_unique<posix_file_system>(data_dir, posix_file_system::access::unlocked)) {
+  auto names = files_->list(); // first, so that a file that moves meanwhile is seen at least once
+  if (std::error_code ignored; std::filesystem::is_directory(files_->path_of(history_name), ignored))
     for (auto& name :
-         posix_file_system(files_.path_of(history_name), posix_file_system::access::unlocked).list())
+         posix_file_system(files_->path_of(history_name), posix_file_system::access::unlocked).list())
       names.push_back(std::move(name));
-  const auto open_file = [this](const std::string& path) { return files_.open(path); };
+  scan(names);
+}
+
+log_history::log_history(std::unique_ptr<file_system> files) : files_(std::move(files)) {
+  scan(files_->list());
+}
+
+void log_history::scan(const std::vector<std::string>& names) {
+  const auto open_file = [this](const std::string& path) { return files_->open(path); };
   for (const auto& name : names)
     if (const auto number = segment_number(name))
-      segments_.try_emplace(*number, access_retained(files_, name, open_file));
+      segments_.try_emplace(*number, access_retained(*files_, name, open_file));
     else if (snapshot_position(name))
       snapshots_.insert(name);
   std::uint64_t expected = 0;
@@ -62,8 +70,8 @@ std::string log_history::read_segment(std::uint64_t number) {
 }
 
 raft::snapshot_ptr log_history::open_snapshot(const std::string& name) {
-  return access_retained(files_, name,
-                         [this](const std::string& path) { return snapshot_file::open(files_, path); });
+  return access_retained(*files_, name,
+                         [this](const std::string& path) { return snapshot_file::open(*files_, path); });
 }
 
 /// Returns false if the segment is damaged. Lost records may include a truncation, and a snapshot from the
@@ -75,24 +83,24 @@ bool log_history::scan_segment(std::uint64_t number, bool follows_previous) {
     truncate_after(std::min(commit_, index));
     end_ = index;
   };
-  const overloaded scan{[&](const entry_record& next) { add_entry(next.entry->index, number, offset); },
-                        [&](const truncate_record& next) { truncate_after(next.after); },
-                        [&](const commit_record& next) { commit_ = std::max(commit_, next.index); },
-                        [&](const snapshot_record& next) {
-                          if (!next.keeps_suffix)
-                            continue_after(next.last.index);
-                        },
-                        [&](const base_record& next) {
-                          if (!follows_previous || next.end.index != end_)
-                            continue_after(next.end.index);
-                        },
-                        [](const batch_record&) {},
-                        [](const raft::hard_state&) {}};
+  const overloaded on_record{[&](const entry_record& next) { add_entry(next.entry->index, number, offset); },
+                             [&](const truncate_record& next) { truncate_after(next.after); },
+                             [&](const commit_record& next) { commit_ = std::max(commit_, next.index); },
+                             [&](const snapshot_record& next) {
+                               if (!next.keeps_suffix)
+                                 continue_after(next.last.index);
+                             },
+                             [&](const base_record& next) {
+                               if (!follows_previous || next.end.index != end_)
+                                 continue_after(next.end.index);
+                             },
+                             [](const batch_record&) {},
+                             [](const raft::hard_state&) {}};
   for (;;) {
     const auto found = read_record(bytes, offset);
     if (!found.record)
       return found.is_blank && !bytes.empty();
-    std::visit(scan, *found.record);
+    std::visit(on_record, *found.record);
     offset += found.bytes;
   }
 }
@@ -146,7 +154,7 @@ void log_history::read(log_index first, log_index last,
       const auto* const stored = found.record ? std::get_if<entry_record>(&*found.record) : nullptr;
       if (!found.record || (stored && stored->entry->index != next))
         throw disk_error(
-            fmt::format("{}: was changed while it was read", files_.path_of(segment_name(part.segment))));
+            fmt::format("{}: was changed while it was read", files_->path_of(segment_name(part.segment))));
       offset += found.bytes;
       if (!stored)
         continue;

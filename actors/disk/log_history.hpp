@@ -1,7 +1,7 @@
 #pragma once
 // Reads the retained and the current files of a data directory as one log, for point-in-time restores.
 
-#include "actors/disk/posix_file_system.hpp"
+#include "actors/disk/file_system.hpp"
 #include "actors/disk/record.hpp"
 
 #include <functional>
@@ -23,6 +23,8 @@ class log_history {
   };
 
   explicit log_history(const std::string& data_dir);
+  /// For a directory that retains no files.
+  explicit log_history(std::unique_ptr<file_system> files);
 
   /// In log order.
   const std::vector<span>& spans() const { return spans_; }
@@ -43,6 +45,7 @@ class log_history {
     log_index last;
   };
 
+  void scan(const std::vector<std::string>& names);
   std::string read_segment(std::uint64_t number);
   raft::snapshot_ptr open_snapshot(const std::string& name);
   bool scan_segment(std::uint64_t number, bool follows_previous);
@@ -50,7 +53,7 @@ class log_history {
   void truncate_after(log_index index);
   void add_span(log_index first, log_index last);
 
-  posix_file_system files_;
+  std::unique_ptr<file_system> files_;
   /// By number; null if the file was deleted before it could be opened.
   std::map<std::uint64_t, std::unique_ptr<file>> segments_;
   std::set<std::string> snapshots_; ///< their names sort in log order

@@ -40,6 +40,8 @@ auto retry_on_eintr(Call call) {
 
 bool is_out_of_space(int error) { return error == ENOSPC || error == EDQUOT; }
 
+bool is_unsupported(int error) { return error == EINVAL || error == EOPNOTSUPP || error == ENOSYS; }
+
 [[noreturn]] void throw_errno(const std::string& path) {
   const int error = errno;
   const auto message = fmt::format("{}: {}", path, std::strerror(error));
@@ -158,8 +160,8 @@ void posix_file_system::sync_parent() {
   const int descriptor = ::open(parent.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   if (descriptor < 0 && errno == EACCES)
     return; // another user created the directory
-  // The parent of a mount point may be on a read-only image, which has no fsync (EINVAL).
-  const bool synced = descriptor >= 0 && (::fsync(descriptor) == 0 || errno == EINVAL);
+  // The parent of a mount point may be on a read-only image, which has no fsync.
+  const bool synced = descriptor >= 0 && (::fsync(descriptor) == 0 || is_unsupported(errno));
   const int error = errno;
   if (descriptor >= 0)
     ::close(descriptor);
@@ -273,8 +275,7 @@ void posix_file_system::create(const std::string& name, std::size_t reserved_byt
   if (bytes == 0 || retry_on_eintr([&] { return ::fallocate(descriptor, 0, 0, bytes); }) == 0)
     return;
   // Fall back to a sparse file if fallocate is unsupported.
-  if ((errno != EOPNOTSUPP && errno != ENOSYS) ||
-      retry_on_eintr([&] { return ::ftruncate(descriptor, bytes); }) != 0)
+  if (!is_unsupported(errno) || retry_on_eintr([&] { return ::ftruncate(descriptor, bytes); }) != 0)
     throw_io_error(name);
 }
 
@@ -354,8 +355,14 @@ void posix_file_system::remove(const std::string& name) {
 }
 
 void posix_file_system::sync_directory() {
-  if (::fsync(directory_descriptor_) != 0)
-    throw disk_error(fmt::format("{}: {}", directory_, std::strerror(errno)));
+  if (::fsync(directory_descriptor_) == 0)
+    return;
+  if (is_unsupported(errno))
+    throw directory_sync_unsupported(
+        fmt::format("{}: this file system cannot sync a directory ({}), so a power failure could lose "
+                    "acknowledged writes. Put the data directory on a local file system",
+                    directory_, std::strerror(errno)));
+  throw_sync_error(directory_);
 }
 
 std::uint64_t posix_file_system::random_key() {

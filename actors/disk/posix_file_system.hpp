@@ -6,6 +6,11 @@
 
 namespace troupe::disk {
 
+/// The file system has no way to make the names in a directory durable, as on SMB and some FUSE mounts.
+struct directory_sync_unsupported : disk_error {
+  using disk_error::disk_error;
+};
+
 /// A directory accessed through POSIX calls. A lock file restricts it to one writing process.
 class posix_file_system : public file_system {
  public:

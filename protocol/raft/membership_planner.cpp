@@ -16,10 +16,23 @@ bool responded_recently(const progress& peer, const core& leader, instant now) {
   return peer.acked_sequence.value > 0 && now < peer.acked_sent_at + leader.response_timeout();
 }
 
+/// The most up-to-date of the responsive voters that `is_eligible` accepts.
+template <class Filter>
+replica_id best_voter(const core& leader, instant now, Filter is_eligible) {
+  const progress* best = nullptr;
+  if (const auto* const state = leader.as_leader())
+    for (const auto& peer : state->followers)
+      if (leader.active_configuration().is_voter(peer.id) && responded_recently(peer, leader, now) &&
+          is_eligible(peer.id) && (best == nullptr || peer.match > best->match))
+        best = &peer;
+  return best == nullptr ? no_replica : best->id;
+}
+
 class planner {
  public:
-  planner(const std::vector<replica_id>& desired, const core& leader, instant now)
-      : desired_(desired), leader_(leader), now_(now), current_(leader.active_configuration()) {}
+  planner(const std::vector<replica_id>& desired, const core& leader, instant now, log_index desired_since)
+      : desired_(desired), desired_since_(desired_since), leader_(leader), now_(now),
+        current_(leader.active_configuration()) {}
 
   std::optional<input> next() const {
     for (const auto id : current_.learners)
@@ -55,8 +68,9 @@ class planner {
            peer->match + max_lag >= leader_.log().last_index() && peer->match > log_index{};
   }
   bool has_reachable_quorum(const configuration& config) const {
-    const auto reachable =
-        std::count_if(config.voters.begin(), config.voters.end(), [&](auto id) { return is_reachable(id); });
+    const auto reachable = std::count_if(config.voters.begin(), config.voters.end(), [&](auto id) {
+      return id == leader_.self() || (is_reachable(id) && progress_of(id)->match >= desired_since_);
+    });
     return static_cast<std::size_t>(reachable) >= quorum_size(config.voters.size());
   }
 
@@ -72,10 +86,11 @@ class planner {
     return reconfigure{std::move(next)};
   }
 
-  /// The leader transfers leadership before it is removed.
+  /// The leader transfers leadership before it is removed. Two voters that both leave would pass it back and
+  /// forth, so the transferee must be one that stays.
   std::optional<input> remove_voter(replica_id id) const {
     if (id == leader_.self()) {
-      const auto transferee = pick_transferee(leader_, now_);
+      const auto transferee = best_voter(leader_, now_, [this](auto peer) { return is_desired(peer); });
       return transferee != no_replica ? std::optional<input>(transfer_leadership{transferee}) : std::nullopt;
     }
     auto change = without(id);
@@ -89,7 +104,11 @@ class planner {
     std::copy_if(current_.learners.begin(), current_.learners.end(), std::back_inserter(ready),
                  [&](auto id) { return has_caught_up(id); });
     const bool makes_odd = current_.voters.size() % 2 == 0;
-    if (ready.empty() || (!makes_odd && ready.size() < 2))
+    // A voter that could not be removed is needed for the quorum, or as the leader, until another replaces
+    // it.
+    const bool relieves_voter =
+        !std::all_of(current_.voters.begin(), current_.voters.end(), [&](auto id) { return is_desired(id); });
+    if (ready.empty() || (!makes_odd && !relieves_voter && ready.size() < 2))
       return std::nullopt;
     auto next = current_;
     std::erase(next.learners, ready.front());
@@ -98,6 +117,7 @@ class planner {
   }
 
   const std::vector<replica_id>& desired_;
+  log_index desired_since_;
   const core& leader_;
   instant now_;
   const configuration& current_;
@@ -106,18 +126,12 @@ class planner {
 } // namespace
 
 std::optional<input> next_membership_change(const std::vector<replica_id>& desired, const core& leader,
-                                            instant now) {
-  return leader.reconfigure_error() ? std::nullopt : planner(desired, leader, now).next();
+                                            instant now, log_index desired_since) {
+  return leader.reconfigure_error() ? std::nullopt : planner(desired, leader, now, desired_since).next();
 }
 
 replica_id pick_transferee(const core& leader, instant now) {
-  const progress* transferee = nullptr;
-  if (const auto* const state = leader.as_leader())
-    for (const auto& peer : state->followers)
-      if (leader.active_configuration().is_voter(peer.id) && responded_recently(peer, leader, now) &&
-          (transferee == nullptr || peer.match > transferee->match))
-        transferee = &peer;
-  return transferee == nullptr ? no_replica : transferee->id;
+  return best_voter(leader, now, [](replica_id) { return true; });
 }
 
 } // namespace troupe::raft

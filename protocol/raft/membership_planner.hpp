@@ -15,8 +15,11 @@ namespace troupe::raft {
 /// second learner is ready, because an even count adds no fault tolerance. Every change keeps a quorum
 /// reachable.
 /// @param desired  sorted member ids
+/// @param desired_since  the commit index when they were requested. Only a voter that has stored that entry
+///   counts towards the new quorum. One that had just failed would still look reachable, and a configuration
+///   that needs it could be neither committed nor undone.
 std::optional<input> next_membership_change(const std::vector<replica_id>& desired, const core& leader,
-                                            instant now);
+                                            instant now, log_index desired_since = {});
 
 /// The reachable voter with the highest match index. Returns `no_replica` if there is none, or if this node
 /// is not the leader.

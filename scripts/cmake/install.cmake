@@ -9,7 +9,7 @@ set(programs troupe-check troupe-replica troupe-sim troupe-trace)
 set(folders protocol actors testkit)
 if(TROUPE_BUILD_SERVER)
   list(APPEND programs troupe-admin troupe-server troupe-server-tools)
-  list(APPEND folders server/cluster server/disk server/store server/resp server/net server/peer
+  list(APPEND folders server/cluster server/disk server/recovery server/store server/resp server/net server/peer
        server/replication server/router server/actors server/sim)
 endif()
 install(TARGETS ${programs} RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT troupe)

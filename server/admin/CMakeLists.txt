@@ -14,6 +14,7 @@ add_executable(troupe-admin
   recover.cpp
   slot_coverage.cpp
   status.cpp
+  import/checks.cpp
   import/command_keys.cpp
   import/command_stream.cpp
   import/comparison.cpp
@@ -33,6 +34,5 @@ add_executable(troupe-admin
   import/target_writer.cpp
   import/translation.cpp)
 target_link_libraries(troupe-admin
-  PRIVATE troupe_server_common troupe_server_disk troupe_log_reader troupe_rdb_reader troupe_replicated_state
-          troupe_resp_client troupe_options)
+  PRIVATE troupe_server_common troupe_recovery troupe_rdb_reader troupe_resp_client troupe_options)
 troupe_precompile(troupe-admin cli)

@@ -2,12 +2,9 @@
 
 #include "actors/disk/durable_paths.hpp"
 #include "actors/disk/posix_file_system.hpp"
-#include "actors/disk/salvage.hpp"
-#include "actors/state/replicated_state.hpp"
 #include "server/admin/backup_directory.hpp"
 #include "server/admin/backup_download.hpp"
 #include "server/admin/backup_set.hpp"
-#include "server/admin/entry_summary.hpp"
 #include "server/admin/login_options.hpp"
 #include "server/admin/subcommands.hpp"
 #include "server/common/crash_report.hpp"
@@ -53,22 +50,26 @@ void back_up_node(const backup_arguments& arguments) {
              arguments.to);
 }
 
-backup_manifest back_up_directory(const backup_arguments& arguments) {
+void back_up_directory(const backup_arguments& arguments) {
   disk::posix_file_system files(arguments.from.name, disk::posix_file_system::access::unlocked);
-  disk::read_manifest(files); // rejects an incomplete one
-  const auto owner = disk::salvage_identity(files);
-  const auto stored = arguments.force ? disk::salvage(files) : read_intact_log(files, owner.self);
-  replayed_state state(arguments.from.name, owner, stored.snapshot);
-  for (const auto& entry : stored.entries) // committed or not, since any may have been acknowledged
-    state.apply(*entry);
+  const auto policy = arguments.force ? recovery::if_incomplete::salvage : recovery::if_incomplete::refuse;
+  const auto log = recovery::read_log(files, policy);
+  recovery::replayed_state state(log, policy, report_crashes(arguments.from.name));
   const auto view = state.take_backup();
-  return write_backup(view.header, *view.data, arguments.to);
+  print_backup(write_backup(view.header, *view.data, arguments.to), arguments.to);
+  if (!log.damage.empty())
+    fmt::print("Warning: the backup may lack writes, because of this damage: {}\n", log.damage);
+  if (disk::has_peers(files, log.owner))
+    fmt::print(
+        "Its last entry has term {}. Among the backups of several nodes, restore the one with the highest "
+        "term, and among those the one with the highest index.\n",
+        view.header.term.value);
 }
 
 void run_backup(const backup_arguments& arguments) {
   require_empty_target(arguments.to);
   if (arguments.from.is_path())
-    print_backup(back_up_directory(arguments), arguments.to);
+    back_up_directory(arguments);
   else
     back_up_node(arguments);
 }
@@ -159,57 +160,9 @@ void require_empty_target(const std::string& directory) {
     throw app::usage_error(fmt::format("{} already exists and is not empty", directory));
 }
 
-/// A backup must not silently lack acknowledged writes.
-raft::stored_state read_intact_log(disk::file_system& files, replica_id self) {
-  try {
-    if (const auto marker = disk::read_metadata<disk::rejoin_marker>(files))
-      throw disk::log_damaged("this node has lost data: " + marker->evidence);
-    return disk::recover_existing(files, self).state;
-  } catch (const disk::log_damaged& damage) {
-    throw app::usage_error(damage.evidence() +
-                           ". Use another node's directory, or add --force to recover what is readable");
-  }
-}
-
-replayed_state::replayed_state(const std::string& directory, const disk::log_identity& owner,
-                               const raft::snapshot_ptr& snapshot)
-    : store_(owner.cluster) {
+recovery::replayed_state::applying_hook report_crashes(const std::string& directory) {
   common::install_crash_report(directory);
-  if (!snapshot)
-    return;
-  if (const auto error = actors::replicated_state(store_, {}).load_snapshot({snapshot}))
-    throw app::usage_error(fmt::format("{}: cannot load snapshot: {}", directory, *error));
-  applied_ = disk::last_included(*snapshot);
-}
-
-void replayed_state::apply(const raft::entry& entry, std::size_t max_writes) {
-  common::set_applying_entry(&entry);
-  const auto writes = cluster::decode_writes(entry);
-  if (writes.empty())
-    apply_write(entry, nullptr, 0);
-  for (std::size_t offset = 0; offset < std::min(writes.size(), max_writes); ++offset)
-    apply_write(entry, &writes[offset], offset);
-  common::set_applying_entry(nullptr);
-  applied_ = {entry.index, entry.term};
-}
-
-void replayed_state::apply_write(const raft::entry& entry, const cluster::log_payload* payload,
-                                 std::size_t offset) {
-  common::set_applying_entry(&entry, offset);
-  try {
-    store_.apply(entry, payload, {.needs_reply = false}, offset);
-  } catch (const std::exception& error) {
-    common::set_applying_entry(nullptr);
-    throw app::usage_error(fmt::format("cannot apply entry {}: {}. See troupe-admin recover --help",
-                                       format_position({entry.index, offset}), error.what()));
-  }
-}
-
-store::backup_view replayed_state::take_backup() {
-  if (store_.cluster().version() > store::latest_command_version)
-    throw app::usage_error("this troupe-admin is older than the cluster version: upgrade it first");
-  // A snapshot covers at least one entry, even that of a node that has never run.
-  return store_.take_backup(std::max(applied_.index, log_index{1}), std::max(applied_.term, term_number{1}));
+  return [](const raft::entry* entry, std::size_t offset) { common::set_applying_entry(entry, offset); };
 }
 
 void print_start_advice(const std::string& directory, const cluster::backup_header& header) {

@@ -1,18 +1,15 @@
 #pragma once
-// A backup is the data directory of a single-node cluster that has never run: one snapshot, an empty log and
-// a manifest (decision 34). All functions throw disk_error.
+// Backups by their paths, and their descriptions. All functions throw disk_error.
 
-#include "protocol/raft/snapshot.hpp"
-#include "protocol/state_machine.hpp"
 #include "server/admin/slot_coverage.hpp"
-#include "server/disk/backup_manifest.hpp"
+#include "server/recovery/backup_files.hpp"
 
-#include <memory>
 #include <string>
 
 namespace troupe::admin {
 
 using disk::backup_manifest;
+using recovery::verified_backup;
 
 /// Null unless it is the backup of a shard.
 const slot_list* slots_of_backup(const cluster::backup_header& header);
@@ -29,11 +26,7 @@ std::string describe_backup(const backup_manifest& manifest);
 backup_manifest write_backup(const cluster::backup_header& header, snapshot_writer& data,
                              std::string directory);
 
-struct verified_backup {
-  backup_manifest manifest;
-  std::unique_ptr<snapshot_writer> data; ///< reads the snapshot again
-};
-/// Checks all checksums, and parses the snapshot as a server would, but keeps only one key in memory.
+/// See `recovery::verify_backup`.
 verified_backup verify_backup(const std::string& directory);
 
 } // namespace troupe::admin

@@ -149,9 +149,11 @@ int make_certificates(const certificates_arguments& arguments) {
       throw app::usage_error(fmt::format("invalid node name: {}", name));
     write(issue_certificate(name, &ca), common::certificate_files(arguments.directory, name));
   }
-  fmt::print("Copy {0}/ca.pem, NAME.pem and NAME.key to each node, and start it with --peer-certs.\n"
-             "For TLS towards clients, give the same files to --tls-cert and --tls-key.\n",
-             arguments.directory);
+  fmt::print(
+      "For peers, copy {0}/ca.pem, NAME.pem and NAME.key to each node, and start it with --peer-certs.\n"
+      "For clients (--tls-cert and --tls-key), use another directory than for peers, and so another CA: "
+      "any certificate of the peers' CA can join the cluster.\n",
+      arguments.directory);
   return 0;
 }
 

@@ -155,14 +155,10 @@ void print_left_out(disk::log_history& history, write_position before, bool is_a
 
 cluster::backup_header recover_before(disk::log_history& history, const disk::log_identity& owner,
                                       write_position before, const recover_arguments& arguments) {
-  const auto snapshot = history.snapshot_before(find_span(history, before, arguments), before.index);
-  const auto base = snapshot ? snapshot->last_index : log_index{};
   const bool splits_entry = before.offset > 0;
   const auto last = splits_entry ? before.index : before.index - 1;
-  replayed_state state(arguments.from, owner, snapshot);
-  history.read(base + 1, last, [&](const raft::entry& entry) {
-    state.apply(entry, entry.index == before.index ? before.offset : SIZE_MAX);
-  });
+  recovery::replayed_state state(history, find_span(history, before, arguments), owner, before.index,
+                                 before.offset, report_crashes(arguments.from));
   const auto view = state.take_backup();
   if (!arguments.is_dry_run)
     write_backup(view.header, *view.data, arguments.to);
@@ -172,7 +168,8 @@ cluster::backup_header recover_before(disk::log_history& history, const disk::lo
                  ? fmt::format(", with only {} of that entry", app::pluralize(before.offset, "write"))
                  : "");
   // A deposed leader may hold entries that the cluster has replaced.
-  if (const auto next = std::max(history.commit(), base) + 1; next <= last && arguments.term == term_number{})
+  if (const auto next = std::max(history.commit(), state.base()) + 1;
+      next <= last && arguments.term == term_number{})
     fmt::print("Warning: the state includes entries {} to {}, which this node does not know to be committed. "
                "Add --term to verify them.\n",
                next.value, last.value);
@@ -206,7 +203,7 @@ int run_recover(const recover_arguments& arguments) {
   disk::posix_file_system files(arguments.from, disk::posix_file_system::access::unlocked);
   const auto owner = disk::salvage_identity(files);
   if (!arguments.force)
-    read_intact_log(files, owner.self);
+    recovery::read_log(files, recovery::if_incomplete::refuse);
   allow_many_open_files();
   disk::log_history history(arguments.from);
   if (arguments.is_listing) {

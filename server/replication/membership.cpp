@@ -6,6 +6,19 @@
 
 namespace troupe::replication {
 
+namespace {
+
+/// The running nodes may all have been removed, and wait for this very node to relieve them. It asks again,
+/// and a duplicate has no effect.
+void propose_admission(const context& node, write_forwarder& writes, cluster::operation admission) {
+  if (node.applied.cluster.was_removed(node.self()))
+    writes.send_without_session(std::move(admission));
+  else
+    writes.add_own(std::move(admission));
+}
+
+} // namespace
+
 void membership::on_request(const cluster::bootstrap_requested& request, bool is_name_running) {
   const auto& cluster = context_.applied.cluster;
   const auto& gate = context_.gate;
@@ -17,7 +30,7 @@ void membership::on_request(const cluster::bootstrap_requested& request, bool is
        .awaited = gate.awaits_empty_nodes(cluster) ? gate.unseen : std::vector<std::string>()});
   context_.out.bootstrap_response = std::move(response);
   if (proposal)
-    writes_.add_own(std::move(*proposal));
+    propose_admission(context_, writes_, std::move(*proposal));
 }
 
 void membership::on_request(const cluster::rejoin_requested& request) {
@@ -34,7 +47,7 @@ void membership::on_request(const cluster::rejoin_requested& request) {
   const bool is_done = replacement != nullptr && replacement->address == address;
   context_.out.rejoin_response = {id, {.new_id = is_done ? replacement->id : no_replica}};
   if (!is_done && context_.has_leader())
-    writes_.add_own(cluster::replace_member{id, address});
+    propose_admission(context_, writes_, cluster::replace_member{id, address});
 }
 
 /// The link turns away most former members, but does not know of ids above those of the current members.

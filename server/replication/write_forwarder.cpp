@@ -47,6 +47,11 @@ void write_forwarder::forward() {
   send_to_leader({cluster::encode_payload({{session}, 0, open})});
 }
 
+void write_forwarder::send_without_session(cluster::operation write) {
+  if (context_.has_leader())
+    send_to_leader({cluster::encode_payload({{}, 0, std::move(write)})});
+}
+
 void write_forwarder::on_new_leader() {
   if (std::exchange(leader_term_, context_.soft_state.term) != context_.soft_state.term)
     if (const auto abandoned = outbox_.on_leader_lost(); abandoned > 0)

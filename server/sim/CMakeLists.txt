@@ -6,6 +6,7 @@ troupe_library(troupe_server_sim INSTALL PRECOMPILE caf
     acl_workloads.cpp
     cache_workload.cpp
     client_workloads.cpp
+    forced_recovery.cpp
     job_queue_workload.cpp
     key_workloads.cpp
     messaging_workloads.cpp
@@ -34,7 +35,7 @@ troupe_library(troupe_server_sim INSTALL PRECOMPILE caf
     trace_replay.cpp
     virtual_link.cpp
     virtual_sockets.cpp
-  PUBLIC troupe_testkit troupe_trace_check troupe_server_actors troupe_server_disk troupe_workload
+  PUBLIC troupe_testkit troupe_trace_check troupe_server_actors troupe_recovery troupe_workload
          troupe_counted_heap troupe_frames)
 # In a unity build, GCC warns about the coroutine frames that it generates itself.
 target_compile_options(troupe_server_sim PRIVATE $<$<CXX_COMPILER_ID:GNU>:-Wno-subobject-linkage>)

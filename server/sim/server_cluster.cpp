@@ -28,13 +28,23 @@ std::vector<cluster::initial_member> founders_of(const server_settings& settings
   return founders;
 }
 
+/// What is committed before any node starts. Empty entries stand for those that a backup covers.
+std::vector<raft::entry_ptr> first_entries(const server_cluster_options& options) {
+  if (const auto founders = founders_of(options.server, options.site, options.replicas); !founders.empty())
+    return cluster::founding_log(founders).entries;
+  std::vector<raft::entry_ptr> entries;
+  for (log_index index{1}; options.backup && index <= options.backup->header.index; ++index)
+    entries.push_back(
+        std::make_shared<const raft::entry>(raft::entry{options.backup->header.term, index, raft::no_op{}}));
+  return entries;
+}
+
 virtual_cluster_options machine_options(const server_cluster_options& options) {
   const bool starts_alone = options.server.origin != cluster_origin::members;
-  const auto founders = founders_of(options.server, options.site, options.replicas);
+  const auto first_member = options.backup ? options.backup->header.member : replica_id{0};
   return {.replicas = options.replicas,
-          .committed =
-              founders.empty() ? std::vector<raft::entry_ptr>() : cluster::founding_log(founders).entries,
-          .members = starts_alone ? std::optional(raft::configuration{{replica_id{0}}, {}}) : std::nullopt,
+          .committed = first_entries(options),
+          .members = starts_alone ? std::optional(raft::configuration{{first_member}, {}}) : std::nullopt,
           .seed = options.seed,
           .raft = actors::server_raft_options(options.server.timeouts),
           .clock_rates = options.clock_rates,
@@ -53,7 +63,8 @@ server_cluster::server_cluster(const server_cluster_options& options)
       streams_(*this, {options.seed, stream_rng_stream}, options.recorder),
       sockets_(*this, streams_, {options.seed, socket_rng_stream}, options.site), peers_{*this, streams_,
                                                                                          options.site},
-      send_to_shard_(options.send_to_shard) {
+      send_to_shard_(options.send_to_shard),
+      session_prefix_(options.backup ? "restored-" : options.site.prefix()) {
   network().set_quality(options.network);
   network().set_client_quality(options.client_network);
   for (const auto id : ids()) {
@@ -61,7 +72,11 @@ server_cluster::server_cluster(const server_cluster_options& options)
         {.name = place().name_of(id), .version = settings_.version, .volume = ++volume_count_});
     const bool is_first = id == ids().front();
     machines_.back().has_list = !(is_first && settings_.origin == cluster_origin::growth);
-    if (is_first && settings_.origin == cluster_origin::restore) {
+    if (is_first && options.backup) {
+      find(id).member = options.backup->header.member;
+      restore_disk(id, options.backup->files.copy());
+      history_.begin_with(options.backup->header.index, options.backup->expected_state);
+    } else if (is_first && settings_.origin == cluster_origin::restore) {
       disk::write_metadata(*find(id).storage.disk, disk::backup_manifest{.is_complete = true});
     } else if (settings_.origin != cluster_origin::members) {
       find(id).member = no_replica; // so that its id does not count as one that has lost data
@@ -244,7 +259,10 @@ bool server_cluster::has_quorum_without(const std::set<replica_id>& faulty) cons
   const auto is_forming = [this](replica_id id) {
     return running(id) && state(id).configuration().voters.size() == 1;
   };
-  return virtual_cluster::has_quorum_without(faulty) &&
+  const auto serves_clients = [&](replica_id id) {
+    return running(id) && !faulty.contains(id) && !state(id).cluster().was_removed(member_of(id));
+  };
+  return virtual_cluster::has_quorum_without(faulty) && std::ranges::any_of(ids(), serves_clients) &&
          (ids().size() == 1 || std::ranges::none_of(ids(), is_forming));
 }
 

@@ -11,6 +11,7 @@
 // Sockets, disks and clocks are simulated, and the seed decides how the threads interleave.
 
 #include "actors/disk/recover.hpp"
+#include "server/cluster/backup_stream.hpp"
 #include "server/sim/server_history.hpp"
 #include "server/sim/settings.hpp"
 #include "server/sim/virtual_link.hpp"
@@ -26,6 +27,13 @@ namespace troupe::testkit {
 /// Carries a node's message to another shard.
 using shard_link = std::function<void(replica_id node, cluster::shard_contact sender, cluster::to_shard)>;
 
+/// The directory from which the first node of `cluster_origin::restore` starts.
+struct restored_backup {
+  virtual_disk files;
+  cluster::backup_header header;
+  std::string expected_state; ///< the snapshot that it ought to contain; the checkers rely on this instead
+};
+
 struct server_cluster_options {
   std::size_t replicas = 3; ///< 1 to 21; ids start at 0000
   std::uint64_t seed = 1;
@@ -37,6 +45,7 @@ struct server_cluster_options {
   std::vector<duration> clock_offsets{};
   duration storage_latency = std::chrono::milliseconds(1);
   trace::recorder* recorder = nullptr;
+  std::shared_ptr<const restored_backup> backup{}; ///< null: one without keys
   /// `sharded_cluster` sets these two.
   testkit::site site{};
   shard_link send_to_shard{};
@@ -106,7 +115,8 @@ class server_cluster : public virtual_cluster {
   bool has_full_membership() const;
   /// Whether empty nodes are to found the cluster, and it has not had a leader yet.
   bool is_founding() const;
-  /// Also false while a node knows only one voter of several nodes, and so may refuse writes.
+  /// Also false while a node knows only one voter of several nodes, and so may refuse writes, and if the
+  /// other nodes have all been removed, and so vote but serve no client.
   bool has_quorum_without(const std::set<replica_id>& faulty) const override;
   /// Whether the node may have passed this index by installing a snapshot.
   bool may_have_skipped(replica_id id, log_index index) const;
@@ -157,6 +167,7 @@ class server_cluster : public virtual_cluster {
   virtual_sockets sockets_;
   peer_connections peers_;
   shard_link send_to_shard_;
+  std::string session_prefix_; ///< keeps the sessions apart from those of other shards, and those in a backup
   server_history history_;
   std::uint64_t volume_count_ = 0;
   std::map<replica_id, std::uint64_t> volumes_;      ///< by the id under which they have served

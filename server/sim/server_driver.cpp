@@ -1,5 +1,6 @@
 // Chaos runs of the server.
 
+#include "server/sim/forced_recovery.hpp"
 #include "server/sim/server_chaos.hpp"
 #include "server/sim/server_nodes.hpp"
 #include "server/sim/small_disks.hpp"
@@ -77,8 +78,8 @@ class server_driver final : public cluster_driver {
   server_driver(const schedule& plan, trace::recorder* recorder, note_logger log)
       : seed_(plan.seed),
         has_faults_(!plan.faults.empty() || settings_of(plan).origin == cluster_origin::growth),
-        cluster_(cluster_options_of(plan, recorder)),
-        nodes_(context_, {plan.seed, repair_rng_stream}, std::move(log)) {}
+        cluster_(cluster_options_of(plan, recorder)), nodes_(context_, {plan.seed, repair_rng_stream}, log),
+        recovery_(cluster_, plan, std::move(log)) {}
 
   node_driver& nodes() override { return nodes_; }
 
@@ -104,8 +105,10 @@ class server_driver final : public cluster_driver {
 
   void submit_final_requests() override { requests_.push_back(run_final_checks()); }
 
-  /// Only in some runs, because it takes as long as the rest.
   std::vector<std::string> check_steady_state() override {
+    if (auto violations = recovery_.restore(); !violations.empty())
+      return violations;
+    // Only in some runs, because it takes as long as the rest.
     random_source rng(seed_, small_disk_rng_stream);
     return rng.bernoulli(0.15) ? check_small_disks(cluster_, rng) : std::vector<std::string>();
   }
@@ -156,6 +159,7 @@ class server_driver final : public cluster_driver {
   server_cluster cluster_;
   workload_context context_{cluster_};
   server_nodes nodes_;
+  forced_recovery recovery_;
   std::list<task> requests_; ///< must complete
   std::list<task> probes_;
   std::list<task> endless_;

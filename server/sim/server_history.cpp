@@ -1,5 +1,6 @@
 #include "server/sim/server_history.hpp"
 
+#include "protocol/invariant.hpp"
 #include "server/store/dispatch/commands.hpp"
 #include "server/store/limits/oom.hpp"
 #include "server/store/operations.hpp"
@@ -121,6 +122,13 @@ class reference_store final : public replay::model {
       if (store::needs_trial(request_of(request).operation) && !as_blocking(request_of(request).operation) &&
           is_repeatable(request_of(request).operation))
         scripts_.emplace(request.id, &request);
+  }
+
+  void load(std::string_view snapshot) {
+    const auto reader = store_.make_snapshot_reader();
+    const auto error = reader->read(snapshot, true);
+    require(!error, "the replay cannot load its first state: {}", error.value_or(""));
+    store_.load_snapshot(*reader);
   }
 
   /// A blocking command may fail before it reaches the log, so its error counts as a read.
@@ -324,7 +332,9 @@ std::string server_history::on_responses(const std::string& session, const resp:
 server_history::outcome server_history::check(std::span<const raft::entry_ptr> log,
                                               const std::vector<replica_id>& initial_members) const {
   reference_store model(initial_members, checksums_, observations_);
-  for (auto& violation : replay::check(observations_, log, model))
+  if (!base_.snapshot.empty())
+    model.load(base_.snapshot);
+  for (auto& violation : replay::check(observations_, log.subspan(base_.index.value), model))
     model.outcome.violations.push_back(std::move(violation));
   return std::move(model.outcome);
 }

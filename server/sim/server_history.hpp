@@ -34,6 +34,9 @@ class server_history {
   std::string on_responses(const std::string& session, const resp::response_batch& batch);
   void on_checksum(log_index applied, checksum_sample sample) { checksums_.emplace(applied, sample); }
 
+  /// For a cluster that was restored: the replay begins with this snapshot, which covers `index` entries.
+  void begin_with(log_index index, std::string snapshot) { base_ = {index, std::move(snapshot)}; }
+
   /// Checks the replies, their order in real time and the checksums.
   /// @param log  the committed entries from index 1
   outcome check(std::span<const raft::entry_ptr> log, const std::vector<replica_id>& initial_members) const;
@@ -46,6 +49,12 @@ class server_history {
     bool has_reply = false;
   };
 
+  struct base_state {
+    log_index index;
+    std::string snapshot;
+  };
+
+  base_state base_;
   std::vector<replay::observation> observations_;
   std::map<cluster::request_key, position> by_key_; ///< client ids are unique in a simulated cluster
   std::multimap<log_index, checksum_sample> checksums_;

@@ -72,7 +72,7 @@ void server_nodes::inject(const fault& spec, const std::vector<replica_id>& targ
     return log_(fmt::format("f{} is skipped", spec.number));
   has_lost_disk_ = true; // founders may be damaged before their first election, but only one of them
   if (spec.kind == fault_kind::membership && spec.role == member_role::none) {
-    repair_ = replace(target);
+    repair_ = may_replace_several() && rng_.bernoulli(0.5) ? replace_several() : replace(target);
     return;
   }
   spec.kind == fault_kind::corruption ? corrupt(target, spec.bit) : lose_disk(target);
@@ -151,6 +151,31 @@ task server_nodes::replace(replica_id node) {
                     fmt::format("{}after-{}", cluster_.place().prefix(), cluster_.member_of(node).value));
   lose_disk(node);
   while (!cluster_.has_full_membership())
+    co_await delay(cluster_, repair_poll_interval);
+}
+
+/// A removed node of an older version stops once the version rises, even if its vote is still needed. Other
+/// shards would not find one whose nodes have all changed their names.
+bool server_nodes::may_replace_several() const {
+  return !cluster_.place().shard && std::ranges::all_of(cluster_.ids(), [this](replica_id id) {
+    return cluster_.version_of(id) == store::latest_command_version;
+  });
+}
+
+/// Removes up to all nodes but one at once, through different nodes. The one that stays may have just lost
+/// its disk, so that only the others have the data. It is a listed one, so that they can find it afterwards.
+task server_nodes::replace_several() {
+  const auto kept = cluster_.ids()[rng_.below(listed_node_count(cluster_.settings(), cluster_.ids().size()))];
+  log_(fmt::format("several nodes are removed at once, but not {}", to_string(kept)));
+  if (rng_.bernoulli(0.4)) {
+    lose_disk(kept);
+    co_await delay(cluster_, std::chrono::milliseconds(rng_.below(1'000)));
+  }
+  std::list<task> replacements;
+  for (const auto node : cluster_.ids())
+    if (node != kept && rng_.bernoulli(0.8))
+      replacements.push_back(replace(node));
+  while (!std::ranges::all_of(replacements, &task::is_done) || !cluster_.has_full_membership())
     co_await delay(cluster_, repair_poll_interval);
 }
 

@@ -1,9 +1,9 @@
 #pragma once
 // The nodes of one server cluster in a chaos run, with the faults that only servers know.
 //
-// After a removal, a lost disk, corruption or a rollback, a server needs a new id. One node is affected at a
-// time, which keeps a majority intact. A fault that comes due during a repair is skipped. Only unmounted
-// volumes affect a majority, and they come back.
+// After a removal, a lost disk, corruption or a rollback, a server needs a new id. One node loses its data
+// at a time, which keeps a majority intact, but several may be removed at once. A fault that comes due during
+// a repair is skipped. Only unmounted volumes affect a majority, and they come back.
 
 #include "server/sim/workloads.hpp"
 #include "testkit/cluster/chaos/cluster_driver.hpp"
@@ -39,6 +39,8 @@ class server_nodes final : public node_driver {
   task form_cluster();
   task await_membership();
   task replace(replica_id node);
+  task replace_several();
+  bool may_replace_several() const;
   task roll_back(const fault& spec);
   task unmount_majority(const fault& spec);
   void lose_disk(replica_id node);

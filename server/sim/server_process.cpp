@@ -19,7 +19,7 @@ constexpr std::uint64_t checksum_interval = 24;
 
 server_process::server_process(server_cluster& cluster, virtual_node& node)
     : cluster_(cluster), node_(node), machine_(cluster.machines_.at(node.id.value)),
-      session_(fmt::format("{}{}.{}", cluster.place().prefix(), node.id.value, node.incarnation)),
+      session_(fmt::format("{}{}.{}", cluster.session_prefix_, node.id.value, node.incarnation)),
       link_(cluster.peers_, node.id, machine_.name,
             {.on_event = std::bind_front(&server_process::on_link_event, this),
              .on_rejoin_response =

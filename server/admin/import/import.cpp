@@ -1,6 +1,7 @@
 // `troupe-admin import` and `compare`. See docs/operating/migrate.md.
 
 #include "app/command_line.hpp"
+#include "server/admin/import/checks.hpp"
 #include "server/admin/import/comparison.hpp"
 #include "server/admin/import/follower.hpp"
 #include "server/admin/import/key_commands.hpp"
@@ -51,56 +52,6 @@ void handle_cut_over_signals() {
     std::signal(number, on_cut_over_signal);
 }
 
-// ---- checks
-
-/// `standalone`, `cluster` or `sentinel`. Valkey has renamed the field.
-std::string server_mode(admin_client& server) {
-  const auto mode = server.info_field("redis_mode");
-  return mode.empty() ? server.info_field("server_mode") : mode;
-}
-
-/// What two addresses of the same store have in common.
-std::set<std::string> store_ids(const server_group& group) {
-  std::set<std::string> ids;
-  for (const auto& owner : group.owners) {
-    const auto info = admin_client(owner.node).execute({"INFO"}).text;
-    for (const auto* field : {"run_id", "raft_cluster"})
-      ids.insert(find_info_field(info, field));
-  }
-  ids.erase("");
-  return ids;
-}
-
-/// Warns about keys that the source itself lacks, because the comparison cannot see them.
-void check_source(const endpoint& source_address, const endpoint& target_address) {
-  admin_client source(source_address);
-  if (server_mode(source) == "sentinel")
-    source.fail("it is a Sentinel and has no data: import from its master");
-  const auto target_ids = store_ids(server_group(target_address));
-  for (const auto& id : store_ids(server_group(source_address)))
-    if (target_ids.contains(id))
-      throw app::usage_error(fmt::format("{} and {} are the same store: specify the target with --to",
-                                         source.address(), target_address.address));
-  const bool is_read_itself = source_address.is_one_shard || server_mode(source) != "cluster";
-  if (is_read_itself && source.info_field("master_link_status") == "down")
-    fmt::print("Warning: {} is a replica that is disconnected from its master. Its data may be stale.\n",
-               source.address());
-}
-
-void check_target(const import_options& options) {
-  const server_group shards(options.target);
-  if (shards.kind == server_kind::redis_cluster)
-    throw app::usage_error(
-        fmt::format("{} is a node of a Redis Cluster: --to names the Troupe", options.target.address));
-  for (const auto& owner : shards.owners) {
-    admin_client target(owner.node);
-    if (options.existing == existing_data::reject &&
-        (!target.databases().empty() || !target.call({"FUNCTION", "LIST"}).elements.empty()))
-      throw app::usage_error(fmt::format(
-          "{} is not empty: use --replace to delete its data, or --add to keep it", target.address()));
-  }
-}
-
 // ---- steps
 
 /// Runs a step without which the data is still copied. Returns false if it fails.
@@ -146,7 +97,11 @@ class import_run {
 
   bool from_file(dataset file) {
     select_slots(file);
-    check(file);
+    if (check(file.parts.front(), nullptr).is_from_cluster)
+      announce(
+          fmt::format("Warning: {} was saved by one node of a Redis Cluster, and has only the keys of its "
+                      "slots. Import the files of the other masters with --add.",
+                      file.name));
     load(file);
     return finish(run_optional("verify the copy", [&] { return verify(file); }));
   }
@@ -155,7 +110,8 @@ class import_run {
   bool from_snapshots(const endpoint& source, snapshot_method take) {
     {
       const auto first = take_selected(source, take);
-      check(first);
+      for (const auto& part : first.parts)
+        check(part, nullptr);
       load(first);
     }
     return finish(run_optional("verify the copy", [&] { return verify(take_selected(source, take)); }));
@@ -169,7 +125,7 @@ class import_run {
     for (std::size_t n = 0; n < masters_.size(); ++n) {
       auto& master = masters_[n];
       master.stream.emplace(first.parts[n].position.value().offset,
-                            check(first.parts[n], &master.stale.expiries()));
+                            check(first.parts[n], &master.stale.expiries()).stream_database);
       if (options_.follow)
         check_key_reads(master.reader);
     }
@@ -204,21 +160,16 @@ class import_run {
     }
   }
 
-  void check(const dataset& data) {
-    for (const auto& part : data.parts)
-      check(part, nullptr);
-  }
-
-  /// Reads the whole snapshot, so that a corrupt one does not modify the target. Returns the database in
-  /// which the replication stream starts.
+  /// Reads the whole snapshot, so that a corrupt one does not modify the target.
   /// @param expiries  filled, unless it is null
-  std::uint64_t check(const snapshot& data, expiry_table* expiries) {
-    const auto summary = data.read(
+  snapshot_summary check(const snapshot& data, expiry_table* expiries) {
+    auto summary = data.read(
         "Checking",
         [&](const key_record& record) {
           if (is_target_sharded_ && record.database != 0)
             throw app::usage_error(fmt::format("{} has keys in database {}, but shards have only database 0",
                                                data.name, record.database));
+          size_.add(record);
           if (expiries != nullptr)
             expiries->assign(record);
         },
@@ -227,7 +178,7 @@ class import_run {
       announce(fmt::format("Warning: the global data of the module type {} is not copied.", name));
     for (const auto& omitted : summary.omissions)
       omissions_.add(omitted);
-    return summary.stream_database;
+    return summary;
   }
 
   static void check_key_reads(source_reader& reader) {
@@ -238,6 +189,8 @@ class import_run {
   }
 
   void load(const dataset& data) {
+    if (options_.existing == existing_data::remove)
+      check_replacement(size_, options_.target);
     modifying_target(options_, [&](target_writer& target) {
       if (options_.existing == existing_data::remove) {
         target.send(0, {"FUNCTION", "FLUSH"});
@@ -357,6 +310,7 @@ class import_run {
   const import_options& options_;
   bool is_target_sharded_;
   omission_log omissions_;
+  source_size size_;
   std::optional<server_group> source_;  ///< only if the import attaches as a replica
   std::deque<attached_master> masters_; ///< one for each of its owners
   std::uint64_t loaded_keys_ = 0;
@@ -366,14 +320,14 @@ class import_run {
 // They skip what cannot be copied, with a warning, and throw if the import cannot go on.
 
 bool import_file(dataset file, const import_options& options) {
-  check_target(options);
+  check_target(options.target, options.existing == existing_data::reject);
   return import_run(options).from_file(std::move(file));
 }
 
 /// Copies all masters of a Redis Cluster, and all shards of a Troupe.
 bool import_server(const endpoint& source, const import_options& options) {
+  check_target(options.target, options.existing == existing_data::reject);
   check_source(source, options.target);
-  check_target(options);
   if (options.scan)
     return import_run(options).from_snapshots(source, scan_snapshot);
   if (options.follow)
@@ -390,12 +344,6 @@ bool import_server(const endpoint& source, const import_options& options) {
 // ---- the command line
 
 constexpr const char* one_shard_help = "read only the node SOURCE, instead of all shards of its cluster";
-
-dataset open_file(const location_arguments& file) {
-  dataset result{file.name};
-  result.parts.push_back({file.name, spool_file::open(file.name)});
-  return result;
-}
 
 struct import_arguments {
   location_arguments source, target;
@@ -425,7 +373,7 @@ bool run_import(const import_arguments& arguments) {
     return import_server(arguments.source.server(), options);
   if (arguments.follow || arguments.scan)
     throw app::usage_error("--follow and --scan need a running source: expected HOST:PORT");
-  return import_file(open_file(arguments.source), options);
+  return import_file(open_file(arguments.source.name), options);
 }
 
 void add_import(CLI::App& app, int& status) {
@@ -466,7 +414,7 @@ void add_import(CLI::App& app, int& status) {
 }
 
 dataset snapshot_of(const location_arguments& location) {
-  return location.is_path() ? open_file(location) : take_dataset(location.server(), take_snapshot);
+  return location.is_path() ? open_file(location.name) : take_dataset(location.server(), take_snapshot);
 }
 
 void add_compare(CLI::App& app, int& status) {

@@ -83,13 +83,15 @@ bool has_stable_slots(const slot_owner& owner) {
          (outgoing.empty() || outgoing == "none");
 }
 
+/// A node that has lost its table, or has not met the others yet, would pass for the whole cluster.
 void require_all_slots(const std::vector<slot_owner>& owners, const endpoint& server) {
   slot_list assigned;
   for (const auto& owner : owners)
     assigned.insert(assigned.end(), owner.slots.begin(), owner.slots.end());
   if (const auto missing = find_coverage(assigned).missing; !missing.empty())
-    throw std::runtime_error(fmt::format("{} knows no shard with {}: see troupe-admin status", server.address,
-                                         describe_slots(missing)));
+    throw std::runtime_error(fmt::format("{} knows no shard with {}: see troupe-admin status or redis-cli "
+                                         "--cluster check. To read only this node, add --one-shard",
+                                         server.address, describe_slots(missing)));
 }
 
 } // namespace
@@ -122,10 +124,7 @@ server_group::server_group(const endpoint& server)
   std::ranges::stable_sort(owners, {}, [](const slot_owner& owner) {
     return owner.slots.empty() ? cluster::slot_count : owner.slots.front().first;
   });
-  if (is_troupe)
-    require_all_slots(owners, server);
-  if (owners.empty())
-    link.fail("CLUSTER NODES lists no master");
+  require_all_slots(owners, server);
 }
 
 bool server_group::is_settled() const {

@@ -18,7 +18,7 @@ struct slot_owner {
 
 /// All functions throw a std::runtime_error if a server fails.
 struct server_group {
-  /// Asks `server` for the shards of its cluster. Also throws if Troupe's shards have unassigned slots.
+  /// Asks `server` for the shards of its cluster. Also throws if a slot is unassigned.
   explicit server_group(const endpoint& server);
 
   /// Whether each owner itself says that it has exactly its `slots`, and that none is on the move. Data that

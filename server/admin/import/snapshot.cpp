@@ -13,8 +13,23 @@ namespace {
 
 /// `REDIS0011` or `VALKEY080`
 constexpr std::size_t rdb_header_bytes = 9;
+
 /// `redis-cli --rdb -` cannot remove the mark that ends a diskless transfer.
-constexpr std::size_t leftover_mark_bytes = 40;
+bool is_transfer_mark(std::string_view bytes) {
+  constexpr std::size_t mark_bytes = 40;
+  return bytes.size() == mark_bytes && bytes.find_first_not_of("0123456789abcdef") == bytes.npos;
+}
+
+/// Redis refuses replicas in these states, but answers SCAN with whatever it has, which may be nothing.
+void require_all_data(admin_client& server) {
+  const auto info = server.execute({"INFO"}).text;
+  if (find_info_field(info, "loading") == "1")
+    server.fail("it is still loading its data: try again when it has finished");
+  if (find_info_field(info, "master_link_status") == "down")
+    server.fail(
+        "it is a replica that is not in sync with its master, so its data may be old or incomplete. Use "
+        "the master. If that is lost, first send REPLICAOF NO ONE to this replica");
+}
 
 /// Returns nullopt at the end of the file.
 std::optional<store::rdb::file_record> next_storable(store::rdb::file_reader& reader,
@@ -152,12 +167,17 @@ snapshot_summary snapshot::read(std::string_view activity,
       else if (key == nullptr && only_slots.empty())
         on_library(std::get<library_record>(*record));
     }
-    if (const auto rest = size - reader.offset(); rest != 0 && rest != leftover_mark_bytes)
+    if (const auto rest = size - reader.offset(); rest != 0 && !is_transfer_mark(file.read(reader.offset())))
       throw store::rdb::format_error(
-          fmt::format("{} bytes follow the end of the snapshot, as in an append-only file", rest));
+          fmt::format("{} bytes follow the end of the snapshot, as in an append-only file: {}", rest,
+                      append_only_advice));
     auto fields = reader.aux_fields();
+    if (fields["aof-base"] == "1")
+      throw store::rdb::format_error(
+          fmt::format("this is the base file of an append-only directory, and lacks the later writes: {}",
+                      append_only_advice));
     return {std::strtoull(fields["repl-stream-db"].c_str(), nullptr, 10), reader.skipped_modules(),
-            std::move(omissions)};
+            std::move(omissions), fields.contains("slot-info")};
   } catch (const store::rdb::format_error& error) {
     throw std::runtime_error(fmt::format("{}: {}", name, error.what()));
   }
@@ -177,6 +197,7 @@ dataset take_dataset(const endpoint& server, snapshot_method take) {
 
 snapshot scan_snapshot(const endpoint& server) {
   admin_client source(server);
+  require_all_data(source);
   snapshot result{server.address};
   payload_assembler out(result.file);
   if (const auto libraries = source.call({"FUNCTION", "DUMP"}); out.is_payload(libraries))
@@ -185,6 +206,7 @@ snapshot scan_snapshot(const endpoint& server) {
     result.refused.push_back({"every function library", libraries.text});
   for (const auto database : source.databases())
     dump_database(source, database, out, result.refused);
+  require_all_data(source); // a replica may have begun a full synchronization meanwhile
   out.finish();
   return result;
 }

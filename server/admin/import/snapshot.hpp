@@ -26,7 +26,12 @@ struct snapshot_summary {
   std::uint64_t stream_database = 0;     ///< selected where the replication stream continues
   std::set<std::string> skipped_modules; ///< they have data outside keys
   std::vector<omission> omissions;       ///< what is missing from the file, or was skipped in it
+  bool is_from_cluster = false;          ///< only Redis 7.4 and Valkey 8 and later record this
 };
+
+/// Troupe does not replay append-only files, and each of them is only a part of the data.
+inline constexpr std::string_view append_only_advice =
+    "start redis-server on a copy of its directory, and import from that server";
 
 struct snapshot {
   std::string name; ///< the path or the address, for messages
@@ -35,7 +40,8 @@ struct snapshot {
   std::vector<omission> refused = {};                ///< what the server did not let a scan read
   slot_list only_slots = {}; ///< unless it is empty, `read` skips the keys of other slots, and all libraries
 
-  /// Reads the whole file. Throws a std::runtime_error if it is corrupt or holds an unknown type.
+  /// Reads the whole file. Throws a std::runtime_error if it is corrupt or holds an unknown type, or if
+  /// it is only the beginning of an append-only log.
   /// @param activity  for progress lines: `Loading`
   snapshot_summary read(std::string_view activity, const std::function<void(const key_record&)>& on_key,
                         const std::function<void(const library_record&)>& on_library) const;
@@ -54,7 +60,7 @@ using snapshot_method = snapshot (*)(const endpoint&);
 dataset take_dataset(const endpoint& server, snapshot_method take);
 
 /// Builds a snapshot with SCAN and DUMP, for servers that refuse replicas. It is consistent only if no client
-/// writes meanwhile.
+/// writes meanwhile. Throws if the server is still loading, or is a replica without its master.
 snapshot scan_snapshot(const endpoint& server);
 
 } // namespace troupe::admin

@@ -56,6 +56,26 @@ asio::ip::address parse_bind_address(const std::string& text) {
   return address;
 }
 
+/// Whether this machine lacks the address, or its whole protocol. Other errors are left to the listener.
+bool is_absent(const asio::ip::address& address) {
+  asio::io_context io;
+  try {
+    const asio::ip::tcp::socket probe(io, asio::ip::tcp::endpoint(address, 0));
+    return false;
+  } catch (const boost::system::system_error& error) {
+    const auto code = error.code().value();
+    return code == EADDRNOTAVAIL || code == EAFNOSUPPORT || code == EPROTONOSUPPORT;
+  }
+}
+
+bool begins_with_address(const std::string& argument) {
+  const auto words = split_bind_addresses({argument.substr(0, argument.find(','))});
+  boost::system::error_code error;
+  if (!words.empty())
+    asio::ip::make_address(words.front().substr(words.front().starts_with('-') ? 1 : 0), error);
+  return !words.empty() && !error;
+}
+
 /// Only a node's own entry can be checked before any peer has answered.
 void reject_listed_client_port(const server_arguments& args, const host_port& listed) {
   const auto& clients = args.clients;
@@ -73,8 +93,9 @@ std::vector<std::string> split_bind_addresses(const std::vector<std::string>& va
   for (const auto& value : values) {
     std::istringstream words(value);
     for (std::string word; words >> word;) {
-      word.erase(0, word.starts_with('-') ? 1 : 0);
-      addresses.push_back(word == "*" ? "0.0.0.0" : word == "::*" ? "::" : word);
+      const std::string dash = word.starts_with('-') ? "-" : "";
+      word.erase(0, dash.size());
+      addresses.push_back(dash + (word == "*" ? "0.0.0.0" : word == "::*" ? "::" : word));
     }
   }
   return addresses;
@@ -82,14 +103,21 @@ std::vector<std::string> split_bind_addresses(const std::vector<std::string>& va
 
 std::vector<std::string> parse_bind_addresses(const std::vector<std::string>& values) {
   std::vector<asio::ip::address> listed;
-  for (const auto& text : split_bind_addresses(values))
-    listed.push_back(parse_bind_address(text));
-  if (listed.empty())
-    throw usage_error("--bind: expected an IP address");
+  bool has_v4 = false, has_any_v6 = false; // whether or not this machine has them
   const asio::ip::address any_v4 = asio::ip::address_v4::any(), any_v6 = asio::ip::address_v6::any();
-  const auto is_listed = [&listed](const auto& address) { return std::ranges::count(listed, address) > 0; };
-  if (is_listed(any_v6) && std::ranges::none_of(listed, &asio::ip::address::is_v4))
+  for (const auto& text : split_bind_addresses(values)) {
+    const bool is_optional = text.starts_with('-');
+    const auto address = parse_bind_address(text.substr(is_optional ? 1 : 0));
+    has_v4 = has_v4 || address.is_v4();
+    has_any_v6 = has_any_v6 || address == any_v6;
+    if (!is_optional || !is_absent(address))
+      listed.push_back(address);
+  }
+  if (has_any_v6 && !has_v4)
     listed.push_back(any_v4);
+  if (listed.empty())
+    throw usage_error("--bind: expected an IP address that this machine has");
+  const auto is_listed = [&listed](const auto& address) { return std::ranges::count(listed, address) > 0; };
   std::vector<std::string> addresses;
   for (const auto& address : listed) {
     const bool is_covered = !address.is_unspecified() && is_listed(address.is_v4() ? any_v4 : any_v6);
@@ -97,6 +125,20 @@ std::vector<std::string> parse_bind_addresses(const std::vector<std::string>& va
       addresses.push_back(address.to_string());
   }
   return addresses;
+}
+
+bool parse_with_optional_addresses(CLI::App& app, std::span<char* const> arguments) {
+  std::vector<std::string> joined;
+  for (const std::string argument : arguments) {
+    if (!joined.empty() && (joined.back() == "--bind" || joined.back().starts_with("--bind=")) &&
+        begins_with_address(argument))
+      joined.back() += (joined.back() == "--bind" ? '=' : ',') + argument;
+    else
+      joined.push_back(argument);
+  }
+  std::vector<char*> argv;
+  std::ranges::transform(joined, std::back_inserter(argv), [](std::string& word) { return word.data(); });
+  return parse_command_line(app, static_cast<int>(argv.size()), argv.data());
 }
 
 host_port parse_reachable_address(std::string_view source, std::string_view text) {

@@ -225,7 +225,7 @@ void add_startup_options(CLI::App& app, server_arguments& args, raw_options& raw
        "data directory; created if necessary. Without it, all data is lost when the node stops"},
       {"--port", port(clients.port), "client port; 0: any free port"},
       {"--bind", list("ADDRESS", args.bind, parse_bind_addresses, fmt::to_string(fmt::join(args.bind, ","))),
-       "addresses to listen on; 0.0.0.0 and :: mean all interfaces"},
+       "addresses to listen on; 0.0.0.0 and :: mean all interfaces, and a leading - marks one that may be absent"},
       {"--password-file", text("FILE", args.password_file),
        "file whose first line is the password of user default, until the cluster has one. Without it, the "
        "variable TROUPE_PASSWORD can hold the password itself"},
@@ -492,7 +492,7 @@ std::optional<server_arguments> parse_server_arguments(CLI::App& app, int argc, 
   explain_unknown_arguments(app);
   ignore_service_links(app);
   try {
-    if (!parse_command_line(app, argc, argv))
+    if (!parse_with_optional_addresses(app, {argv, argv + argc}))
       return std::nullopt;
     if (!reference_page.empty()) {
       show_companions(app);

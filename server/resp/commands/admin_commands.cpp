@@ -8,6 +8,7 @@
 #include "server/store/text/numbers.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 
@@ -79,13 +80,22 @@ std::optional<cluster::typed_reply> check_removal(const backend& node, bool is_o
   return std::nullopt;
 }
 
-/// Rejects removing the last voter: it could not transfer leadership, and would stop accepting commands.
+/// Raft keeps a removed voter for as long as it is needed, but that node serves no client, so this refuses a
+/// removal that could not complete. It has only one node's view, and safety does not depend on it.
 void remove(local_context& ctx) {
   const auto name = ctx.args[2];
   auto voters = ctx.server.node().get_cluster_status().members;
   std::erase_if(voters, [](const auto& member) { return member.role != "voter"; });
   if (voters.size() == 1 && voters.front().name == name)
     return ctx.reply.error("ERR cannot remove the last voter: add two more nodes first");
+  std::vector<std::string> working, failed;
+  for (const auto& voter : voters)
+    (voter.is_reachable && !voter.is_stalled ? working : failed).push_back(voter.name);
+  // A node that hears no majority cannot judge the others. Its write fails, unless that is about to change.
+  if (working.size() == failed.size() + 1 && std::ranges::count(working, name) > 0)
+    return ctx.reply.error(fmt::format("ERR cannot remove {}: the other voters would have no majority. First "
+                                       "bring back or remove those that are unreachable or stalled: {}",
+                                       name, fmt::join(failed, ", ")));
   submit_and_await(ctx, cluster::remove_member{std::string(name)}, check_removal);
 }
 

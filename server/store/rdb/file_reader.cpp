@@ -134,6 +134,7 @@ class file_reader::parser {
     case opcode::resize_db:
       return skip_lengths(2);
     case opcode::slot_info:
+      aux_fields.try_emplace("slot-info"); // the field that Valkey writes instead
       return skip_lengths(3);
     default:
       throw format_error("functions from a release candidate of Redis 7.0 are not supported");

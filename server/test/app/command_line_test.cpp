@@ -91,7 +91,8 @@ TEST_CASE("command line: a typing error or a habit from Redis gets the cause and
         {"--password_file=x", "did you mean --password-file?"},
         {"--port 70000", "70000 is not a port"},
         {"--bind localhost", "expected an IP address"},
-        {"--bind 127.0.0.1 -::1", "without the dash"},
+        {"--bind -192.0.2.1", "an IP address that this machine has"},
+        {"--port 0 --bind 127.0.0.1 192.0.2.1", "cannot listen on 192.0.2.1"},
         {"--peer-port 1", "--peer-port requires --initial-cluster"},
         {"--advertise-peer host", "--advertise-peer requires --initial-cluster"},
         {"--data d --name a --initial-cluster a=a:6379,b=b:6379", "lists a with its client port 6379"},
@@ -185,8 +186,11 @@ TEST_CASE("command line: a misspelt variable gets one warning, and an unrelated 
 }
 
 TEST_CASE("command line: --bind takes overlapping addresses, and the notation of Redis") {
-  const std::vector<std::string> ways[] = {
-      {"--bind", "0.0.0.0", "::"}, {"--bind", "* -::*"}, {"--bind", "127.0.0.1,0.0.0.0,0.0.0.0"}};
+  const std::vector<std::string> ways[] = {{"--bind", "0.0.0.0", "::"},
+                                           {"--bind", "* -::*"},
+                                           {"--bind", "127.0.0.1,0.0.0.0,0.0.0.0"},
+                                           {"--bind", "-192.0.2.1 127.0.0.1 -2001:db8::1"},
+                                           {"--bind", "127.0.0.1", "-::1", "-192.0.2.1"}};
   for (const auto& options : ways) {
     server_process node;
     node.start(options);
@@ -201,6 +205,32 @@ TEST_CASE("command line: the options of a typical redis-server work") {
   CHECK(redis_client(node.port()).call("SET k v") == "+OK");
   const auto quiet = run_server_command("--port 0 --bind 0.0.0.0 --loglevel warning", "timeout 1");
   CHECK_FALSE(quiet.contains("info:"));
+}
+
+TEST_CASE("command line: a converted redis.conf is durable, and says which guarantees it lacks") {
+  const temp_directory home;
+  const auto convert = [&home](const std::string& text) {
+    std::ofstream(home / "redis.conf") << text;
+    return run_server_command("redis.conf", "cd " + home.path() + " &&");
+  };
+  for (const auto* const text : {"appendonly yes\n", "save 60 1\n", "port 7000\n"})
+    CHECK(convert(text).contains("data = ./troupe\n"));
+  std::ofstream(home / "more.conf") << "dir \"/my data\"\nrequirepass #hunter2\ninclude more.conf\n";
+  const auto included = convert("include more.conf\n");
+  CHECK(included.contains("data = \"/my data/troupe\"\npassword-file = "));
+  CHECK_FALSE(included.contains("hunter2"));
+  for (const std::string line :
+       {"rename-command CONFIG hunter2", "include absent.conf", "loadmodule json.so", "replicaof host 6379",
+        "min-replicas-to-write 1", "user default on >hunter2", "aclfile users.acl", "databases 17",
+        "maxmemory-policy allkeys-lru", "tls-key-file-pass hunter2\ntls-port 6380"}) {
+    const auto result = convert(line + '\n');
+    INFO(result.output);
+    CHECK(result.contains(fmt::format("# WARNING: {} is not converted", line.substr(0, line.find(' ')))));
+    CHECK_FALSE(result.contains("hunter2"));
+  }
+  const auto harmless = convert("min-replicas-to-write 0\ndatabases 16\ntls-cert-file a.pem\n");
+  CHECK_FALSE(harmless.contains("WARNING"));
+  CHECK_FALSE(harmless.contains("tls-cert")); // without tls-port, Redis uses no TLS
 }
 
 TEST_CASE("command line: --help names troupe-admin before the options") {

@@ -1,6 +1,7 @@
 // End-to-end tests of nodes whose data directories are damaged or rolled back.
 
 #include "server/test/app/process_cluster.hpp"
+#include "server/test/app/server_support.hpp"
 
 #include <fmt/format.h>
 
@@ -162,6 +163,8 @@ TEST_CASE_FIXTURE(loss_cluster, "data loss: a node keeps its saved peers while i
   alpha.restart();
   CHECK(call_until_served(alpha, "LLEN list") == ":30");
   CHECK((std::filesystem::last_write_time(alpha.data_dir() + "/peers") == saved_at));
+  CHECK(
+      run_admin_command(fmt::format("backup {0} {0}.backup", alpha.data_dir())).contains("the highest term"));
 }
 
 TEST_CASE_FIXTURE(loss_cluster,

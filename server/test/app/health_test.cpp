@@ -299,8 +299,8 @@ TEST_CASE("health: a redis.conf is rejected with its equivalent") {
   for (const std::string option : {"", "--config "}) {
     const auto result = run_server_command(option + files / "redis.conf");
     CHECK(result.status == 2);
-    CHECK(result.contains("bind = 0.0.0.0,::1\nclient-output-buffer-limit = normal 0 0 0 pubsub 1gb 0 0\n"
-                          "port = 7000\npassword-file = "));
+    CHECK(result.contains("bind = 0.0.0.0,-::1\nclient-output-buffer-limit = normal 0 0 0 pubsub 1gb 0 0\n"
+                          "data = ./troupe\nport = 7000\npassword-file = "));
     CHECK(result.contains("\ntimeout = 30\n# not needed or not supported: hz\n"));
     CHECK_FALSE(result.contains("hunter2"));
   }

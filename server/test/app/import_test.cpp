@@ -69,6 +69,73 @@ TEST_CASE("import: a source that cannot be read is reported before the target is
   CHECK(fixture.call("DBSIZE") == ":1");
 }
 
+TEST_CASE("import: a part of an append-only log is refused") {
+  if (!has_redis())
+    return;
+  using namespace std::string_view_literals;
+  import_fixture fixture;
+  const auto base = fixture.write_file("\xFA\x08"
+                                       "aof-base\xC0\x01"sv);
+  check_import(fixture.run(base), 2, "the base file of an append-only directory");
+  check_import(run_admin_command(fmt::format("compare {0} {0}", base)), 2, "the base file");
+  check_import(fixture.run(fixture.directory.path()), 2, "start redis-server on a copy");
+  // This command is as long as the mark of a diskless transfer.
+  constexpr auto end = "\xFF\0\0\0\0\0\0\0\0"sv,
+                 command = "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$13\r\n1234567890123\r\n"sv;
+  static_assert(command.size() == 40);
+  check_import(fixture.run(fixture.write_file(end, command)), 2, "append-only");
+  const auto renamed = fixture.directory / "appendonly.aof.2.base.rdb";
+  std::filesystem::rename(fixture.write_file(""), renamed);
+  check_import(fixture.run(renamed), 2, "only one file");
+  CHECK(fixture.call("DBSIZE") == ":0");
+  check_import(fixture.run(fixture.write_file(end, std::string(40, 'f'))), 0, "Verified: 1 key");
+}
+
+TEST_CASE("import: a file that is known to be only a part of a store gets a warning") {
+  if (!has_redis())
+    return;
+  using namespace std::string_view_literals;
+  import_fixture fixture;
+  const auto dump = fixture.write_file("\xF4\x01\x01\x00"sv);
+  std::filesystem::last_write_time(dump, std::filesystem::last_write_time(dump) - std::chrono::hours(1));
+  std::filesystem::create_directory(fixture.directory / "appendonlydir");
+  std::ofstream(fixture.directory / "appendonlydir/appendonly.aof.1.incr.aof").flush();
+  const auto result = fixture.run(dump);
+  check_import(result, 0, "one node of a Redis Cluster");
+  check_import(result, 0, "the append-only files beside");
+}
+
+TEST_CASE("import: --replace keeps the target's keys unless the source can take their place") {
+  if (!has_redis())
+    return;
+  import_fixture fixture;
+  REQUIRE(fixture.call("SET old v") == "+OK");
+  std::string error = "the source has no key";
+  SUBCASE("it is empty") {}
+  SUBCASE("it is a replica that has not synchronized") {
+    fixture.source.run({"SET k v", "REPLICAOF 127.0.0.1 1"});
+    error = "not in sync with its master";
+  }
+  SUBCASE("it exceeds maxmemory") {
+    fixture.source.run({"SETRANGE a 2000000 x", "SETRANGE b 2000000 x"});
+    REQUIRE(fixture.call("CONFIG SET maxmemory 1mb") == "+OK");
+    error = "but the maxmemory of";
+  }
+  for (const auto* const options : {"--replace", "--replace --scan"})
+    check_import(fixture.run(fixture.source.address, options), 2, error);
+  CHECK(fixture.call("EXISTS old") == ":1");
+}
+
+TEST_CASE("import: a node that knows only a part of its Redis Cluster is not taken for the whole") {
+  if (!has_redis())
+    return;
+  import_fixture fixture;
+  import_source part(true);
+  part.run({"CONFIG SET cluster-require-full-coverage no", "CLUSTER ADDSLOTSRANGE 0 3999"});
+  check_import(fixture.run(part.address), 2, "knows no shard with");
+  check_import(fixture.run(part.address, "--one-shard"), 0, "Verified");
+}
+
 TEST_CASE("import: an odd key or library is skipped with a warning, and the status says if data is lost") {
   if (!has_redis())
     return;

@@ -106,6 +106,29 @@ TEST_CASE("platform: backup syncs the parent directory last, and leaves its othe
   CHECK(std::filesystem::exists(home / "store.new"));
 }
 
+TEST_CASE("platform: where a directory cannot be synced, the tools work and a node refuses to start") {
+  server_process node;
+  node.start();
+  REQUIRE(redis_client(node.port()).call("SET k v") == "+OK");
+  for (const int error : {EINVAL, ENOTSUP, EIO}) {
+    const temp_directory home;
+    const auto prefix = fmt::format("cd {} && ASAN_OPTIONS=verify_asan_link_order=0 LD_PRELOAD={} "
+                                    "DIRECTORY_SYNC_ERRNO={} timeout 60",
+                                    home.path(), SYNC_LOGGER, error);
+    make_fresh_volume(home / "volume");
+    for (const auto& arguments :
+         {fmt::format("backup {} new/backup", join_address(node)),
+          fmt::format("recover {} recovered --before 2", node.data_dir()),
+          std::string("restore new/backup volume"), std::string("certificates certs a")}) {
+      const auto result = run_admin_command(arguments, prefix);
+      CHECK_MESSAGE(result.status == (error == EIO ? 2 : 0), arguments, " printed ", result.output);
+    }
+    if (error != EIO)
+      for (const std::string directory : {"volume", "empty"})
+        CHECK(run_server_command("--port 0 --data " + directory, prefix).contains("cannot sync a directory"));
+  }
+}
+
 TEST_CASE("platform: certificates and their new directories are synced") {
   const temp_directory home;
   const auto result = run_logging_syncs(fmt::format("certificates {} alpha", home / "a/b"));
@@ -113,6 +136,7 @@ TEST_CASE("platform: certificates and their new directories are synced") {
   for (const auto* path : {"\n", "/a\n", "/a/b/ca.key", "/a/b/ca.pem", "/a/b/alpha.key"})
     CHECK(result.contains("synced " + home.path() + path));
   CHECK(was_synced_last(result, home / "a/b"));
+  CHECK(result.contains("use another directory than for peers"));
 }
 
 TEST_CASE("platform: a private key never goes into a file that another user may have opened") {

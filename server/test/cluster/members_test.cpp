@@ -165,6 +165,18 @@ TEST_CASE("members: a leader transfers leadership before its own removal") {
   CHECK(std::holds_alternative<raft::transfer_leadership>(*step));
 }
 
+TEST_CASE("members: a leader that leaves hands over only to a voter that stays") {
+  planner_fixture leader({ids({0, 1, 2}), {}});
+  const auto step = leader.next({2});
+  REQUIRE(step);
+  CHECK(std::get<raft::transfer_leadership>(*step).to == replica_id{2});
+}
+
+TEST_CASE("members: a learner is promoted if the last voter is to leave") {
+  planner_fixture leader({ids({0}), ids({1})});
+  CHECK(leader.change({1}) == raft::configuration{ids({0, 1}), {}});
+}
+
 TEST_CASE("data loss: a member is replaced once, despite duplicated or delayed requests") {
   cluster::cluster_state state(ids({1, 2, 3}));
   CHECK(administer(state, cluster::replace_member{{2}, "host:1"}).replaced == replica_id{2});

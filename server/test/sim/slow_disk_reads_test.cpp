@@ -151,10 +151,11 @@ TEST_CASE("an older node that was removed is not asked to confirm while it is st
   cluster.restart_as(store::latest_command_version, node_b);
   cluster.transfer_leadership(cluster.elect(), node_a);
   cluster.run_for(2s);
-  cluster.crash(node_b); // so the leader cannot do without the vote of the older node
+  // The leader cannot do without the vote of the older node, which does not know that.
+  cluster.network().cut({node_b}, {node_a});
   cluster.run_for(5s);
-  REQUIRE(cluster.call(node_a, "TROUPE REMOVE " + cluster.name_of(node_c))
-              .starts_with("-ERR The node is no longer a member"));
+  REQUIRE(cluster.call(node_c, "TROUPE REMOVE " + cluster.name_of(node_c)) == "+OK\r\n");
+  cluster.crash(node_b);
   cluster.run_for(3s);
   REQUIRE(cluster.state(node_a).cluster().version() == store::latest_command_version);
   REQUIRE(cluster.core(node_a).active_configuration().is_voter(node_c));
