@@ -5,20 +5,19 @@
 #include "server/app/process/shutdown_latch.hpp"
 #include "server/app/security/saved_users.hpp"
 #include "server/app/waiting_node.hpp"
-#include "server/peer/exchange.hpp"
+#include "server/peer/identity_check.hpp"
 #include "server/store/dispatch/command_info.hpp"
 
 #include <fmt/format.h>
 
 #include <filesystem>
+#include <random>
 
 namespace troupe::app {
 
 namespace {
 
 using lifecycle_phase = disk::lifecycle::phase;
-
-instant lifecycle_time() { return {std::chrono::steady_clock::now().time_since_epoch()}; }
 
 disk::lifecycle_options make_lifecycle_options(const server_arguments& arguments) {
   return {.name = arguments.clients.name,
@@ -36,11 +35,35 @@ disk::lifecycle::logger make_lifecycle_logger(const actors::host& host) {
   };
 }
 
+/// Asks who runs at the address that the directory was last used with, before anything in it changes. The
+/// peers would refuse a copy too, but a copy need not contact any: it may be alone, or list other copies.
+void refuse_copy(disk::file_system& files, const server_arguments& arguments, process_services& services) {
+  const auto saved = arguments.has_peer_port() ? disk::read_peer_list(files) : std::nullopt;
+  const auto address = saved ? saved->self.value.address : std::string();
+  if (address.empty() || address == to_string(arguments.clients.advertised_peer))
+    return;
+  asio::io_context io;
+  peer::tcp_transport transport(io, services.peer_tls(), {});
+  transport.set_identity({saved->identity.cluster_name, saved->identity.self, arguments.clients.name});
+  std::optional<bool> is_copy;
+  const auto check = std::make_shared<peer::identity_check>(
+      peer::identity_claim{transport.make_hello(),
+                           {transport.incarnation()},
+                           std::make_shared<cluster::identity_guard>(),
+                           {address}},
+      [&](const std::optional<peer::rejection>& rejected) { is_copy = rejected.has_value(); });
+  check->start(transport, std::chrono::ceil<std::chrono::seconds>(cluster::identity_guard::silence_limit));
+  while (!is_copy)
+    io.run_one();
+  if (*is_copy)
+    throw disk::original_found(arguments.data_dir, address);
+}
+
 /// Carries the messages of a node that bootstraps or rejoins, until it has an id or a signal arrives.
 class id_waiter {
  public:
   id_waiter(disk::lifecycle& lifecycle, server_arguments& arguments, process_services& services)
-      : lifecycle_(lifecycle), phase_(lifecycle.current()),
+      : lifecycle_(lifecycle), directory_(arguments.data_dir), phase_(lifecycle.current()),
         // An empty node has no data to protect yet, so its own password is enough.
         node_(arguments, is_rejoining() ? lifecycle.known_peers().identity : disk::log_identity{},
               is_rejoining() ? load_users(arguments.data_dir) : store::user_table::initial(), services,
@@ -85,6 +108,7 @@ class id_waiter {
 
   void request_rejoin() {
     node_.set_reason("This node has lost data and is waiting for a majority of intact nodes to readmit it");
+    node_.transport().on_original_found([this] { step([this] { throw disk::original_found(directory_); }); });
     node_.transport().request_rejoin(lifecycle_.known_peers().peers,
                                      [this](const cluster::rejoin_response& response) {
                                        step([&] { lifecycle_.on_rejoin_response(response); });
@@ -98,7 +122,7 @@ class id_waiter {
   }
 
   void on_tick() {
-    for (const auto& request : lifecycle_.on_tick(lifecycle_time()))
+    for (const auto& request : lifecycle_.on_tick(peer::steady_now()))
       send(request);
     node_.set_reason("This node is not a member of a cluster yet", lifecycle_.describe_wait());
     timer_.expires_after(std::chrono::milliseconds(50));
@@ -120,13 +144,14 @@ class id_waiter {
         [this, contact = request.contact](peer::peer_exchange::result<cluster::bootstrap_response> result) {
           step([&] {
             if (auto* const response = std::get_if<cluster::bootstrap_response>(&result))
-              return lifecycle_.on_response(contact, std::move(*response), lifecycle_time());
-            lifecycle_.on_failure(contact, std::get<std::string>(std::move(result)), lifecycle_time());
+              return lifecycle_.on_response(contact, std::move(*response), peer::steady_now());
+            lifecycle_.on_failure(contact, std::get<std::string>(std::move(result)), peer::steady_now());
           });
         });
   }
 
   disk::lifecycle& lifecycle_;
+  const std::string directory_;
   const lifecycle_phase phase_; ///< the one that this object was made for
   bool is_stopped_ = false;     ///< the node's destructor still runs queued handlers
   std::exception_ptr failure_;
@@ -137,11 +162,18 @@ class id_waiter {
 
 } // namespace
 
+disk::serving_node in_memory_node() {
+  std::random_device random;
+  constexpr auto self = cluster::first_member_id;
+  return {{self, {self}, fmt::format("{:08x}{:08x}", random(), random())}, {}, true};
+}
+
 std::optional<disk::serving_node> open_data_directory(server_arguments& arguments, process_services& services,
                                                       shutdown_latch& shutdown) {
   while (!shutdown.is_set()) {
     disk::posix_file_system files(arguments.data_dir, disk::posix_file_system::access::exclusive);
-    disk::lifecycle lifecycle(files, make_lifecycle_options(arguments), lifecycle_time(),
+    refuse_copy(files, arguments, services);
+    disk::lifecycle lifecycle(files, make_lifecycle_options(arguments), peer::steady_now(),
                               make_lifecycle_logger(services.host()));
     if (lifecycle.current() == lifecycle_phase::serving)
       return lifecycle.node();
@@ -155,6 +187,14 @@ std::optional<disk::serving_node> open_data_directory(server_arguments& argument
     services.health().set_waiting("the node is starting");
   }
   return std::nullopt;
+}
+
+void wait_after_removal(process_services& services, shutdown_latch& shutdown) {
+  services.health().set_waiting("the node was removed from its cluster");
+  services.host().log(actors::log_level::warning,
+                      "this node was removed from the cluster, and waits to be stopped. "
+                      "At its next start, it joins as a new member");
+  shutdown.wait();
 }
 
 void set_aside_removed_directory(const std::string& directory, const actors::host& host) {

@@ -21,4 +21,10 @@ std::optional<disk::serving_node> open_data_directory(server_arguments& argument
 /// @throws usage_error, disk_error
 void set_aside_removed_directory(const std::string& directory, const actors::host& host);
 
+/// A node without a disk is a new lone node at every start.
+disk::serving_node in_memory_node();
+
+/// Returns after a signal. A supervisor would restart a node that exits, which would then join again at once.
+void wait_after_removal(process_services& services, shutdown_latch& shutdown);
+
 } // namespace troupe::app

@@ -82,16 +82,10 @@ bool is_protected(const server_arguments& args) {
   return !args.clients.password.empty() || (args.tls && !args.tls->ca.empty());
 }
 
-/// A node without a disk is a new lone node at every start.
-disk::serving_node in_memory_node() {
-  std::random_device random;
-  constexpr auto self = cluster::first_member_id;
-  return {{self, {self}, fmt::format("{:08x}{:08x}", random(), random())}, {}, true};
-}
-
 enum class stop_reason : unsigned char {
   signal,
   data_loss,
+  original_found,
   // The last two need `--rejoin-after-removal`. Without it, the router ends the process.
   removed_while_running,
   removed_before_start,
@@ -119,6 +113,7 @@ class running_server {
   std::optional<std::string> update_directory(const Record& record);
   void listen_for_peers();
   void listen_for_clients();
+  cluster::peer_info describe_self() const;
   actors::server_setup setup();
   actors::server_hooks hooks();
   void on_peer_events(std::vector<cluster::link_event> events);
@@ -126,7 +121,7 @@ class running_server {
   void record_trace(duration length, const recording::member_names& names,
                     const recording::done_callback& on_done);
   void on_status(resp::server_state& clients);
-  void on_members_changed(const std::vector<cluster::peer_info>& members);
+  void on_members_changed(std::vector<cluster::peer_info> members);
   void on_data_loss(replica_id member, const std::string& evidence);
   void on_removed();
   void on_script_stall();
@@ -183,6 +178,12 @@ running_server::running_server(server_arguments args, disk::serving_node node, p
   listen_for_peers();
   listen_for_clients();
   transport_.set_identity({identity_.cluster_name, identity_.self, arguments_.clients.name});
+  transport_.on_original_found([this] {
+    asio::post(loop_.io(), [this] {
+      if (is_running_)
+        drain_clients(stop_reason::original_found);
+    });
+  });
   if (is_sharded(arguments_))
     transport_.enable_shards({.total_queue_bytes = queues.to_shards});
   auto& clients = client_actors_.system();
@@ -233,14 +234,19 @@ void running_server::listen_for_peers() {
   arguments_.clients.peer_port = transport_.port();
 }
 
+/// The address is empty if only the peers know it.
+cluster::peer_info running_server::describe_self() const {
+  const auto port = arguments_.clients.peer_port;
+  const auto peer = arguments_.clients.advertised_peer.with_defaults({.port = port});
+  return {identity_.self, arguments_.clients.name, peer.host.empty() || port == 0 ? "" : to_string(peer)};
+}
+
 actors::server_setup running_server::setup() {
   auto host = host_;
   host.recorder = &recorder_;
   // Otherwise the dashboard serves only local clients, and the peers are remote.
   const bool peers_reach_http = http_ && (is_protected(arguments_) || !arguments_.peer_tls);
-  const auto peer = arguments_.clients.advertised_peer.with_defaults({.port = transport_.port()});
-  const bool has_address = !peer.host.empty() && transport_.port() != 0;
-  return {.self = {identity_.self, arguments_.clients.name, has_address ? to_string(peer) : std::string()},
+  return {.self = describe_self(),
           .initial_members = identity_.cluster,
           .session = new_session(),
           .sockets = &sockets_,
@@ -284,7 +290,11 @@ std::optional<std::string> running_server::update_directory(const Record& record
   }
 }
 
-void running_server::on_members_changed(const std::vector<cluster::peer_info>& members) {
+void running_server::on_members_changed(std::vector<cluster::peer_info> members) {
+  // The log lags behind this node's name and address, and without a peer it never learns the address.
+  for (const auto self = describe_self(); auto& member : members)
+    if (member.id == self.id)
+      member = {self.id, self.name, self.address.empty() ? member.address : self.address};
   if (const auto error = update_directory([&](auto& files) { node_.on_members_changed(files, members); }))
     host_.log(log_level::warning, "cannot save the peer list: " + *error);
 }
@@ -454,14 +464,6 @@ stop_reason run_once(server_arguments& args, process_services& services, shutdow
   }
 }
 
-/// A supervisor would restart a node that exits, which would then join again at once.
-void wait_after_removal(process_services& services, shutdown_latch& shutdown) {
-  services.health().set_waiting("the node was removed from its cluster");
-  services.host().log(log_level::warning, "this node was removed from the cluster, and waits to be stopped. "
-                                          "At its next start, it joins as a new member");
-  shutdown.wait();
-}
-
 } // namespace
 
 void run_node(server_arguments args, const actors::host& host) {
@@ -478,6 +480,8 @@ void run_node(server_arguments args, const actors::host& host) {
     }
     if (reason == stop_reason::signal)
       return;
+    if (reason == stop_reason::original_found)
+      throw disk::original_found(args.data_dir);
     if (reason == stop_reason::removed_while_running)
       return wait_after_removal(services, shutdown);
     if (reason == stop_reason::removed_before_start)

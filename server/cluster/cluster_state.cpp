@@ -116,7 +116,9 @@ admin_result cluster_state::open(const open_session& op, const std::string& sess
   node->last_sequence = 0;
   node->version = op.version;
   raise_version();
-  if (node->name != op.name) {
+  // The node keeps its name if the new one is taken, and stops when it applies this entry.
+  constexpr std::uint32_t first_version_with_unique_names = 4;
+  if (node->name != op.name && (version_ < first_version_with_unique_names || find(op.name) == nullptr)) {
     node->name = op.name;
     ++membership_revision_;
   }

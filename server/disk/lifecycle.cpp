@@ -62,11 +62,20 @@ std::string forced_recovery_hint(const file_system& files) {
 /// Without its list, a member that later lost its disk would come back as a second cluster.
 [[noreturn]] void refuse_member_without_list(const file_system& files) {
   throw start_refused(fmt::format(
-      "{} belongs to a cluster of several nodes: give --initial-cluster, with their names and peer addresses",
+      "{0} belongs to a cluster of several nodes: give --initial-cluster, with their names and peer "
+      "addresses. "
+      "To run a separate copy of its data, start a node on the result of `troupe-admin backup {0} NEW_DIR`",
       directory_of(files)));
 }
 
 } // namespace
+
+original_found::original_found(const std::string& directory, const std::string& address)
+    : start_refused(fmt::format(
+          "{0} is a copy of the directory of a node that is still running{1}. To make a staging cluster, run "
+          "`troupe-admin backup {0} NEW_DIR`, start one node on NEW_DIR, and start the others with empty "
+          "directories. To move the node instead, stop it first, and then copy its directory again",
+          directory, address.empty() ? "" : " at " + address)) {}
 
 // ---- serving
 
@@ -126,6 +135,17 @@ void lifecycle::open() {
   serve(read_identity(files_));
 }
 
+/// The list may be out of date, so `cluster_state` checks the name again.
+void lifecycle::check_name() const {
+  const auto saved = read_peer_list(files_);
+  if (saved && saved->self.value.name != options_.name &&
+      std::ranges::count(saved->peers, options_.name, &cluster::peer_info::name) > 0)
+    throw start_refused(
+        fmt::format("the name {} belongs to another member than {} does: start this node with "
+                    "its own --name, or with one that no member has",
+                    options_.name, directory_of(files_)));
+}
+
 /// The cluster gets a new name, so that copies of one backup never belong to the same cluster.
 void lifecycle::adopt_backup() {
   auto identity = without_advice([this] { return read_identity(files_); });
@@ -152,6 +172,7 @@ void lifecycle::serve(log_identity identity) {
   const bool was_lone = file_exists(files_, lone_file);
   if (is_lone() && !is_alone)
     refuse_member_without_list(files_);
+  check_name();
   if (is_lone() && !was_lone)
     create_empty_file(files_, lone_file);
   cluster::forming_gate gate{options_.list.size(), file_exists(files_, restored_file)};
@@ -304,6 +325,7 @@ void lifecycle::report_wait(instant now) {
 void lifecycle::begin_rejoin() {
   if (is_lone())
     refuse_member_without_list(files_);
+  check_name();
   rejoin_ = read_metadata<rejoin_marker>(files_);
   if (!rejoin_)
     throw disk_error(files_.path_of(std::string(rejoin_marker::type_name)) + ": has disappeared");

@@ -29,6 +29,12 @@ struct member_removed : start_refused {
   using start_refused::start_refused;
 };
 
+/// Another process is running with the identity that the directory holds (decision 55).
+struct original_found : start_refused {
+  /// @param address  of the other process; may be empty
+  explicit original_found(const std::string& directory, const std::string& address = {});
+};
+
 struct lifecycle_options {
   std::string name;
   std::vector<cluster::listed_member> list; ///< `--initial-cluster`; empty for a lone node
@@ -130,6 +136,7 @@ class lifecycle {
  private:
   bool is_lone() const { return options_.list.empty(); }
   void open();
+  void check_name() const;
   void adopt_backup();
   void create_lone_node();
   void serve(log_identity identity);

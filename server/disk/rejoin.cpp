@@ -39,10 +39,14 @@ log_identity salvage_identity(file_system& files) {
 
 void save_peer_list(file_system& files, const log_identity& identity,
                     std::vector<cluster::peer_info> members) {
-  if (std::erase_if(members, [&](const auto& member) { return member.id == identity.self; }) == 0)
+  const auto found = std::ranges::find(members, identity.self, &cluster::peer_info::id);
+  if (found == members.end())
     return;
-  if (const auto saved = read_peer_list(files); !saved || saved->peers != members)
-    write_metadata(files, peer_list{identity, std::move(members)});
+  const auto self = *found;
+  members.erase(found);
+  if (const auto saved = read_peer_list(files);
+      !saved || saved->peers != members || saved->self.value != self)
+    write_metadata(files, peer_list{identity, std::move(members), {self}});
 }
 
 bool mark_damaged(file_system& files, const std::string& evidence) {
@@ -77,7 +81,7 @@ void complete_rejoin(file_system& files, rejoin_marker marker, log_options optio
   identity.self = marker.new_id;
   const disk_log empty_log(files, identity, options);
   if (const auto list = read_peer_list(files))
-    write_metadata(files, peer_list{identity, list->peers});
+    write_metadata(files, peer_list{identity, list->peers, list->self});
   files.remove(std::string(rejoin_marker::type_name));
   files.sync_directory();
 }

@@ -2,6 +2,7 @@
 // The durable state of a node that has lost data and rejoins its cluster under a new id.
 
 #include "actors/disk/rejoin_marker.hpp"
+#include "protocol/added_field.hpp"
 #include "server/cluster/cluster_link.hpp"
 
 namespace troupe::disk {
@@ -9,8 +10,9 @@ namespace troupe::disk {
 /// What a node needs to find its cluster when the log or the identity file is unreadable.
 struct peer_list {
   log_identity identity;
-  std::vector<cluster::peer_info> peers; ///< all other members
-  TROUPE_FIELDS("peers", identity, peers);
+  std::vector<cluster::peer_info> peers;            ///< all other members
+  encoding::added<1, cluster::peer_info> self = {}; ///< the name and address with which the node ran last
+  TROUPE_FIELDS("peers", identity, peers, self);
 };
 
 /// Returns nothing if the list is missing or corrupt: a node with an intact log rewrites it.

@@ -109,10 +109,10 @@ void connector::dial(const route_ptr& path) {
 
 void connector::on_result(const route_ptr& path, const peer_exchange::result<frame>& result) {
   const auto* const reply = std::get_if<frame>(&result);
-  if (reply && std::holds_alternative<acceptance>(*reply)) {
+  if (const auto* const accepted = std::get_if<acceptance>(reply); accepted && owner_.is_peer(*accepted)) {
     auto established = path->exchange->release_stream();
     stop();
-    return owner_.on_connected(path->target, std::move(established));
+    return owner_.on_connected(path->target, *accepted, std::move(established));
   }
   if (reply)
     path->backoff = std::holds_alternative<rejection>(*reply) ? max_backoff : backoff_after_reply;

@@ -27,8 +27,11 @@ class connector {
     /// @param attempt  the number of earlier attempts at this address
     virtual std::shared_ptr<peer_exchange> make_exchange(const host_port& address, std::size_t attempt) = 0;
     virtual frame make_request() const = 0;
+    /// False if the process that has accepted is not the peer, but has its identity.
+    virtual bool is_peer(const acceptance& reply) const = 0;
     /// The connector has stopped, until `reconnect`.
-    virtual void on_connected(const candidate& reached, std::unique_ptr<net::stream> established) = 0;
+    virtual void on_connected(const candidate& reached, const acceptance& reply,
+                              std::unique_ptr<net::stream> established) = 0;
     /// A node has replied with something else. As after a failure, the address is tried again.
     virtual void on_declined(const candidate& reached, const frame& reply) = 0;
     virtual void on_failure(const candidate& tried, const std::string& error) = 0;

@@ -24,6 +24,7 @@ void dialer::start(resolver& names, handler on_done) {
 void dialer::on_resolved(const resolver::result& found) {
   on_resolved_ = nullptr;
   addresses_ = found.addresses;
+  met_silence_ = addresses_.empty();
   if (addresses_.empty())
     return finish(nullptr, "cannot resolve the host name: " + found.error);
   if (tls_ == nullptr)
@@ -45,6 +46,8 @@ void dialer::connect_next() {
   });
   socket_.async_connect({addresses_[position_], target_.address.port},
                         [self = shared_from_this()](boost::system::error_code error) {
+                          self->met_silence_ |=
+                              error ? error != asio::error::connection_refused : !self->socket_.is_open();
                           if (error && error != asio::error::operation_aborted)
                             return self->on_failure(error.message());
                           self->socket_.is_open() ? self->handshake() : self->on_failure("timed out");

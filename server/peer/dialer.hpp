@@ -32,6 +32,8 @@ class dialer : public std::enable_shared_from_this<dialer> {
   void cancel();
   /// Whether a peer has accepted the connection.
   bool is_handshaking() const { return is_handshaking_; }
+  /// Whether an attempt has failed without showing what is at the address, unlike a refused connection.
+  bool met_silence() const { return met_silence_; }
 
  private:
   void on_resolved(const resolver::result& found);
@@ -49,6 +51,7 @@ class dialer : public std::enable_shared_from_this<dialer> {
   std::size_t position_ = 0; ///< in `addresses_`
   std::string errors_;
   bool is_handshaking_ = false;
+  bool met_silence_ = false;
   asio::ip::tcp::socket socket_;
   asio::steady_timer timer_;
 };

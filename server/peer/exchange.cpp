@@ -6,6 +6,7 @@ void peer_exchange::send(const frame& request, std::function<void(result<frame>)
   on_done_ = std::move(on_done);
   append_frame(send_queue_, request);
   deadline_timer_.async_wait([self = shared_from_this()](boost::system::error_code cancelled) {
+    self->has_timed_out_ = !cancelled;
     if (!cancelled)
       self->finish(std::string(self->has_reached_listener()
                                    ? "timed out after connecting: is this its peer port, not its client port?"

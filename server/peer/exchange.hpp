@@ -36,6 +36,8 @@ class peer_exchange : public framed_connection<peer_exchange> {
   bool is_unanswered() const {
     return has_reached_listener() && deadline_timer_.expiry() <= std::chrono::steady_clock::now();
   }
+  /// After a failure: whether a node that is paused or cut off could still be at the address.
+  bool met_silence() const { return has_timed_out_ || dialer_->met_silence(); }
   /// Keeps the connection open. Only for `on_done`, after a reply that nothing follows.
   std::unique_ptr<net::stream> release_stream() { return std::move(stream_); }
 
@@ -50,6 +52,7 @@ class peer_exchange : public framed_connection<peer_exchange> {
   std::shared_ptr<dialer> dialer_;
   std::function<void(result<frame>)> on_done_; ///< null once finished
   asio::steady_timer deadline_timer_;
+  bool has_timed_out_ = false;
 };
 
 } // namespace troupe::peer

@@ -1,12 +1,13 @@
 #pragma once
 // The wire format between nodes: a 4-byte length, then a `frame` in the binary encoding that the log uses. A
-// connection starts with `hello` and an `acceptance` in each direction. The golden bytes are in
+// connection starts with an `introduction` and an `acceptance` in each direction. The golden bytes are in
 // server/test/net/frames_test.cpp.
 
 #include "protocol/added_field.hpp"
 #include "protocol/messages.hpp"
 #include "protocol/validation.hpp"
 #include "server/cluster/cluster_link.hpp"
+#include "server/cluster/identity_guard.hpp"
 #include "server/cluster/messages.hpp"
 #include "server/cluster/rejoin.hpp"
 #include "server/cluster/shards/shard_messages.hpp"
@@ -25,6 +26,7 @@ namespace troupe::peer {
 
 inline constexpr std::uint32_t peer_protocol_version = 8;
 
+/// Begins each kind of handshake. It is nested in those frames, so it cannot take an added field.
 struct hello {
   std::uint32_t version = 0;
   std::string cluster;
@@ -37,8 +39,14 @@ struct hello {
   replica_id receiver = no_replica; ///< any other node rejects the hello; `no_replica`: any member may accept
   std::string receiver_name = {};   ///< decides instead for a sender that knows no ids yet; may be empty
   bool operator==(const hello&) const = default;
-  TROUPE_CODED_FIELDS("hello", 1, version, cluster, id, name, port, host, group, bound_host, receiver,
-                      receiver_name);
+  TROUPE_FIELDS("hello", version, cluster, id, name, port, host, group, bound_host, receiver, receiver_name);
+};
+/// The `hello` of a member, and the reply to an `identify_request`.
+struct introduction {
+  hello sender;
+  encoding::added<1, cluster::incarnation_id> incarnation = {};
+  encoding::added<2, duration> uptime = {};
+  TROUPE_CODED_FIELDS("introduction", 1, sender, incarnation, uptime);
 };
 struct raft_frame {
   peer_message message;
@@ -51,13 +59,24 @@ struct router_frame {
 /// Accepts a `hello`. Its sender may have dialed several addresses at once, so it replies in kind on the one
 /// connection that it keeps. Only then does that connection replace the previous one.
 struct acceptance {
-  TROUPE_CODED_FIELDS("acceptance", 14);
+  encoding::added<1, cluster::incarnation_id> incarnation = {}; ///< of the node that was dialed
+  TROUPE_CODED_FIELDS("acceptance", 14, incarnation);
 };
 /// Rejects a `hello`. It is the last frame on the connection.
 struct rejection {
   std::string reason;
   bool is_final = false; ///< the receiver must not retry
-  TROUPE_CODED_FIELDS("rejection", 4, reason, is_final);
+  /// Set if another process is running with the receiver's identity. The one that started later is the copy.
+  encoding::added<1, duration> rival_uptime = {};
+  encoding::added<2, bool> is_about_identity = {}; ///< the receiver has reached the node that it wanted
+  TROUPE_CODED_FIELDS("rejection", 4, reason, is_final, rival_uptime, is_about_identity);
+};
+/// Sent against the flow of a connection when another process claims the identity of its sender, which proves
+/// that it is running by sending the frame back. Only for a node that has announced an incarnation.
+struct identity_challenge {
+  cluster::incarnation_id claimant = 0;
+  duration uptime{0}; ///< filled in by the node that answers
+  TROUPE_CODED_FIELDS("identity_challenge", 29, claimant, uptime);
 };
 /// Where the sender is connected to a third node. Both addresses are HOST:PORT, or empty if unknown.
 struct peer_location {
@@ -79,7 +98,8 @@ struct echo {
 /// Sent instead of `hello` by a node that has lost data. The receiver sends one `rejoin_response` and closes.
 struct rejoin_request {
   hello sender; ///< with its old id
-  TROUPE_CODED_FIELDS("rejoin_request", 11, sender);
+  encoding::added<1, cluster::incarnation_id> incarnation = {};
+  TROUPE_CODED_FIELDS("rejoin_request", 11, sender, incarnation);
 };
 /// The reply to a `hello` from a node that was rolled back to before its last change of id.
 struct superseded {
@@ -93,7 +113,8 @@ struct bootstrap_hello {
   cluster::bootstrap_request request;
   TROUPE_CODED_FIELDS("bootstrap_hello", 20, sender, request);
 };
-/// Sent instead of `hello` to learn who listens at an address. The receiver sends its `hello` and closes.
+/// Sent instead of `hello` to learn who listens at an address. The receiver sends its `introduction` and
+/// closes.
 struct identify_request {
   hello sender;
   TROUPE_CODED_FIELDS("identify_request", 26, sender);
@@ -101,8 +122,8 @@ struct identify_request {
 /// Sent instead of `hello` by a node of another shard. The receiver replies in kind, or with a `rejection`.
 /// The connection then carries a `shard_message` in each frame.
 struct shard_hello {
-  hello sender;                    ///< its cluster is its shard
-  std::uint64_t incarnation = 0;   ///< random; it changes when the sender restarts
+  hello sender; ///< its cluster is its shard
+  cluster::incarnation_id incarnation = 0;
   std::string receiver_shard = {}; ///< a node of any other shard rejects the hello; empty: any may accept
   TROUPE_CODED_FIELDS("shard_hello", 28, sender, incarnation, receiver_shard);
 };
@@ -113,11 +134,11 @@ struct compressed_chunk {
   snapshot_chunk chunk;
   TROUPE_CODED_FIELDS("compressed_chunk", 27, chunk);
 };
-using frame =
-    std::variant<hello, raft_frame, router_frame, acceptance, rejection, cluster::status_report,
-                 cluster::record_request, cluster::record_response, peer_addresses, echo, state_checksum,
-                 rejoin_request, cluster::rejoin_response, superseded, bootstrap_hello,
-                 cluster::bootstrap_response, identify_request, compressed_chunk, shard_hello>;
+using frame = std::variant<introduction, raft_frame, router_frame, acceptance, rejection,
+                           cluster::status_report, cluster::record_request, cluster::record_response,
+                           peer_addresses, echo, state_checksum, rejoin_request, cluster::rejoin_response,
+                           superseded, bootstrap_hello, cluster::bootstrap_response, identify_request,
+                           compressed_chunk, shard_hello, identity_challenge>;
 
 using frame_length = std::uint32_t;
 /// Large enough for a log entry with the largest command.

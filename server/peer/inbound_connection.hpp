@@ -30,6 +30,8 @@ class tcp_transport::inbound_connection : public framed_connection<inbound_conne
       stream_->close();
     if (probe_)
       probe_->cancel();
+    if (check_)
+      check_->cancel();
   }
   bool is_unauthenticated() const { return peer_id_ == no_replica; }
 
@@ -38,12 +40,18 @@ class tcp_transport::inbound_connection : public framed_connection<inbound_conne
     send(reply);
   }
 
+  /// A host that has restarted resets the connection instead of answering.
+  void challenge(cluster::incarnation_id claimant) {
+    if (!is_writing())
+      send(identity_challenge{claimant});
+  }
+
  private:
   friend framed_connection;
 
   bool on_read(boost::system::error_code error, std::size_t bytes) {
     std::uint64_t messages = 0;
-    for (; !is_closed_; ++messages) {
+    for (; !is_closed_ && !check_; ++messages) {
       auto message = frames_.next(is_unauthenticated() ? max_handshake_frame_bytes : max_frame_bytes);
       if (!message)
         break;
@@ -55,13 +63,15 @@ class tcp_transport::inbound_connection : public framed_connection<inbound_conne
       transport_.callbacks_.on_events(std::exchange(events_, {}));
     if (auto* const outbound = transport_.find_outbound(peer_id_))
       outbound->record_received(messages, bytes);
+    if (messages > 0 && !is_unauthenticated() && !is_closed_)
+      guard_->on_heard(steady_now());
     if (!frames_.error().empty() && !is_closed_) {
       log("closed", frames_.error());
       close();
     }
     if (error || is_closed_)
-      on_closed();
-    return !is_closed_;
+      on_closed(is_end_of_stream(error));
+    return !is_closed_ && !check_;
   }
   /// The IP address that the connection comes from; empty if it has closed.
   std::string source_host() const {
@@ -165,16 +175,47 @@ class tcp_transport::inbound_connection : public framed_connection<inbound_conne
              std::function<void(const std::string&)> on_done) {
     sender.receiver_name.clear(); // as in its reply
     probe_ = transport_.make_exchange({address, sender.name}, timeout);
-    probe_->start<hello>(
+    probe_->start<introduction>(
         identify_request{transport_.make_hello()},
-        [self = shared_from_this(), sender, done = std::move(on_done)](peer_exchange::result<hello> result) {
-          if (const auto* const found = std::get_if<hello>(&result))
-            return done(*found == sender ? "" : fmt::format("another node, {}, answers there", found->name));
-          done(std::get<std::string>(result));
+        [self = shared_from_this(), sender, done = std::move(on_done)](const auto& result) {
+          const auto* const found = std::get_if<introduction>(&result);
+          if (found == nullptr)
+            return done(std::get<std::string>(result));
+          const auto& other = found->sender;
+          done(other == sender ? "" : fmt::format("another node, {}, answers there", other.name));
         });
   }
-  bool is_former_member(replica_id id) const {
-    return id <= transport_.last_id_ && !transport_.find_member(id);
+  /// Continues with `on_admitted`, unless another process may have the sender's identity. Nothing is read
+  /// until that is decided.
+  void admit(identity_claim claim, std::function<void()> on_admitted) {
+    guard_ = claim.guard;
+    incarnation_ = claim.claim.incarnation;
+    if (claim.is_admitted())
+      return on_admitted();
+    check_ = std::make_shared<identity_check>(
+        std::move(claim),
+        [this, self = shared_from_this(), next = std::move(on_admitted)](std::optional<rejection> rejected) {
+          check_ = nullptr;
+          rejected ? reject(std::move(*rejected)) : next();
+          if (!events_.empty())
+            transport_.callbacks_.on_events(std::exchange(events_, {}));
+          if (!is_closed_)
+            read();
+        });
+    check_->start(transport_);
+  }
+  /// Like `admit`, for a node of this cluster.
+  void admit_member(const hello& sender, cluster::incarnation_id incarnation,
+                    std::function<void()> on_admitted) {
+    auto claim = transport_.claim_of(sender, incarnation, address_);
+    if (!claim.is_admitted() && claim.guard->can_challenge())
+      transport_.inbound_.at(sender.id)->challenge(incarnation);
+    admit(std::move(claim), [this, id = sender.id, next = std::move(on_admitted)] {
+      if (const auto previous = transport_.inbound_.find(id);
+          previous != transport_.inbound_.end() && previous->second->incarnation_ != incarnation_)
+        previous->second->close();
+      next();
+    });
   }
   /// A sender that has a successor was restarted from a stale data directory, or replaced by a join request
   /// from a time when its volume was missing.
@@ -182,7 +223,7 @@ class tcp_transport::inbound_connection : public framed_connection<inbound_conne
     if (const auto* const successor =
             cluster::find_successor(transport_.members_, {sender.id, sender.name, peer_address(sender)}))
       return reply_and_close(superseded{successor->id});
-    reject("this node was removed from the cluster", true);
+    reject(rejection{"this node was removed from the cluster", true});
   }
 
   // ---- the frames of the handshake. Any other one closes the connection.
@@ -202,8 +243,10 @@ class tcp_transport::inbound_connection : public framed_connection<inbound_conne
       return close();
     if (!authenticate(sender))
       return;
-    transport_.rejoining_[sender.id] = weak_from_this();
-    events_.emplace_back(cluster::rejoin_requested{{sender.id, sender.name, address_}});
+    admit_member(sender, request.incarnation.value, [this, sender] {
+      transport_.rejoining_[sender.id] = weak_from_this();
+      events_.emplace_back(cluster::rejoin_requested{{sender.id, sender.name, address_}});
+    });
   }
 
   void on_handshake(const bootstrap_hello& received) {
@@ -228,7 +271,7 @@ class tcp_transport::inbound_connection : public framed_connection<inbound_conne
 
   void on_handshake(const identify_request& request) {
     if (verify_sender(request.sender))
-      reply_and_close(transport_.make_hello());
+      reply_and_close(transport_.make_introduction());
   }
 
   void on_handshake(const shard_hello& received) {
@@ -244,32 +287,41 @@ class tcp_transport::inbound_connection : public framed_connection<inbound_conne
       return reject(transport_.self_.name + " does not run with --topology sharded");
     if (auto reason = transport_.shards_->refusal(received); !reason.empty())
       return reject(std::move(reason));
-    is_closed_ = true;
-    transport_.shards_->accept(received, address_, std::move(stream_));
+    admit(transport_.shards_->claim_of(received, address_), [this, received] {
+      is_closed_ = true;
+      transport_.shards_->accept(received, address_, std::move(stream_));
+    });
   }
 
-  void on_handshake(const hello& sender) {
+  void on_handshake(const introduction& received) {
+    const auto& sender = received.sender;
     if (!learn_address(sender) || sender.id == no_replica)
       return close();
     sender_ = sender;
     if (!authenticate(sender))
       return;
-    if (is_former_member(sender.id))
+    if (transport_.is_former_member(sender.id))
       return reject_former_member(sender);
-    // Also if it wants another node: this may be the only way to learn where the sender has moved.
-    transport_.outbound_to(sender.id).on_hello(sender.name, address_, address_hint(sender));
-    if (verify_receiver(sender))
-      send(acceptance{});
+    admit_member(sender, received.incarnation.value, [this, sender] {
+      if (transport_.is_former_member(sender.id)) // removed during the check
+        return reject_former_member(sender);
+      // Also if it wants another node: this may be the only way to learn where the sender has moved.
+      transport_.outbound_to(sender.id).on_hello(sender.name, address_, address_hint(sender));
+      if (verify_receiver(sender))
+        send(acceptance{{transport_.incarnation_}});
+    });
   }
   void on_handshake(const acceptance&) {
-    if (!sender_ || is_former_member(sender_->id))
+    if (!sender_ || transport_.is_former_member(sender_->id) || !guard_->is_admitted(incarnation_))
       return close();
     peer_id_ = sender_->id;
     transport_.close_seed_connections();
     deadline_timer_.cancel();
     if (const auto previous = std::exchange(transport_.inbound_[peer_id_], shared_from_this()))
       previous->close(); // any frames left on the old connection are stale
-    transport_.outbound_to(peer_id_).retry_now();
+    guard_->on_connected();
+    transport_.outbound_to(peer_id_).on_peer_connected(incarnation_);
+    transport_.check_majority();
   }
 
   // ---- the frames after the handshake. Any other one closes the connection.
@@ -301,9 +353,15 @@ class tcp_transport::inbound_connection : public framed_connection<inbound_conne
       send(probe);
   }
 
-  void reject(std::string reason, bool is_final = false) {
-    log("rejected", is_final ? "it was removed from the cluster" : reason);
-    reply_and_close(rejection{std::move(reason), is_final});
+  void on_message(const identity_challenge& answer) {
+    const auto now = steady_now();
+    guard_->on_challenge_answered(answer.claimant, now - bounded_uptime(answer.uptime), now);
+  }
+
+  void reject(std::string reason) { reject(rejection{std::move(reason)}); }
+  void reject(rejection reply) {
+    log("rejected", reply.is_final ? "it was removed from the cluster" : reply.reason);
+    reply_and_close(std::move(reply));
   }
   void send(const frame& message) {
     append_frame(send_queue_, message);
@@ -315,22 +373,28 @@ class tcp_transport::inbound_connection : public framed_connection<inbound_conne
     else if (is_closed_)
       stream_->close();
   }
-  void on_closed() {
+  /// @param has_ended  see `identity_guard::on_disconnected`
+  void on_closed(bool has_ended) {
     close();
     deadline_timer_.cancel();
     const auto connection = transport_.inbound_.find(peer_id_);
     if (connection == transport_.inbound_.end() || connection->second.get() != this)
       return;
     transport_.inbound_.erase(connection);
+    if (guard_->is_admitted(incarnation_))
+      guard_->on_disconnected(has_ended);
     transport_.report(cluster::peer_disconnected{peer_id_});
   }
 
   tcp_transport& transport_;
-  std::optional<hello> sender_;             ///< the hello; verified unless the connection is closed
-  replica_id peer_id_ = no_replica;         ///< set once the sender has chosen this connection
-  std::string address_;                     ///< the peer's advertised address
-  std::shared_ptr<peer_exchange> probe_;    ///< null unless this node has connected back
-  std::vector<cluster::link_event> events_; ///< from the current read
+  std::optional<hello> sender_;                    ///< the hello; verified unless the connection is closed
+  replica_id peer_id_ = no_replica;                ///< set once the sender has chosen this connection
+  std::string address_;                            ///< the peer's advertised address
+  std::shared_ptr<peer_exchange> probe_;           ///< null unless this node has connected back
+  std::shared_ptr<identity_check> check_;          ///< null unless the sender waits to be admitted
+  std::shared_ptr<cluster::identity_guard> guard_; ///< of the sender's identity; null until it is verified
+  cluster::incarnation_id incarnation_ = 0;        ///< the sender's
+  std::vector<cluster::link_event> events_;        ///< from the current read
   bool is_closed_ = false;
   asio::steady_timer deadline_timer_;
 };

@@ -4,6 +4,7 @@
 #include "actors/runtime/asio.hpp"
 #include "server/peer/connector.hpp"
 #include "server/peer/framed_connection.hpp"
+#include "server/peer/identity_check.hpp"
 #include "server/peer/tcp_transport.hpp"
 
 #include <algorithm>
@@ -36,12 +37,24 @@ class tcp_transport::outbound_connection final : public framed_connection<outbou
     connector_.add(address, address_kind::advertised);
     connector_.add(hint, address_kind::hint);
   }
-  /// A peer that has restarted must wait neither for the backoff nor for an attempt at its old address.
-  void retry_now() { connector_.retry_now(); }
+  /// Stops dialing an address, unless the peer itself has announced it.
+  void forget_address(const std::string& address) {
+    connector_.forget_unless(
+        [&](const auto& known) { return known != address || known == announced_address_; });
+  }
+  /// A peer that has restarted must wait neither for the backoff, nor for an attempt at its old address, nor
+  /// for a connection to its previous process to time out.
+  void on_peer_connected(cluster::incarnation_id incarnation) {
+    if (incarnation != receiver_incarnation_)
+      disconnect(); // the pending read fails, and reconnects
+    connector_.retry_now();
+  }
   /// Empty until the peer has connected to this node.
   const std::string& announced_address() const { return announced_address_; }
   /// The IP address and port at which the peer has accepted this connection; empty while it is closed.
-  const std::string& endpoint() const { return endpoint_; }
+  std::string endpoint() const { return is_open_ ? last_endpoint_ : std::string(); }
+  /// The same, but it outlasts the connection.
+  const std::string& last_endpoint() const { return last_endpoint_; }
 
   void send(const frame& message) {
     const auto bytes = encoding::encoded_size(message);
@@ -57,7 +70,7 @@ class tcp_transport::outbound_connection final : public framed_connection<outbou
     write();
   }
   /// Measures the round-trip time.
-  void send_echo() { send(echo{now()}); }
+  void send_echo() { send(echo{steady_now()}); }
 
   /// Counters for both directions. The inbound connection updates them through `record_received`.
   const cluster::traffic_stats& traffic() const { return traffic_; }
@@ -74,8 +87,6 @@ class tcp_transport::outbound_connection final : public framed_connection<outbou
  private:
   friend framed_connection;
 
-  static instant now() { return {std::chrono::steady_clock::now().time_since_epoch()}; }
-
   std::shared_ptr<peer_exchange> make_exchange(const host_port& address, std::size_t attempt) override {
     const auto timeout = transport_.peer_timeout_;
     return transport_.make_exchange({address, expected_name(), timeout - 1s, attempt,
@@ -83,14 +94,21 @@ class tcp_transport::outbound_connection final : public framed_connection<outbou
                                     timeout + 15s);
   }
   frame make_request() const override {
-    auto self = transport_.make_hello();
-    self.receiver = peer_id_;
-    self.receiver_name = expected_name();
-    return transport_.on_rejoin_response_ ? frame(rejoin_request{self}) : frame(self);
+    auto self = transport_.make_introduction();
+    self.sender.receiver = peer_id_;
+    self.sender.receiver_name = expected_name();
+    return transport_.on_rejoin_response_ ? frame(rejoin_request{self.sender, self.incarnation})
+                                          : frame(self);
   }
-  void on_connected(const candidate& reached, std::unique_ptr<net::stream> established) override {
+  bool is_peer_connected() const { return transport_.inbound_.contains(peer_id_); }
+  bool is_peer(const acceptance& reply) const override {
+    return !is_peer_connected() || transport_.guard_of(peer_id_)->is_admitted(reply.incarnation.value);
+  }
+  void on_connected(const candidate& reached, const acceptance& reply,
+                    std::unique_ptr<net::stream> established) override {
+    receiver_incarnation_ = reply.incarnation.value;
     boost::system::error_code ignored; // the first read reports it
-    endpoint_ = net::format_endpoint(established->socket().remote_endpoint(ignored));
+    last_endpoint_ = net::format_endpoint(established->socket().remote_endpoint(ignored));
     if (reached.kind == address_kind::hint)
       log_hint(reached.address);
     connector_.forget_unless([&](const std::string& address) {
@@ -108,15 +126,20 @@ class tcp_transport::outbound_connection final : public framed_connection<outbou
   }
   void on_declined(const candidate& reached, const frame& reply) override {
     const auto* const rejected = std::get_if<rejection>(&reply);
+    if (rejected && !rejected->is_final)
+      on_failure(reached, "rejected: " + rejected->reason);
+    if (const auto* const response = std::get_if<cluster::rejoin_response>(&reply);
+        response && transport_.on_rejoin_response_)
+      return transport_.on_rejoin_response_(*response);
+    // A peer that turns this node away does not send to it. While it does, a copy of it has answered.
+    if (is_peer_connected())
+      return;
     if (rejected && rejected->is_final)
       transport_.report(cluster::from_peer{peer_id_, cluster::removed_notice{rejected->reason}});
     else if (rejected)
-      on_failure(reached, "rejected: " + rejected->reason);
+      transport_.on_rejected(*rejected);
     else if (const auto* const notice = std::get_if<superseded>(&reply))
       transport_.report(cluster::id_superseded{notice->current_id});
-    else if (const auto* const response = std::get_if<cluster::rejoin_response>(&reply);
-             response && transport_.on_rejoin_response_)
-      transport_.on_rejoin_response_(*response);
   }
   /// Hints are expected to go out of date, so only the failures of advertised addresses are logged.
   void on_failure(const candidate& tried, const std::string& error) override {
@@ -150,14 +173,16 @@ class tcp_transport::outbound_connection final : public framed_connection<outbou
     return peer_id_ == no_replica ? "a contact" : describe_node(peer_id_, expected_name());
   }
 
-  /// The peer sends only `echo` frames on an open connection.
+  /// The peer sends only `echo` and `identity_challenge` frames on an open connection.
   bool on_read(boost::system::error_code error, std::size_t) {
     if (is_closed_)
       return false;
     while (const auto response = frames_.next(max_handshake_frame_bytes))
       if (const auto* const echoed = std::get_if<echo>(&*response))
-        traffic_.round_trip = now() - echoed->sent_at;
-    if (!error && frames_.error().empty())
+        traffic_.round_trip = steady_now() - echoed->sent_at;
+      else if (const auto* const challenge = std::get_if<identity_challenge>(&*response))
+        send(identity_challenge{challenge->claimant, transport_.uptime()});
+    if (is_open_ && !error && frames_.error().empty())
       return true;
     disconnect();
     connector_.reconnect();
@@ -181,7 +206,6 @@ class tcp_transport::outbound_connection final : public framed_connection<outbou
   void disconnect() {
     if (std::exchange(is_open_, false))
       stream_->close();
-    endpoint_.clear();
     std::string().swap(send_queue_); // these frames must not reach the next connection
     traffic_.dropped_messages += std::exchange(queued_messages_, 0);
   }
@@ -190,7 +214,8 @@ class tcp_transport::outbound_connection final : public framed_connection<outbou
   replica_id peer_id_;
   std::string announced_name_, announced_address_;
   connector connector_;
-  std::string endpoint_;
+  std::string last_endpoint_;
+  cluster::incarnation_id receiver_incarnation_ = 0; ///< of the process at that endpoint
   std::uint64_t queued_messages_ = 0, writing_messages_ = 0;
   cluster::traffic_stats traffic_;
   bool is_open_ = false;

@@ -1,6 +1,7 @@
 #include "server/peer/shard_connection.hpp"
 
 #include "server/peer/frames.hpp"
+#include "server/peer/identity_check.hpp"
 
 namespace troupe::peer {
 
@@ -60,10 +61,11 @@ bool shard_connection::on_read(boost::system::error_code error, std::size_t) {
   if (!messages.empty()) {
     if (phase_ == phase::starting)
       open();
-    owner_.on_received(std::move(messages));
+    owner_.on_received(*this, std::move(messages));
   }
   if (!error && frames_.error().empty())
     return true;
+  has_ended_ = is_end_of_stream(error);
   end(frames_.error());
   return false;
 }

@@ -15,7 +15,7 @@ class shard_connection : public framed_connection<shard_connection> {
     /// `can_send` has become true.
     virtual void on_opened(shard_connection& source) = 0;
     /// Receives the messages of one read.
-    virtual void on_received(std::vector<cluster::link_event> messages) = 0;
+    virtual void on_received(shard_connection& source, std::vector<cluster::link_event> messages) = 0;
     /// @param violation  what was wrong with a frame; empty if the connection has ended otherwise
     virtual void on_closed(shard_connection& source, const std::string& violation) = 0;
 
@@ -24,7 +24,7 @@ class shard_connection : public framed_connection<shard_connection> {
   };
   struct remote_node {
     cluster::shard_contact contact; ///< complete
-    std::uint64_t incarnation = 0;
+    cluster::incarnation_id incarnation = 0;
     std::string dialed_address = {}; ///< empty if the node has opened the connection
   };
 
@@ -39,6 +39,8 @@ class shard_connection : public framed_connection<shard_connection> {
 
   const remote_node& remote() const { return remote_; }
   bool can_send() const { return phase_ == phase::open; }
+  /// Whether the other host has closed the connection in good order.
+  bool has_ended() const { return has_ended_; }
 
  private:
   friend framed_connection;
@@ -62,6 +64,7 @@ class shard_connection : public framed_connection<shard_connection> {
   phase phase_ = phase::starting;
   std::chrono::milliseconds idle_time_;
   asio::steady_timer idle_timer_;
+  bool has_ended_ = false;
   bool was_used_ = false; ///< since the idle timer was set
 };
 

@@ -2,8 +2,6 @@
 
 #include "server/peer/frames.hpp"
 
-#include <random>
-
 namespace troupe::peer {
 
 namespace {
@@ -12,11 +10,6 @@ constexpr duration min_shard_backoff = std::chrono::milliseconds(50);
 constexpr duration max_shard_backoff = std::chrono::milliseconds(500);
 /// Both ends may have dialed, by name and by address. Any more have failed unnoticed, or are hostile.
 constexpr std::ptrdiff_t max_connections_per_node = 4;
-
-std::uint64_t random_incarnation() {
-  std::random_device random;
-  return std::uniform_int_distribution<std::uint64_t>()(random);
-}
 
 bool leads_to(const shard_connection::remote_node& remote, const cluster::shard_contact& wanted) {
   if (!wanted.shard.empty() && wanted.shard != remote.contact.shard)
@@ -41,19 +34,22 @@ struct shard_link::dial {
   ~dial() {
     if (exchange)
       exchange->cancel();
+    if (check)
+      check->cancel();
   }
 
   cluster::shard_contact to;
-  std::string queue;                       ///< encoded frames
-  std::shared_ptr<peer_exchange> exchange; ///< null during the backoff
+  std::string queue;                        ///< encoded frames
+  std::shared_ptr<peer_exchange> exchange;  ///< null during the backoff
+  std::shared_ptr<identity_check> check;    ///< of the process that has replied
+  std::unique_ptr<net::stream> established; ///< null unless that check is in progress
   asio::steady_timer timer;
   duration backoff = min_shard_backoff;
 };
 
 shard_link::shard_link(tcp_transport& transport, tcp_transport::callbacks handlers,
                        const shard_link_limits& limits, std::chrono::seconds peer_timeout)
-    : transport_(transport), callbacks_(std::move(handlers)), limits_(limits), peer_timeout_(peer_timeout),
-      incarnation_(random_incarnation()) {}
+    : transport_(transport), callbacks_(std::move(handlers)), limits_(limits), peer_timeout_(peer_timeout) {}
 
 shard_link::~shard_link() {
   for (const auto& connection : connections_)
@@ -61,7 +57,7 @@ shard_link::~shard_link() {
 }
 
 shard_hello shard_link::make_hello(const cluster::shard_contact& receiver) const {
-  shard_hello self{transport_.make_hello(), incarnation_, receiver.shard};
+  shard_hello self{transport_.make_hello(), transport_.incarnation(), receiver.shard};
   self.sender.receiver_name = receiver.node;
   return self;
 }
@@ -71,10 +67,43 @@ void shard_link::log_rarely(const std::string& line) {
     callbacks_.log(line);
 }
 
+// ---- identities
+
+shard_link::known_node& shard_link::node_of(const std::string& shard, const std::string& name) {
+  // Only years of changes, or a hostile peer, leave this many. The next statuses restore those that matter.
+  if (nodes_.size() >= 8 * shard_link_limits{}.connections)
+    nodes_.clear();
+  return nodes_[{shard, name}];
+}
+
+void shard_link::learn_addresses(const cluster::shard_status& status) {
+  for (const auto& condition : status.nodes)
+    if (const auto& node = condition.node; parse_host_port(node.peer_address))
+      node_of(status.state.name, node.name).address = node.peer_address;
+}
+
+identity_claim shard_link::claim_of(const shard_hello& request, const std::string& address) {
+  const auto& sender = request.sender;
+  const auto& known = node_of(sender.cluster, sender.name);
+  identity_claim result{
+      sender, {request.incarnation, address != known.address}, known.guard, {known.address}};
+  if (known.guard->is_protected(steady_now())) // its name may lead to the claimant by now
+    result.addresses.insert(known.endpoint);
+  if (known.address.empty()) // it may be a copy that runs under another name
+    for (const auto& [key, node] : nodes_)
+      if (key.first == sender.cluster)
+        result.addresses.insert(node.address);
+  return result;
+}
+
 // ---- sending
 
 void shard_link::send(const cluster::to_shard& envelope) {
   const auto& to = envelope.to;
+  // A status goes to every node in the directory, also of a shard that has sent none.
+  if (std::holds_alternative<cluster::shard_status>(envelope.message) && !to.node.empty())
+    if (auto& known = node_of(to.shard, to.node); known.address.empty())
+      known.address = to.address;
   std::string bytes;
   append_shard_frame(bytes, envelope.message);
   if (bytes.size() - sizeof(frame_length) > max_frame_bytes) // the receiver would close the connection
@@ -124,34 +153,53 @@ void shard_link::start_attempt(const dial_ptr& pending) {
   pending->exchange =
       transport_.make_exchange({*address, pending->to.node, peer_timeout_ - std::chrono::seconds(1)},
                                peer_timeout_ + lookup_and_handshake);
-  pending->exchange->start<shard_hello>(
-      make_hello(pending->to),
-      [this, weak = std::weak_ptr(pending)](const peer_exchange::result<shard_hello>& result) {
-        on_reply(weak.lock(), result); // a dial that ends cancels its exchange
-      });
+  pending->exchange->send(make_hello(pending->to),
+                          [this, weak = std::weak_ptr(pending)](const peer_exchange::result<frame>& result) {
+                            on_result(weak.lock(), result); // a dial that ends cancels its exchange
+                          });
 }
 
-void shard_link::on_reply(const dial_ptr& pending, const peer_exchange::result<shard_hello>& result) {
-  const auto* const reply = std::get_if<shard_hello>(&result);
-  if (!reply)
-    return on_failure(pending, std::get<std::string>(result));
+void shard_link::on_result(const dial_ptr& pending, const peer_exchange::result<frame>& result) {
+  const auto* const reply = std::get_if<frame>(&result);
+  if (const auto* const greeting = std::get_if<shard_hello>(reply))
+    return on_reply(pending, *greeting);
+  const auto* const rejected = std::get_if<rejection>(reply);
+  if (rejected == nullptr)
+    return on_failure(pending, reply ? "unexpected response" : std::get<std::string>(result));
+  on_failure(pending, "rejected: " + rejected->reason, rejected->is_about_identity.value);
+  transport_.on_rejected(*rejected);
+}
+
+void shard_link::on_reply(const dial_ptr& pending, const shard_hello& reply) {
   auto established = pending->exchange->release_stream();
-  const auto& sender = reply->sender;
+  const auto& sender = reply.sender;
   if (const auto common_name = established->peer_common_name(); common_name && *common_name != sender.name)
     return on_failure(pending, fmt::format("certificate name mismatch: issued to {}, presented by {}",
                                            *common_name, sender.name));
   const auto advertised = host_port{sender.host, sender.port}.with_defaults({host_part(pending->to.address)});
   shard_connection::remote_node remote{
-      {sender.cluster, sender.name, to_string(advertised)}, reply->incarnation, pending->to.address};
+      {sender.cluster, sender.name, to_string(advertised)}, reply.incarnation, pending->to.address};
   if (sender.cluster.empty() || sender.name.empty() || !parse_host_port(remote.contact.address) ||
       !leads_to(remote, pending->to))
     return on_failure(pending, "wrong node: this is " + describe(remote.contact));
   net::enable_keepalive(established->socket(), peer_timeout_);
-  add_connection(std::move(remote), std::move(established), {});
+  auto claim = claim_of(reply, remote.contact.address);
+  if (claim.is_admitted())
+    return add_connection(std::move(remote), std::move(established), {});
+  pending->established = std::move(established);
+  pending->check =
+      std::make_shared<identity_check>(std::move(claim), [this, weak = std::weak_ptr(pending),
+                                                          remote](const std::optional<rejection>& rejected) {
+        const auto waiting = weak.lock(); // a dial that ends cancels its check
+        auto stream = std::move(waiting->established);
+        rejected ? on_failure(waiting, rejected->reason, true)
+                 : add_connection(remote, std::move(stream), {});
+      });
+  pending->check->start(transport_);
 }
 
-void shard_link::on_failure(const dial_ptr& pending, const std::string& reason) {
-  const bool may_be_running = pending->exchange && pending->exchange->is_unanswered();
+void shard_link::on_failure(const dial_ptr& pending, const std::string& reason, bool has_answered) {
+  const bool may_be_running = has_answered || (pending->exchange && pending->exchange->is_unanswered());
   pending->exchange = nullptr;
   std::string().swap(pending->queue);
   pending->timer.expires_after(
@@ -203,6 +251,13 @@ void shard_link::accept(const shard_hello& request, std::string address,
 void shard_link::add_connection(shard_connection::remote_node remote,
                                 std::unique_ptr<net::stream> established, std::string first_frames) {
   close_outdated(remote);
+  auto& known = node_of(remote.contact.shard, remote.contact.node);
+  known.address = remote.contact.address;
+  boost::system::error_code ignored; // the first read reports it
+  auto endpoint = established->socket().remote_endpoint(ignored);
+  if (remote.dialed_address.empty())
+    endpoint.port(parse_host_port(known.address).value_or(host_port{}).port);
+  known.endpoint = net::format_endpoint(endpoint);
   shard_connection::owner& self = *this;
   const auto added = std::make_shared<shard_connection>(transport_.io(), self, std::move(remote),
                                                         std::move(established), limits_.idle_time);
@@ -238,11 +293,19 @@ void shard_link::on_opened(shard_connection& source) {
   std::erase_if(dials_, is_served);
 }
 
-void shard_link::on_received(std::vector<cluster::link_event> messages) {
+void shard_link::on_received(shard_connection& source, std::vector<cluster::link_event> messages) {
+  const auto& sender = source.remote().contact;
+  node_of(sender.shard, sender.node).guard->on_heard(steady_now());
+  for (const auto& event : messages)
+    if (const auto* const status =
+            std::get_if<cluster::shard_status>(&std::get<cluster::from_shard>(event).message))
+      learn_addresses(*status);
   callbacks_.on_events(std::move(messages));
 }
 
 void shard_link::on_closed(shard_connection& source, const std::string& violation) {
+  const auto& sender = source.remote().contact;
+  node_of(sender.shard, sender.node).guard->on_disconnected(source.has_ended());
   if (!violation.empty())
     log_rarely(fmt::format("closed the connection to {}: {}", describe(source.remote().contact), violation));
   std::erase_if(connections_, [&](const auto& open) { return open.get() == &source; });

@@ -6,6 +6,7 @@
 #include "server/peer/shard_link.hpp"
 
 #include <algorithm>
+#include <random>
 #include <utility>
 
 namespace troupe::peer {
@@ -15,12 +16,17 @@ namespace {
 constexpr duration seed_interval = 2s;
 constexpr duration first_seed_delay = 500ms; // gives the peers time to connect at their old addresses
 
+cluster::incarnation_id random_incarnation() {
+  std::random_device random;
+  return std::uniform_int_distribution<cluster::incarnation_id>(1)(random);
+}
+
 } // namespace
 
 tcp_transport::tcp_transport(asio::io_context& io, asio::ssl::context* tls, callbacks handlers,
                              resolver::lookup_function lookup)
-    : io_(io), tls_(tls), callbacks_(std::move(handlers)), resolver_(io, std::move(lookup)), seed_timer_(io) {
-}
+    : io_(io), incarnation_(random_incarnation()), started_at_(steady_now()), tls_(tls),
+      callbacks_(std::move(handlers)), resolver_(io, std::move(lookup)), seed_timer_(io) {}
 
 tcp_transport::~tcp_transport() {
   listeners_.clear();
@@ -127,14 +133,64 @@ std::string tcp_transport::describe_node(replica_id id, const std::string& name)
   return name.empty() ? "node " + to_string(id) : fmt::format("{} (id {})", name, to_string(id));
 }
 
-void tcp_transport::add_member_addresses(const cluster::peer_info& member) {
-  if (member.id == self_.id)
-    return;
-  if (!member.address.empty())
-    outbound_to(member.id).add_address(member.address, address_kind::advertised);
+/// If the list places a member elsewhere than the log does, this node may be a copy that the list is meant to
+/// keep apart from its original. But the list may also be out of date, or ahead of a move. So the address in
+/// the log is dialed only as a last resort, and never once this node has met a majority: from then on, copies
+/// have terms and entries of their own.
+std::set<std::string> tcp_transport::addresses_of(const cluster::peer_info& member) const {
+  std::set<std::string> addresses;
   for (const auto& contact : contacts_)
     if (contact.name == member.name)
-      outbound_to(member.id).add_address(contact.address, address_kind::advertised);
+      addresses.insert(contact.address);
+  if (!member.address.empty() && (addresses.empty() || search_ == search_phase::all_addresses))
+    addresses.insert(member.address);
+  return addresses;
+}
+
+void tcp_transport::add_member_addresses(const cluster::peer_info& member) {
+  if (member.id != self_.id)
+    for (const auto& address : addresses_of(member))
+      outbound_to(member.id).add_address(address, address_kind::advertised);
+}
+
+/// The nodes that it has met tell this one where the others are.
+void tcp_transport::check_majority() {
+  if (search_ == search_phase::has_met_majority ||
+      2 * (inbound_.size() + 1) <= std::max(members_.size(), contacts_.size()))
+    return;
+  search_ = search_phase::has_met_majority;
+  for (const auto& member : members_)
+    if (auto* const outbound = find_outbound(member.id);
+        outbound != nullptr && !addresses_of(member).contains(member.address))
+      outbound->forget_address(member.address);
+}
+
+const std::shared_ptr<cluster::identity_guard>& tcp_transport::guard_of(replica_id id) {
+  auto& guard = guards_[id];
+  if (!guard)
+    guard = std::make_shared<cluster::identity_guard>();
+  return guard;
+}
+
+/// @param address  the one that the sender advertises
+identity_claim tcp_transport::claim_of(const hello& sender, cluster::incarnation_id incarnation,
+                                       const std::string& address) {
+  const auto* const found = find_member(sender.id);
+  const auto member = found && !found->name.empty() ? *found : cluster::peer_info{sender.id, sender.name, {}};
+  identity_claim result{sender, {incarnation}, guard_of(sender.id), addresses_of(member)};
+  if (const auto* const outbound = find_outbound(sender.id)) {
+    result.addresses.insert(outbound->announced_address());
+    if (result.guard->is_protected(steady_now())) // its name may lead to the claimant by now
+      result.addresses.insert(outbound->last_endpoint());
+  }
+  result.claim.has_moved = address != member.address && !result.addresses.contains(address);
+  return result;
+}
+
+/// A cluster of copies takes the original for the newcomer, so a rejection alone must not end this node.
+void tcp_transport::on_rejected(const rejection& reply) const {
+  if (reply.rival_uptime.value > uptime() && on_original_found_)
+    on_original_found_();
 }
 
 void tcp_transport::use_contacts(std::vector<cluster::listed_member> contacts) {
@@ -150,6 +206,11 @@ void tcp_transport::schedule_seed_query(duration delay) {
       return;
     if (inbound_.empty() && seed_connections_.empty())
       connect_to_contacts();
+    if (search_ == search_phase::listed_addresses) {
+      search_ = search_phase::all_addresses;
+      for (const auto& member : members_)
+        add_member_addresses(member);
+    }
     schedule_seed_query(seed_interval);
   });
 }
@@ -170,6 +231,7 @@ void tcp_transport::add_seed_connection(const std::string& address) {
 
 void tcp_transport::request_rejoin(const std::vector<cluster::peer_info>& peers, rejoin_handler on_response) {
   on_rejoin_response_ = std::move(on_response);
+  search_ = search_phase::all_addresses;
   for (const auto& peer : peers)
     add_member_addresses(peer);
 }
@@ -243,6 +305,10 @@ hello tcp_transport::make_hello() const {
   return self;
 }
 
+introduction tcp_transport::make_introduction() const { return {make_hello(), {incarnation_}, {uptime()}}; }
+
+duration tcp_transport::uptime() const { return steady_now() - started_at_; }
+
 std::shared_ptr<peer_exchange> tcp_transport::make_exchange(dialer::target peer,
                                                             std::chrono::seconds timeout) {
   return std::make_shared<peer_exchange>(io_, resolver_, std::make_shared<dialer>(io_, tls_, std::move(peer)),
@@ -257,24 +323,21 @@ std::map<replica_id, cluster::traffic_stats> tcp_transport::traffic() const {
 }
 
 void tcp_transport::set_peers(const std::vector<cluster::peer_info>& members) {
-  for (const auto& previous : members_) {
-    const bool is_member = std::any_of(members.begin(), members.end(),
-                                       [&](const auto& member) { return member.id == previous.id; });
-    if (is_member)
-      continue;
-    if (auto* outbound = find_outbound(previous.id))
-      outbound->close();
-    outbound_.erase(previous.id);
-    if (const auto inbound = inbound_.find(previous.id); inbound != inbound_.end())
-      inbound->second->close(); // it connects again, and learns whether it was removed or superseded
-  }
   members_ = members;
+  for (const auto& member : members)
+    last_id_ = std::max(last_id_, member.id);
+  std::erase_if(outbound_, [this](const auto& entry) {
+    if (is_former_member(entry.first))
+      entry.second->close();
+    return is_former_member(entry.first);
+  });
+  for (const auto& [id, inbound] : inbound_)
+    if (is_former_member(id))
+      inbound->close();   // it connects again, and learns whether it was removed or superseded
   if (!contacts_.empty()) // two connections to one member would keep replacing each other
     close_seed_connections();
-  for (const auto& member : members) {
-    last_id_ = std::max(last_id_, member.id);
+  for (const auto& member : members)
     add_member_addresses(member);
-  }
 }
 
 } // namespace troupe::peer

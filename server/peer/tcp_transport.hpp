@@ -4,6 +4,7 @@
 
 #include "actors/runtime/asio.hpp"
 #include "server/cluster/cluster_link.hpp"
+#include "server/cluster/identity_guard.hpp"
 #include "server/cluster/rejoin.hpp"
 #include "server/cluster/status_report.hpp"
 #include "server/net/listener.hpp"
@@ -20,6 +21,7 @@
 #include <list>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -28,6 +30,9 @@ namespace troupe::peer {
 class peer_exchange;
 class shard_link;
 struct hello;
+struct identity_claim;
+struct introduction;
+struct rejection;
 
 /// Admits one log line per topic and minute. Unauthenticated peers choose the topics, so those are limited.
 class log_limiter {
@@ -106,8 +111,8 @@ class tcp_transport : public cluster::cluster_link {
   void respond_to_bootstrap(const cluster::bootstrap_response& response) override;
   void set_peers(const std::vector<cluster::peer_info>& members) override;
   std::map<replica_id, cluster::traffic_stats> traffic() const override;
-  /// Sets further addresses to try for the members with these names. They also serve as seeds while this node
-  /// has not learned of its own join. Call before the peers are known.
+  /// Sets the addresses at which to dial the members with these names; see `addresses_of`. They also serve as
+  /// seeds while this node has not learned of its own join. Call before the peers are known.
   void use_contacts(std::vector<cluster::listed_member> contacts);
   /// From now on the transport sends only rejoin requests, repeatedly, to `peers` and to every peer that
   /// connects to it.
@@ -117,8 +122,13 @@ class tcp_transport : public cluster::cluster_link {
   void await_bootstrap(std::function<void(cluster::listed_member)> on_member_seen) {
     on_member_seen_ = std::move(on_member_seen);
   }
+  /// The handler is called when a node reports that an older process has this node's identity.
+  void on_original_found(std::function<void()> handler) { on_original_found_ = std::move(handler); }
+  /// Call with each rejection of a hello of this node.
+  void on_rejected(const rejection& reply) const;
   /// How this node introduces itself.
   hello make_hello() const;
+  cluster::incarnation_id incarnation() const { return incarnation_; }
   /// Prepares a single request to a peer port. It must finish or be cancelled before the transport ends.
   /// @param timeout  the default outlasts the receiver's attempt to connect back
   std::shared_ptr<peer_exchange> make_exchange(dialer::target peer,
@@ -128,10 +138,20 @@ class tcp_transport : public cluster::cluster_link {
  private:
   class outbound_connection;
   class inbound_connection;
+  /// How far this node has come in finding its peers; see `addresses_of`.
+  enum class search_phase : unsigned char { listed_addresses, all_addresses, has_met_majority };
 
   outbound_connection* find_outbound(replica_id id);
   outbound_connection& outbound_to(replica_id id);
   const cluster::peer_info* find_member(replica_id id) const;
+  bool is_former_member(replica_id id) const { return id <= last_id_ && !find_member(id); }
+  introduction make_introduction() const;
+  duration uptime() const;
+  const std::shared_ptr<cluster::identity_guard>& guard_of(replica_id id);
+  identity_claim claim_of(const hello& sender, cluster::incarnation_id incarnation,
+                          const std::string& address);
+  std::set<std::string> addresses_of(const cluster::peer_info& member) const;
+  void check_majority();
   bool is_listed_address(const std::string& address) const;
   void on_member_found(const std::string& name, const std::string& endpoint);
   void log_rarely(const std::string& topic, const std::string& line);
@@ -148,6 +168,11 @@ class tcp_transport : public cluster::cluster_link {
 
   asio::io_context& io_;
   identity self_;
+  const cluster::incarnation_id incarnation_;
+  const instant started_at_;
+  std::function<void()> on_original_found_;
+  std::map<replica_id, std::shared_ptr<cluster::identity_guard>> guards_;
+  search_phase search_ = search_phase::listed_addresses;
   host_port advertised_;
   asio::ssl::context* tls_;
   callbacks callbacks_;

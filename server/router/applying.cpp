@@ -167,8 +167,13 @@ void core::update_loading() {
 /// Called at startup, after a batch of entries, and after a snapshot.
 void core::on_state_changed() {
   context_.gate.on_configuration(state_.configuration());
-  if (context_.is_catching_up)
+  if (context_.is_catching_up) {
     context_.is_catching_up = !context_.has_session() && !state_.cluster().was_removed(context_.self());
+    const auto* const self = state_.cluster().find_by_session(context_.setup.session);
+    if (self != nullptr && self->name != context_.setup.self.name)
+      stop_soon(fmt::format("the name {} belongs to another member: start this node with its own --name, {}",
+                            context_.setup.self.name, self->name));
+  }
   if (!replication_.writes.update_session())
     stop_soon("another node is using this node's identity: was the data directory copied?");
   if (max_pause() != reported_max_pause_) // before a script makes use of a longer timeout

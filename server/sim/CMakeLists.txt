@@ -9,6 +9,7 @@ troupe_library(troupe_server_sim INSTALL PRECOMPILE caf
     forced_recovery.cpp
     job_queue_workload.cpp
     key_workloads.cpp
+    member_copies.cpp
     messaging_workloads.cpp
     random_requests.cpp
     redis_client.cpp

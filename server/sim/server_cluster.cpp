@@ -56,10 +56,22 @@ virtual_cluster_options machine_options(const server_cluster_options& options) {
           .routers_take_time = options.server.scripts_take_time};
 }
 
+virtual_cluster_options without_raft_checks(virtual_cluster_options options) {
+  options.checks_raft = false;
+  return options;
+}
+
+server_cluster_options options_for_copies(const server_cluster& original, std::uint64_t seed) {
+  return {.replicas = original.ids().size(),
+          .seed = seed,
+          .server = original.settings(),
+          .site = original.place()};
+}
+
 } // namespace
 
-server_cluster::server_cluster(const server_cluster_options& options)
-    : virtual_cluster(machine_options(options)), settings_(options.server),
+server_cluster::server_cluster(const server_cluster_options& options, const virtual_cluster_options& machines)
+    : virtual_cluster(machines), settings_(options.server),
       streams_(*this, {options.seed, stream_rng_stream}, options.recorder),
       sockets_(*this, streams_, {options.seed, socket_rng_stream}, options.site), peers_{*this, streams_,
                                                                                          options.site},
@@ -67,6 +79,19 @@ server_cluster::server_cluster(const server_cluster_options& options)
       session_prefix_(options.backup ? "restored-" : options.site.prefix()) {
   network().set_quality(options.network);
   network().set_client_quality(options.client_network);
+}
+
+server_cluster::server_cluster(const server_cluster& original, std::uint64_t seed)
+    : server_cluster(options_for_copies(original, seed),
+                     without_raft_checks(machine_options(options_for_copies(original, seed)))) {
+  machines_ = original.machines_;
+  peers_.last_incarnation = seed; // far from those of the original, and of other copies
+  for (const auto id : ids())
+    change_member(find(id), original.member_of(id));
+}
+
+server_cluster::server_cluster(const server_cluster_options& options)
+    : server_cluster(options, machine_options(options)) {
   for (const auto id : ids()) {
     machines_.push_back(
         {.name = place().name_of(id), .version = settings_.version, .volume = ++volume_count_});
@@ -164,6 +189,12 @@ void server_cluster::remount(replica_id id) {
   machines_.at(id.value).volume = stored.volume;
   machines_.at(id.value).saved_users = stored.saved_users;
   unmounted_.erase(id);
+}
+
+void server_cluster::copy_node(const server_cluster& original, replica_id id) {
+  machines_.at(id.value) = original.machines_.at(id.value);
+  change_member(find(id), original.member_of(id));
+  restore_disk(id, original.copy_disk(id));
 }
 
 void server_cluster::grow() {

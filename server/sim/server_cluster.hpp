@@ -55,10 +55,14 @@ class server_cluster : public virtual_cluster {
  public:
   /// Starts all nodes.
   explicit server_cluster(const server_cluster_options& options);
+  /// Machines like those of `original`, for `copy_node`. None is started, and Raft's invariants are not
+  /// checked.
+  server_cluster(const server_cluster& original, std::uint64_t seed);
   ~server_cluster() override { crash_all(); }
 
   virtual_network& network() { return streams_.links(); }
   stream_network& streams() { return streams_; }
+  peer_connections& peers() { return peers_; }
   virtual_sockets& sockets() { return sockets_; }
   /// Delivers a message from another shard, unless the node does not serve, or is not the one in `to`.
   void receive(replica_id node, const cluster::shard_contact& to, cluster::from_shard message);
@@ -81,6 +85,8 @@ class server_cluster : public virtual_cluster {
   void unmount(replica_id id);
   /// Stops the node and gives it back the directory from before `unmount`.
   void remount(replica_id id);
+  /// Gives a node that is down the directory and the options of the same node of another cluster.
+  void copy_node(const server_cluster& original, replica_id id);
   /// Gives the lone node of `cluster_origin::growth` its list, and restarts it unless it is down.
   void grow();
   /// The node's memory budget has at least this level from now on, also after a restart.
@@ -153,6 +159,8 @@ class server_cluster : public virtual_cluster {
     std::uint64_t volume = 0;
     store::user_table_ptr saved_users;
   };
+
+  server_cluster(const server_cluster_options& options, const virtual_cluster_options& machines);
 
   std::unique_ptr<node_process> make_process(virtual_node& node) override;
   bool on_fatal(virtual_node& node, const std::string& reason) override;

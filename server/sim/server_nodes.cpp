@@ -1,6 +1,7 @@
 #include "server/sim/server_nodes.hpp"
 
 #include "server/router/state_machine.hpp"
+#include "server/sim/member_copies.hpp"
 
 #include <fmt/format.h>
 
@@ -42,7 +43,7 @@ std::string server_nodes::describe_message(replica_id from, replica_id to, std::
 
 bool server_nodes::is_restored() const {
   return !is_repairing() && std::ranges::all_of(quiet_faults_, &task::is_done) &&
-         cluster_.has_full_membership();
+         std::ranges::all_of(copies_, &task::is_done) && cluster_.has_full_membership();
 }
 
 void server_nodes::count_requests(run_result& result) const {
@@ -58,6 +59,8 @@ void server_nodes::inject(const fault& spec, const std::vector<replica_id>& targ
     return cluster_.reset_peer_connection(*cluster_.leader(), target);
   if (spec.kind == fault_kind::reconnect)
     return cluster_.reset_peer_connections(target);
+  if (spec.kind == fault_kind::copy)
+    return copies_.push_back(run_copies(cluster_, targets, {spec.bit, 0}, log_));
   const bool has_peers = cluster_.ids().size() >= 3;
   if (spec.kind == fault_kind::rollback && has_peers)
     return quiet_faults_.push_back(roll_back(spec));

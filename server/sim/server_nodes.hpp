@@ -58,6 +58,7 @@ class server_nodes final : public node_driver {
   bool has_lost_disk_ = false;   ///< while founding
   task repair_;                  ///< the latest; at first, the nodes that have to join
   std::list<task> quiet_faults_; ///< these wait until no other fault is active
+  std::list<task> copies_;
 };
 
 } // namespace troupe::testkit::chaos

@@ -27,6 +27,23 @@ bool is_removed_notice(const peer::frame& message) {
   return router && std::holds_alternative<cluster::removed_notice>(router->message);
 }
 
+/// Returns nullopt for a frame of a handshake.
+std::optional<cluster::link_event> event_of(peer::frame message, replica_id sender,
+                                            const std::string& address) {
+  return std::visit(
+      [&]<class Frame>(Frame& payload) -> std::optional<cluster::link_event> {
+        if constexpr (std::is_same_v<Frame, peer::raft_frame>)
+          return raft::received{sender, std::move(payload.message)};
+        else if constexpr (std::is_same_v<Frame, peer::router_frame>)
+          return cluster::from_peer{sender, std::move(payload.message)};
+        else if constexpr (std::is_constructible_v<cluster::notice, Frame>)
+          return cluster::notice_received{sender, address, std::move(payload)};
+        else
+          return std::nullopt;
+      },
+      message);
+}
+
 } // namespace
 
 std::vector<cluster::listed_member> initial_cluster(const site& place, std::size_t count) {
@@ -42,14 +59,14 @@ std::vector<cluster::listed_member> initial_cluster(const site& place, std::size
 virtual_link::virtual_link(peer_connections& connections, replica_id node, std::string name,
                            callbacks handlers)
     : connections_(connections), cluster_(connections.cluster), node_(node), name_(std::move(name)),
-      callbacks_(std::move(handlers)) {
+      callbacks_(std::move(handlers)), process_{++connections.last_incarnation, cluster_.now()} {
   connections_.links[node_] = this;
 }
 
 virtual_link::~virtual_link() {
   connections_.links.erase(node_);
   for (const auto other : cluster_.ids())
-    disconnect(other);
+    disconnect(other, true);
 }
 
 std::string virtual_link::describe(std::string_view bytes) {
@@ -62,19 +79,25 @@ std::string virtual_link::describe(std::string_view bytes) {
 
 template <class Frame>
 void virtual_link::transmit(replica_id node, Frame message) {
-  if (!cluster_.is_alive(node_) || node == node_ || !connections_.links.contains(node))
+  if (!cluster_.is_alive(node_) || node == node_ || node == no_replica)
     return;
   const peer::frame whole(std::move(message));
   std::string bytes;
   peer::append_frame(bytes, whole);
+  if (connections_.on_frame)
+    connections_.on_frame(node_, node, bytes);
+  if (!connections_.links.contains(node))
+    return;
   auto& outbound = connection(node_, node);
   const auto deliver = [&links = connections_.links, &outbound, &cluster = cluster_, resets = outbound.resets,
-                        member = cluster_.member_of(node_),
+                        member = cluster_.member_of(node_), sender = process_.incarnation,
                         incarnation = cluster_.incarnation(node)](const std::string& data) {
     const auto receiver = links.find(outbound.data.to);
-    if (receiver != links.end() && outbound.resets == resets &&
-        cluster.incarnation(receiver->first) == incarnation)
-      receiver->second->receive(outbound.data.from, member, data);
+    if (receiver == links.end() || outbound.resets != resets ||
+        cluster.incarnation(receiver->first) != incarnation)
+      return;
+    receiver->second->admit(member, sender);
+    receiver->second->receive(outbound.data.from, member, data);
   };
   if (!connections_.network.send(outbound.data, type_of(whole), bytes, deliver))
     disconnect(node);
@@ -112,7 +135,7 @@ void virtual_link::broadcast(const cluster::status_report& status, const state_c
 void virtual_link::greet_empty_node(const cluster::peer_info& peer) {
   for (const auto node : cluster_.ids())
     if (cluster_.member_of(node) == no_replica && peer_address(node) == peer.address)
-      transmit(node, peer::hello{peer::peer_protocol_version, {}, cluster_.member_of(node_), name_});
+      transmit(node, peer::introduction{{peer::peer_protocol_version, {}, cluster_.member_of(node_), name_}});
 }
 
 void virtual_link::request_rejoin(replica_id member) {
@@ -162,14 +185,42 @@ void virtual_link::reject_former_member(replica_id node, replica_id member) {
   transmit(node, peer::router_frame{cluster::removed_notice{"this node was removed from the cluster"}});
 }
 
+/// A node restarts on its own machine, which resets the old connection, and answers the probe itself.
+void virtual_link::admit(replica_id member, cluster::incarnation_id incarnation) {
+  auto& guard = guards_[member];
+  if (!guard.is_admitted(incarnation)) {
+    guard.on_disconnected(false);
+    if (guard.decide({incarnation}, {}, cluster_.now()).outcome !=
+        cluster::identity_guard::verdict::kind::admitted)
+      cluster_.add_violation("a restarted node is admitted at once: " + to_string(member));
+  }
+  guard.on_connected();
+  guard.on_heard(cluster_.now());
+  heard_at_[incarnation] = cluster_.now();
+}
+
+bool virtual_link::has_heard(cluster::incarnation_id sender, instant since) const {
+  const auto found = heard_at_.find(sender);
+  return found != heard_at_.end() && found->second >= since;
+}
+
+void virtual_link::receive_from_copy(replica_id member, const std::string& address, std::string_view bytes) {
+  std::string error;
+  auto message = decode(bytes, error).value();
+  if (const auto* const request = std::get_if<peer::rejoin_request>(&message))
+    callbacks_.on_event(cluster::rejoin_requested{{request->sender.id, request->sender.name, address}});
+  else if (auto event = event_of(std::move(message), member, address))
+    callbacks_.on_event(std::move(*event));
+}
+
 void virtual_link::receive(replica_id node, replica_id member, std::string_view bytes) {
   std::string error;
   auto message = decode(bytes, error);
   if (!message)
     return cluster_.add_violation(
         fmt::format("peer messages are valid: from {}: {}", to_string(member), error));
-  if (const auto* const hello = std::get_if<peer::hello>(&*message))
-    return callbacks_.on_member_seen({hello->name, peer_address(node)});
+  if (const auto* const hello = std::get_if<peer::introduction>(&*message))
+    return callbacks_.on_member_seen({hello->sender.name, peer_address(node)});
   if (const auto* const notice = std::get_if<peer::superseded>(&*message))
     return callbacks_.on_event(cluster::id_superseded{notice->current_id});
   if (const auto* const request = std::get_if<peer::rejoin_request>(&*message)) {
@@ -188,16 +239,8 @@ void virtual_link::receive(replica_id node, replica_id member, std::string_view 
     return callbacks_.on_bootstrap_response(peer_address(node), *response);
   if (is_former_member(member) && !is_removed_notice(*message))
     return reject_former_member(node, member);
-  std::visit(
-      [&]<class Frame>(Frame& payload) {
-        if constexpr (std::is_same_v<Frame, peer::raft_frame>)
-          callbacks_.on_event(raft::received{member, std::move(payload.message)});
-        else if constexpr (std::is_same_v<Frame, peer::router_frame>)
-          callbacks_.on_event(cluster::from_peer{member, std::move(payload.message)});
-        else if constexpr (std::is_constructible_v<cluster::notice, Frame>)
-          callbacks_.on_event(cluster::notice_received{member, peer_address(node), std::move(payload)});
-      },
-      *message);
+  if (auto event = event_of(std::move(*message), member, peer_address(node)))
+    callbacks_.on_event(std::move(*event));
 }
 
 // ---- connections
@@ -209,15 +252,19 @@ peer_connections::connection& virtual_link::connection(replica_id from, replica_
 
 /// The receiver notices after the data in flight. If no packet can reach it, it notices when its keepalive
 /// times out, unless a new connection has replaced this one by then.
-void virtual_link::disconnect(replica_id to) const {
+void virtual_link::disconnect(replica_id to, bool has_ended) const {
   auto& broken = connection(node_, to);
   if (!std::exchange(broken.is_established, false) || cluster_.member_of(node_) == no_replica)
     return;
-  const auto notify = [&links = connections_.links, to, member = cluster_.member_of(node_)] {
-    if (const auto receiver = links.find(to); receiver != links.end())
+  const bool is_noticed = has_power_ && !connections_.network.links().is_cut(node_, to);
+  const auto notify = [&links = connections_.links, to, member = cluster_.member_of(node_),
+                       is_orderly = has_ended && is_noticed] {
+    if (const auto receiver = links.find(to); receiver != links.end()) {
+      receiver->second->guards_[member].on_disconnected(is_orderly);
       receiver->second->callbacks_.on_event(cluster::peer_disconnected{member});
+    }
   };
-  if (has_power_ && !connections_.network.links().is_cut(node_, to))
+  if (is_noticed)
     return connections_.network.after_data(broken.data, notify);
   cluster_.schedule_at(cluster_.now() + stream_network::tcp_timeout,
                        [notify, &broken, generation = broken.generation] {

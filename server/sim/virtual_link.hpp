@@ -1,8 +1,10 @@
 #pragma once
 // The peer connections of simulated servers. Messages travel as the frames of server/peer/frames.hpp.
 // Handshakes and address discovery are not simulated: a message reaches the node that has the receiver's id.
+// Each link does ask its `identity_guard`s; see member_copies.hpp.
 
 #include "server/cluster/cluster_link.hpp"
+#include "server/cluster/identity_guard.hpp"
 #include "server/sim/site.hpp"
 #include "server/sim/stream_network.hpp"
 
@@ -29,6 +31,9 @@ struct peer_connections {
   site place;
   std::map<replica_id, virtual_link*> links{};                            ///< by node
   std::map<std::pair<replica_id, replica_id>, connection> by_endpoints{}; ///< by sending and receiving node
+  cluster::incarnation_id last_incarnation = 0;
+  /// Sees each frame that a node sends, also if the receiving node is down.
+  std::function<void(replica_id from, replica_id to, const std::string& bytes)> on_frame{};
 };
 
 /// Belongs to one incarnation of a node.
@@ -68,6 +73,13 @@ class virtual_link final : public cluster::cluster_link {
   /// From now on, the peers notice a closed connection only by a timeout.
   void lose_power() { has_power_ = false; }
 
+  const cluster::identity_guard::process& process() const { return process_; }
+  cluster::identity_guard& guard_of(replica_id member) { return guards_[member]; }
+  /// Whether a frame of this process has arrived since then.
+  bool has_heard(cluster::incarnation_id sender, instant since) const;
+  /// Precondition: the member's guard has admitted the copy.
+  void receive_from_copy(replica_id member, const std::string& address, std::string_view bytes);
+
   /// The type of the message in an encoded frame.
   static std::string describe(std::string_view bytes);
 
@@ -75,18 +87,22 @@ class virtual_link final : public cluster::cluster_link {
   template <class Frame>
   void transmit(replica_id node, Frame message);
   void receive(replica_id node, replica_id member, std::string_view bytes);
+  void admit(replica_id member, cluster::incarnation_id incarnation);
   void reject_former_member(replica_id node, replica_id member);
   void greet_empty_node(const cluster::peer_info& peer);
   bool is_former_member(replica_id member) const;
   std::string peer_address(replica_id node) const { return connections_.place.peer_address(node); }
   peer_connections::connection& connection(replica_id from, replica_id to) const;
-  void disconnect(replica_id to) const;
+  void disconnect(replica_id to, bool has_ended = false) const;
 
   peer_connections& connections_;
   virtual_cluster& cluster_;
   replica_id node_;
   std::string name_;
   callbacks callbacks_;
+  cluster::identity_guard::process process_;
+  std::map<replica_id, cluster::identity_guard> guards_; ///< by member
+  std::map<cluster::incarnation_id, instant> heard_at_;
   std::vector<cluster::peer_info> peers_;
   std::map<cluster::directory_id, replica_id> bootstrapping_; ///< the nodes that have sent requests
   std::map<replica_id, replica_id> rejoining_;                ///< likewise, by their old ids

@@ -56,6 +56,8 @@ struct virtual_cluster_options {
   bool syncs_in_background = false;
   /// Allows `keep_router_busy`, at the cost of two stack switches for each message.
   bool routers_take_time = false;
+  /// Must be off if the nodes start from directories whose history the checkers have not seen.
+  bool checks_raft = true;
 };
 
 class virtual_cluster {

@@ -32,6 +32,8 @@ replica_view virtual_cluster::view_of(const virtual_node& node, const raft::core
 }
 
 void virtual_cluster::check_start(const virtual_node& node) {
+  if (!options_.checks_raft)
+    return;
   const auto replica = view_of(node, core(node.id));
   checkers_.storage.on_start(replica);
   checkers_.elections.on_start(replica);
@@ -40,13 +42,15 @@ void virtual_cluster::check_start(const virtual_node& node) {
 
 void virtual_cluster::after_step(virtual_node& node, const raft::core& core, const raft::effects& effects) {
   ++steps_;
-  if (auto violation = raft_checker_.observe(core, effects))
-    add_violation(std::move(*violation));
-  const auto replica = view_of(node, core);
-  checkers_.elections.on_step(replica);
-  checkers_.commits.on_step(replica, effects);
-  checkers_.storage.on_step(replica);
-  checkers_.leases.on_step(replica, effects);
+  if (options_.checks_raft) {
+    if (auto violation = raft_checker_.observe(core, effects))
+      add_violation(std::move(*violation));
+    const auto replica = view_of(node, core);
+    checkers_.elections.on_step(replica);
+    checkers_.commits.on_step(replica, effects);
+    checkers_.storage.on_step(replica);
+    checkers_.leases.on_step(replica, effects);
+  }
   if (effects.input_error && on_rejection_)
     on_rejection_(node.id, *effects.input_error);
   if (node.clock_jumped && effects.next_deadline != never)
@@ -56,6 +60,8 @@ void virtual_cluster::after_step(virtual_node& node, const raft::core& core, con
 }
 
 void virtual_cluster::check_message(const virtual_node& node, replica_id to, const peer_message& message) {
+  if (!options_.checks_raft)
+    return;
   const auto replica = view_of(node, core(node.id));
   checkers_.storage.on_send(replica, to, message);
   checkers_.leases.on_send(replica, to, message);

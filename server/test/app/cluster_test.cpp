@@ -193,7 +193,8 @@ TEST_CASE("cluster: idle connections to the peer port do not lock out peers") {
     idle.emplace_back(server.peer_port());
   std::string handshake;
   troupe::peer::append_frame(
-      handshake, troupe::peer::hello{troupe::peer::peer_protocol_version, "ours\r\n", {7}, "beta", 1});
+      handshake,
+      troupe::peer::introduction{{troupe::peer::peer_protocol_version, "ours\r\n", {7}, "beta", 1}});
   redis_client other(server.peer_port());
   other.send(handshake);
   CHECK(other.read_line().find("got ours") != std::string::npos); // the handshake was processed

@@ -168,7 +168,7 @@ TEST_CASE("tls: every listener resumes sessions, and the client certificate stil
   }
   std::string hello;
   troupe::peer::append_frame(
-      hello, troupe::peer::hello{troupe::peer::peer_protocol_version, "another", {7}, "beta", 1});
+      hello, troupe::peer::introduction{{troupe::peer::peer_protocol_version, "another", {7}, "beta", 1}});
   check_resumption(files.context("beta"), server.peer_port(), hello, "got another");
 }
 

@@ -98,6 +98,16 @@ TEST_CASE("members: a delayed join does not replace a member that has restarted 
   CHECK(state.find("beta")->id == replica_id{3});
 }
 
+TEST_CASE("members: from version 4, a node cannot take the name of another") {
+  for (const std::uint32_t version : {3U, 4U}) {
+    cluster::cluster_state state(ids({1, 2}));
+    state.apply({{"first", 0}, 0, cluster::open_session{{1}, "alpha", "", version}});
+    state.apply({{"second", 0}, 0, cluster::open_session{{2}, "beta", "", version}});
+    state.apply({{"third", 0}, 0, cluster::open_session{{2}, "alpha", "second", version}});
+    CHECK(state.find_by_session("third")->name == (version == 3 ? "alpha" : "beta"));
+  }
+}
+
 TEST_CASE("members: the cluster version rises once all support it, and older nodes cannot join") {
   cluster::cluster_state state(ids({1, 2}));
   const auto open = [&](replica_id id, std::uint32_t version) {

@@ -52,9 +52,10 @@ TEST_CASE_FIXTURE(disk_fixture, "formats: both versions read each other's metada
 }
 
 TEST_CASE("formats: both versions read each other's frames") {
-  const peer::rejection today{"reason", true};
-  CHECK(decode_later<peer::rejection>(encode(today)).reason == "reason");
-  const auto bytes = encode(peer::rejection::code) + encode(later<peer::rejection>{today, {7}, {"new"}});
+  using response = cluster::record_response; // it has no added field yet
+  const response today{1, "path", "reason"};
+  CHECK(decode_later<response>(encode(today)).error == "reason");
+  const auto bytes = encode(response::code) + encode(later<response>{today, {7}, {"new"}});
   std::string error;
   const auto decoded = peer::decode_frame(bytes, error);
   REQUIRE(decoded.has_value());

@@ -90,6 +90,15 @@ TEST_CASE_FIXTURE(directory, "lifecycle: without a list, the directory of a node
   CHECK_THROWS_WITH_AS(start(), doctest::Contains("give --initial-cluster"), start_refused);
 }
 
+TEST_CASE_FIXTURE(directory, "lifecycle: a node may be renamed, but not to the name of a peer") {
+  const auto node = serve();
+  node.on_members_changed(files, {{{1}, "a", "a:1"}, {{2}, "b", "b:1"}});
+  SUBCASE("intact") {}
+  SUBCASE("it has lost data") { node.on_data_loss(files, {1}, "evidence"); }
+  CHECK_THROWS_WITH_AS(start(three, "b"), doctest::Contains("belongs to another member"), start_refused);
+  CHECK_NOTHROW(start(three, "c"));
+}
+
 TEST_CASE_FIXTURE(directory, "lifecycle: the last member of a cluster may run alone") {
   const auto node = serve();
   node.on_members_changed(files, {{{1}, "a", "a:1"}, {{2}, "b", "b:1"}});

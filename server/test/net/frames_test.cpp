@@ -70,9 +70,15 @@ std::string compressed_error(std::string data, std::size_t padded_bytes = 0) {
 TEST_CASE("frames: every frame type matches its golden bytes") {
   using peer::router_frame;
   const std::vector<std::pair<peer::frame, std::string>> golden_frames{
-      {peer::hello{2, "c", {3}, "n", 4, "h", 5, "b", {6}, "r"},
+      {peer::introduction{{2, "c", {3}, "n", 4, "h", 5, "b", {6}, "r"}},
        "28000000 01 02000000 0100000063 0300 010000006e 0400 0100000068 05000000 0100000062 0600 0100000072"},
+      {peer::introduction{{2, "c", {3}, "n", 4}, {5}, {duration(6)}},
+       "3f000000 01 02000000 0100000063 0300 010000006e 0400 00000000 00000000 00000000 ffff 00000000 "
+       "01 08000000 0500000000000000 02 08000000 0600000000000000"},
       {peer::acceptance{}, "01000000 0e"},
+      {peer::acceptance{{2}}, "0e000000 0e 01 08000000 0200000000000000"},
+      {peer::identity_challenge{2, duration(3)}, "11000000 1d 0200000000000000 0300000000000000"},
+      {peer::rejection{"w", false, {duration(2)}}, "14000000 04 0100000077 00 01 08000000 0200000000000000"},
       {peer::identify_request{{2, "c", {3}, "n", 4}},
        "25000000 1a 02000000 0100000063 0300 010000006e 0400 00000000 00000000 00000000 ffff 00000000"},
       {peer::raft_frame{timeout_now{{2}}}, "0a000000 02 09 0200000000000000"},

@@ -32,7 +32,7 @@ struct transport_fixture {
     bool accepted = false;
     listener.async_accept(socket, [&](boost::system::error_code) { accepted = true; });
     run_until(accepted);
-    REQUIRE(std::holds_alternative<peer::hello>(next_frame()));
+    REQUIRE(std::holds_alternative<peer::introduction>(next_frame()));
     std::string bytes;
     peer::append_frame(bytes, peer::acceptance{});
     socket.send(asio::buffer(bytes));
@@ -136,7 +136,8 @@ TEST_CASE_FIXTURE(transport_fixture, "tcp transport: a hello of another protocol
   transport.listen("127.0.0.1", 0);
   socket.connect({asio::ip::address_v4::loopback(), transport.port()});
   std::string bytes;
-  peer::append_frame(bytes, peer::hello{peer::peer_protocol_version + 1, "cluster", peer, "beta", 1});
+  peer::append_frame(bytes,
+                     peer::introduction{{peer::peer_protocol_version + 1, "cluster", peer, "beta", 1}});
   socket.send(asio::buffer(bytes));
   const auto reason = std::get<peer::rejection>(next_frame()).reason;
   CHECK_MESSAGE(reason.starts_with("peer protocol version mismatch"), reason);
@@ -146,7 +147,8 @@ TEST_CASE_FIXTURE(transport_fixture, "tcp transport: a hello for another Raft gr
   transport.listen("127.0.0.1", 0);
   socket.connect({asio::ip::address_v4::loopback(), transport.port()});
   std::string bytes;
-  peer::append_frame(bytes, peer::hello{peer::peer_protocol_version, "cluster", peer, "beta", 1, "", 7});
+  peer::append_frame(bytes,
+                     peer::introduction{{peer::peer_protocol_version, "cluster", peer, "beta", 1, "", 7}});
   socket.send(asio::buffer(bytes));
   CHECK(std::get<peer::rejection>(next_frame()).reason == "unknown Raft group 7");
 }
@@ -171,7 +173,7 @@ TEST_CASE_FIXTURE(transport_fixture,
   bool accepted = false;
   contact.async_accept(socket, [&](boost::system::error_code) { accepted = true; });
   run_until(accepted);
-  CHECK(std::get<peer::hello>(next_frame()).name == "alpha");
+  CHECK(std::get<peer::introduction>(next_frame()).sender.name == "alpha");
 }
 
 } // namespace troupe::test::tcp_transport_test

@@ -37,8 +37,9 @@ enum class fault_kind {
   rollback,      ///< a follower restarts from an older copy of its directory
   upgrade,       ///< a node restarts with the latest command version
   unmount,       ///< a majority runs with empty directories for a while, and then gets its own back
+  copy,          ///< further servers start from copies of running members' directories
 };
-inline constexpr std::size_t fault_kind_count = 22;
+inline constexpr std::size_t fault_kind_count = 23;
 constexpr bool is_server_only(fault_kind kind) { return kind > fault_kind::membership; }
 
 /// Returns the name used by `--faults`: the enumerator with hyphens, such as `one-way`.

@@ -18,7 +18,7 @@ constexpr std::array<std::string_view, fault_kind_count> kind_names{
     "crash",      "pause",    "partition", "one-way",    "loss",          "duplicate",
     "delay",      "throttle", "transfer",  "slow-disk",  "disk-error",    "small-disk",
     "membership", "stall",    "reconnect", "clock-jump", "startup-clock", "slow-fsync",
-    "corruption", "rollback", "upgrade",   "unmount"};
+    "corruption", "rollback", "upgrade",   "unmount",    "copy"};
 
 std::string join_ids(const std::vector<replica_id>& ids) {
   std::string text;
@@ -72,6 +72,8 @@ std::string describe_server_fault(const fault& spec, const std::string& targets)
     return fmt::format("copy the directories, then roll back {} or the next follower", targets);
   case fault_kind::unmount:
     return "start a majority with empty directories, once no other fault is active";
+  case fault_kind::copy:
+    return "start copies of " + targets;
   default:
     return "upgrade " + targets;
   }
