@@ -166,12 +166,14 @@ has_stored_keys() { [ "$(each_key 'set & &' | cli a1 -c | grep -cx OK)" = "$lost
 count_kept_keys() { each_key 'get &' | cli "$1" -c | grep -cx '[0-9][0-9]*'; }
 is_healthy() { "$bin/troupe-admin" status "$(address_of "$1")" >"$work_dir/status" 2>&1; }
 
-# back_up_newest SHARD: backs up each directory, and prints the backup with the highest index.
+# back_up_newest SHARD: backs up each directory, and prints the backup with the highest term, and then index.
 back_up_newest() {
   for node in $(nodes_of "$1"); do
-    "$bin/troupe-admin" backup "$work_dir/$node" "$work_dir/$node-backup" |
-      sed -n "s,.* up to index \([0-9]*\).*,\1 $work_dir/$node-backup,p"
-  done | sort -n | tail -n 1 | cut -d ' ' -f 2
+    "$bin/troupe-admin" backup "$work_dir/$node" "$work_dir/$node-backup" | awk -v path="$work_dir/$node-backup" '
+      sub(/.* up to index /, "") { last_index = $0 + 0 }
+      sub(/.*last entry has term /, "") { term = $0 + 0 }
+      END { print term + 0, last_index + 0, path }'
+  done | sort -k 1,1n -k 2,2n | tail -n 1 | cut -d ' ' -f 3
 }
 
 # lose_shard LOST SURVIVOR FIRST_PORT: slots move from a to b. Shard c replaces the lost one.

@@ -25,6 +25,7 @@ troupe_library(troupe_server_sim INSTALL PRECOMPILE caf
     server_target.cpp
     shards/cluster_client.cpp
     shards/handover_checker.cpp
+    shards/shard_loss.cpp
     shards/shard_network.cpp
     shards/shard_workloads.cpp
     shards/sharded_cluster.cpp

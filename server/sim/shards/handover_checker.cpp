@@ -1,5 +1,6 @@
 #include "server/sim/shards/handover_checker.hpp"
 
+#include "protocol/invariant.hpp"
 #include "server/store/snapshots/value_format.hpp"
 
 namespace troupe::testkit {
@@ -51,9 +52,25 @@ void handover_checker::give_up(std::size_t shard) {
   ledgers_.at(shard).held.reset();
 }
 
+void handover_checker::add_shard(const restored_backup* backup) {
+  auto& added = ledgers_.emplace_back(shards_.back()->initial_voters());
+  if (backup == nullptr)
+    return;
+  const auto reader = added.store.make_snapshot_reader();
+  require(!reader->read(backup->expected_state, true), "a shard's backup cannot be loaded");
+  added.store.load_snapshot(*reader);
+  added.applied = backup->header.index.value;
+}
+
+void handover_checker::adopt_log(std::size_t shard, const std::vector<raft::entry_ptr>& entries) {
+  for (const auto& entry : entries)
+    if (auto& applied = ledgers_.at(shard).applied; entry->index.value == applied + 1) {
+      apply(shard, *entry);
+      ++applied;
+    }
+}
+
 void handover_checker::catch_up() {
-  while (ledgers_.size() < shards_.size())
-    ledgers_.emplace_back(shards_[ledgers_.size()]->initial_voters());
   for (std::size_t shard = 0; shard < shards_.size(); ++shard) {
     const auto& log = shards_[shard]->committed();
     // An entry is null only if the check of the step that committed it has failed.
@@ -73,12 +90,10 @@ void handover_checker::apply(std::size_t shard, const raft::entry& entry) {
     if (!before || before == self.keys().shard || *before == state(shard))
       continue;
     if (const auto* const chunk = as_first_chunk(writes[offset].operation); chunk && state(shard).incoming)
-      self.incoming = {chunk->source_time, self.keys().shared.now, chunk->stream.term};
+      imports_[{chunk->source, chunk->id}] = {chunk->source_time, self.keys().shared.now, chunk->stream.term};
     check_single_owner(shard);
     track_export(shard, *before, entry.term);
-    if (const auto& in = before->incoming; in && before->table.find(in->slot).owner != before->name &&
-                                           state(shard).table.find(in->slot).owner == before->name)
-      check_acquisition(shard, in->slot);
+    check_import(shard, *before);
   }
 }
 
@@ -123,7 +138,8 @@ void handover_checker::track_export(std::size_t shard, const cluster::shard_stat
   if (!out || out == before.outgoing)
     return;
   if (!before.outgoing || before.outgoing->id != out->id)
-    self.outgoing = {.began = shards_[shard]->now(), .started_at = self.keys().shared.now};
+    self.outgoing = {
+        .move = {before.name, out->id}, .began = shards_[shard]->now(), .started_at = self.keys().shared.now};
   if (out->phase == cluster::move_phase::frozen) {
     self.outgoing.keys = image_of(self.keys(), out->slot);
     for (const auto& [id, pop] : self.keys().pops.all()) {
@@ -138,25 +154,39 @@ void handover_checker::track_export(std::size_t shard, const cluster::shard_stat
   released_[out->slot] = std::exchange(self.outgoing, {});
 }
 
-void handover_checker::check_acquisition(std::size_t shard, cluster::hash_slot slot) {
+void handover_checker::check_import(std::size_t shard, const cluster::shard_state& before) {
+  const auto& in = before.incoming;
+  if (!in || state(shard).incoming)
+    return;
+  const move_key move{in->source, in->id};
+  if (state(shard).table.find(in->slot).owner == state(shard).name)
+    return check_acquisition(shard, in->slot, move);
+  if (const auto released = released_.find(in->slot);
+      released != released_.end() && released->second.move == move)
+    shards_[shard]->add_violation(
+        fmt::format("the last copy of a slot is kept: shard {} has discarded slot {} after its release",
+                    shard, in->slot));
+}
+
+void handover_checker::check_acquisition(std::size_t shard, cluster::hash_slot slot, const move_key& move) {
   const auto released = released_.extract(slot);
-  if (!released)
+  if (!released || released.mapped().move != move)
     return shards_[shard]->add_violation(fmt::format(
         "a slot has one owner: shard {} has acquired slot {}, which is not released", shard, slot));
   ++completed_moves_;
   ++histories_[slot].moves;
   histories_[slot].time += shards_[shard]->now() - released.mapped().began;
-  if (auto violation = compare(released.mapped(), ledgers_[shard], slot); !violation.empty())
+  if (auto violation = compare(released.mapped(), imports_.at(move), ledgers_[shard], slot);
+      !violation.empty())
     shards_[shard]->add_violation(fmt::format("{}, in slot {} at shard {}", violation, slot, shard));
 }
 
 /// The logs of two shards have unrelated times. The source has made chunk 0 during the move, and the target
 /// has staged it later. A key that has as long to live at the second moment as it had at the first therefore
 /// loses no time, and gains less than the move has taken.
-std::string handover_checker::compare(const export_record& source, const ledger& target,
-                                      cluster::hash_slot slot) {
+std::string handover_checker::compare(const export_record& source, const import_record& first,
+                                      const ledger& target, cluster::hash_slot slot) {
   constexpr std::int64_t slew_ms = 2; // by which a leader may set its log time back
-  const auto& first = target.incoming;
   // The log time of a new leader may lag behind that of the previous one.
   if (first.sent_at.ms + slew_ms < source.started_at.ms ||
       (first.term == source.release_term && first.sent_at.ms - slew_ms > source.released_at.ms))

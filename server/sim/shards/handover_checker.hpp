@@ -4,6 +4,7 @@
 //
 // - at most one shard holds a slot;
 // - the target of a move acquires exactly the keys that the source has frozen;
+// - no shard discards its copy of a released slot;
 // - no TTL gets shorter, nor longer by more than the move has taken.
 
 #include "server/sim/shards/shard_network.hpp"
@@ -25,10 +26,16 @@ class handover_checker {
   /// @param shards  must outlive the checker, and may grow
   explicit handover_checker(const shard_list& shards) : shards_(shards) {}
 
+  /// Call when the list has got another shard.
+  /// @param backup  from which it starts; may be null
+  void add_shard(const restored_backup* backup);
   /// Call after every step.
   void catch_up();
   /// Stops counting the slots of a shard that the operator has given up.
   void give_up(std::size_t shard);
+  bool is_given_up(std::size_t shard) const { return ledgers_.at(shard).is_given_up; }
+  /// Applies those of the entries that a lost shard has not committed, because its backup has them.
+  void adopt_log(std::size_t shard, const std::vector<raft::entry_ptr>& entries);
 
   /// The committed state of a shard.
   const store::keyspace_state& data(std::size_t shard) const { return ledgers_.at(shard).keys(); }
@@ -47,8 +54,12 @@ class handover_checker {
   };
   using slot_image = std::map<std::string, key_image>;
 
+  /// The source's name, and the id.
+  using move_key = std::pair<std::string, cluster::move_id>;
+
   /// Times are in the source's log time.
   struct export_record {
+    move_key move;
     instant began;
     wall_time started_at{}, released_at{};
     term_number release_term{};
@@ -70,20 +81,22 @@ class handover_checker {
     std::bitset<cluster::slot_count> held;
     bool is_given_up = false;
     export_record outgoing{};
-    import_record incoming{};
   };
 
   static slot_image image_of(const store::keyspace_state& keys, cluster::hash_slot slot);
   void apply(std::size_t shard, const raft::entry& entry);
   void track_export(std::size_t shard, const cluster::shard_state& before, term_number term);
   void check_single_owner(std::size_t shard);
-  void check_acquisition(std::size_t shard, cluster::hash_slot slot);
+  void check_import(std::size_t shard, const cluster::shard_state& before);
+  void check_acquisition(std::size_t shard, cluster::hash_slot slot, const move_key& move);
   /// Returns a violation, or an empty string.
-  static std::string compare(const export_record& source, const ledger& target, cluster::hash_slot slot);
+  static std::string compare(const export_record& source, const import_record& first, const ledger& target,
+                             cluster::hash_slot slot);
 
   const shard_list& shards_;
   std::deque<ledger> ledgers_;
   std::map<cluster::hash_slot, export_record> released_;
+  std::map<move_key, import_record> imports_;
   std::map<cluster::hash_slot, slot_history> histories_;
   std::uint64_t completed_moves_ = 0;
 };

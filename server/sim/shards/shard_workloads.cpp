@@ -1,5 +1,6 @@
 #include "server/sim/shards/shard_workloads.hpp"
 
+#include "server/sim/shards/shard_loss.hpp"
 #include "testkit/cluster/chaos/random_values.hpp"
 
 #include <algorithm>
@@ -22,7 +23,7 @@ struct shard_conversation {
   random_source rng;
 
   cluster::hash_slot slot() const { return cluster::slot_of(tag); }
-  std::size_t any_shard() { return rng.below(context.shards.size()); }
+  std::size_t any_shard() { return rng.pick(context.shards.live_shards()); }
   shard_machine any_node() { return context.shards.pick_node(any_shard(), rng); }
   /// Whether the commands have certainly had no effect. Reports an error that clients must never see.
   bool is_refusal(std::string_view reply) const;
@@ -398,12 +399,18 @@ task run_leave(shard_conversation self) {
   context.is_resizing = false;
 }
 
+task run_force(shard_conversation self) { return try_to_forget_live_shard(self.context, self.rng); }
+
+task run_loss(shard_conversation self) {
+  return lose_shard_during_move(self.context, self.slot(), self.rng, [self] { return run_access(self); });
+}
+
 } // namespace
 
 task start_shard_workload(shard_context& context, const planned_request& request) {
-  constexpr std::array workloads{run_access, run_watched_write, run_ttl,  run_bulk,
-                                 run_queue,  run_publisher,     run_move, run_leave};
-  static_assert(workloads.size() == static_cast<std::size_t>(shard_workload_kind::leave) + 1);
+  constexpr std::array workloads{run_access,    run_watched_write, run_ttl,   run_bulk,  run_queue,
+                                 run_publisher, run_move,          run_leave, run_force, run_loss};
+  static_assert(workloads.size() == static_cast<std::size_t>(shard_workload_kind::lose) + 1);
   const auto& workload = shard_workload_of(request);
   return workloads.at(static_cast<std::size_t>(workload.kind))(
       {context, fmt::format("r{}", request.number), workload.tag, {workload.seed, 0}});
@@ -418,10 +425,12 @@ task check_healthy_shards(shard_context& context, random_source rng) {
   const auto moves = shards.handovers().completed_moves();
   for (std::size_t attempt = 0; std::ranges::none_of(context.settings.shards, has_limit); ++attempt) {
     const auto source = shards.handovers().holder(self.slot()).value_or(0);
-    for (const auto moving = move_between(self, source, (source + 1) % shards.size()); !moving.is_done();)
+    const auto live = shards.live_shards();
+    const auto target = source < live.back() ? *std::ranges::upper_bound(live, source) : live.front();
+    for (const auto moving = move_between(self, source, target); !moving.is_done();)
       co_await shards.sleep(subtask_poll_interval);
     const bool needs_upgrade =
-        shards.handovers().data((source + 1) % shards.size()).version < store::piecewise_staging_version &&
+        shards.handovers().data(target).version < store::piecewise_staging_version &&
         shards.handovers().state(source).last_cancelled.reason.ends_with("upgrade all its nodes first");
     if (shards.handovers().completed_moves() > moves || needs_upgrade)
       break;

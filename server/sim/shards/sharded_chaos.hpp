@@ -11,16 +11,17 @@ struct sharded_settings {
   /// In `fault_sites`. The targets of such a fault are shards, and `duplicate` also replays old messages.
   static constexpr std::size_t between_shards = SIZE_MAX;
 
-  std::vector<schedule> shards{};         ///< the setup of each, without faults and requests
-  std::vector<std::size_t> fault_sites{}; ///< the shard of each fault, by its number
-  link_quality network{};                 ///< between shards
-  std::size_t owners = 0;                 ///< the other shards begin without slots
-  std::vector<std::string> tags{};        ///< the hash tags of all keys, in braces
-  bool forms_under_faults = false;        ///< otherwise the fault phase begins when all shards serve
+  std::vector<schedule> shards{};          ///< the setup of each, without faults and requests
+  std::vector<std::size_t> fault_sites{};  ///< the shard of each fault, by its number
+  link_quality network{};                  ///< between shards
+  std::size_t owners = 0;                  ///< the other shards begin without slots
+  std::vector<std::string> tags{};         ///< the hash tags of all keys, in braces
+  bool forms_under_faults = false;         ///< otherwise the fault phase begins when all shards serve
+  std::optional<std::size_t> lost_shard{}; ///< has no faults but the `lose` request; see shard_loss.hpp
 };
 
 /// See shard_workloads.hpp.
-enum class shard_workload_kind { access, watch, ttl, bulk, queue, publish, move, leave };
+enum class shard_workload_kind { access, watch, ttl, bulk, queue, publish, move, leave, force, lose };
 
 /// The `workload` of a request.
 struct shard_workload {

@@ -1,5 +1,7 @@
 #include "server/sim/shards/sharded_cluster.hpp"
 
+#include "server/recovery/backup_files.hpp"
+#include "server/recovery/replayed_state.hpp"
 #include "server/router/state_machine.hpp"
 
 #include <algorithm>
@@ -11,6 +13,7 @@ namespace {
 constexpr std::uint64_t forming_rng_stream = 403;
 /// That of the first shard's seed.
 constexpr std::uint64_t shard_seed_rng_stream = 500;
+constexpr std::uint64_t backup_rng_stream = 600;
 constexpr duration operator_poll_interval = std::chrono::milliseconds(20);
 constexpr duration operator_retry_interval = std::chrono::milliseconds(200);
 
@@ -36,9 +39,53 @@ std::size_t sharded_cluster::add_shard(server_cluster_options options) {
   if (options.server.topology != resp::topology::cluster)
     options.server.topology = resp::topology::sharded;
   shards_.push_back(std::make_unique<server_cluster>(options));
+  handovers_.add_shard(options.backup.get());
   shards_.back()->run_until(now_);
   handovers_.catch_up();
   return index;
+}
+
+void sharded_cluster::lose_shard(std::size_t index) {
+  for (const auto id : shard(index).ids())
+    shard(index).crash(id);
+  handovers_.give_up(index);
+}
+
+std::shared_ptr<const restored_backup> sharded_cluster::back_up(std::size_t index) {
+  std::deque<virtual_disk> directories;
+  std::optional<recovery::stored_log> newest;
+  for (const auto id : shard(index).ids()) {
+    auto log = recovery::read_log(directories.emplace_back(shard(index).copy_disk(id)),
+                                  recovery::if_incomplete::refuse);
+    if (!newest || recovery::is_more_recent(log, *newest))
+      newest = std::move(log);
+  }
+  if (handovers_.is_given_up(index))
+    handovers_.adopt_log(index, newest.value().state.entries);
+  recovery::replayed_state state(newest.value(), recovery::if_incomplete::refuse);
+  const auto view = state.take_backup();
+  auto backup = std::make_shared<restored_backup>(
+      restored_backup{virtual_disk({seed_, backup_rng_stream + size()}), view.header, {}});
+  recovery::write_backup(backup->files, view.header, *view.data);
+  // The handover checker and the clients' history show whether this has the right keys.
+  for (const auto written = recovery::verify_backup(backup->files);
+       !written.data->write_chunk(backup->expected_state, 1 << 20);) {
+  }
+  return backup;
+}
+
+std::size_t sharded_cluster::restore_shard(std::shared_ptr<const restored_backup> backup,
+                                           server_settings settings) {
+  settings.origin = cluster_origin::restore;
+  return add_shard({.replicas = 1, .server = settings, .backup = std::move(backup)});
+}
+
+std::vector<std::size_t> sharded_cluster::live_shards() const {
+  std::vector<std::size_t> indexes;
+  for (std::size_t index = 0; index < size(); ++index)
+    if (!handovers_.is_given_up(index))
+      indexes.push_back(index);
+  return indexes;
 }
 
 shard_machine sharded_cluster::pick_node(std::size_t index, random_source& rng) const {
@@ -79,7 +126,7 @@ bool sharded_cluster::has_violation() const {
 }
 
 std::string sharded_cluster::unrest() const {
-  for (std::size_t index = 0; index < size(); ++index)
+  for (const auto index : live_shards())
     if (const auto reason = unrest(index); !reason.empty())
       return fmt::format("shard {} {}", index, reason);
   return {};
@@ -93,11 +140,14 @@ std::string sharded_cluster::unrest(std::size_t index) const {
     return fmt::format("imports slot {}", state.incoming->slot);
   if (state.has_left || !state.is_serving)
     return state.has_left ? "has left" : "does not serve";
-  if (state.table != handovers_.state(0).table)
-    return "has another table than shard 0";
+  const auto live = live_shards();
+  if (state.table != handovers_.state(live.front()).table)
+    return fmt::format("has another table than shard {}", live.front());
+  if (!state.recovery.releases.empty() || state.recovery.rivals != cluster::slot_table())
+    return "has an unconfirmed release, or a rival";
   if (!state.table.slots_of("").empty())
     return "has slots without an owner";
-  for (std::size_t other = 0; other < size(); ++other)
+  for (const auto other : live)
     if (other != index && !state.find(handovers_.state(other).name))
       return fmt::format("does not know shard {}", other);
   const auto& databases = handovers_.data(index).databases;

@@ -26,6 +26,15 @@ class sharded_cluster {
   /// and the link in `options`, and the topology unless it is `cluster`, which stands for a wrong one.
   std::size_t add_shard(server_cluster_options options);
 
+  /// Kills all nodes of the shard, which no longer counts among `live_shards`.
+  void lose_shard(std::size_t index);
+  /// What `troupe-admin backup` makes of the most recent of the shard's directories. If the shard is lost, it
+  /// must not start again.
+  std::shared_ptr<const restored_backup> back_up(std::size_t index);
+  /// Starts a shard of one node from the backup of a shard with these settings, and returns its index.
+  std::size_t restore_shard(std::shared_ptr<const restored_backup> backup, server_settings settings);
+
+  std::vector<std::size_t> live_shards() const;
   std::size_t size() const { return shards_.size(); }
   server_cluster& shard(std::size_t index) const { return *shards_.at(index); }
   shard_network& network() { return network_; }
@@ -52,8 +61,8 @@ class sharded_cluster {
 
   /// Whether the checkers that run at every step have found a violation.
   bool has_violation() const;
-  /// Why the shards are not at rest, or an empty string. At rest, all nodes run and have caught up, nothing
-  /// moves or is staged, all tables agree, and every key is at the owner of its slot.
+  /// Why the shards are not at rest, or an empty string. At rest, all nodes of the live shards run and have
+  /// caught up, nothing moves or is staged, all tables agree, and every key is at the owner of its slot.
   std::string unrest() const;
   /// What `server_cluster::verify` finds in each shard.
   std::vector<std::string> verify();

@@ -1,7 +1,7 @@
 // Runs a sharded schedule: the shards form, the fault phase follows, and then they must come to rest.
 
 #include "server/sim/server_nodes.hpp"
-#include "server/sim/shards/shard_workloads.hpp"
+#include "server/sim/shards/shard_loss.hpp"
 #include "testkit/check/history/linearizable.hpp"
 #include "testkit/cluster/chaos/fault_injector.hpp"
 #include "testkit/cluster/chaos/run_monitor.hpp"
@@ -16,6 +16,7 @@ using namespace std::chrono_literals;
 
 constexpr std::uint64_t shard_repair_rng_stream = 407;
 constexpr std::uint64_t shard_operator_rng_stream = 408;
+constexpr std::uint64_t shard_loss_rng_stream = 409;
 constexpr duration recovery_timeout = 60s;
 
 /// Injects the faults between shards.
@@ -173,7 +174,7 @@ class sharded_run {
 
   bool await_members() {
     return await("membership changes eventually succeed", [this] {
-      for (std::size_t index = 0; index < shards_.size(); ++index)
+      for (const auto index : shards_.live_shards())
         if (!nodes_[index].is_restored())
           return fmt::format("not all nodes of shard {} are voters", index);
       return std::string();
@@ -185,7 +186,7 @@ class sharded_run {
     return await("every move ends, and the shards agree", [this] {
       const auto last = shards_.size() - 1;
       tasks_.remove_if(std::mem_fn(&task::is_done));
-      if (tasks_.empty() && shards_.handovers().state(last).has_left)
+      if (tasks_.empty() && !settings_.lost_shard && shards_.handovers().state(last).has_left)
         tasks_.push_back(join_shards(shards_, last, {plan_.seed, shard_operator_rng_stream}));
       return shards_.unrest();
     });
@@ -193,11 +194,15 @@ class sharded_run {
 
   void recover() {
     const auto healed_at = shards_.now();
-    for (auto& injector : injectors_) {
-      injector.end_fault_phase();
-      injector.heal_all();
+    for (const auto index : shards_.live_shards()) {
+      injectors_[index].end_fault_phase();
+      injectors_[index].heal_all();
     }
-    if (!await_tasks("every request eventually completes") || !await_members() || !await_rest())
+    if (!await_tasks("every request eventually completes") || !await_members())
+      return;
+    if (const auto lost = settings_.lost_shard; lost && shards_.handovers().is_given_up(*lost))
+      replace_lost_shard(context_, {plan_.seed, shard_loss_rng_stream});
+    if (!await_rest())
       return;
     result_.recovery_time = shards_.now() - healed_at;
     tasks_.push_back(check_healthy_shards(context_, {plan_.seed, shard_operator_rng_stream}));
@@ -224,13 +229,13 @@ class sharded_run {
       result_.violations.push_back("each key is linearizable: " + checked.counterexample->message);
     else if (checked.verdict == history::verdict::unknown)
       result_.violations.push_back("the history can be checked: " + checked.unknown_reason);
-    for (std::size_t index = 0; index < shards_.size(); ++index)
+    for (std::size_t index = 0; index < nodes_.size(); ++index)
       add_counts(index);
     result_.completed_moves = shards_.handovers().completed_moves();
     result_.history = context_.history;
     result_.elapsed = shards_.now() - actors::virtual_epoch;
     result_.hash = monitor_.hash.value();
-    for (std::size_t index = 0; index < shards_.size(); ++index) { // these hooks do not outlive the shards
+    for (std::size_t index = 0; index < nodes_.size(); ++index) { // these hooks do not outlive the shards
       nodes_[index].on_delivery_status(nullptr);
       shards_.shard(index).on_log(nullptr);
     }

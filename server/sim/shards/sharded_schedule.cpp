@@ -17,6 +17,7 @@ using namespace std::chrono_literals;
 constexpr std::uint64_t sharded_setup_rng_stream = 404;
 constexpr std::uint64_t sharded_fault_rng_stream = 405;
 constexpr std::uint64_t sharded_request_rng_stream = 406;
+constexpr duration max_fault_phase = 7s; ///< by default
 /// That of release 0.3.0.
 constexpr std::uint32_t first_sharded_version = 3;
 
@@ -65,8 +66,16 @@ class shard_target final : public target {
                        faults_at(plan, sharded_settings::between_shards));
   }
   std::string describe(const planned_request& request) const override {
-    constexpr std::array<std::string_view, 8> names{"read and write", "watch",   "measure a TTL", "fill",
-                                                    "queue",          "publish", "move",          "leave"};
+    constexpr std::array<std::string_view, 10> names{"read and write",
+                                                     "watch",
+                                                     "measure a TTL",
+                                                     "fill",
+                                                     "queue",
+                                                     "publish",
+                                                     "move",
+                                                     "leave",
+                                                     "try FORGET FORCE",
+                                                     "lose a shard during the move of"};
     const auto& workload = shard_workload_of(request);
     return fmt::format("{} {}", names.at(static_cast<std::size_t>(workload.kind)), workload.tag);
   }
@@ -117,7 +126,9 @@ void choose_shards_and_faults(schedule& plan, sharded_settings& all, schedule_op
   std::vector<placed_fault> faults;
   for (std::size_t shard = 0; shard < options.shards; ++shard) {
     all.shards.push_back(any_shard.generate(rng.below(UINT64_MAX), options));
-    const auto share = one_of(rng, {0.0, 0.2, 0.5, 1.0});
+    if (all.lost_shard) // older versions discard the last copy
+      std::any_cast<server_settings&>(all.shards.back().settings).version = store::latest_command_version;
+    const auto share = shard == all.lost_shard ? 0.0 : one_of(rng, {0.0, 0.2, 0.5, 1.0});
     for (auto& spec : std::exchange(all.shards.back().faults, {}))
       if (rng.bernoulli(share))
         faults.emplace_back(std::move(spec), shard);
@@ -165,7 +176,17 @@ std::vector<planned_request> choose_shard_requests(const schedule& plan, const s
   add_some(access, 6);
   add_some(bulk, 4);
   add_some(publish, 2);
-  add_some(leave, all.owners < all.shards.size() ? 3 : rng.below(2));
+  if (all.lost_shard) {
+    const auto& tag = rng.pick(all.tags);
+    const auto at = uniform(rng, 0s, plan.fault_phase);
+    add(bulk, tag, at - 50ms);
+    add(access, tag, at - 30ms);
+    add(lose, tag, at);
+  } else {
+    add_some(leave, all.owners < all.shards.size() ? 3 : rng.below(2));
+    // Longer faults could cut a shard off for so long that it cannot be told from a lost one.
+    add_some(force, plan.fault_phase <= max_fault_phase ? 3 : 0);
+  }
   std::ranges::stable_sort(requests, {}, &planned_request::at);
   for (std::size_t i = 0; i < requests.size(); ++i)
     requests[i].number = i;
@@ -179,7 +200,7 @@ schedule generate_sharded_schedule(std::uint64_t seed, const schedule_options& o
   schedule plan;
   plan.target = &any_shard;
   plan.seed = seed;
-  plan.fault_phase = uniform(rng, 2s, 7s);
+  plan.fault_phase = uniform(rng, 2s, max_fault_phase);
   if (options.fault_phase > duration(0))
     plan.fault_phase = options.fault_phase;
   sharded_settings all;
@@ -189,6 +210,8 @@ schedule generate_sharded_schedule(std::uint64_t seed, const schedule_options& o
   all.forms_under_faults = rng.bernoulli(0.1);
   all.network.delay = uniform(rng, 10us, 2ms);
   all.network.jitter = rng.bernoulli(0.2) ? all.network.delay : duration(0);
+  if (!all.forms_under_faults && rng.bernoulli(0.2))
+    all.lost_shard = rng.below(options.shards);
   choose_shards_and_faults(plan, all, options);
   plan.requests = choose_shard_requests(plan, all);
   plan.settings = std::move(all);
