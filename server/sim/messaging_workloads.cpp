@@ -60,7 +60,7 @@ task leave_while_blocked(conversation self) {
   const auto leaver = cluster.sockets().connect(self.node);
   cluster.sockets().send(leaver, wire::encode(select_reserved_database) + wire::encode(pop));
   co_await delay(cluster, std::chrono::milliseconds(self.rng.below(1'000)));
-  cluster.sockets().disconnect(leaver);
+  cluster.sockets().disconnect_unnoticed(leaver, std::chrono::milliseconds(self.rng.below(500)));
   while (!cluster.sockets().has_peer_closed(leaver))
     co_await delay(cluster, 10ms);
   redis_client client(cluster, cluster.ids()[self.rng.below(cluster.ids().size())]);

@@ -64,6 +64,15 @@ void virtual_sockets::disconnect(client_id client) {
   });
 }
 
+void virtual_sockets::disconnect_unnoticed(client_id client, duration lag) {
+  auto& connection = sockets_.at(client);
+  connection.is_connected = false;
+  network_.after_data(connection.to_server, [this, client, lag, &connection] {
+    connection.has_input_ended = true;
+    cluster_.schedule_at(cluster_.now() + lag, [this, client] { complete_operations(client); });
+  });
+}
+
 void virtual_sockets::notify(const socket& connection) {
   if (const auto callback = connection.on_readable) // a copy, because it may remove itself
     callback();

@@ -36,6 +36,8 @@ class virtual_sockets final : private resp::client_sockets {
   /// arrives.
   /// @param copy  must live as long as the cluster runs
   void record_output(client_id client, std::string& copy) { sockets_.at(client).recorded_output = &copy; }
+  /// Like `disconnect`, but the server's pending read completes late, as when its event loop is behind.
+  void disconnect_unnoticed(client_id client, duration lag);
 
   // ---- the server's side
 
