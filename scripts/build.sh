@@ -97,6 +97,17 @@ ensure_packages() {
   rm -f /tmp/troupe-apt.$$
 }
 
+# Installs Node.js, and the libraries that server/test/clients/package-lock.json lists.
+install_node_clients() (
+  command -v node >/dev/null 2>&1 || ensure_packages nodejs
+  command -v npm >/dev/null 2>&1 || ensure_packages npm
+  cd "$root/server/test/clients"
+  cmp -s package-lock.json node_modules/.troupe-lock || {
+    npm ci --ignore-scripts --no-audit --no-fund --loglevel=error
+    cp package-lock.json node_modules/.troupe-lock
+  }
+)
+
 # keep_or_enable OPTION CONDITION...: adds a CMake option to `options`, and clears `is_configured` if it changes.
 keep_or_enable() {
   option=$1

@@ -28,6 +28,7 @@ jobs:
             mkdir /sys/fs/cgroup/init && xargs -n 1 </sys/fs/cgroup/cgroup.procs >/sys/fs/cgroup/init/cgroup.procs || true;
             TROUPE_CGROUP=/sys/fs/cgroup scripts/survival all
           - TROUPE_JOBS=1 scripts/survival --node-size 1280 'ulimit/*'
+          - scripts/job-queues --rate 25 sidekiq celery rq bullmq
           - scripts/upgrade
           - scripts/replay-languages
           - scripts/bench speed --rounds 1 --seconds 0.2

@@ -1,0 +1,54 @@
+"""Celery with late acknowledgements, as in the recipe. See job_queues.py."""
+import contextlib
+import functools
+import os
+import re
+import socket
+import sys
+
+import redis
+from celery import Celery
+from kombu.transport import redis as transport
+
+from python_app import URL, produce, report
+
+app = Celery("jobs", broker=URL)
+app.conf.task_acks_late = True
+# By default, an unacknowledged job returns after an hour, and a worker looks for such jobs every 100 seconds.
+app.conf.broker_transport_options = {"visibility_timeout": 15}
+transport.QoS.restore_visible = functools.partialmethod(transport.QoS.restore_visible, interval=1)
+
+
+@app.task(name="run")
+def run(job):
+    report("ran", job)
+
+
+def reporting_deliver(self, message, queue, deliver=transport.Transport._deliver):
+    """Kombu calls this with the reply to BRPOP, before it records the job as unacknowledged."""
+    if job := message["headers"].get("id"):
+        report("received", job)
+    deliver(self, message, queue)
+
+
+def reporting_disconnect(self, *arguments, disconnect=redis.Connection.disconnect):
+    """A worker that loses one connection closes the others, also with a reply to BRPOP that it has not read."""
+    if self._sock and self.pid == os.getpid():
+        unread = b""
+        with contextlib.suppress(OSError):
+            self._sock.shutdown(socket.SHUT_WR)
+            self._sock.settimeout(0.5)
+            while received := self._sock.recv(1 << 16):
+                unread += received
+        for job in re.findall(rb'"id": "(job-\d+)"', unread):
+            report("received", f"{job.decode()} unread")
+    disconnect(self, *arguments)
+
+
+if sys.argv[1:] == ["worker"]:
+    redis.Connection.disconnect = reporting_disconnect
+    transport.Transport._deliver = reporting_deliver
+    app.worker_main(["worker", "--concurrency=2", f"--hostname=worker-{os.getpid()}", "--without-gossip",
+                     "--without-mingle", "--without-heartbeat"])
+else:
+    produce(lambda job: run.apply_async([job], task_id=job))
