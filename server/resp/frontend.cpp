@@ -133,8 +133,12 @@ void frontend::on_response(store_reply& reply) {
   if (reply.key.client == pop_tracker::own_id)
     return pops_.on_reply(reply.key.ticket, cluster::failure_of(reply.outcome) != nullptr, !is_draining_);
   if (const auto* const held = std::get_if<cluster::outcomes::pop_held>(&reply.outcome)) {
-    const auto* const receiver = find(reply.key.client);
-    pops_.on_held(receiver != nullptr ? &receiver->connection : nullptr, reply.key.ticket, held->id);
+    if (auto* const receiver = find(reply.key.client)) {
+      receiver->has_popped = true;
+      pops_.track(reply.key, held->id);
+    } else {
+      pops_.give_back(held->id);
+    }
   }
   if (!receiver_counts_.empty())
     reply.bytes = with_receiver_counts(reply.bytes);
@@ -342,7 +346,7 @@ void frontend::flush(client_id id) {
   }
   closer_.check(connection, woken->is_reading);
   if (connection.is_closed() || (!woken->is_writing && connection.is_finished())) {
-    closer_.close_socket(connection, woken->is_reading);
+    closer_.close_socket(connection, woken->is_reading, woken->has_popped);
     pops_.on_removed(id);
     woken->server.remove(connection);
     clients_.erase(id);
@@ -364,7 +368,8 @@ void frontend::begin_drain() {
 }
 
 bool frontend::is_idle() const {
-  return pops_.is_idle() && std::all_of(clients_.begin(), clients_.end(), [](const auto& entry) {
+  return pops_.is_idle() && !closer_.has_lingering_worker() &&
+         std::all_of(clients_.begin(), clients_.end(), [](const auto& entry) {
            return !entry.second.is_writing && entry.second.connection.output.replies.is_empty();
          });
 }

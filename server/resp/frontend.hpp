@@ -60,6 +60,7 @@ class frontend {
     output_chunk chunk{}; ///< reused for each write
     bool is_reading = false;
     bool is_writing = false;
+    bool has_popped = false; ///< it has had a reply with held elements
   };
 
   /// The reply to PUBLISH or SPUBLISH. The store does not know the subscribers, so the client's node writes

@@ -433,6 +433,7 @@ cluster::operation evaluate_operation(keyspace_state& state, cluster::database_i
   begin_request(state, true);
   const auto limits = state.limits; // a transaction can change them, for the requests after it
   const std::uint64_t bytes_before = used_bytes(state);
+  const auto held_before = state.pops.used_bytes();
   savepoint before(state);
   state.meter =
       meter(state.shared.gauges, limits, limits.maxmemory - std::min(limits.maxmemory, bytes_before));
@@ -442,7 +443,9 @@ cluster::operation evaluate_operation(keyspace_state& state, cluster::database_i
     state.meter.check(); // starts its clock
     try_write(state, database, op, out);
     check_trial(state, out);
-    if (const std::uint64_t bytes = used_bytes(state); bytes > bytes_before) {
+    // Held elements are on their way out, and a full store must let its queues drain.
+    if (const std::uint64_t bytes = used_bytes(state) - state.pops.used_bytes() + held_before;
+        bytes > bytes_before) {
       state.meter.check_data_growth(bytes - bytes_before);
       if (limits.maxmemory > 0 && bytes > limits.maxmemory + limits.memory_bytes)
         throw command_error{std::string(hard_limit_error)};

@@ -18,37 +18,34 @@ std::vector<cluster::pop_id> take_last_ids(std::vector<cluster::pop_id>& ids) {
 
 // ---- from the router to the socket
 
-void pop_tracker::on_held(const connection* client, std::uint64_t ticket, cluster::pop_id id) {
-  if (client == nullptr)
-    give_back(id);
-  else
-    unsent_[client->id()].push_back({client->id(), ticket, id});
-}
-
-/// The socket is checked before the write. Afterwards, a client that has read its reply may rightly be gone.
 void pop_tracker::advance(const connection& client) {
   const auto found = unsent_.find(client.id());
   if (found == unsent_.end() || client.is_closed())
     return;
   auto& replies = found->second;
-  take_written(client, replies);
+  take_written(client, replies); // first, because a client that has read its reply may rightly be gone
+  check_socket(client, replies);
+  take_written(client, replies); // a reply that CLIENT REPLY has suppressed needs no write
+  if (replies.empty())
+    unsent_.erase(found);
+}
+
+void pop_tracker::check_socket(const connection& client, reply_list& replies) {
   const auto buffered_end =
       std::ranges::lower_bound(replies, client.output.replies.first_ticket(), {}, &tracked_reply::ticket);
   if (buffered_end != replies.begin() && sockets_.has_peer_closed(client.id())) {
     std::for_each(replies.begin(), buffered_end, [this](const auto& reply) { give_back(reply.id); });
     replies.erase(replies.begin(), buffered_end);
-  } else {
-    for (auto reply = replies.begin(); reply != buffered_end; ++reply) {
-      if (!reply->checked_at)
-        reply->end = client.usage.output_bytes + client.output.buffer.bytes();
-      reply->checked_at = node_.now();
-    }
-    take_written(client, replies); // those that CLIENT REPLY has suppressed
+    return;
   }
-  if (replies.empty())
-    unsent_.erase(found);
+  for (auto reply = replies.begin(); reply != buffered_end; ++reply) {
+    if (!reply->checked_at)
+      reply->end = client.usage.output_bytes + client.output.buffer.bytes();
+    reply->checked_at = node_.now();
+  }
 }
 
+/// `end` is an upper bound, because it counts a chunk in flight twice. An empty buffer settles the matter.
 void pop_tracker::take_written(const connection& client, reply_list& replies) {
   const auto is_written = [&](const tracked_reply& reply) {
     return reply.checked_at && (client.usage.output_bytes >= reply.end || client.output.buffer.bytes() == 0);

@@ -21,8 +21,11 @@ class pop_tracker {
 
   pop_tracker(backend& node, client_sockets& sockets) : node_(node), sockets_(sockets) {}
 
-  /// Call for each reply with the outcome `pop_held`. `client` is null if it has gone.
-  void on_held(const connection* client, std::uint64_t ticket, cluster::pop_id id);
+  /// Call one of these two for each reply with the outcome `pop_held`: the second if its client has gone.
+  void track(cluster::request_key key, cluster::pop_id id) {
+    unsent_[key.client].push_back({key.client, key.ticket, id});
+  }
+  void give_back(cluster::pop_id id);
   /// Call whenever no write to the client is in progress: before each write, and after it.
   void on_writable(const connection& client) {
     if (!unsent_.empty())
@@ -57,9 +60,10 @@ class pop_tracker {
   using reply_list = std::deque<tracked_reply>; ///< in the order of their tickets
 
   void advance(const connection& client);
+  /// Returns the buffered replies if the client has left, and otherwise notes that it was still there.
+  void check_socket(const connection& client, reply_list& replies);
   void take_written(const connection& client, reply_list& replies);
   void confirm(cluster::pop_id id);
-  void give_back(cluster::pop_id id);
 
   backend& node_;
   client_sockets& sockets_;

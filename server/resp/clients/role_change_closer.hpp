@@ -38,11 +38,20 @@ class role_change_closer {
       stop_if_idle(client, is_reading);
   }
   /// Closes the socket of a connection that has finished, or half-closes it if the role has changed.
-  void close_socket(const connection& client, bool is_reading);
+  /// @param has_popped  it was sent held elements. A reset would lose those for good, so it takes the third
+  ///   step in every topology
+  void close_socket(const connection& client, bool is_reading, bool has_popped);
+  /// Whether such a socket is in the third step. A shutdown waits for that.
+  bool has_lingering_worker() const;
   /// For input that belongs to no connection.
   void on_late_input(const socket_read& input);
 
  private:
+  struct lingering_socket {
+    monotonic_micros until;
+    bool has_popped;
+  };
+
   void stop_if_idle(connection& client, bool is_reading);
 
   const settings& settings_;
@@ -50,8 +59,8 @@ class role_change_closer {
   client_list& clients_;
   client_sockets& sockets_;
   std::optional<bool> was_primary_;
-  std::map<client_id, monotonic_micros> serve_until_;  ///< the connections in the first two steps
-  std::map<client_id, monotonic_micros> linger_until_; ///< the half-closed sockets
+  std::map<client_id, monotonic_micros> serve_until_; ///< the connections in the first two steps
+  std::map<client_id, lingering_socket> lingering_;   ///< the half-closed sockets
   monotonic_micros next_check_at_ = monotonic_micros::max();
 };
 

@@ -109,9 +109,11 @@ void hold_pop(command_context& ctx, std::string_view key, pop_end end, std::size
   if (count == 0)
     return;
   auto elements = redelivery::copy_elements(stored->value, end, count, ctx.meter());
+  // The TTL of a key that lives on may change, so the pop knows it only if it takes the last element.
+  const auto expires_at = count == element_count(stored->value) ? stored->expires_at : max_wall_time;
   const cluster::pop_id id = ++state.shared.last_version;
-  state.pops.add(id, {std::string(state.entry_session), ctx.db_index(), std::string(key), stored->expires_at,
-                      end, std::move(elements)});
+  state.pops.add(id, {std::string(state.entry_session), ctx.db_index(), std::string(key), expires_at, end,
+                      std::move(elements)});
   ctx.out.set_outcome(cluster::outcomes::pop_held{id});
 }
 

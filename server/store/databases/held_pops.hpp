@@ -19,7 +19,7 @@ struct held_pop {
   std::string session; ///< of the node that owes the reply
   std::size_t database = 0;
   std::string key;
-  wall_time expires_at = max_wall_time; ///< of the key, which the pop may have emptied
+  wall_time expires_at = max_wall_time; ///< of the key, if the pop has emptied it
   pop_end end = pop_end::front;
   value elements{}; ///< a list in the order of popping, or a sorted set
 };

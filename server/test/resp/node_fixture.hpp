@@ -17,9 +17,11 @@ struct fake_sockets : resp::client_sockets {
   void read(resp::client_id id) override { reading.insert(id); }
   bool write(resp::client_id to, resp::output_chunk& chunk) override {
     output[to] += chunk.bytes();
+    if (leaves_after_write.contains(to))
+      gone.insert(to);
     return !stalled.contains(to);
   }
-  bool has_peer_closed(resp::client_id id) override { return closed.contains(id); }
+  bool has_peer_closed(resp::client_id id) override { return closed.contains(id) || gone.contains(id); }
   void half_close(resp::client_id id) override { half_closed.insert(id); }
   void close(resp::client_id id) override { closed.insert(id); }
 
@@ -28,6 +30,8 @@ struct fake_sockets : resp::client_sockets {
   std::set<resp::client_id> stalled;
   std::set<resp::client_id> half_closed;
   std::set<resp::client_id> closed;
+  std::set<resp::client_id> leaves_after_write;
+  std::set<resp::client_id> gone; ///< the node has not read the end of their input
 };
 
 /// The local node of a `router_fixture`, with three clients.
@@ -46,6 +50,7 @@ class node_fixture : public router_fixture {
   std::string read_bytes(client from) { return std::exchange(sockets_.output[from], {}); }
   /// As on SIGTERM.
   void drain();
+  void leave_after_reply(client id) { sockets_.leaves_after_write.insert(id); }
   /// The client stops reading, until `resume_reading`.
   void stall(client id) { sockets_.stalled.insert(id); }
   /// Precondition: a write to the client has stalled.

@@ -28,6 +28,7 @@ TEST_CASE_FIXTURE(worker_fixture, "held pops: a shutdown waits until the confirm
   send(second, "LPOP jobs");
   hold();
   drain();
+  receive(second, "", true);
   advance(100ms);
   CHECK_FALSE(is_idle());
   step_all();
@@ -35,11 +36,25 @@ TEST_CASE_FIXTURE(worker_fixture, "held pops: a shutdown waits until the confirm
   CHECK(held_count() == 0);
 }
 
+TEST_CASE_FIXTURE(worker_fixture, "held pops: a shutdown does not reset the connection of a worker") {
+  send(second, "LPOP jobs");
+  drain();
+  receive(second, "LPOP jobs\r\n"); // closing now would destroy the replies that the kernel still has
+  advance(1s);
+  CHECK(is_closed(first));
+  CHECK(is_half_closed(second));
+  CHECK_FALSE(is_closed(second));
+  CHECK_FALSE(is_idle());
+  receive(second, "", true);
+  CHECK(is_idle());
+}
+
 TEST_CASE("held pops: a client that has gone after a slow write may have missed its reply") {
   for (const bool is_slow : {false, true}) {
     worker_fixture node;
     node.write_time = resp::pop_tracker::max_write_time + (is_slow ? 1ms : 0ms);
-    CHECK(node.send(node.second, "LPOP jobs;QUIT") == R"("a"; OK)");
+    node.leave_after_reply(node.second);
+    CHECK(node.send(node.second, "LPOP jobs") == R"("a")");
     node.advance(100ms);
     CHECK(node.send(node.first, "LLEN jobs") == (is_slow ? "2" : "1"));
   }

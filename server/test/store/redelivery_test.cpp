@@ -92,6 +92,14 @@ TEST_CASE_FIXTURE(held_fixture, "held pops: they count as used memory, and retur
   submit(set_limit("maxmemory", 1));
   give_back({id});
   CHECK(run("LLEN jobs") == "5");
+  submit(set_limit("max-request-memory", 1 << 20));
+  submit(set_limit("maxmemory", 0));
+  run("SETRANGE filler 900000 x");
+  run("SETRANGE filler2 900000 x");
+  submit(set_limit("maxmemory", 1));
+  const auto tried = pop("ZPOPMIN q:z 1000"); // far above the limit, and with a trial
+  CHECK(tried != 0);
+  run("DEL filler filler2");
   confirm(pop("RPOP jobs"));
   CHECK(state.used_bytes() < 100'000);
 }
@@ -113,6 +121,15 @@ TEST_CASE_FIXTURE(held_fixture, "held pops: what happens to their key meanwhile"
     run("RPUSH jobs e");
     give_back({id});
     check_transcript("LLEN jobs -> 5\nPTTL jobs -> -1");
+  }
+  SUBCASE("a pop that leaves elements behind does not keep a TTL that is then removed") {
+    give_back({id});
+    const auto partial = pop("LPOP jobs");
+    run("PERSIST jobs");
+    confirm(pop("LPOP jobs 3"));
+    now.ms += 1'000;
+    give_back({partial});
+    check_transcript("LLEN jobs -> 1\nPTTL jobs -> -1");
   }
   SUBCASE("a key of another type discards them, and says so") {
     run("SET jobs text");
