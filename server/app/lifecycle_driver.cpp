@@ -1,6 +1,7 @@
 #include "server/app/lifecycle_driver.hpp"
 
 #include "actors/disk/durable_paths.hpp"
+#include "actors/disk/metadata_file.hpp"
 #include "actors/disk/posix_file_system.hpp"
 #include "server/app/process/shutdown_latch.hpp"
 #include "server/app/security/saved_users.hpp"
@@ -34,6 +35,12 @@ disk::lifecycle::logger make_lifecycle_logger(const actors::host& host) {
     host.log(level == severity::error ? error : level == severity::warning ? warning : info, text);
   };
 }
+
+/// See `tcp_transport::use_abandoned_addresses`.
+struct abandoned_addresses {
+  std::vector<std::string> addresses;
+  TROUPE_FIELDS("abandoned-addresses", addresses);
+};
 
 /// Asks who runs at the address that the directory was last used with, before anything in it changes. The
 /// peers would refuse a copy too, but a copy need not contact any: it may be alone, or list other copies.
@@ -71,7 +78,7 @@ class id_waiter {
                 step([&] { lifecycle_.on_event(event, node_.transport()); });
               }) {
     if (is_rejoining())
-      node_.transport().use_contacts(arguments.initial_cluster);
+      use_listed_addresses(node_.transport(), arguments, services.host());
   }
   ~id_waiter() {
     is_stopped_ = true;
@@ -161,6 +168,27 @@ class id_waiter {
 };
 
 } // namespace
+
+void use_listed_addresses(peer::tcp_transport& transport, const server_arguments& arguments,
+                          const actors::host& host) {
+  const auto with_directory = [directory = arguments.data_dir, log = host.log](const auto& use) {
+    try {
+      disk::posix_file_system files(directory, disk::posix_file_system::access::unlocked);
+      use(files);
+    } catch (const disk::disk_error& error) {
+      log(actors::log_level::warning, fmt::format("cannot keep the abandoned addresses: {}", error.what()));
+    }
+  };
+  if (!arguments.data_dir.empty()) {
+    abandoned_addresses saved;
+    with_directory(
+        [&](auto& files) { saved = disk::read_metadata<abandoned_addresses>(files).value_or(saved); });
+    transport.use_abandoned_addresses(std::move(saved.addresses), [with_directory](const auto& addresses) {
+      with_directory([&](auto& files) { disk::write_metadata(files, abandoned_addresses{addresses}); });
+    });
+  }
+  transport.use_contacts(arguments.initial_cluster);
+}
 
 disk::serving_node in_memory_node() {
   std::random_device random;

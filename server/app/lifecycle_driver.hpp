@@ -4,6 +4,10 @@
 #include "server/app/options/arguments.hpp"
 #include "server/disk/lifecycle.hpp"
 
+namespace troupe::peer {
+class tcp_transport;
+}
+
 namespace troupe::app {
 
 class process_services;
@@ -20,6 +24,11 @@ std::optional<disk::serving_node> open_data_directory(server_arguments& argument
 /// is atomic, so after a crash the node has either all of its old files or none.
 /// @throws usage_error, disk_error
 void set_aside_removed_directory(const std::string& directory, const actors::host& host);
+
+/// Gives the transport the addresses in `--initial-cluster`, and keeps those that it abandons in the
+/// directory.
+void use_listed_addresses(peer::tcp_transport& transport, const server_arguments& arguments,
+                          const actors::host& host);
 
 /// A node without a disk is a new lone node at every start.
 disk::serving_node in_memory_node();

@@ -191,7 +191,7 @@ running_server::running_server(server_arguments args, disk::serving_node node, p
   auto& consensus = arguments_.data_dir.empty() ? clients : consensus_.actors().system();
   server_.emplace(actors::server_systems{clients, clients, consensus}, setup());
   is_running_ = true;
-  transport_.use_contacts(arguments_.initial_cluster);
+  use_listed_addresses(transport_, arguments_, host_);
   log_startup();
 }
 

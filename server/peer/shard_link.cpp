@@ -86,7 +86,7 @@ identity_claim shard_link::claim_of(const shard_hello& request, const std::strin
   const auto& sender = request.sender;
   const auto& known = node_of(sender.cluster, sender.name);
   identity_claim result{
-      sender, {request.incarnation, address != known.address}, known.guard, {known.address}};
+      sender, {request.incarnation, address != known.address}, known.guard, {known.address}, true};
   if (known.guard->is_protected(steady_now())) // its name may lead to the claimant by now
     result.addresses.insert(known.endpoint);
   if (known.address.empty()) // it may be a copy that runs under another name

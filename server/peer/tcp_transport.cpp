@@ -135,14 +135,15 @@ std::string tcp_transport::describe_node(replica_id id, const std::string& name)
 
 /// If the list places a member elsewhere than the log does, this node may be a copy that the list is meant to
 /// keep apart from its original. But the list may also be out of date, or ahead of a move. So the address in
-/// the log is dialed only as a last resort, and never once this node has met a majority: from then on, copies
-/// have terms and entries of their own.
+/// the log is dialed only as a last resort, and never once this node has met a majority without it, not even
+/// after a restart: from then on, copies have terms and entries of their own.
 std::set<std::string> tcp_transport::addresses_of(const cluster::peer_info& member) const {
   std::set<std::string> addresses;
   for (const auto& contact : contacts_)
     if (contact.name == member.name)
       addresses.insert(contact.address);
-  if (!member.address.empty() && (addresses.empty() || search_ == search_phase::all_addresses))
+  const bool is_last_resort = search_ == search_phase::all_addresses && !abandoned_.contains(member.address);
+  if (!member.address.empty() && (addresses.empty() || is_last_resort))
     addresses.insert(member.address);
   return addresses;
 }
@@ -155,14 +156,26 @@ void tcp_transport::add_member_addresses(const cluster::peer_info& member) {
 
 /// The nodes that it has met tell this one where the others are.
 void tcp_transport::check_majority() {
-  if (search_ == search_phase::has_met_majority ||
-      2 * (inbound_.size() + 1) <= std::max(members_.size(), contacts_.size()))
+  if (2 * (inbound_.size() + 1) > std::max(members_.size(), contacts_.size()))
+    search_ = search_phase::has_met_majority;
+  abandon_overridden_addresses();
+}
+
+/// An address counts again once its member has connected and announced it.
+void tcp_transport::abandon_overridden_addresses() {
+  if (search_ != search_phase::has_met_majority)
     return;
-  search_ = search_phase::has_met_majority;
-  for (const auto& member : members_)
-    if (auto* const outbound = find_outbound(member.id);
-        outbound != nullptr && !addresses_of(member).contains(member.address))
-      outbound->forget_address(member.address);
+  bool has_changed = false;
+  for (const auto& member : members_) {
+    if (member.id == self_.id || member.address.empty() || addresses_of(member).contains(member.address))
+      continue;
+    auto& outbound = outbound_to(member.id);
+    outbound.forget_address(member.address);
+    has_changed |= outbound.announced_address() == member.address ? abandoned_.erase(member.address) > 0
+                                                                  : abandoned_.insert(member.address).second;
+  }
+  if (has_changed && on_abandoned_changed_)
+    on_abandoned_changed_({abandoned_.begin(), abandoned_.end()});
 }
 
 const std::shared_ptr<cluster::identity_guard>& tcp_transport::guard_of(replica_id id) {
@@ -191,6 +204,12 @@ identity_claim tcp_transport::claim_of(const hello& sender, cluster::incarnation
 void tcp_transport::on_rejected(const rejection& reply) const {
   if (reply.rival_uptime.value > uptime() && on_original_found_)
     on_original_found_();
+}
+
+void tcp_transport::use_abandoned_addresses(std::vector<std::string> addresses,
+                                            std::function<void(const std::vector<std::string>&)> on_change) {
+  abandoned_ = {addresses.begin(), addresses.end()};
+  on_abandoned_changed_ = std::move(on_change);
 }
 
 void tcp_transport::use_contacts(std::vector<cluster::listed_member> contacts) {
@@ -336,6 +355,7 @@ void tcp_transport::set_peers(const std::vector<cluster::peer_info>& members) {
       inbound->close();   // it connects again, and learns whether it was removed or superseded
   if (!contacts_.empty()) // two connections to one member would keep replacing each other
     close_seed_connections();
+  abandon_overridden_addresses();
   for (const auto& member : members)
     add_member_addresses(member);
 }

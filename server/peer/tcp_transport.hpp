@@ -114,6 +114,10 @@ class tcp_transport : public cluster::cluster_link {
   /// Sets the addresses at which to dial the members with these names; see `addresses_of`. They also serve as
   /// seeds while this node has not learned of its own join. Call before the peers are known.
   void use_contacts(std::vector<cluster::listed_member> contacts);
+  /// The addresses in the log that this node has given up for those of the list. They must outlast a restart,
+  /// so `on_change` stores them before it returns. Call before `use_contacts`.
+  void use_abandoned_addresses(std::vector<std::string> addresses,
+                               std::function<void(const std::vector<std::string>&)> on_change);
   /// From now on the transport sends only rejoin requests, repeatedly, to `peers` and to every peer that
   /// connects to it.
   void request_rejoin(const std::vector<cluster::peer_info>& peers, rejoin_handler on_response);
@@ -152,6 +156,7 @@ class tcp_transport : public cluster::cluster_link {
                           const std::string& address);
   std::set<std::string> addresses_of(const cluster::peer_info& member) const;
   void check_majority();
+  void abandon_overridden_addresses();
   bool is_listed_address(const std::string& address) const;
   void on_member_found(const std::string& name, const std::string& endpoint);
   void log_rarely(const std::string& topic, const std::string& line);
@@ -193,6 +198,8 @@ class tcp_transport : public cluster::cluster_link {
   net::pending_handshakes handshakes_;
   std::vector<cluster::peer_info> members_;
   std::vector<cluster::listed_member> contacts_;
+  std::set<std::string> abandoned_;
+  std::function<void(const std::vector<std::string>&)> on_abandoned_changed_; ///< may be null
   replica_id last_id_{0}; ///< the highest member id ever seen
   /// Connections that have not completed the `hello` exchange, oldest first.
   std::list<std::weak_ptr<inbound_connection>> unauthenticated_;

@@ -169,10 +169,7 @@ void core::on_state_changed() {
   context_.gate.on_configuration(state_.configuration());
   if (context_.is_catching_up) {
     context_.is_catching_up = !context_.has_session() && !state_.cluster().was_removed(context_.self());
-    const auto* const self = state_.cluster().find_by_session(context_.setup.session);
-    if (self != nullptr && self->name != context_.setup.self.name)
-      stop_soon(fmt::format("the name {} belongs to another member: start this node with its own --name, {}",
-                            context_.setup.self.name, self->name));
+    check_name();
   }
   if (!replication_.writes.update_session())
     stop_soon("another node is using this node's identity: was the data directory copied?");
@@ -187,6 +184,21 @@ void core::on_state_changed() {
   clients_.on_state_changed();
   if (const auto& view = shards_.monitor().view())
     clients_.relay().send(*view, effects_.to_shards);
+}
+
+/// Opening a session renames a member, unless its own cluster has the name. The state machine knows nothing
+/// of other shards, so for their names the node must stop before it asks.
+void core::check_name() {
+  const auto& wanted = context_.setup.self.name;
+  const auto* const self = state_.cluster().find(context_.self());
+  if (self == nullptr || self->name == wanted || self->name.empty())
+    return;
+  const auto error = fmt::format(
+      "the name {} belongs to another member: start this node with its own --name, {}", wanted, self->name);
+  if (context_.has_session())
+    stop_soon(error);
+  else if (state_.applied() >= context_.setup.startup.commit && is_name_of_other_shard(wanted))
+    context_.fail(error);
 }
 
 void core::on_keys_changed() {

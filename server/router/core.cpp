@@ -175,14 +175,17 @@ void core::handle(const cluster::notice_received& received) {
 void core::handle(const cluster::bootstrap_requested& request) {
   context_.gate.on_empty_node(request.sender.name);
   const auto* const namesake = state_.cluster().find(request.sender.name);
-  const auto* const shard = shards_.monitor().state();
-  const auto has_name = [&](const cluster::shard_entry& other) {
-    return std::ranges::count(other.nodes, request.sender.name, &cluster::shard_node::name) > 0;
-  };
   const bool is_running = namesake != nullptr
                               ? namesake->id == context_.self() || monitor_.is_reachable(namesake->id)
-                              : shard != nullptr && std::ranges::any_of(shard->directory, has_name);
+                              : is_name_of_other_shard(request.sender.name);
   replication_.members.on_request(request, is_running);
+}
+
+bool core::is_name_of_other_shard(std::string_view name) const {
+  const auto& shard = state_.keyspace().state().shard;
+  return shard && std::ranges::any_of(shard->directory, [name](const cluster::shard_entry& other) {
+           return std::ranges::count(other.nodes, name, &cluster::shard_node::name) > 0;
+         });
 }
 
 void core::handle(cluster::from_shard& received) {

@@ -72,6 +72,7 @@ class core {
 
   void finish_step();
   replication::verdict screen_write(replication::candidate& entry, replication::footprint unapplied);
+  bool is_name_of_other_shard(std::string_view name) const;
   void try_to_lead();
   void do_housekeeping();
   void check_memory();
@@ -97,6 +98,7 @@ class core {
   void update_loading();
   void fail_on_unsupported_version();
   void on_state_changed();
+  void check_name();
   void on_keys_changed();
   void publish_members();
   duration max_pause() const;

@@ -40,6 +40,7 @@ class basic_task : public shard_task {
   void send(cluster::to_shard message) const { context_.node.out.to_shards.push_back(std::move(message)); }
   const cluster::shard_state& state() const { return *context_.monitor.state(); }
   instant now() const { return context_.node.now(); }
+  duration age() const { return now() - started_at_; }
   /// Returns nullopt until the timeout has expired.
   maybe_reply fail_after_timeout(const blocker& found) const {
     const auto extension =

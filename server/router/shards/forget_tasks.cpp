@@ -14,6 +14,8 @@ namespace {
 
 /// Outlasts an election, and a restart of all nodes of a shard.
 constexpr duration min_lost_silence = std::chrono::seconds(10);
+/// The last status of a shard that has just been stopped may still be on its way.
+constexpr duration last_status_delay = std::chrono::milliseconds(250);
 /// Long enough for an old connection to a dead host to time out, and then for a new one.
 constexpr duration probe_timeout = std::chrono::seconds(10);
 
@@ -97,7 +99,9 @@ class forced_forget_task final : public basic_task {
       return entry_reply_;
     if (state().find(shard_) == nullptr)
       return typed_reply::ok();
-    if (monitor.is_reachable(shard_))
+    // `time_unheard` has the allowance for high latency deducted.
+    if (const auto last_status_age = monitor.time_unheard(shard_) + context().node.timeout_extension;
+        last_status_age + last_status_delay < age())
       return refuse("is running");
     if (monitor.time_unheard(shard_) < min_lost_silence)
       return std::nullopt;

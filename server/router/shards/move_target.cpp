@@ -91,8 +91,12 @@ bool move_target::is_outdated(const cluster::incoming_move& incoming) const {
   if (has_ended_at_source(incoming.source, incoming.id)) {
     // The move may instead have ended because the source has given this shard up.
     const auto& source = monitor_.status_of(incoming.source)->state;
-    return !incoming.is_complete ||
-           (source.find(own.name) && !source.table.find(incoming.slot).owner.empty());
+    const auto& owner = source.table.find(incoming.slot).owner;
+    // The source knows a restored shard, although it has given up its predecessor. A third owner of the slot
+    // then proves nothing: the operator may have assigned it.
+    const bool is_cancelled =
+        own.recovery.predecessor.empty() || owner == source.name || source.last_cancelled.id == incoming.id;
+    return !incoming.is_complete || (source.find(own.name) && !owner.empty() && is_cancelled);
   }
   // If the source has never been in the directory, both shards were restored, and the backup still has the
   // copy.

@@ -54,6 +54,12 @@ std::optional<cluster::typed_reply> shard_admin::advance(std::uint64_t id, pendi
     return cluster::typed_reply::error(
         "CLUSTERDOWN This node has not caught up with a running shard. This command has had no effect.");
   }
+  // FORGET FORCE waits for long, and cannot be undone. An operator who interrupts it has changed their mind.
+  const auto* const forget = std::get_if<resp::shard_commands::forget>(&pending.request.command);
+  if (const auto& has_left = context_.setup.hooks.has_client_left;
+      forget != nullptr && forget->is_forced && has_left && has_left(pending.request.key.client))
+    return cluster::typed_reply::error(
+        "ERR The client has closed its connection, so FORGET FORCE has stopped waiting");
   if (!pending.task) {
     const auto to_task = [this, id](cluster::typed_reply reply) {
       if (const auto found = commands_.find(id); found != commands_.end())

@@ -189,6 +189,10 @@ void shard_monitor::log_changes(const cluster::shard_state& before, const cluste
     log(actors::log_level::warning,
         fmt::format("keeping the copy of slot {} from shard {} until it is known how its move has ended",
                     copy->slot, copy->source));
+  if (const auto* const copy = before.kept_copy();
+      copy != nullptr && !after.incoming && after.table.find(copy->slot).owner != after.name)
+    log(actors::log_level::warning,
+        fmt::format("discarded the copy of slot {} from shard {}", copy->slot, copy->source));
   if (after.recovery.rivals != before.recovery.rivals && after.recovery.rivals != cluster::slot_table())
     log(actors::log_level::error,
         "another shard claims slots of this one, which no longer serves them: see troupe-admin status");

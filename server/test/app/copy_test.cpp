@@ -119,6 +119,14 @@ TEST_CASE_FIXTURE(two_shards, "copies: a copy of a shard exits, and the other sh
         fmt::format("-MOVED {} 127.0.0.1:{}", low_slot, low.port()));
 }
 
+TEST_CASE_FIXTURE(two_shards, "names: a node cannot restart with the name of a node of another shard") {
+  REQUIRE(redis_client(low.port()).call("SET b 1") == "+OK");
+  low.signal(SIGTERM);
+  low.wait();
+  low.start({"--topology", "sharded", "--name", "high"});
+  low.await_log("the name high belongs to another member");
+}
+
 TEST_CASE_FIXTURE(three_node_cluster, "names: a node cannot restart with the name of another member") {
   auto& gamma = nodes[2];
   await([&] { return info_value(gamma.port(), "raft_health") == "healthy"; });

@@ -179,13 +179,28 @@ TEST_CASE_FIXTURE(transports,
     connect_alpha("127.0.0.1:2");
     run_until([&] { return gamma.hears(alpha); });
   }
-  SUBCASE("the list leads to a majority") {
-    beta.transport.set_peers({alpha.self, beta.self});
-    run_until([&] { return alpha.hears(beta); });
-    connect_alpha(beta.self.address);
+  const auto expect_no_contact = [&] {
     const auto deadline = std::chrono::steady_clock::now() + 800ms;
     run_until([&] { return gamma.hears(alpha) || std::chrono::steady_clock::now() > deadline; });
     CHECK_FALSE(gamma.hears(alpha));
+  };
+  SUBCASE("it was abandoned before a restart") {
+    alpha.transport.use_abandoned_addresses({gamma.self.address}, nullptr);
+    beta.is_paused = true;
+    connect_alpha("127.0.0.1:2");
+    expect_no_contact();
+  }
+  SUBCASE("the list leads to a majority") {
+    std::vector<std::string> saved;
+    alpha.transport.use_abandoned_addresses({}, [&saved](const auto& addresses) { saved = addresses; });
+    beta.transport.set_peers({alpha.self, beta.self});
+    run_until([&] { return alpha.hears(beta); });
+    connect_alpha(beta.self.address);
+    expect_no_contact();
+    CHECK(saved == std::vector{gamma.self.address});
+    gamma.transport.set_peers(members);
+    run_until([&] { return saved.empty(); });
+    alpha.transport.use_abandoned_addresses({}, nullptr);
   }
 }
 

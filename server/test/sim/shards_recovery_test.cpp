@@ -140,6 +140,37 @@ TEST_CASE_FIXTURE(lossy_shards, "shards: only the operator decides on a copy who
   }
 }
 
+TEST_CASE_FIXTURE(lossy_shards, "shards: a restored copy is kept when its slot is given to another shard") {
+  hold(move_stage::released);
+  const auto lagging = back_up(target);
+  proceed();
+  settle();
+  lose(target);
+  forget(source, target);
+  const auto restored = restore(lagging);
+  REQUIRE(meet(restored, spare) == ok);
+  const auto extra = start_shard(1);
+  REQUIRE(call(extra, "CLUSTER ADDSLOTS 3300") == ok);
+  REQUIRE(meet(extra, source) == ok);
+  run_for(5s);
+  CHECK(reports(restored, "keeps a copy of slot 3300"));
+}
+
+TEST_CASE_FIXTURE(lossy_shards,
+                  "shards: FORGET FORCE waits for a shard that has just stopped, unless it is interrupted") {
+  const auto asked = leader(source);
+  const auto lost = name(target);
+  lose_shard(target);
+  const auto client = submit(asked, "CLUSTER FORGET " + lost + " FORCE");
+  run_for(2s);
+  SUBCASE("it waits") { CHECK(await_reply(client) == ok); }
+  SUBCASE("it is interrupted") {
+    shard(source).sockets().disconnect(client.id);
+    run_for(30s);
+    CHECK(state(source).find(lost) != nullptr);
+  }
+}
+
 TEST_CASE_FIXTURE(lossy_shards, "shards: two shards that have claimed the same slots stop serving them") {
   lose(source);
   forget(target, source);
