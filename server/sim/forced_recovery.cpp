@@ -203,9 +203,11 @@ void forced_recovery::inspect_directories() {
     if (is_damaged)
       flip_random_bit(files, rng_);
     auto log = try_read(files, is_intact ? if_incomplete::refuse : if_incomplete::salvage);
-    if (is_intact && (!log || log->end().index < cluster_.core(id).stored_index()))
+    const auto stored =
+        is_intact ? std::min(cluster_.core(id).stored_index(), cluster_.synced_index(id)) : log_index{};
+    if (is_intact && (!log || log->end().index < stored))
       cluster_.add_violation(fmt::format("a backup has what its node has stored: {} has stored {} entries",
-                                         to_string(id), cluster_.core(id).stored_index().value));
+                                         to_string(id), stored.value));
     if (log)
       logs.emplace_back(id, std::move(*log));
   }

@@ -126,6 +126,8 @@ class server_cluster : public virtual_cluster {
   bool has_quorum_without(const std::set<replica_id>& faulty) const override;
   /// Whether the node may have passed this index by installing a snapshot.
   bool may_have_skipped(replica_id id, log_index index) const;
+  /// The last entry that the node's disk must have. Raft counts a received snapshot before that is synced.
+  log_index synced_index(replica_id id) const { return find(id).storage.durable.last_index(); }
   const server_settings& settings() const { return settings_; }
   const site& place() const { return peers_.place; }
   const std::vector<replica_id>& initial_voters() const { return initial_members().voters; }

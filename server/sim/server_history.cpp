@@ -91,7 +91,8 @@ bool exceeds_maxmemory_at(const store::keyspace_state& state, wall_time time) {
   return std::max(sum, empty_store_bytes) > state.limits.maxmemory;
 }
 
-/// Whether the operation has a DENYOOM command. Scripts are not in the log.
+/// Whether the operation has a DENYOOM command. Scripts are not in the log, and a withdrawn attempt only
+/// reads.
 bool needs_memory(const store::keyspace_state& state, const cluster::operation& op) {
   const auto is_denyoom = [&](const auto& holder) {
     const auto* const info = store::find_command(holder.command.args());
@@ -100,7 +101,7 @@ bool needs_memory(const store::keyspace_state& state, const cluster::operation& 
   if (const auto* const transaction = std::get_if<cluster::run_transaction>(&op))
     return std::ranges::any_of(transaction->commands, is_denyoom);
   const auto* const single = std::get_if<cluster::run_command>(&op);
-  return single && is_denyoom(*single);
+  return single && single->phase != blocking_phase::probe && is_denyoom(*single);
 }
 
 /// A replay does not know the subscribers. It assumes that there are none, but can try a script with one.

@@ -70,9 +70,12 @@ dataset open_file(const std::string& path) {
   return result;
 }
 
-void check_source(const endpoint& source, const endpoint& target) {
+void check_source(const endpoint& source) {
   if (admin_client server(source); server_mode(server) == "sentinel")
     server.fail("it is a Sentinel and has no data: import from its master");
+}
+
+void check_distinct(const endpoint& source, const endpoint& target) {
   const auto target_ids = store_ids(server_group(target));
   for (const auto& id : store_ids(server_group(source)))
     if (target_ids.contains(id))

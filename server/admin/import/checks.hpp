@@ -8,8 +8,10 @@ namespace troupe::admin {
 /// Opens an RDB file, and warns if the files beside it have later writes.
 dataset open_file(const std::string& path);
 
-/// Refuses a Sentinel, and a source that is the target under another address.
-void check_source(const endpoint& source, const endpoint& target);
+/// Refuses a Sentinel.
+void check_source(const endpoint& source);
+/// Refuses a source that is the target under another address.
+void check_distinct(const endpoint& source, const endpoint& target);
 
 /// Refuses a Redis Cluster, and a target with keys or functions if it `must_be_empty`.
 void check_target(const endpoint& target, bool must_be_empty);

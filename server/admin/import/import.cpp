@@ -326,8 +326,9 @@ bool import_file(dataset file, const import_options& options) {
 
 /// Copies all masters of a Redis Cluster, and all shards of a Troupe.
 bool import_server(const endpoint& source, const import_options& options) {
+  check_source(source);
   check_target(options.target, options.existing == existing_data::reject);
-  check_source(source, options.target);
+  check_distinct(source, options.target);
   if (options.scan)
     return import_run(options).from_snapshots(source, scan_snapshot);
   if (options.follow)

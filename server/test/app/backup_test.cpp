@@ -1,6 +1,7 @@
 // End-to-end tests of backups, restores, and the data directories of releases.
 
 #include "server/test/app/process_cluster.hpp"
+#include "server/test/app/process_shards.hpp"
 #include "server/test/app/server_support.hpp"
 
 #include <fstream>
@@ -68,8 +69,8 @@ TEST_CASE("backup: a follower's backup restores the data, users, settings and fu
   const auto as_user = fmt::format("{} --password-file {} --user ", home / "backup", home / "password");
   check_failure(run("backup", join_address(old.nodes[2]), as_user + "reader"), 2, "NOPERM");
   const auto has_backup = [&] { // the read makes the node catch up
-    return client.get("last") == "acknowledged" &&
-           client.call("INFO persistence").find("last_backup_time:0") == std::string::npos;
+    REQUIRE(redis_client(old.nodes[0].port()).get("last") == "acknowledged");
+    return std::stoll(info_value(old.nodes[0].port(), "last_backup_time")) > 0;
   };
   CHECK(!has_backup());
   require_success(run("backup", join_address(old.nodes[2]), as_user + "saver"));

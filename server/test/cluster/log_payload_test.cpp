@@ -44,7 +44,8 @@ const std::vector<operation> all_operations{
     found_cluster{{{{1}, "alpha", "host:1", 3}}},
     change_shard{import_chunk{"source", {4}, 5, 6, {{7}, 8}, 9, {10}, true, "data"}},
     relay_publication{"session", 4, "channel", "message"},
-    read_slot{4, 5, node_origin{}}};
+    read_slot{4, 5, node_origin{}},
+    settle_pops{{4, 5}, {6}}};
 
 bool is_accepted(database_index database, const operation& op) {
   return decode_payload(encode_payload({{"s", 1}, database, op})).has_value();
