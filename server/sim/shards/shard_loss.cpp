@@ -89,9 +89,10 @@ class shard_replacement {
     return reply_ == ok;
   }
 
-  /// A shard may still be electing a leader, or not have heard the latest from another.
+  /// A shard may still be electing a leader, or not have heard the latest from another. One that has extended
+  /// its timeouts counts the lost shard as heard for that much longer.
   void insist(std::size_t shard, const command& request) {
-    for (int attempt = 0; attempt < 20; ++attempt, shards_.run_for(500ms))
+    for (int attempt = 0; attempt < 120; ++attempt, shards_.run_for(500ms))
       if (shards_.has_violation() || call(shard, request))
         return;
     context_.fail(fmt::format("a lost shard can be replaced: {} got {}", to_string(request),
