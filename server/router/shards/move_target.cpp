@@ -19,6 +19,19 @@ bool is_lasting_failure(const cluster::typed_reply& reply) {
          (failure->is_out_of_memory() || failure->code == "NOSPACE" || failure->code == "ERR");
 }
 
+/// All TTLs of a stream are converted with the difference between the two shards' clocks at its first chunk.
+/// That changes if this shard restarts with a clock that is ahead.
+bool has_clock_jumped(const context& node, const cluster::shard_state& state,
+                      const cluster::import_chunk& chunk) {
+  constexpr duration max_chunk_delay = std::chrono::seconds(10);
+  const auto& staged = state.incoming;
+  if (!staged || staged->is_complete || staged->source != chunk.source || staged->id != chunk.id ||
+      staged->stream != chunk.stream)
+    return false;
+  const auto tolerance_ms = (max_chunk_delay + node.timeout_extension) / std::chrono::milliseconds(1);
+  return node.state.cluster().time().ms - staged->clock_difference_ms - tolerance_ms > chunk.source_time.ms;
+}
+
 } // namespace
 
 void move_target::on_chunk(const cluster::shard_contact& from, cluster::import_chunk chunk) {
@@ -33,6 +46,8 @@ void move_target::on_chunk(const cluster::shard_contact& from, cluster::import_c
   arriving.received_at = context_.now();
   if (!arriving.refusal.empty())
     return refuse(arriving, arriving.refusal);
+  if (has_clock_jumped(context_, *monitor_.state(), chunk))
+    return refuse(arriving, "its clock has jumped during the copy, which would shorten TTLs");
   const auto number = chunk.number;
   arriving.chunks.insert_or_assign(number, std::move(chunk));
   if (arriving.chunks.size() > 2 * chunk_window)

@@ -43,6 +43,20 @@ TEST_CASE_FIXTURE(shards_fixture, "shards: values of every type arrive equal, al
   CHECK(call(source, "DBSIZE") == ":0\r\n");
 }
 
+TEST_CASE("shards: a move is cancelled if its target restarts with a clock that is ahead") {
+  shards_fixture shards({.replicas = 1});
+  shards.fill();
+  const auto asked = shards.hold(move_stage::copying);
+  shards.crash_shard(shards.target);
+  shards.shard(shards.target).set_clock_skew({0}, 1h);
+  shards.shard(shards.target).start_all();
+  shards.run_for(100ms);
+  shards.proceed();
+  CHECK(is_error(shards.await_reply(asked), "its clock has jumped"));
+  shards.settle();
+  shards.check_filled();
+}
+
 TEST_CASE("shards: a move keeps TTLs and idle times, whatever the clocks of the target say") {
   for (const auto offset : {1h, -1h}) {
     shards_fixture shards({.target_clock_offset = offset});
