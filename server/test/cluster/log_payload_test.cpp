@@ -118,7 +118,7 @@ TEST_CASE("payload: the encoding is stable") {
                         "\0\0\0\0\0\0\0\0"
                         "\0"sv;
   CHECK(encode_payload({{"s", 2, 4, 7}, 3, run_command{{"DEL", "k"}}}).view() == expected);
-  const std::uint8_t codes[] = {1, 2, 3, 4, 5, 6, 16, 17, 18, 19, 20, 21, 22, 23, 12, 13, 30, 7, 8, 9};
+  const std::uint8_t codes[] = {1, 2, 3, 4, 5, 6, 16, 17, 18, 19, 20, 21, 22, 23, 12, 13, 30, 7, 8, 9, 14};
   REQUIRE(all_operations.size() == std::size(codes));
   for (std::size_t n = 0; n < all_operations.size(); ++n)
     CHECK(std::visit([](const auto& op) { return op.code; }, all_operations[n]) == codes[n]);
