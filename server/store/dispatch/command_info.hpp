@@ -20,8 +20,8 @@ using arg_span = std::span<const std::string_view>;
 
 class command_context;
 
-/// The latest command set version. Release 0.3.0 has version 3. Increment it for the first change after a
-/// release that adds a command or a peer message, or changes what a write does.
+/// The latest command set version. Release 0.3.0 has version 3, and 0.4.0 has 4. Increment it for the first
+/// change after a release that adds a command or a peer message, or changes what a write does.
 inline constexpr std::uint32_t latest_command_version = 4;
 
 /// Nodes compare their checksums only if this value is equal. Version 4 serializes the state exactly as

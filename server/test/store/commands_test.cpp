@@ -65,6 +65,7 @@ TEST_CASE("released command set versions gain no new commands") {
   CHECK(commands[1] == 152);
   CHECK(commands[2] == 40);
   CHECK(commands[3] == 35);
+  CHECK(commands[4] == 2);
 }
 
 TEST_CASE("SET clears the TTL and in-place updates keep it") {
