@@ -1,5 +1,5 @@
 // Replaces a leader that has crashed or stalled, in the cases that the election timeout detects late or
-// never. See docs/decisions/0033-fast-failover.md.
+// never. See docs/design/raft.md.
 
 #include "protocol/raft/core.hpp"
 

@@ -1,5 +1,5 @@
 // On-demand leases (thesis 6.4.1). They rest on explicit promises instead of leader stickiness, so that a
-// closed connection can end stickiness at once. See docs/decisions/0042-read-consistency.md.
+// closed connection can end stickiness at once. See docs/design/reads.md.
 //
 // The core confirms no read by such a lease. It only tells its host when the lease ends.
 

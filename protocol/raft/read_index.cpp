@@ -99,7 +99,7 @@ void core::reject_reads(reject_reason reason) {
   leader_state().pending_reads.clear();
 }
 
-// ---- ReadIndex rounds. See docs/decisions/0051-reads-do-not-wait-for-disks.md.
+// ---- ReadIndex rounds. See docs/design/reads.md.
 
 /// One round confirms all reads that are pending now. If a voter might not understand `confirm_request`, the
 /// replication policy sends appends instead.

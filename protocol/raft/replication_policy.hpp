@@ -1,7 +1,7 @@
 #pragma once
 // Decides which followers the leader sends to, and when. A policy affects only latency and the number of
 // messages: it changes no Raft state, and the core commits and confirms reads by responses alone.
-// See docs/decisions/0003-replicate-to-a-quorum.md.
+// See docs/design/raft.md.
 
 #include "protocol/raft/log.hpp"
 #include "protocol/raft/options.hpp"

@@ -1,6 +1,6 @@
 #pragma once
 // Decides when a leader has stalled, although its heartbeats continue. See
-// docs/decisions/0033-fast-failover.md.
+// docs/design/raft.md.
 
 #include "protocol/raft/step.hpp"
 

@@ -1,5 +1,5 @@
 #pragma once
-// Stretches the timeouts that wait for a disk or a round trip. See docs/decisions/0018-adaptive-timeouts.md.
+// Stretches the timeouts that wait for a disk or a round trip. See docs/design/raft.md.
 
 #include "protocol/types.hpp"
 

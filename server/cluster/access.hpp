@@ -1,4 +1,4 @@
-// How requests name their ACL user, and report a denial. See decisions 27 and 39.
+// How requests name their ACL user, and report a denial. See docs/design/clients.md.
 #pragma once
 
 #include <cstdint>

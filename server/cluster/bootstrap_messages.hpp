@@ -1,5 +1,6 @@
 #pragma once
-// What a node with an empty directory asks the nodes in `--initial-cluster`, and their answers (decision 32).
+// What a node with an empty directory asks the nodes in `--initial-cluster`, and their answers
+// (docs/design/membership.md).
 
 #include "protocol/fields.hpp"
 #include "protocol/types.hpp"

@@ -1,6 +1,6 @@
 #pragma once
 // Messages between the client network actors of two nodes, which make a cluster look like one server
-// (decision 25). They bypass the log, and may be lost.
+// (docs/design/clients.md). They bypass the log, and may be lost.
 
 #include "protocol/fields.hpp"
 #include "server/cluster/access.hpp"

@@ -1,13 +1,13 @@
 #pragma once
-// How a node with a data directory starts (decision 38). troupe-server and the simulator both run this state
-// machine, and supply its files, its time and its messages.
+// How a node with a data directory starts (docs/design/membership.md). troupe-server and the simulator both
+// run this state machine, and supply its files, its time and its messages.
 //
 //   directory        without a list           with --initial-cluster
-//   empty            creates a lone node      bootstraps: founds or joins the cluster (decision 32)
+//   empty            creates a lone node      bootstraps: founds or joins the cluster
 //   a backup         serves as a lone node    serves, and refuses writes until others have joined
 //   a lone node's    serves                   serves, and refuses writes until the others were seen empty
 //   a member's       refused                  serves
-//   damaged          refused                  rejoins under a new id (decision 19), if it has peers
+//   damaged          refused                  rejoins under a new id, if it has peers
 //
 // A new id ends the `lifecycle` object. The driver then creates another one, as it does after a crash.
 
@@ -29,7 +29,7 @@ struct member_removed : start_refused {
   using start_refused::start_refused;
 };
 
-/// Another process is running with the identity that the directory holds (decision 55).
+/// Another process is running with the identity that the directory holds (docs/design/identity.md).
 struct original_found : start_refused {
   /// @param address  of the other process; may be empty
   explicit original_found(const std::string& directory, const std::string& address = {});

@@ -1,5 +1,5 @@
 #pragma once
-// Finds a peer among the addresses at which it may be. See docs/decisions/0041-address-hints.md.
+// Finds a peer among the addresses at which it may be. See docs/design/identity.md.
 
 #include "server/peer/exchange.hpp"
 

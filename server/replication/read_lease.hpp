@@ -1,5 +1,5 @@
 #pragma once
-// The router's copy of the leader's lease. See docs/decisions/0042-read-consistency.md.
+// The router's copy of the leader's lease. See docs/design/reads.md.
 
 #include "protocol/types.hpp"
 

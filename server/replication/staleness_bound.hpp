@@ -1,5 +1,5 @@
 #pragma once
-// Decides whether a node may serve stale reads. See docs/decisions/0043-stale-reads.md.
+// Decides whether a node may serve stale reads. See docs/design/reads.md.
 
 #include "protocol/types.hpp"
 

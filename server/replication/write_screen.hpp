@@ -1,6 +1,6 @@
 #pragma once
 // How the leader's proposer asks whether a write fits on the disks. See
-// docs/decisions/0037-default-limits.md.
+// docs/design/exhaustion.md.
 
 #include "protocol/raft/entry_data.hpp"
 

@@ -128,7 +128,8 @@ class core {
   shard_coordinator shards_{context_, state_, monitor_, disk_, replication_.time, clients_};
 
   /// Committed entries wait here while a snapshot loads, the front end has no room for their events, or a
-  /// snapshot or checksum must come first. Raft gets its credit back when none is left (decision 8).
+  /// snapshot or checksum must come first. Raft gets its credit back when none is left
+  /// (docs/design/actors.md).
   std::deque<raft::entry_ptr> backlog_;
   unsigned owed_credits_ = 0;
   histogram apply_latency_;        ///< per batch of committed entries

@@ -35,7 +35,7 @@ void core::handle(const next_step&) {
 }
 
 /// Executes the waiting scripts and expensive writes on the state at the end of the log, reverts them, and
-/// proposes their effects (decisions 21 and 36).
+/// proposes their effects (docs/design/scripts.md).
 void core::run_trials() {
   const auto started_at = context_.now();
   const auto time = std::max(replication_.time.log_time(), state_.cluster().time());

@@ -1,5 +1,5 @@
 #pragma once
-// The fault `copy`: servers start from copies of running members' directories (decision 55).
+// The fault `copy`: servers start from copies of running members' directories (docs/design/identity.md).
 
 #include "server/sim/redis_client.hpp"
 #include "testkit/cluster/chaos/cluster_driver.hpp"

@@ -1,5 +1,5 @@
 #pragma once
-// Checks that deleting data always helps when the disks are full (decision 53).
+// Checks that deleting data always helps when the disks are full (docs/design/exhaustion.md).
 
 #include "server/sim/server_cluster.hpp"
 

@@ -1,5 +1,5 @@
 #pragma once
-// The setting `read-consistency`. See docs/decisions/0042-read-consistency.md.
+// The setting `read-consistency`. See docs/design/reads.md.
 
 #include "server/store/text/ascii.hpp"
 

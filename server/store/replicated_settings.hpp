@@ -1,5 +1,5 @@
 #pragma once
-// The cluster-wide settings. See docs/decisions/0026-topologies-and-settings.md.
+// The cluster-wide settings. See docs/design/clients.md.
 
 #include "server/store/limits/meter.hpp"
 #include "server/store/read_consistency.hpp"

@@ -1,4 +1,4 @@
-// When and where the router redirects clients (decision 4).
+// When and where the router redirects clients (docs/design/raft.md).
 
 #include "test/actors/router_fixture.hpp"
 

@@ -1,5 +1,5 @@
 #pragma once
-// Hash slots, and which shard owns each. See docs/decisions/0048-shards.md.
+// Hash slots, and which shard owns each. See docs/design/shards.md.
 
 #include "protocol/fields.hpp"
 

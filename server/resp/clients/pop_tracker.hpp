@@ -1,6 +1,6 @@
 #pragma once
 // Follows the reply to each held pop until a socket has taken it, and then confirms the pop. If the client
-// has left by then, it returns the elements instead. See docs/decisions/0054-redelivered-pops.md.
+// has left by then, it returns the elements instead. See docs/design/clients.md.
 
 #include "server/resp/connection/connection.hpp"
 

@@ -1,6 +1,6 @@
 #pragma once
 // How the cluster presents itself to clients. INFO, ROLE, HELLO, CLUSTER and SENTINEL all report a
-// `topology_view`, so they agree. See docs/decisions/0026-topologies-and-settings.md.
+// `topology_view`, so they agree. See docs/design/clients.md.
 
 #include <cstdint>
 #include <optional>

@@ -1,5 +1,6 @@
 #pragma once
-// The requests that wait in BLPOP, XREAD and similar commands (compare blocked.c in Redis; see decision 16).
+// The requests that wait in BLPOP, XREAD and similar commands (compare blocked.c in Redis; see
+// docs/design/clients.md).
 
 #include "server/replication/requester.hpp"
 #include "server/router/clients/response_builder.hpp"

@@ -1,6 +1,6 @@
 #pragma once
 // The one place that decides whether an operation may run, against the users at its position in the log. See
-// docs/decisions/0039-every-effect-has-a-caller.md.
+// docs/design/clients.md.
 
 #include "server/cluster/log_payload.hpp"
 #include "server/store/acl/user_table.hpp"

@@ -1,5 +1,5 @@
 #pragma once
-// The elements that have been popped, but may not have reached their client; see decision 54.
+// The elements that have been popped, but may not have reached their client; see docs/design/clients.md.
 
 #include "server/cluster/pop_id.hpp"
 #include "server/store/databases/item.hpp"

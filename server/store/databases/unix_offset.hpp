@@ -1,6 +1,6 @@
 #pragma once
 // Converts between log time (the timestamps of log entries), which the keyspace stores, and Unix time, which
-// clients send and receive. See decision 12 in docs/decisions/.
+// clients send and receive. See docs/design/keyspace.md.
 
 #include "protocol/types.hpp"
 

@@ -1,6 +1,6 @@
 #pragma once
 
-// Decides, from a write's arguments alone, how it may reach the log. See docs/decisions/0036-trials.md.
+// Decides, from a write's arguments alone, how it may reach the log. See docs/design/scripts.md.
 
 #include "server/cluster/log_payload.hpp"
 

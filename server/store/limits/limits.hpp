@@ -1,6 +1,6 @@
 #pragma once
 
-// The cluster-wide limits on memory and time. See docs/decisions/0036-trials.md.
+// The cluster-wide limits on memory and time. See docs/design/scripts.md.
 
 #include <cstdint>
 #include <string>

@@ -1,6 +1,6 @@
 #pragma once
 // Enforces `maxmemory`. Every verdict depends only on the replicated state. See
-// docs/decisions/0024-maxmemory.md.
+// docs/design/exhaustion.md.
 
 #include "server/store/databases/savepoint.hpp"
 

@@ -1,5 +1,5 @@
 #pragma once
-// Redis's RDB format, which dump files and the payloads of DUMP share. See docs/decisions/0029-rdb.md.
+// Redis's RDB format, which dump files and the payloads of DUMP share. See docs/design/keyspace.md.
 
 #include <cstdint>
 #include <optional>

@@ -1,6 +1,6 @@
 #pragma once
 // Records the effects of scripts on the leader, and applies them on every node. See
-// docs/decisions/0021-script-effects.md.
+// docs/design/scripts.md.
 
 #include "server/store/dispatch/command_context.hpp"
 #include "server/store/keyspace_state.hpp"

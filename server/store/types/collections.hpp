@@ -9,7 +9,7 @@
 //
 // Hashes, sets and sorted sets start as a listpack. One that outgrows it converts to trees, and never
 // converts back. `scan_index` returns the hash-ordered tree, or null while the collection is packed;
-// `packed_elements` returns the listpack, or null afterwards. See docs/decisions/0022-compact-encodings.md.
+// `packed_elements` returns the listpack, or null afterwards. See docs/design/keyspace.md.
 
 #include "server/store/types/hash.hpp"
 #include "server/store/types/list.hpp"

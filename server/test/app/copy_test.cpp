@@ -1,5 +1,5 @@
-// Nodes that start from copies of the directories of running nodes (decision 55). TROUPE_COPY_RUNS repeats
-// the first test, with other orders and spacings.
+// Nodes that start from copies of the directories of running nodes (docs/design/identity.md).
+// TROUPE_COPY_RUNS repeats the first test, with other orders and spacings.
 
 #include "server/test/app/process_shards.hpp"
 #include "server/test/app/server_support.hpp"

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Three real nodes on volumes of 200 MB: whatever fills them, deleting data brings writes back (decision 53).
+# Three real nodes on volumes of 200 MB: whatever fills them, deleting data brings writes back (docs/design/exhaustion.md).
 #
 #   small_volumes.sh SERVER [EARLIER_SERVER]
 #

@@ -1,4 +1,4 @@
-// The router's copy of the lease (decision 42).
+// The router's copy of the lease (docs/design/reads.md).
 
 #include "server/replication/read_lease.hpp"
 

@@ -1,4 +1,4 @@
-// Servers whose leader crashes, stalls or loses a connection (decision 33). All times are virtual.
+// Servers whose leader crashes, stalls or loses a connection (docs/design/raft.md). All times are virtual.
 
 #include "server/test/sim/server_fixture.hpp"
 

@@ -1,4 +1,4 @@
-// Servers with `read-consistency quorum` and `lease` (decision 42). All times are virtual.
+// Servers with `read-consistency quorum` and `lease` (docs/design/reads.md). All times are virtual.
 
 #include "server/sim/server_chaos.hpp"
 #include "server/test/sim/server_fixture.hpp"

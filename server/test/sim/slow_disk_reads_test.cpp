@@ -1,4 +1,4 @@
-// Reads while disks are slow or hang (decision 51). All times are virtual.
+// Reads while disks are slow or hang (docs/design/reads.md). All times are virtual.
 
 #include "server/test/sim/server_fixture.hpp"
 

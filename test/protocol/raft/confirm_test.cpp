@@ -1,4 +1,4 @@
-// ReadIndex rounds that do not wait for disks (decision 51).
+// ReadIndex rounds that do not wait for disks (docs/design/reads.md).
 
 #include "test/support/core_fixture.hpp"
 

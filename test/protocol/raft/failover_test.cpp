@@ -1,4 +1,4 @@
-// Closed connections and stalled leaders (decision 33).
+// Closed connections and stalled leaders (docs/design/raft.md).
 
 #include "test/support/core_fixture.hpp"
 

@@ -1,4 +1,4 @@
-// On-demand leases (decision 42).
+// On-demand leases (docs/design/reads.md).
 
 #include "test/support/core_fixture.hpp"
 
