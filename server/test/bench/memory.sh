@@ -1,14 +1,11 @@
 #!/bin/sh
-# Compares one durable troupe-server with redis-server: scripts/bench memory [--csv FILE]
+# Compares one durable troupe-server with redis-server: scripts/bench memory
 # For each workload, prints the peak resident size in MB, Troupe's used_memory, the bytes written to disk per byte of
 # commands, and the seconds from a restart after kill -9 until the first read. Redis runs with appendfsync always; its
 # figures leave out its rewrite child. REDIS_SERVER selects another binary, such as valkey-server.
-# --csv saves the table for scripts/plot memory.
-# Direct usage: memory.sh TROUPE_SERVER [ARGUMENTS]
+# Direct usage: memory.sh TROUPE_SERVER
 set -eu
 server=$1
-csv=
-[ "${2:-}" != --csv ] || csv=$3
 # shellcheck source=server/test/bench/servers.sh
 . "$(dirname "$0")/servers.sh"
 
@@ -60,5 +57,3 @@ awk -F, '
       "redis", "troupe", "ratio"
   }
   { printf "%-20s %6d %7d %6.2f %12d %8.2f %6.2f %7.2f %6.2f\n", $1, $2, $3, $3 / $2, $4, $5, $6, $7, $7 / $6 }' "$work_dir/all"
-[ -z "$csv" ] ||
-  { echo "workload,redis_mb,troupe_mb,used_memory_mb,written_per_byte,redis_restart_s,troupe_restart_s" && cat "$work_dir/all"; } >"$csv"

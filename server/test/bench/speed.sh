@@ -22,7 +22,6 @@
 #   --value-bytes SIZE    default: 256; with `keys`, 16
 #   --rounds COUNT        default: 5; with `keys`, 3
 #   --seconds SECONDS     the length of a turn. Default: 1. The kernel reports CPU time in steps of 10 ms
-#   --csv FILE            saves the medians for scripts/plot
 #
 # VALKEY_SERVER names the program to compare with. Otherwise micromamba, if present, installs Valkey from conda-forge
 # into build/valkey. The last resort is redis-server. Allow `keys` 8 GB of memory and 10 GB of disk.
@@ -38,7 +37,7 @@ usage_error() {
 }
 matches() { printf '%s\n' "$2" | grep -Eqx -- "$1"; }
 
-systems_pattern='.*' rows_pattern='.*' key_counts=100000 value_bytes=256 rounds=5 seconds=1 csv=''
+systems_pattern='.*' rows_pattern='.*' key_counts=100000 value_bytes=256 rounds=5 seconds=1
 binaries=troupe=$server others=''
 if [ "${1:-}" = keys ]; then
   systems_pattern='valkey|.*-1' rows_pattern='set-50|...-50x16|get-1'
@@ -57,14 +56,12 @@ while [ $# -gt 0 ]; do
     --value-bytes) format=$count value_bytes=${2:-} ;;
     --rounds) format=$count rounds=${2:-} ;;
     --seconds) format='[0-9]*\.?[0-9]+' seconds=${2:-} ;;
-    --csv) format='.+' csv=${2:-} ;;
     *) usage_error "unknown option \"$1\"" ;;
   esac
   matches "$format" "${2:-}" || usage_error "invalid value \"${2:-}\" for $1"
   shift 2
 done
 echo "$key_counts" | tr , '\n' | sort -Cnu || usage_error "the numbers of --keys must ascend"
-[ -z "$csv" ] || [ -w "$(dirname "$csv")" ] || usage_error "cannot write $csv"
 
 # shellcheck source=server/test/bench/servers.sh
 . "$here/servers.sh"
@@ -283,7 +280,6 @@ report() {
   grep -v ',fill,' "$work_dir/samples" >"$work_dir/reported" || true
   case $key_counts in *,*) cp "$work_dir/samples" "$work_dir/reported" ;; esac
   awk -v ticks_per_second="$(getconf CLK_TCK)" -f "$here/speed-medians.awk" "$work_dir/reported" >"$work_dir/medians"
-  [ -z "$csv" ] || cp "$work_dir/medians" "$csv"
   echo "Medians of $rounds rounds of $seconds s on $(nproc) cores. Keys: $key_counts. Values: $value_bytes bytes."
   awk '!seen[$0]++' "$work_dir/notes"
   echo
