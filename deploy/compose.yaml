@@ -6,10 +6,11 @@
 #   redis-cli -p 7001 troupe members
 #
 # The dashboards are on the ports 8001 to 8003, for the user `default`. `down --volumes` deletes all data.
+# To upgrade one node at a time, see docs/operating/upgrade.md.
 name: troupe
 
 x-node: &node
-  image: troupe:0.4.0
+  image: troupe:${TROUPE_TAG:-0.4.0}
   pull_policy: never # the service `secrets` builds it
   depends_on:
     secrets: {condition: service_completed_successfully}

@@ -10,6 +10,7 @@ jobs:
     timeout-minutes: 240
     env:
       TROUPE_IMAGE: troupe:test
+      TROUPE_OLD_IMAGE: troupe:previous
       TROUPE_REMOTE: s3:backups/test
       TROUPE_RCLONE_ENV: /tmp/rclone.env
       TROUPE_POWER_OFF: docker kill
@@ -17,6 +18,10 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: git archive HEAD | docker build --tag "$TROUPE_IMAGE" --file deploy/Containerfile -
+      - name: Build the image of the previous release
+        run: |
+          root=$PWD && . scripts/previous_release.sh && extract_old_release /tmp/old
+          docker build --tag "$TROUPE_OLD_IMAGE" --file /tmp/old/deploy/Containerfile /tmp/old
       - name: Start Kubernetes
         run: |
           kind create cluster --wait 5m --config - <<END
@@ -24,7 +29,7 @@ jobs:
           apiVersion: kind.x-k8s.io/v1alpha4
           nodes: [{role: control-plane}, {role: worker}, {role: worker}, {role: worker}]
           END
-          kind load docker-image "$TROUPE_IMAGE"
+          kind load docker-image "$TROUPE_IMAGE" "$TROUPE_OLD_IMAGE"
       - name: Start an S3 server
         run: |
           docker run --detach --name s3 --network kind --env AWS_ACCESS_KEY_ID=key --env AWS_SECRET_ACCESS_KEY=secret \

@@ -16,6 +16,9 @@ image:
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
+# Pods with a lower ordinal keep their image and options. With 1, an upgrade to a new release can still be rolled back.
+partition: 0
+
 # Do not change it after the installation: it is part of the nodes' addresses.
 clusterDomain: cluster.local
 

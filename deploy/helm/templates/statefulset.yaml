@@ -16,7 +16,9 @@ spec:
   serviceName: {{ include "troupe.name" . }}-peers
   # No pod is ready before its peers run, so starting them in order would never finish.
   podManagementPolicy: Parallel
-  updateStrategy: {type: RollingUpdate}
+  updateStrategy:
+    type: RollingUpdate
+    rollingUpdate: {partition: {{ int .Values.partition }}}
   selector:
     matchLabels: {{- $selector | nindent 6 }}
   template:
