@@ -84,9 +84,6 @@ void check_distinct(const endpoint& source, const endpoint& target) {
 }
 
 void check_target(const endpoint& target, bool must_be_empty) {
-  if (kind_of(target) == server_kind::redis_cluster)
-    throw app::usage_error(
-        fmt::format("{} is a node of a Redis Cluster: --to names the Troupe", target.address));
   const server_group shards(target);
   if (!must_be_empty)
     return;

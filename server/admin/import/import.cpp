@@ -9,6 +9,8 @@
 #include "server/admin/import/snapshot.hpp"
 #include "server/admin/login_options.hpp"
 #include "server/admin/subcommands.hpp"
+#include "server/store/rdb/payload.hpp"
+#include "server/store/text/ascii.hpp"
 
 #include <fmt/format.h>
 #include <unistd.h>
@@ -77,6 +79,15 @@ void modifying_target(const import_options& options, const std::function<void(ta
   }
 }
 
+/// Redis has TTLs on hash fields since 7.4. Valkey and Troupe report an earlier `redis_version`.
+bool is_redis_with_field_ttls(const endpoint& server) {
+  const auto version = find_info_field(admin_client(server).call({"INFO"}).text, "redis_version");
+  std::string_view rest = version;
+  const auto major = parse_unsigned(store::take_until(rest, '.')).value_or(0);
+  const auto minor = parse_unsigned(store::take_until(rest, '.')).value_or(0);
+  return major > 7 || (major == 7 && minor >= 4);
+}
+
 /// A master that has sent its snapshot, and now sends its writes.
 struct attached_master {
   attached_master(const slot_owner& master, std::unique_ptr<replica_connection> established,
@@ -93,7 +104,8 @@ struct attached_master {
 class import_run {
  public:
   explicit import_run(const import_options& options)
-      : options_(options), is_target_sharded_(kind_of(options.target) == server_kind::troupe_shards) {}
+      : options_(options), is_target_sharded_(kind_of(options.target) != server_kind::single),
+        needs_redis_dialect_(is_redis_with_field_ttls(options.target)) {}
 
   bool from_file(dataset file) {
     select_slots(file);
@@ -214,7 +226,12 @@ class import_run {
     } catch (const std::runtime_error& error) {
       return omissions_.add({describe_key(record.database, record.key), error.what()});
     }
-    write_key(record, [&](arg_list command) { target.send(record.database, std::move(command)); });
+    write_key(record, [&](arg_list command) {
+      // By default, a payload has field TTLs in Valkey's format, which Redis rejects.
+      if (needs_redis_dialect_ && command[0] == "RESTORE" && record.value.as<store::hash>() != nullptr)
+        command[3] = store::rdb::encode_payload(record.value, store::rdb::dialect::redis);
+      target.send(record.database, std::move(command));
+    });
     target.then([this, name = key_name{record.database, record.key}](const auto& errors) {
       if (!errors.empty())
         omissions_.add({describe_key(name.database, name.key), errors.begin()->second});
@@ -309,6 +326,7 @@ class import_run {
 
   const import_options& options_;
   bool is_target_sharded_;
+  bool needs_redis_dialect_;
   omission_log omissions_;
   source_size size_;
   std::optional<server_group> source_;  ///< only if the import attaches as a replica
@@ -379,9 +397,8 @@ bool run_import(const import_arguments& arguments) {
 
 void add_import(CLI::App& app, int& status) {
   const auto arguments = std::make_shared<import_arguments>();
-  auto* command = app.add_subcommand(
-      "import",
-      "Copies keys and functions from an RDB file, Redis 5 or later, or Valkey, then verifies them");
+  auto* command =
+      app.add_subcommand("import", "Copies keys and functions into or out of Troupe, then verifies them");
   arguments->target.name = local_node_address();
   command->footer(
       "Exit status: 0 if the target equals the source, apart from what --add has kept, 1 if not or if that "
@@ -393,7 +410,7 @@ void add_import(CLI::App& app, int& status) {
   command
       ->add_option(
           "--to", arguments->target.name,
-          "any node of the target cluster (default: 127.0.0.1, with the port in TROUPE_PORT or 6379)")
+          "any node of a Troupe, Valkey or Redis (default: 127.0.0.1, with the port in TROUPE_PORT or 6379)")
       ->type_name("HOST:PORT");
   auto* replace = command->add_flag("--replace", arguments->replace, "delete all data in the target first");
   command->add_flag("--add", arguments->add, "keep the target's data, but overwrite keys of the same name")

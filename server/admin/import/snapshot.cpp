@@ -2,6 +2,8 @@
 
 #include "server/admin/import/progress.hpp"
 #include "server/admin/import/server_group.hpp"
+#include "server/store/rdb/codes.hpp"
+#include "server/store/rdb/payload.hpp"
 
 #include <fmt/format.h>
 
@@ -43,10 +45,19 @@ std::optional<store::rdb::file_record> next_storable(store::rdb::file_reader& re
   }
 }
 
+/// Troupe appends the active times of a stream's consumers to a portable payload. A file cannot hold them in
+/// that form, so the stream is converted to the next type, which includes them.
+std::string convert_portable_stream(std::string_view payload) {
+  store::meter unlimited;
+  return store::rdb::encode_payload(store::rdb::decode_payload(payload, unlimited),
+                                    store::rdb::dialect::redis);
+}
+
 /// Assembles a file from DUMP payloads, each of which is a type byte, a value and a footer.
 class payload_assembler {
  public:
-  explicit payload_assembler(spool_file& file) : file_(file), buffer_(rdb_header_bytes, ' ') {}
+  payload_assembler(spool_file& file, bool is_from_troupe)
+      : file_(file), is_from_troupe_(is_from_troupe), buffer_(rdb_header_bytes, ' ') {}
 
   static bool is_payload(const resp_reply& reply) {
     return reply.kind == '$' && reply.text.size() >= footer_bytes;
@@ -56,6 +67,9 @@ class payload_assembler {
     add_length(database);
   }
   void add_key(std::string_view key, std::optional<std::uint64_t> expires_at_ms, std::string_view payload) {
+    std::string converted;
+    if (is_from_troupe_ && payload.front() == static_cast<char>(store::rdb::type_code::stream_2))
+      payload = converted = convert_portable_stream(payload);
     if (expires_at_ms) {
       buffer_ += expire_opcode;
       for (unsigned shift = 0; shift < 64; shift += 8)
@@ -93,6 +107,7 @@ class payload_assembler {
   }
 
   spool_file& file_;
+  bool is_from_troupe_;
   std::string buffer_;
   unsigned version_ = 9; ///< that of Redis 5
 };
@@ -199,7 +214,7 @@ snapshot scan_snapshot(const endpoint& server) {
   admin_client source(server);
   require_all_data(source);
   snapshot result{server.address};
-  payload_assembler out(result.file);
+  payload_assembler out(result.file, !source.info_field("raft_cluster").empty());
   if (const auto libraries = source.call({"FUNCTION", "DUMP"}); out.is_payload(libraries))
     out.add_libraries(libraries.text);
   else if (!libraries.text.starts_with("ERR unknown command"))

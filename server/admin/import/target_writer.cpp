@@ -41,7 +41,7 @@ std::vector<const resp_reply*> final_replies(const std::vector<arg_list>& comman
 } // namespace
 
 target_writer::target_writer(const endpoint& target) : target_(target) {
-  if (kind_of(target) == server_kind::troupe_shards)
+  if (kind_of(target) != server_kind::single)
     shards_.emplace(target);
 }
 

@@ -52,6 +52,26 @@ TEST_CASE("import: shards get their own keys and all functions, and only databas
   check_import(run_admin_command("import --replace " + source.address + to), 0, "Verified: 6500 keys");
 }
 
+TEST_CASE("import: the keys of all shards leave for a Redis Cluster with other slots") {
+  if (!has_redis())
+    return;
+  const two_shards source;
+  const redis_cluster target;
+  for (const auto* const node : {&source.low, &source.high})
+    REQUIRE(redis_client(node->port()).execute({"FUNCTION", "LOAD", import_library}) == "$3\r\nlib\r\n");
+  REQUIRE(redis_client(source.low.port()).call("SET b low") == "+OK");
+  REQUIRE(redis_client(source.low.port()).call("SET c between") == "+OK"); // slot 7365
+  REQUIRE(redis_client(source.high.port()).call("SET a high") == "+OK");
+  check_import(
+      run_admin_command(fmt::format("import {} --to {}", join_address(source.high), target.low.address)), 0,
+      "Verified: 3 keys");
+  CHECK(redis_client(target.low.port).get("b") == "low");
+  CHECK(redis_client(target.high.port).get("c") == "between");
+  CHECK(redis_client(target.high.port).get("a") == "high");
+  for (const auto* const node : {&target.low, &target.high})
+    CHECK(node->call("FCALL one 0") == ":1");
+}
+
 TEST_CASE("import: --follow keeps the order of writes while the target moves slots") {
   if (!has_redis())
     return;

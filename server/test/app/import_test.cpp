@@ -21,6 +21,39 @@ TEST_CASE("import: copies all types, TTLs, databases and functions from any kind
   CHECK(fixture.call("TTL expiring").starts_with(":2000000"));
 }
 
+TEST_CASE("import: the data leaves Troupe for Redis or Valkey as it came") {
+  if (!has_redis())
+    return;
+  import_fixture fixture;
+  add_all_types(fixture.source);
+  // Versions of Redis and Valkey differ in how they encode a stream element of this size.
+  fixture.source.run({"SELECT 0", "XADD odd 1 f " + std::string(16'378, 'x'), "XADD odd 2 f v"});
+  check_import(fixture.run(fixture.source.address), 0, "Verified: 12 keys");
+  // Troupe's DUMP has an appendix for a consumer that has never been active.
+  REQUIRE(fixture.call("XGROUP CREATECONSUMER stream group idle") == ":1");
+  import_source target;
+  const bool has_field_ttls = target.call("HTTL hash FIELDS 1 1") == "*1";
+  if (has_field_ttls)
+    for (const auto port : {fixture.source.port, fixture.target.port()})
+      REQUIRE(redis_client(port).call("HPEXPIREAT hash 20000005000000 FIELDS 1 1") == "*1");
+  const auto leave = fmt::format("import {} --to {} ", join_address(fixture.target), target.address);
+  check_import(run_admin_command(leave + "--follow"), 2, "replication is not supported");
+  CHECK(target.call("DBSIZE") == ":0");
+  for (const auto* const options : {"", "--replace --scan"}) {
+    check_import(run_admin_command(leave + options), 0, "Verified: 12 keys");
+    for (const auto* const command :
+         {"XRANGE odd - +", "XRANGE stream - +", "XPENDING stream group", "LRANGE list 0 -1", "PFCOUNT hll",
+          "ZRANGE zset 0 -1 WITHSCORES", "SCARD set", "HLEN hash", "EXISTS empty gone", "FCALL f 0"})
+      CHECK_MESSAGE(target.client.execute(import_args(command)) ==
+                        fixture.source.client.execute(import_args(command)),
+                    std::string(command));
+    CHECK(target.call("TTL expiring").starts_with(":2000000"));
+    if (has_field_ttls)
+      CHECK(target.client.execute(import_args("HPEXPIRETIME hash FIELDS 1 1")) ==
+            "*1\r\n:20000005000000\r\n");
+  }
+}
+
 TEST_CASE("import: a target with data needs --replace or --add") {
   if (!has_redis())
     return;
