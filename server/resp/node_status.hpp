@@ -100,6 +100,7 @@ struct cluster_status {
   std::string id;   ///< this node's id
   std::vector<member> members;
   std::uint64_t term = 0;
+  std::uint32_t version = 0;        ///< the cluster version at `applied_index`
   std::uint64_t applied_index = 0;  ///< on this node
   std::uint64_t checksum_index = 0; ///< the log index of the last checksum
 

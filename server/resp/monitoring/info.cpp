@@ -288,6 +288,7 @@ void raft_section(const info_source& source, section_writer add) {
   const auto& status = source.cluster;
   add("raft_cluster", status.name)("raft_node_id", status.id)("raft_term", status.term);
   add("raft_leader", leader_name(status))("raft_applied_index", status.applied_index);
+  add("raft_cluster_version", status.version);
   add("raft_read_consistency", to_string(status.read_consistency))("raft_lease_reads", status.lease_reads);
   add("raft_unready_reason", source.server ? unready_reason(*source.server) : unready_reason(status, false));
   add("raft_write_limit_reason", write_limit_reason(status));

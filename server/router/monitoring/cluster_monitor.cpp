@@ -52,6 +52,7 @@ resp::node_status cluster_monitor::current_status() const {
                                .id = to_string(context_.self()),
                                .members = members(),
                                .term = context_.soft_state.term.value,
+                               .version = state.cluster().version(),
                                .applied_index = state.applied().value,
                                .checksum_index = state.last_checksum().index.value,
                                .sync_latency = sync_latency_};

@@ -141,8 +141,10 @@ TEST_CASE("reads wait for disks until the last node is upgraded, so that any nod
   cluster.restart_as(version_of_0_3_0, node_b);
   cluster.restart_as(store::latest_command_version, node_c);
   CHECK(cluster.leader_read_ms_during_sync() > 350);
+  CHECK(cluster.call(node_c, "INFO raft").find("raft_cluster_version:3\r") != std::string::npos);
   cluster.restart_as(store::latest_command_version, node_b);
   CHECK(cluster.leader_read_ms_during_sync() == 2);
+  CHECK(cluster.call(node_c, "INFO raft").find("raft_cluster_version:4\r") != std::string::npos);
 }
 
 TEST_CASE("an older node that was removed is not asked to confirm while it is still a voter") {
