@@ -36,6 +36,10 @@ struct copied_cluster : three_node_cluster {
       copy_directory(nodes[n], copies[n]);
       copy_list += (n == 0 ? "" : ",") + copies[n].list_entry(names[n]);
     }
+    // A slow copy pauses the leader for long enough to cause an election, which a read waits out.
+    for (const auto& node : nodes)
+      await([&] { return redis_client(node.port()).call("EXISTS count") == ":1"; });
+    term = info_value(nodes[0].port(), "raft_term");
   }
   void write() {
     CHECK(redis_client(nodes[count % 3].port()).call("INCR count") == fmt::format(":{}", count + 1));
@@ -56,7 +60,7 @@ struct copied_cluster : three_node_cluster {
 
   std::array<server_process, 3> copies;
   std::string copy_list;
-  std::string term = info_value(nodes[0].port(), "raft_term");
+  std::string term;
   std::size_t count = 0;
 };
 
