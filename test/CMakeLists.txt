@@ -3,11 +3,13 @@
 # What all test programs share, including main.
 troupe_library(troupe_test_support
   SOURCES
-    support/main.cpp # first, because it needs doctest's implementation
+    support/main.cpp
     fuzz/replay.cpp
     support/process.cpp
     support/temp_directory.cpp
   PUBLIC doctest::doctest)
+# It has doctest's implementation. If that is visible to an assertion, Clang's analyzer reports leaks that do not exist.
+set_source_files_properties(support/main.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 target_compile_options(troupe_test_support PRIVATE $<IF:$<CONFIG:Release>,-O1,-O0>) # some tests assert millions of times
 # An assertion becomes a function call. It is shorter to compile, but an exception in it ends the test case.
 target_compile_definitions(troupe_test_support
