@@ -42,7 +42,7 @@ void save_peer_list(file_system& files, const log_identity& identity,
   const auto found = std::ranges::find(members, identity.self, &cluster::peer_info::id);
   if (found == members.end())
     return;
-  const auto self = *found;
+  const auto self = std::move(*found);
   members.erase(found);
   if (const auto saved = read_peer_list(files);
       !saved || saved->peers != members || saved->self.value != self)

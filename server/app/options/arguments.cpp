@@ -86,7 +86,7 @@ option_type port(Port& target) {
     const auto number = to_number<std::uint16_t>(text_of(option));
     if (!number)
       throw CLI::ValidationError(text_of(option) + " is not a port from 0 to 65535");
-    target = *number;
+    target = *number; // NOLINT(bugprone-optional-value-conversion): not every target is optional
   };
   const std::optional<std::uint16_t> initial = target;
   return {"PORT", parse, initial ? std::to_string(*initial) : ""};
@@ -120,7 +120,7 @@ option_type size(Size& target) {
             const auto bytes = resp::parse_memory(text_of(option));
             if (!bytes)
               throw CLI::ValidationError(text_of(option) + " is not a size such as 500mb or 4gb");
-            target = *bytes;
+            target = *bytes; // NOLINT(bugprone-optional-value-conversion): not every target is optional
           }};
 }
 

@@ -65,6 +65,7 @@ class measured_budget final : public store::memory_budget {
     char text[160] = {};
     std::uint64_t resident = 0, shared = 0, data = 0;
     if (::pread(statm_, text, sizeof text - 1, 0) <= 0 ||
+        // NOLINTNEXTLINE(bugprone-unchecked-string-to-number-conversion): the kernel's counts cannot overflow
         std::sscanf(text, "%*u %" SCNu64 " %" SCNu64 " %*u %*u %" SCNu64, &resident, &shared, &data) != 3)
       return {};
     return {(resident - std::min(resident, shared)) * page_bytes_, data * page_bytes_};

@@ -11,7 +11,9 @@ namespace troupe::resp {
 namespace {
 
 std::vector<cluster::slot_range> kept_slots(const cluster::shard_state* state) {
-  auto ranges = state ? state->stored_slots() : std::vector<cluster::slot_range>();
+  if (state == nullptr)
+    return {};
+  auto ranges = state->stored_slots();
   std::erase_if(ranges, [&](const auto& range) { return !keeps_slot(*state, range.first); });
   return ranges;
 }

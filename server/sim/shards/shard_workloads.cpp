@@ -251,12 +251,13 @@ command random_large_write(shard_conversation& self) {
                         true);
   case 5:
     return with_members({"XADD", stream, "*"}, count, true);
-  case 6:
-    return {"EVAL",
-            "redis.pcall('xgroup', 'create', KEYS[1], 'g', 0, 'mkstream') "
-            "for n = 1, 8 do redis.call('xadd', KEYS[1], '*', 'f', n) "
-            "redis.call('xreadgroup', 'group', 'g', ARGV[1] .. n % 2, 'streams', KEYS[1], '>') end",
-            "1", stream, number};
+  case 6: {
+    constexpr auto add_pending_entries =
+        "redis.pcall('xgroup', 'create', KEYS[1], 'g', 0, 'mkstream') "
+        "for n = 1, 8 do redis.call('xadd', KEYS[1], '*', 'f', n) "
+        "redis.call('xreadgroup', 'group', 'g', ARGV[1] .. n % 2, 'streams', KEYS[1], '>') end";
+    return {"EVAL", add_pending_entries, "1", stream, number};
+  }
   default:
     return {"SETRANGE", self.tag + "bitmap", number, "x"};
   }

@@ -20,6 +20,7 @@ byte_string::byte_string(const byte_string& other) {
   }
   if (buffer.ref_count == nullptr) {
     buffer.ref_count = new std::uint32_t(1);
+    // NOLINTNEXTLINE(bugprone-copy-constructor-mutates-argument): the first copy creates the shared count
     other.set_heap(buffer, buffer_tag);
   }
   ++*buffer.ref_count;

@@ -23,7 +23,7 @@ struct held_fixture : keyspace_fixture {
     return held ? held->id : 0;
   }
   store::result give_back(std::vector<cluster::pop_id> ids) {
-    return submit(cluster::settle_pops{.returned = ids});
+    return submit(cluster::settle_pops{.returned = std::move(ids)});
   }
   void confirm(cluster::pop_id id) { submit(cluster::settle_pops{.confirmed = {id}}); }
   std::size_t held_count() const { return state.state().pops.all().size(); }
