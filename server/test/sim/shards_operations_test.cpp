@@ -229,7 +229,7 @@ TEST_CASE_FIXTURE(three_shards, "shards: a shard that may be alive is not given 
   const auto asked = follower(source);
   const auto nodes = shard(target).ids();
   const auto forget = [&] { return call(asked, "CLUSTER FORGET " + name(target) + " FORCE"); };
-  const auto cut_off = [&](std::function<bool(shard_machine)> is_cut) {
+  const auto cut_off = [&](const std::function<bool(shard_machine)>& is_cut) {
     network().set_filter([is_cut](const auto& packet) {
       return !(packet.from.shard == target && is_cut(packet.to)) &&
              !(packet.to.shard == target && is_cut(packet.from));
