@@ -1,8 +1,9 @@
 # Precompiled third-party headers, for the `release` and `dev` presets. The lint presets have none, so they notice a
 # missing include.
 #
-# A compiler accepts a precompiled header only if it was built with the same options, and if both or neither of them are
-# optimized. So each one exists twice, in targets that have only the options that all targets have.
+# A compiler accepts a precompiled header only if it was built with the same options. That includes the optimization
+# level, because GCC derives machine options from it. So each header exists once per level, in targets that otherwise
+# have only the options that all targets have.
 if(TROUPE_FAST_REBUILDS OR (CMAKE_UNITY_BUILD AND CMAKE_BUILD_TYPE STREQUAL Release))
   set(troupe_precompiled_headers ON)
 endif()
@@ -19,14 +20,25 @@ function(troupe_precompile target)
   string(JOIN _ headers troupe_precompiled ${arg_UNPARSED_ARGUMENTS})
   if(arg_UNOPTIMIZED)
     target_compile_options(${target} PRIVATE -O0)
-    if(CMAKE_BUILD_TYPE STREQUAL Release)
-      string(APPEND headers _unoptimized)
-    endif()
   endif()
   if(troupe_precompiled_headers)
     target_link_libraries(${target} PRIVATE fmt::fmt)
-    target_precompile_headers(${target} REUSE_FROM ${headers})
+    # At the end of the directory, the target has all its options. EVAL expands the arguments now.
+    cmake_language(EVAL CODE "cmake_language(DEFER CALL troupe_reuse_precompiled ${target} ${headers})")
   endif()
+endfunction()
+
+# troupe_reuse_precompiled(<target> <headers>): uses the variant of the headers for the target's optimization level.
+function(troupe_reuse_precompiled target headers)
+  get_target_property(options ${target} COMPILE_OPTIONS)
+  if(CMAKE_BUILD_TYPE STREQUAL Release)
+    if("-O0" IN_LIST options)
+      string(APPEND headers -O0)
+    elseif(options MATCHES "-O1") # possibly in a generator expression
+      string(APPEND headers -O1)
+    endif()
+  endif()
+  target_precompile_headers(${target} REUSE_FROM ${headers})
 endfunction()
 
 # troupe_add_precompiled(<target> <header>...)
@@ -34,12 +46,13 @@ function(troupe_add_precompiled name)
   set(common <algorithm> <array> <atomic> <bitset> <charconv> <chrono> <deque> <filesystem> <functional> <list> <map>
       <memory> <mutex> <optional> <random> <set> <span> <string> <thread> <unordered_map> <unordered_set> <variant>
       <vector> <fmt/format.h>)
-  foreach(target ${name} ${name}_unoptimized)
+  foreach(level "" -O1 -O0)
+    set(target ${name}${level})
     add_library(${target} OBJECT EXCLUDE_FROM_ALL ${PROJECT_BINARY_DIR}/empty.cpp)
     target_link_libraries(${target} PRIVATE troupe_options fmt::fmt CAF::core CLI11::CLI11)
     target_precompile_headers(${target} PRIVATE ${common} ${ARGN})
+    target_compile_options(${target} PRIVATE ${level})
   endforeach()
-  target_compile_options(${name}_unoptimized PRIVATE -O0)
 endfunction()
 
 if(troupe_precompiled_headers)
