@@ -12,10 +12,16 @@ namespace troupe::admin {
 
 namespace {
 
-/// `standalone`, `cluster` or `sentinel`. Valkey has renamed the field.
+/// `standalone`, `cluster` or `sentinel`; empty if INFO is refused. Valkey has renamed the field.
 std::string server_mode(admin_client& server) {
-  const auto mode = server.info_field("redis_mode");
-  return mode.empty() ? server.info_field("server_mode") : mode;
+  const auto info = server.call({"INFO"}).text;
+  const auto mode = find_info_field(info, "redis_mode");
+  return mode.empty() ? find_info_field(info, "server_mode") : mode;
+}
+
+void refuse_sentinel(const endpoint& address) {
+  if (admin_client server(address); server_mode(server) == "sentinel")
+    server.fail("it is a Sentinel and has no data: specify its master");
 }
 
 /// What two addresses of the same store have in common.
@@ -70,10 +76,7 @@ dataset open_file(const std::string& path) {
   return result;
 }
 
-void check_source(const endpoint& source) {
-  if (admin_client server(source); server_mode(server) == "sentinel")
-    server.fail("it is a Sentinel and has no data: import from its master");
-}
+void check_source(const endpoint& source) { refuse_sentinel(source); }
 
 void check_distinct(const endpoint& source, const endpoint& target) {
   const auto target_ids = store_ids(server_group(target));
@@ -84,6 +87,7 @@ void check_distinct(const endpoint& source, const endpoint& target) {
 }
 
 void check_target(const endpoint& target, bool must_be_empty) {
+  refuse_sentinel(target);
   const server_group shards(target);
   if (!must_be_empty)
     return;

@@ -13,7 +13,7 @@ void check_source(const endpoint& source);
 /// Refuses a source that is the target under another address.
 void check_distinct(const endpoint& source, const endpoint& target);
 
-/// Refuses a target with keys or functions if it `must_be_empty`.
+/// Refuses a Sentinel, and a target with keys or functions if it `must_be_empty`.
 void check_target(const endpoint& target, bool must_be_empty);
 
 /// The keys of a source that have not expired.

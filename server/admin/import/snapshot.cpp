@@ -155,6 +155,11 @@ void dump_database(admin_client& server, std::uint64_t database, payload_assembl
   } while (cursor != "0");
 }
 
+/// Whether a Troupe holds elements that it may return to their queues. DUMP does not show them.
+bool holds_pops(admin_client& server) {
+  return parse_unsigned(server.info_field("held_pops")).value_or(0) > 0;
+}
+
 } // namespace
 
 snapshot_summary snapshot::read(std::string_view activity,
@@ -219,8 +224,12 @@ snapshot scan_snapshot(const endpoint& server) {
     out.add_libraries(libraries.text);
   else if (!libraries.text.starts_with("ERR unknown command"))
     result.refused.push_back({"every function library", libraries.text});
+  const bool held_pops = holds_pops(source);
   for (const auto database : source.databases())
     dump_database(source, database, out, result.refused);
+  if (held_pops || holds_pops(source))
+    result.refused.push_back({"every element that redeliver-pops holds",
+                              "a scan cannot read it. Repeat when held_pops in INFO memory is 0"});
   require_all_data(source); // a replica may have begun a full synchronization meanwhile
   out.finish();
   return result;

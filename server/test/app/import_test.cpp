@@ -54,6 +54,36 @@ TEST_CASE("import: the data leaves Troupe for Redis or Valkey as it came") {
   }
 }
 
+TEST_CASE("import: a held pop is copied, or reported as missing by a scan") {
+  server_process source, target;
+  source.start({"--redeliver-pops", "queue"});
+  target.start();
+  redis_client worker(source.port()), admin(source.port());
+  REQUIRE(admin.call("RPUSH queue held waiting") == ":2");
+  REQUIRE(admin.call("SETRANGE long 1000000 x") == ":1000001");
+  std::string unread = "MGET"; // the reply to the pop waits behind this one
+  for (int n = 0; n < 30; ++n)
+    unread += " long";
+  worker.send(unread + "\r\nLPOP queue\r\n");
+  await([&] { return admin.call("LLEN queue") == ":1"; });
+  const auto import = fmt::format("import {} --to {} ", join_address(source), join_address(target));
+  check_import(run_admin_command(import + "--scan"), 1, "every element that redeliver-pops holds is skipped");
+  check_import(run_admin_command(import + "--replace"), 0, "Verified: 2 keys");
+  CHECK(redis_client(target.port()).call("LLEN queue") == ":2");
+}
+
+TEST_CASE("import: a Sentinel is neither a source nor a target") {
+  const reserved_port port;
+  server_process node;
+  node.start({"--sentinel-port", port.text()});
+  node.await_serving();
+  const auto sentinel = "127.0.0.1:" + port.text();
+  check_import(run_admin_command(fmt::format("import {} --to {}", sentinel, join_address(node))), 2,
+               "it is a Sentinel");
+  check_import(run_admin_command(fmt::format("import {} --to {}", join_address(node), sentinel)), 2,
+               "it is a Sentinel");
+}
+
 TEST_CASE("import: a target with data needs --replace or --add") {
   if (!has_redis())
     return;
