@@ -81,17 +81,6 @@ std::uint64_t read_value_members(value& target, snapshot_parser& in, std::uint64
   });
 }
 
-std::uint64_t value_verifier::read_members(value& target, snapshot_parser& in, std::uint64_t members_left) {
-  return target.visit([&]<class Value>(Value& typed) -> std::uint64_t {
-    if constexpr (std::is_same_v<Value, byte_string>) {
-      return in.text_part(members_left).size();
-    } else {
-      read_member(typed, in);
-      return in.stopped() ? 0 : 1;
-    }
-  });
-}
-
 template <class Collection>
 void value_verifier::read_member(Collection& target, snapshot_parser& in) {
   if (target.bytes() > kept_bytes_ + window_bytes) {
@@ -107,6 +96,18 @@ void value_verifier::read_member(stream& target, snapshot_parser& in) {
     kept_bytes_ = target.bytes();
   }
   target.read(in, dropped_consumers_);
+}
+
+// Clang 14 instantiates `read_member` for this lambda only if its definition comes first.
+std::uint64_t value_verifier::read_members(value& target, snapshot_parser& in, std::uint64_t members_left) {
+  return target.visit([&]<class Value>(Value& typed) -> std::uint64_t {
+    if constexpr (std::is_same_v<Value, byte_string>) {
+      return in.text_part(members_left).size();
+    } else {
+      read_member(typed, in);
+      return in.stopped() ? 0 : 1;
+    }
+  });
 }
 
 } // namespace troupe::store
