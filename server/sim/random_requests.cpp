@@ -282,18 +282,40 @@ void add_steady_clients(const schedule& plan, std::vector<planned_request>& all)
   }
 }
 
+void add_on_every_node(random_source& rng, const schedule& plan, duration at,
+                       const planned_workload& workload, std::vector<planned_request>& all) {
+  for (std::size_t node = 0; node < plan.setup.replicas; ++node) {
+    all.push_back(plan_request(rng, plan, at, workload));
+    all.back().to = replica_id{static_cast<std::uint16_t>(node)};
+  }
+}
+
 /// A node that can send but not receive lets a write time out although it is committed. Random requests
 /// rarely meet a fault that is long enough, so such a fault starts with a write through each node.
 void add_read_back_clients(const schedule& plan, std::vector<planned_request>& all) {
   constexpr std::uint64_t read_back_rng_stream = 341;
   random_source rng(plan.seed, read_back_rng_stream);
+  for (const auto& spec : plan.faults)
+    if (spec.kind == fault_kind::one_way && spec.length > plan.request_timeout)
+      add_on_every_node(rng, plan, spec.at + 1ms, {workload_kind::read_back}, all);
+}
+
+/// A stale read is too old only on a node that has been cut off for an election timeout, since before a write
+/// to its key. And that node must have no timed-out write yet. Random requests rarely meet this window.
+void add_late_stale_reads(const schedule& plan, std::vector<planned_request>& all) {
+  constexpr std::uint64_t stale_read_rng_stream = 361;
+  random_source rng(plan.seed, stale_read_rng_stream);
+  const duration election = settings_of(plan).timeouts.election;
+  const planned_workload write{workload_kind::pipeline, {command{"INCR", "late"}}};
+  const planned_workload read{workload_kind::pipeline, {command{"READONLY"}, command{"GET", "late"}}};
   for (const auto& spec : plan.faults) {
-    if (spec.kind != fault_kind::one_way || spec.length <= plan.request_timeout)
+    const bool cuts_off = spec.kind == fault_kind::partition || spec.kind == fault_kind::one_way;
+    if (!cuts_off || spec.length <= election * 3 / 2)
       continue;
-    for (std::size_t node = 0; node < plan.setup.replicas; ++node) {
-      all.push_back(plan_request(rng, plan, spec.at + 1ms, {workload_kind::read_back}));
-      all.back().to = replica_id{static_cast<std::uint16_t>(node)};
-    }
+    add_on_every_node(rng, plan, spec.at + 1ms, write, all);
+    for (const auto delay : {election * 3 / 2, election * 2})
+      if (delay < spec.length)
+        add_on_every_node(rng, plan, spec.at + delay, read, all);
   }
 }
 
@@ -306,11 +328,8 @@ void add_job_workers(const schedule& plan, std::vector<planned_request>& all) {
     return;
   for (std::size_t n = 0; n < bursts; ++n) {
     const auto at = plan.faults.empty() ? uniform(rng, 0ms, plan.fault_phase) : rng.pick(plan.faults).at;
-    for (std::size_t node = 0; node < plan.setup.replicas; ++node) {
-      all.push_back(plan_request(rng, plan, std::max<duration>(at - 50ms, 0ms),
-                                 {workload_kind::job_queue, {}, 0, 70ms}));
-      all.back().to = replica_id{static_cast<std::uint16_t>(node)};
-    }
+    add_on_every_node(rng, plan, std::max<duration>(at - 50ms, 0ms), {workload_kind::job_queue, {}, 0, 70ms},
+                      all);
   }
 }
 
@@ -374,6 +393,8 @@ std::vector<planned_request> random_server_requests(random_source& rng, const sc
     all.front().workload = planned_workload{workload_kind::slow_reader, {}, workload_of(all.front()).seed};
   add_steady_clients(plan, all);
   add_read_back_clients(plan, all);
+  if (settings_of(plan).allows_stale_reads)
+    add_late_stale_reads(plan, all);
   if (source.keeps_reserved_keys())
     add_job_workers(plan, all);
   std::ranges::stable_sort(all, {}, &planned_request::at);
