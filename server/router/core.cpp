@@ -175,9 +175,8 @@ void core::handle(const cluster::notice_received& received) {
 void core::handle(const cluster::bootstrap_requested& request) {
   context_.gate.on_empty_node(request.sender.name);
   const auto* const namesake = state_.cluster().find(request.sender.name);
-  const bool is_running = namesake != nullptr
-                              ? namesake->id == context_.self() || monitor_.is_reachable(namesake->id)
-                              : is_name_of_other_shard(request.sender.name);
+  const bool is_running = namesake != nullptr ? monitor_.may_be_running(namesake->id)
+                                              : is_name_of_other_shard(request.sender.name);
   replication_.members.on_request(request, is_running);
 }
 

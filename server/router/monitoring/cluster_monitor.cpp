@@ -338,6 +338,15 @@ bool cluster_monitor::is_reachable(replica_id id) const {
   return peer != peers_.end() && is_reachable(peer->second);
 }
 
+bool cluster_monitor::may_be_running(replica_id id) const {
+  if (id == context_.self() || is_reachable(id))
+    return true;
+  if (context_.is_leader())
+    return false;
+  const auto leader = context_.soft_state.leader;
+  return !is_reachable(leader) || std::ranges::count(peers_.at(leader).report.heard_peers.value, id) > 0;
+}
+
 log_index cluster_monitor::last_peer_checksum() const {
   log_index highest;
   for (const auto& [id, checksum] : checksums_)

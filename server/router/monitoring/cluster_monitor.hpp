@@ -35,6 +35,8 @@ class cluster_monitor {
   /// The highest index for which a peer has reported a checksum; 0 if there is none.
   log_index last_peer_checksum() const;
   bool is_reachable(replica_id id) const;
+  /// False only if the leader does not hear the member either. This node may have just started.
+  bool may_be_running(replica_id id) const;
   bool is_peer_snapshotting() const;
   void on_leader_changed();
   /// The error for a write that adds data, if a reachable member has no memory for that.

@@ -64,6 +64,22 @@ TEST_CASE_FIXTURE(operated_cluster, "a removal does not rely on a voter that has
   CHECK(call(node_c, "GET k") == "$1\r\nw\r\n");
 }
 
+TEST_CASE("an empty node does not replace its namesake through a member that cannot hear that one") {
+  server_fixture cluster({.replicas = 5});
+  const replica_id namesake = node_b, newcomer{4};
+  cluster.transfer_leadership(cluster.elect(), node_a);
+  cluster.crash(newcomer);
+  cluster.network().cut({namesake}, {node_c});
+  cluster.run_for(5s);
+  const auto member_id = [&] { return cluster.state(node_a).cluster().find(cluster.name_of(namesake))->id; };
+  const auto original = member_id();
+  cluster.wipe(newcomer);
+  cluster.set_name(newcomer, cluster.name_of(namesake));
+  cluster.start(newcomer);
+  cluster.run_for(10s);
+  CHECK(member_id() == original);
+}
+
 TEST_CASE_FIXTURE(operated_cluster, "forced recovery prefers a later term to a deposed leader's longer log") {
   const auto deposed = elect(), survivor = follower();
   isolate({deposed});
