@@ -80,8 +80,18 @@ class redis_client {
     send(std::string(command) + "\r\n");
     return read_line();
   }
-  /// Returns the key's value, or an empty string if it does not exist.
-  std::string get(const std::string& key) { return call("GET " + key) == "$-1" ? "" : read_line(); }
+  /// Returns the value, "" for a missing key, or the error. Waits while the server loads its data.
+  std::string get(const std::string& key) {
+    constexpr int pause_ms = 10;
+    auto header = call("GET " + key);
+    for (int waited = 0; header.starts_with("-LOADING") && waited < server_timeout_ms; waited += pause_ms) {
+      ::usleep(pause_ms * 1'000);
+      header = call("GET " + key);
+    }
+    if (header.starts_with('-'))
+      return header;
+    return header == "$-1" ? "" : read_line();
+  }
 
  private:
   friend std::unique_ptr<redis_client> try_to_connect(std::uint16_t port);
