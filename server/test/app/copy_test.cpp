@@ -30,6 +30,8 @@ void expect_refusal(server_process& copy) {
 /// A long election timeout keeps a busy machine from changing the term.
 struct copied_cluster : three_node_cluster {
   copied_cluster() : three_node_cluster({"--election-timeout", "5000"}) {
+    for (const auto& node : nodes) // the first node began alone, and its address is replicated late
+      await([&] { return lists_originals(node); });
     REQUIRE(redis_client(nodes[0].port()).call("SET count 0") == "+OK");
     for (std::size_t n = 0; n < 3; ++n) {
       REQUIRE(redis_client(nodes[n].port()).get("count") == "0");
@@ -50,12 +52,13 @@ struct copied_cluster : three_node_cluster {
     for (std::size_t n = 0; n < 3; ++n) {
       CHECK(redis_client(nodes[n].port()).get("count") == std::to_string(count));
       CHECK(info_value(nodes[n].port(), "raft_term") == term);
-      const auto listing = members(nodes[n]);
-      REQUIRE(listing.size() == 3);
-      for (std::size_t peer = 0; peer < 3; ++peer)
-        CHECK(listing[peer].find(fmt::format(" 127.0.0.1:{} ", nodes[peer].peer_port())) !=
-              std::string::npos);
+      CHECK_MESSAGE(lists_originals(nodes[n]), fmt::format("{}", fmt::join(members(nodes[n]), "; ")));
     }
+  }
+  bool lists_originals(const server_process& node) const {
+    return std::ranges::equal(members(node), nodes, [](const std::string& line, const server_process& peer) {
+      return line.find(fmt::format(" 127.0.0.1:{} ", peer.peer_port())) != line.npos;
+    });
   }
 
   std::array<server_process, 3> copies;
