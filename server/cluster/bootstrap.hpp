@@ -106,7 +106,7 @@ class bootstrapper {
 struct admission_context {
   std::string cluster_name;
   bool has_leader = false;
-  bool is_name_running = false; ///< a member with the requester's name is reachable
+  bool is_name_running = false; ///< a member with the requester's name may be running
   /// The nodes that must show first that they are empty; see `forming_gate::awaits_empty_nodes`.
   std::vector<std::string> awaited = {};
 };
