@@ -1,8 +1,11 @@
 # The release from which scripts/upgrade and scripts/kubernetes upgrade. Sourced after build.sh.
 # shellcheck shell=bash disable=SC2034,SC2154
 
-old_release=0.3.0
-old_commit=a78655162fed55ba98bbd744a26e8a570aadd287
+old_release=0.4.0
+old_commit=31695d28ea178ee931914a3a452b0fecf100ffa9
+old_cluster_version=4
+new_cluster_version=$(sed -n 's/.* latest_command_version = \([0-9]*\);$/\1/p' "$root/server/store/dispatch/command_info.hpp")
+: "${new_cluster_version:?cannot be read from the sources}"
 
 # extract_old_release DIRECTORY [PATH...]: fetches its commit first if this clone lacks it.
 extract_old_release() {
@@ -15,6 +18,6 @@ extract_old_release() {
   git -C "$root" archive "$old_commit" "${@:2}" | tar -x -C "$1"
 }
 
-# An invalid form of a new command, whose error shows whether the cluster version has risen.
-version_probe=(msetex 0 key value) before_rise="unknown command" after_rise="invalid numkeys"
-too_late_message="this binary supports version 3, but the cluster uses version 4"
+# Whether an upgrade to this tree raises the cluster version. Only then is it ever too late to go back.
+version_rises() { [ "$new_cluster_version" -gt "$old_cluster_version" ]; }
+too_late_message="this binary supports version $old_cluster_version, but the cluster uses version $new_cluster_version"
