@@ -16,6 +16,7 @@ set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
+set(CMAKE_INSTALL_RPATH_USE_LINK_PATH ON) # installed programs find a CAF outside the system's directories
 # Link only the shared libraries in use: troupe-replica starts faster without the TLS libraries.
 add_link_options(LINKER:--as-needed)
 # Drop unused code. Better locality reduces the latency of a request that arrives when caches are cold.

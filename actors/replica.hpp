@@ -1,10 +1,12 @@
 #pragma once
-// A node that speaks the course's protocol.
+// A node with any state machine, transport and storage. With the JSON transport, it is the course replica.
+// Unstable; docs/examples/own_actor_system.cpp shows its use.
 
 #include "actors/network.hpp"
 #include "actors/router.hpp"
 #include "actors/runtime/commit_queue.hpp"
 #include "actors/runtime/node.hpp"
+#include "actors/state/key_value_store.hpp"
 
 #include <memory>
 #include <optional>
@@ -12,16 +14,13 @@
 
 namespace troupe::actors {
 
-using state_machine_factory = std::function<std::unique_ptr<state_machine>()>;
-/// Creates the default state machine; see key_value_store.hpp.
-std::unique_ptr<state_machine> make_key_value_store();
-
+/// What a replica is made of.
 struct replica_setup {
   replica_id self;
   raft::configuration members; ///< initial configuration; the log overrides it
   actors::transports transports;
   storage* disk = nullptr; ///< outlives the replica
-  actors::host host;
+  actors::host host = {};
   raft::options raft = {};
   router_options router = {};
   step_observer after_step = nullptr;
@@ -32,15 +31,17 @@ struct replica_setup {
 
 class replica : public node {
  public:
-  /// Spawns and starts the four actors.
+  /// Spawns and starts the four actors, on a loop or in a `caf::actor_system`. The storage and the transports
+  /// must outlive the actors, which exit some time after `stop`.
+  /// @throws std::invalid_argument if `setup` is incomplete or invalid
   /// @throws invariant_violation if the stored state is inconsistent; storage exceptions propagate
-  replica(caf::actor_system& system, replica_setup setup)
-      : replica(system, setup, std::make_shared<replica_handles>()) {}
+  replica(spawner where, replica_setup setup);
 
   /// Passes a message from the transport to the network actor.
   void receive(std::string bytes);
   /// Delivers a message from a replica in the same process, without validation.
   void receive(raft::received message);
+  /// Delivers requests from clients in the same process. The replies go to the `client_port`.
   void receive(std::vector<client_request> requests);
 
   const replica_handles& handles() const { return *handles_; }
@@ -48,7 +49,8 @@ class replica : public node {
   const actors::router& router() const { return inspect<actors::router>(actor_kind::router); }
 
  private:
-  replica(caf::actor_system& system, replica_setup& setup, std::shared_ptr<replica_handles> handles);
+  replica(spawner where, replica_setup& setup, std::unique_ptr<state_machine> state,
+          std::shared_ptr<replica_handles> handles);
 
   std::shared_ptr<replica_handles> handles_;
 };

@@ -13,20 +13,6 @@
 
 namespace troupe::actors {
 
-struct router_options {
-  /// After this long without a message from the leader, redirects are delayed until the next one arrives.
-  duration leader_contact_timeout = std::chrono::milliseconds(400);
-  /// Backpressure: the maximum number of parked requests. Further requests fail.
-  std::size_t max_parked = 10'000;
-  /// The maximum total size of parked requests.
-  std::size_t max_parked_bytes = 64 << 20;
-  /// See `snapshot_options`.
-  std::size_t snapshot_after_bytes = snapshot_options{}.snapshot_after_bytes;
-  std::size_t snapshot_chunk_bytes = snapshot_options{}.snapshot_chunk_bytes;
-  /// The retry of a write with a larger reply gets `ok` without the reply. Must be equal on all replicas.
-  std::size_t max_cached_reply_bytes = exactly_once::max_cached_reply_bytes;
-};
-
 /// The router of a course replica: owns the state machine and the pending client requests.
 ///
 /// A pending request is in exactly one state: parked (no leader, or backpressure), proposed, in the log at

@@ -4,7 +4,14 @@
 
 #include <algorithm>
 
+#include <stdexcept>
+
 namespace troupe {
+
+void command::throw_missing_argument(std::size_t index) const {
+  throw std::out_of_range("a command of size " + std::to_string(size_) + " has no argument " +
+                          std::to_string(index));
+}
 
 std::string to_string(const command& cmd) {
   const auto is_plain = [](char ch) { return ch > ' ' && ch <= '~' && ch != '"' && ch != '\\'; };

@@ -41,8 +41,12 @@ class command {
   std::span<const std::string_view> args() const {
     return {reinterpret_cast<const std::string_view*>(cells_.get()), size_};
   }
-  /// Precondition: the index is less than size().
-  std::string_view operator[](std::size_t index) const { return args()[index]; }
+  /// Returns an argument; 0 is the command's name. Throws std::out_of_range if there is none.
+  std::string_view operator[](std::size_t index) const {
+    if (index >= size_) [[unlikely]]
+      throw_missing_argument(index);
+    return args()[index];
+  }
 
   /// The total length of all arguments.
   std::size_t total_bytes() const {
@@ -56,6 +60,8 @@ class command {
   }
 
  private:
+  [[noreturn]] void throw_missing_argument(std::size_t index) const;
+
   /// Storage for one `string_view`, or for the same number of argument bytes.
   struct alignas(std::string_view) cell {
     char bytes[sizeof(std::string_view)];

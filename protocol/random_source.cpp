@@ -1,5 +1,7 @@
 #include "protocol/random_source.hpp"
 
+#include <stdexcept>
+
 namespace troupe {
 
 namespace {
@@ -18,6 +20,8 @@ random_source::random_source(std::uint64_t seed, std::uint64_t stream)
     : engine_(splitmix64(splitmix64(seed) + stream)) {}
 
 std::uint64_t random_source::below(std::uint64_t bound) {
+  if (bound == 0)
+    throw std::invalid_argument("random_source: there is nothing to choose from");
   // Reject the lowest 2^64 mod bound values to avoid modulo bias.
   const std::uint64_t threshold = (0 - bound) % bound;
   std::uint64_t drawn = engine_();

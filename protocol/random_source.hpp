@@ -15,13 +15,13 @@ class random_source {
   /// Streams with the same seed are independent, so draws by one component do not affect another.
   random_source(std::uint64_t seed, std::uint64_t stream);
 
-  /// A uniform integer in [0, bound). Precondition: bound > 0.
+  /// A uniform integer in [0, bound). Throws std::invalid_argument if `bound` is 0.
   std::uint64_t below(std::uint64_t bound);
   /// Returns true with the given probability, in [0, 1].
   bool bernoulli(double probability);
   /// A string of random upper-case hex digits.
   std::string hex_string(std::size_t digits);
-  /// A uniformly chosen element. Precondition: the vector is not empty.
+  /// A uniformly chosen element. Throws std::invalid_argument if there is none.
   template <class T>
   const T& pick(const std::vector<T>& choices) {
     return choices[below(choices.size())];

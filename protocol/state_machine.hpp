@@ -8,6 +8,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 
@@ -64,6 +65,9 @@ class state_machine : public snapshottable {
   /// @param now  current log time, used for TTLs; 0: the time of the last entry
   virtual std::string read(const command& cmd, wall_time now) = 0;
 };
+
+/// Creates a state machine in its initial state.
+using state_machine_factory = std::function<std::unique_ptr<state_machine>()>;
 
 /// Hashes a snapshot. Equal for equal states, on every platform. Linear in the size of the state.
 std::uint64_t checksum(snapshot_writer& snapshot);

@@ -28,18 +28,6 @@ bool is_sorted_id_set(const std::vector<replica_id>& ids) {
          (ids.empty() || ids.back() != no_replica);
 }
 
-std::string_view validate_members(const raft::configuration& config) {
-  if (config.voters.empty()) {
-    return "configuration has no voters";
-  }
-  if (!is_sorted_id_set(config.voters) || !is_sorted_id_set(config.learners)) {
-    return "configuration ids are not sorted and unique";
-  }
-  const bool disjoint = std::none_of(config.learners.begin(), config.learners.end(),
-                                     [&](replica_id id) { return config.is_voter(id); });
-  return disjoint ? "" : "member is both voter and learner";
-}
-
 std::string_view validate_entries(const append_request& message) {
   auto index = message.previous_index;
   auto term = message.previous_term;
@@ -150,6 +138,18 @@ struct message_validator {
 };
 
 } // namespace
+
+std::string_view validate_members(const raft::configuration& config) {
+  if (config.voters.empty()) {
+    return "configuration has no voters";
+  }
+  if (!is_sorted_id_set(config.voters) || !is_sorted_id_set(config.learners)) {
+    return "configuration ids are not sorted and unique";
+  }
+  const bool disjoint = std::none_of(config.learners.begin(), config.learners.end(),
+                                     [&](replica_id id) { return config.is_voter(id); });
+  return disjoint ? "" : "member is both voter and learner";
+}
 
 std::string_view validate_message(const peer_message& message) {
   // Adopting such a term would leave no terms for future elections.

@@ -10,5 +10,7 @@ namespace troupe {
 
 /// Returns why no correct replica could have sent the message, or an empty string if it is valid.
 std::string_view validate_message(const peer_message& message);
+/// Returns what is wrong with the configuration, or an empty string if it is valid.
+std::string_view validate_members(const raft::configuration& config);
 
 } // namespace troupe

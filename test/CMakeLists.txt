@@ -32,7 +32,7 @@ troupe_test_sources(test_units random OPTIMIZE protocol/raft/random_cluster_test
 troupe_test_sources(test_units protocol
   protocol/*.cpp protocol/raft/*.cpp actors/state/*.cpp actors/json/*.cpp testkit/course/*.cpp)
 troupe_test_sources(test_units actors PRECOMPILE caf actors/disk/*.cpp actors/runtime/*.cpp actors/*.cpp
-  testkit/cluster/replica_test.cpp)
+  testkit/cluster/misuse_test.cpp testkit/cluster/replica_test.cpp)
 
 # The checkers, traces, and in-process clusters on virtual time.
 troupe_test(test_testkit
@@ -71,7 +71,7 @@ add_executable(cpp_probe app/replicas/probe.cpp)
 target_link_libraries(cpp_probe PRIVATE Threads::Threads)
 
 # The documentation examples. Each exits with status 1 if its checks fail.
-foreach(example bank lost_leader split)
+foreach(example bank lost_leader own_actor_system split)
   troupe_test_helper(example_${example} ../docs/examples/${example}.cpp troupe_testkit)
   add_test(NAME "example ${example}" COMMAND example_${example})
 endforeach()

@@ -4,6 +4,8 @@
 #include "actors/trace/fwd.hpp"
 #include "protocol/types.hpp"
 
+#include <cstdio>
+#include <cstdlib>
 #include <functional>
 #include <string>
 
@@ -23,10 +25,13 @@ enum class log_level { error, warning, info, debug };
 
 /// Services of the hosting process: logging, fatal errors, clocks and tracing. Any actor may use them.
 struct host {
-  std::function<void(log_level, const std::string&)> log;
+  std::function<void(log_level, const std::string&)> log = [](log_level, const std::string&) {};
   /// Called once, with the reason, on an invariant violation or storage failure. The replica must not
-  /// continue.
-  std::function<void(const std::string&)> fatal;
+  /// continue. By default, this prints the reason and aborts the process.
+  std::function<void(const std::string&)> fatal = [](const std::string& reason) {
+    std::fprintf(stderr, "fatal: %s\n", reason.c_str());
+    std::abort();
+  };
   const node_clock* clock = nullptr; ///< null: use the scheduler's clock
   /// Records every message that an actor handles. Null disables tracing.
   trace::recorder* recorder = nullptr;

@@ -2,6 +2,7 @@
 // Request deduplication with client sessions (Raft thesis 6.3). A retried request can enter the log twice,
 // and a new leader must give the same reply as its predecessor, so replies are part of the replicated state.
 
+#include "actors/state/options.hpp"
 #include "actors/state/reply_cache.hpp"
 #include "protocol/state_machine.hpp"
 
@@ -24,9 +25,7 @@ class exactly_once : public snapshottable {
  public:
   static constexpr std::size_t max_cached_per_client = reply_cache::capacity;
   static constexpr std::size_t max_clients = 10'000;
-  /// By default, larger replies are not cached. Otherwise a few clients that swap one large value would
-  /// make every replica store it thousands of times.
-  static constexpr std::size_t max_cached_reply_bytes = 1'024;
+  static constexpr std::size_t max_cached_reply_bytes = router_options{}.max_cached_reply_bytes;
 
   explicit exactly_once(std::unique_ptr<state_machine> inner,
                         std::size_t max_reply_bytes = max_cached_reply_bytes);

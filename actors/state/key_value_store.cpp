@@ -60,4 +60,6 @@ void key_value_store::load(snapshot_parser& in) {
   }
 }
 
+std::unique_ptr<state_machine> make_key_value_store() { return std::make_unique<key_value_store>(); }
+
 } // namespace troupe::actors

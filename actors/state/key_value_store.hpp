@@ -32,4 +32,7 @@ class key_value_store : public small_state_machine<key_value_store> {
   std::map<std::string, std::string, std::less<>> values_;
 };
 
+/// Creates an empty `key_value_store`.
+std::unique_ptr<state_machine> make_key_value_store();
+
 } // namespace troupe::actors

@@ -3,6 +3,7 @@
 // routers.
 
 #include "actors/messages.hpp"
+#include "actors/state/options.hpp"
 #include "protocol/stable_hasher.hpp"
 #include "protocol/state_checksum.hpp"
 #include "protocol/state_machine.hpp"
@@ -20,16 +21,6 @@ struct startup_work {
   log_index commit = {}; ///< the entries up to here follow the snapshot
   /// The last stored entry that asks for a checksum, also if it is not known to be committed. 0: none.
   log_index last_checksum = {};
-};
-
-struct snapshot_options {
-  /// The least amount of entries between two snapshots, in bytes; see `maybe_begin_snapshot`. 0 disables
-  /// snapshots.
-  std::size_t snapshot_after_bytes = 8 << 20;
-  /// Bytes to serialize per step. The default takes about 0.25 ms.
-  std::size_t snapshot_chunk_bytes = 128 << 10;
-  /// False for a node that has neither a disk nor peers. It compacts its log with empty snapshots.
-  bool needs_data = true;
 };
 
 class replicated_state {

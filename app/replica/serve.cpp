@@ -179,8 +179,8 @@ class input_dispatcher {
 int serve(const replica_arguments& args) {
   tracing tracer(args);
   const auto host = make_host(args, tracer);
-  actors::loop_system this_thread(actors::time_source::real);
-  actors::event_loop loop(this_thread.scheduler(), 1); // further input stays in the socket buffer
+  actors::loop_scheduler this_thread(actors::time_source::real);
+  actors::event_loop loop(this_thread, 1); // further input stays in the socket buffer
   asio::signal_set signals(loop.io(), SIGTERM, SIGINT, SIGUSR1);
   if (!args.data_dir.empty())
     claim_directory(args.data_dir);
@@ -194,7 +194,7 @@ int serve(const replica_arguments& args) {
   std::optional<actors::threaded_system> threads;
   if (args.threads > 0)
     threads.emplace(args.threads);
-  actors::replica replica(threads ? threads->system() : this_thread.system(),
+  actors::replica replica(threads ? actors::spawner(threads->system()) : this_thread,
                           make_setup(args, simulator, storage.get(), host));
   warm_up_heap();
   input_dispatcher(loop, signals, *transport, replica, host, tracer).run();
@@ -202,7 +202,7 @@ int serve(const replica_arguments& args) {
   if (threads)
     threads->system().await_all_actors_done();
   else
-    this_thread.scheduler().run_jobs();
+    this_thread.run_jobs();
   storage.stop(host); // the actors have stopped writing
   if (const auto error = tracer.finish(); !error.empty())
     host.log(log_level::error, "incomplete trace: " + error);

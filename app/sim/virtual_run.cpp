@@ -154,7 +154,10 @@ class virtual_run {
     schedule_signal('k', action.victim, [this, id = action.victim] { cluster_.crash(id); });
   }
   void execute(const course::freeze& action) {
-    schedule_signal('f', action.victim, [this, id = action.victim] { cluster_.pause(id); });
+    schedule_signal('f', action.victim, [this, id = action.victim] {
+      if (cluster_.running(id))
+        cluster_.pause(id);
+    });
   }
   void execute(const course::thaw& action) {
     schedule_signal('t', action.victim, [this, id = action.victim] { cluster_.resume(id); });

@@ -1,7 +1,6 @@
 // Replicating a custom state machine. Five replicas hold a bank's accounts. The leader crashes while
 // transfers are in flight, and no money is lost. Then the bank runs under random faults.
 
-#include <protocol/small_state_machine.hpp>
 #include <testkit/cluster/machine_chaos.hpp>
 #include <testkit/cluster/test_cluster.hpp>
 
@@ -15,7 +14,7 @@ using namespace std::chrono_literals;
 /// DEPOSIT account amount, TRANSFER from to amount, BALANCE account.
 class bank : public troupe::small_state_machine<bank> {
  public:
-  bool is_read(const troupe::command& cmd) const override { return cmd[0] == "BALANCE"; }
+  bool is_read(const troupe::command& cmd) const override { return cmd[0] == "BALANCE" && cmd.size() == 2; }
   std::string read(const troupe::command& cmd, troupe::wall_time) override {
     const auto found = balances_.find(cmd[1]);
     return std::to_string(found == balances_.end() ? 0 : found->second);

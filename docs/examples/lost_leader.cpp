@@ -12,7 +12,7 @@ int main() {
   troupe::testkit::test_cluster cluster({.replicas = 5, .seed = 7});
   const auto first = cluster.elect();
   std::printf("%s is leader in term %llu\n", to_string(first).c_str(),
-              static_cast<unsigned long long>(cluster.core(first).term().value));
+              static_cast<unsigned long long>(cluster.term(first).value));
 
   cluster.put("colour", "blue");
   cluster.crash(first);

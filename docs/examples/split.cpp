@@ -23,8 +23,8 @@ int main() {
 
   cluster.put("x", "after"); // retries until the new leader replies
   std::printf("term %llu on one side, term %llu on the other\n",
-              static_cast<unsigned long long>(cluster.core(old_leader).term().value),
-              static_cast<unsigned long long>(cluster.core(*cluster.leader()).term().value));
+              static_cast<unsigned long long>(cluster.term(old_leader).value),
+              static_cast<unsigned long long>(cluster.term(*cluster.leader()).value));
 
   cluster.heal();
   cluster.run_for(5s);

@@ -6,18 +6,20 @@ include(CMakePackageConfigHelpers)
 set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME troupe-dev)
 set(package_directory ${CMAKE_INSTALL_LIBDIR}/cmake/Troupe)
 set(programs troupe-check troupe-replica troupe-sim troupe-trace)
-set(folders protocol actors testkit)
+# The headers that docs/library.md and docs/histories.md name.
+set(headers testkit/cluster/test_cluster.hpp testkit/cluster/machine_chaos.hpp testkit/cluster/doctest_fixture.hpp
+    testkit/check/history/linearizable.hpp testkit/check/history/read.hpp testkit/check/history/write.hpp)
+set(unstable_headers testkit/cluster/networked_cluster.hpp actors/replica.hpp actors/disk/memory_storage.hpp)
 if(TROUPE_BUILD_SERVER)
   list(APPEND programs troupe-admin troupe-server troupe-server-tools)
-  list(APPEND folders server/cluster server/disk server/recovery server/store server/resp server/net server/peer
-       server/replication server/router server/actors server/sim)
+  list(APPEND unstable_headers server/sim/server_cluster.hpp server/sim/redis_client.hpp server/router/state_machine.hpp)
 endif()
 install(TARGETS ${programs} RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT troupe)
 
-foreach(folder IN LISTS folders)
-  install(DIRECTORY ${folder}/ DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/troupe/${folder}
-          FILES_MATCHING PATTERN "*.hpp")
-endforeach()
+install(CODE "
+  include([[${CMAKE_CURRENT_LIST_DIR}/install_headers.cmake]])
+  troupe_install_headers([[${PROJECT_SOURCE_DIR}]] [[${CMAKE_INSTALL_INCLUDEDIR}/troupe]] ${headers})
+  troupe_install_headers([[${PROJECT_SOURCE_DIR}]] [[${CMAKE_INSTALL_INCLUDEDIR}/troupe/unstable]] ${unstable_headers})")
 
 install(EXPORT Troupe NAMESPACE Troupe:: FILE TroupeTargets.cmake DESTINATION ${package_directory})
 configure_package_config_file(scripts/cmake/TroupeConfig.cmake.in ${PROJECT_BINARY_DIR}/TroupeConfig.cmake

@@ -40,19 +40,18 @@ struct server_setup {
   step_observer after_step = nullptr;
 };
 
-/// Where a server's actors run. Any of the systems may be the same.
-struct server_systems {
-  caf::actor_system& clients;   ///< the client network actor, on the thread of its sockets
-  caf::actor_system& router;    ///< the router and its state machine, on the same thread
-  caf::actor_system& consensus; ///< the raft, log store and peer network actors, on the thread of the link
+/// Where a server's actors run. Any of the loops may be the same.
+struct server_loops {
+  loop_scheduler& clients;   ///< the client network actor, on the thread of its sockets
+  loop_scheduler& router;    ///< the router and its state machine, on the same thread
+  loop_scheduler& consensus; ///< the raft, log store and peer network actors, on the thread of the link
 };
 
 class server : public node {
  public:
   /// Spawns and starts the five actors.
   /// @throws invariant_violation if the stored state is inconsistent; storage exceptions propagate
-  server(server_systems systems, server_setup setup)
-      : server(systems, setup, std::make_shared<server_handles>()) {}
+  server(server_loops loops, server_setup setup) : server(loops, setup, std::make_shared<server_handles>()) {}
 
   /// Passes events to the client network actor.
   void receive(std::vector<resp::socket_event> events);
@@ -64,7 +63,7 @@ class server : public node {
   void drain();
 
  private:
-  server(server_systems systems, server_setup& setup, std::shared_ptr<server_handles> handles);
+  server(server_loops loops, server_setup& setup, std::shared_ptr<server_handles> handles);
 
   std::shared_ptr<server_handles> handles_;
 };

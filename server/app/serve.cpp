@@ -137,8 +137,8 @@ class running_server {
   process_services& services_;
   const actors::host& host_ = services_.host();
   trace::recorder recorder_; ///< active only during TROUPE TRACE; must outlive the actors
-  actors::loop_system client_actors_{actors::time_source::real};
-  actors::event_loop loop_{client_actors_.scheduler()};
+  actors::loop_scheduler client_actors_{actors::time_source::real};
+  actors::event_loop loop_{client_actors_};
   net::actor_thread consensus_;
   bool is_running_ = false;    ///< destructors still run queued handlers, which must not use the actors
   bool has_lost_data_ = false; ///< belongs to the consensus thread
@@ -186,10 +186,10 @@ running_server::running_server(server_arguments args, disk::serving_node node, p
   });
   if (is_sharded(arguments_))
     transport_.enable_shards({.total_queue_bytes = queues.to_shards});
-  auto& clients = client_actors_.system();
+  auto& clients = client_actors_;
   // A node without a disk never has peers, and saves two thread switches per request.
-  auto& consensus = arguments_.data_dir.empty() ? clients : consensus_.actors().system();
-  server_.emplace(actors::server_systems{clients, clients, consensus}, setup());
+  auto& consensus = arguments_.data_dir.empty() ? clients : consensus_.actors();
+  server_.emplace(actors::server_loops{clients, clients, consensus}, setup());
   is_running_ = true;
   use_listed_addresses(transport_, arguments_, host_);
   log_startup();
@@ -435,8 +435,8 @@ void running_server::shut_down() {
   consensus_.stop();
   is_running_ = false;
   server_->stop();
-  auto& clients = client_actors_.scheduler();
-  auto& consensus = consensus_.actors().scheduler();
+  auto& clients = client_actors_;
+  auto& consensus = consensus_.actors();
   do { // exiting actors may still send to each other
     clients.run_jobs();
     consensus.run_jobs();

@@ -43,8 +43,8 @@ class waiting_node {
   disk::log_identity identity_;
   cluster::typed_reply error_;
   resp::monotonic_micros drain_deadline_ = resp::monotonic_micros::max();
-  actors::loop_system actors_{actors::time_source::real};
-  actors::event_loop loop_{actors_.scheduler()};
+  actors::loop_scheduler actors_{actors::time_source::real};
+  actors::event_loop loop_{actors_};
   net::tcp_sockets sockets_;
   peer::tcp_transport transport_;
   resp::frontend clients_;

@@ -8,7 +8,7 @@
 
 namespace troupe::net {
 
-/// An actor system with an event loop on a thread of its own. The actors and sockets are set up on the
+/// Actors with an event loop on a thread of its own. The actors and sockets are set up on the
 /// calling thread before `start`, and torn down there after `stop`.
 class actor_thread {
  public:
@@ -17,7 +17,7 @@ class actor_thread {
   actor_thread(const actor_thread&) = delete;
   actor_thread& operator=(const actor_thread&) = delete;
 
-  actors::loop_system& actors() { return actors_; }
+  actors::loop_scheduler& actors() { return actors_; }
   asio::io_context& io() { return loop_.io(); }
 
   /// Returns once the thread has taken over.
@@ -44,8 +44,8 @@ class actor_thread {
   }
 
  private:
-  actors::loop_system actors_{actors::time_source::real};
-  actors::event_loop loop_{actors_.scheduler()};
+  actors::loop_scheduler actors_{actors::time_source::real};
+  actors::event_loop loop_{actors_};
   std::latch started_{1};
   std::thread thread_;
 };

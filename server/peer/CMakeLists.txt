@@ -1,5 +1,5 @@
 # The connections between nodes.
-troupe_library(troupe_peer INSTALL PRECOMPILE caf
+troupe_library(troupe_peer PRECOMPILE caf
   SOURCES connector.cpp dialer.cpp exchange.cpp identity_check.cpp resolver.cpp shard_connection.cpp shard_link.cpp
           tcp_transport.cpp
   PUBLIC troupe_network troupe_frames)

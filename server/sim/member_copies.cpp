@@ -25,7 +25,7 @@ class staging_cluster {
     log_(fmt::format("a {}copy of {} starts", damage ? "damaged " : "", to_string(node)));
     copies_.copy_node(original_, node);
     if (damage)
-      copies_.flip_bit(node, *damage);
+      copies_.try_flip_bit(node, *damage);
     copies_.start(node);
   }
   /// From now on, what a copy sends to a member also reaches the original of that member.

@@ -39,7 +39,45 @@ std::vector<raft::entry_ptr> first_entries(const server_cluster_options& options
   return entries;
 }
 
+void check_settings(const server_settings& server, std::size_t nodes) {
+  using namespace std::chrono_literals;
+  const call_name option = "option server";
+  check_duration("timeouts.election", server.timeouts.election, 2ms, 1h, option);
+  check_duration("timeouts.heartbeat", server.timeouts.heartbeat, 1ms, server.timeouts.election - 1ms,
+                 option);
+  check_duration("timeouts.request", server.timeouts.request, 1ms, max_delay, option);
+  check_duration("founding_delay", server.founding_delay, {}, max_delay, option);
+  if (server.checksum_interval != 0s)
+    check_duration("checksum_interval", server.checksum_interval, 1ms, max_delay, option);
+  check_duration("wall_clock_offset", server.wall_clock_offset, -max_virtual_time, max_virtual_time, option);
+  check_duration("memory_faults.length", server.memory_faults.length, {}, max_virtual_time, option);
+  check_duration("memory_faults.period", server.memory_faults.period, 1ns, max_virtual_time, option);
+  check_range("version", server.version, 1, UINT32_MAX, option);
+  check_range("listed_nodes", server.listed_nodes, 0, nodes, option);
+  check_range("max_append_bytes", server.max_append_bytes, 1'024, SIZE_MAX, option);
+  check_range("max_script_time_ms", server.max_script_time_ms, 0, max_delay / 1ms, option);
+  check_range("busy_threshold_ms", server.busy_threshold_ms, 0, max_delay / 1ms, option);
+  for (const auto& [name, bytes] : {std::pair{"snapshot_chunk_bytes", server.snapshot_chunk_bytes},
+                                    {"response_window_bytes", server.response_window_bytes},
+                                    {"commit_window_bytes", server.commit_window_bytes},
+                                    {"slot_chunk_bytes", server.slot_chunk_bytes}})
+    check_range(name, bytes, 1, 1 << 30, option);
+  check_range("max_chunk_bytes", server.max_chunk_bytes, 1, SIZE_MAX, option);
+  check_usage(server.origin >= cluster_origin::members && server.origin <= cluster_origin::restore,
+              "there is no such origin", option);
+  check_usage(server.topology <= resp::topology::sharded, "there is no such topology", option);
+  check_usage(server.read_consistency <= store::read_consistency::lease, "there is no such read_consistency",
+              option);
+}
+
+/// Checks the options, and returns those of the machines.
 virtual_cluster_options machine_options(const server_cluster_options& options) {
+  check_cluster_size(options.replicas);
+  check_settings(options.server, options.replicas);
+  check_quality(options.network, "option network");
+  check_quality(options.client_network, "option client_network");
+  check_usage(!options.backup || options.server.origin == cluster_origin::restore,
+              "server.origin must be restore", "option backup");
   const bool starts_alone = options.server.origin != cluster_origin::members;
   const auto first_member = options.backup ? options.backup->header.member : replica_id{0};
   return {.replicas = options.replicas,
@@ -52,6 +90,7 @@ virtual_cluster_options machine_options(const server_cluster_options& options) {
           .storage_latency = options.storage_latency,
           .durable = true,
           .recorder = options.recorder,
+          .trace_file = options.trace_file,
           .syncs_in_background = true,
           .routers_take_time = options.server.scripts_take_time};
 }
@@ -72,7 +111,7 @@ server_cluster_options options_for_copies(const server_cluster& original, std::u
 
 server_cluster::server_cluster(const server_cluster_options& options, const virtual_cluster_options& machines)
     : virtual_cluster(machines), settings_(options.server),
-      streams_(*this, {options.seed, stream_rng_stream}, options.recorder),
+      streams_(*this, {options.seed, stream_rng_stream}, recorder()),
       sockets_(*this, streams_, {options.seed, socket_rng_stream}, options.site), peers_{*this, streams_,
                                                                                          options.site},
       send_to_shard_(options.send_to_shard),
@@ -149,7 +188,7 @@ void server_cluster::on_serving(virtual_node& node, const disk::log_identity& id
   }
   if (!node.is_alive) // a power loss has kept the identity from reaching the disk
     return;
-  auto& self = machines_.at(node.id.value);
+  auto& self = machine_of(node.id);
   if (std::ranges::none_of(machines_, [](const machine& any) { return any.cluster_name.has_value(); }))
     volumes_.clear(); // an earlier founder has lost its disk before another one knew
   for (const auto& other : machines_)
@@ -163,7 +202,8 @@ void server_cluster::on_serving(virtual_node& node, const disk::log_identity& id
 }
 
 void server_cluster::wipe(replica_id id) {
-  auto& wiped = machines_.at(id.value);
+  stopped_node(id);
+  auto& wiped = machine_of(id);
   wiped.cluster_name.reset();
   wiped.volume = ++volume_count_;
   wiped.was_removed = false;
@@ -173,8 +213,11 @@ void server_cluster::wipe(replica_id id) {
 }
 
 void server_cluster::unmount(replica_id id) {
+  auto files = controlled_node(id).storage.disk->copy();
+  check_usage(!unmounted_.contains(id), "the volume is already unmounted");
+  read_log(files, member_of(id));
   crash(id);
-  auto& owner = machines_.at(id.value);
+  auto& owner = machine_of(id);
   unmounted_.emplace(id, unmounted_volume{copy_disk(id), member_of(id), owner.volume, owner.saved_users});
   auto cluster_name = owner.cluster_name; // the cluster still exists
   wipe(id);
@@ -182,22 +225,30 @@ void server_cluster::unmount(replica_id id) {
 }
 
 void server_cluster::remount(replica_id id) {
+  controlled_node(id);
+  check_usage(unmounted_.contains(id), "the volume was not unmounted");
   crash(id);
   auto& stored = unmounted_.at(id);
   change_member(find(id), stored.member);
   restore_disk(id, std::move(stored.files));
-  machines_.at(id.value).volume = stored.volume;
-  machines_.at(id.value).saved_users = stored.saved_users;
+  machine_of(id).volume = stored.volume;
+  machine_of(id).saved_users = stored.saved_users;
   unmounted_.erase(id);
 }
 
 void server_cluster::copy_node(const server_cluster& original, replica_id id) {
-  machines_.at(id.value) = original.machines_.at(id.value);
+  stopped_node(id);
+  auto files = original.find(id).storage.disk->copy();
+  read_log(files, original.member_of(id));
+  machine_of(id) = original.machine_of(id);
   change_member(find(id), original.member_of(id));
-  restore_disk(id, original.copy_disk(id));
+  restore_disk(id, std::move(files));
 }
 
 void server_cluster::grow() {
+  check_may_run();
+  check_usage(!machines_.front().has_list,
+              "only a cluster of cluster_origin::growth can grow, and only once");
   const auto first = ids().front();
   machines_.front().has_list = true;
   if (!is_alive(first))
@@ -206,7 +257,23 @@ void server_cluster::grow() {
   start(first);
 }
 
+void server_cluster::set_memory_level(replica_id id, store::memory_level level) {
+  check_usage(level <= store::memory_level::critical, "there is no such level");
+  machine_of(id).memory_level = level;
+}
+
+void server_cluster::set_name(replica_id id, std::string name) {
+  check_usage(cluster::is_valid_member_name(name), "a name has 1 to 255 characters and no spaces");
+  machine_of(id).name = std::move(name);
+}
+
+void server_cluster::set_version(replica_id id, std::uint32_t version) {
+  check_usage(version > 0, "versions begin at 1");
+  machine_of(id).version = version;
+}
+
 void server_cluster::reset_peer_connections(replica_id id) {
+  controlled_node(id);
   for (const auto other : ids()) {
     reset_peer_connection(id, other);
     reset_peer_connection(other, id);
@@ -214,25 +281,28 @@ void server_cluster::reset_peer_connections(replica_id id) {
 }
 
 void server_cluster::reset_peer_connection(replica_id from, replica_id to) {
+  controlled_node(from);
+  find(to);
   if (const auto link = peers_.links.find(from); link != peers_.links.end() && peers_.links.contains(to))
     link->second->reset_connection(to);
 }
 
 void server_cluster::power_off(replica_id id) {
+  controlled_node(id);
   if (const auto link = peers_.links.find(id); link != peers_.links.end())
     link->second->lose_power();
   crash(id);
 }
 
 void server_cluster::receive(replica_id node, const cluster::shard_contact& to, cluster::from_shard message) {
-  const auto& receiver = machines_.at(node.value);
+  const auto& receiver = machine_of(node);
   if (running(node) && (to.shard.empty() || to.shard == receiver.cluster_name) &&
       (to.node.empty() || to.node == receiver.name))
     static_cast<server_process&>(*find(node).process).on_link_event(std::move(message));
 }
 
 void server_cluster::receive(replica_id node, cluster::shard_unreachable failure) {
-  if (running(node))
+  if (find(node).actors())
     static_cast<server_process&>(*find(node).process).on_link_event(std::move(failure));
 }
 
@@ -240,24 +310,32 @@ void server_cluster::receive(replica_id node, cluster::shard_unreachable failure
 
 std::optional<std::string> server_cluster::execute(const command& request, replica_id node,
                                                    duration timeout) {
+  const auto deadline = deadline_after(timeout);
+  check_usage(!request.empty(), "a command must have a name");
   if (node == no_replica) {
     const auto found =
         std::ranges::find_if(ids(), [this](replica_id id) { return running(id) && !paused(id); });
     node = leader().value_or(found == ids().end() ? ids().front() : *found);
   }
-  const auto client = sockets_.connect(node);
+  const auto client = sockets_.connect(find(node).id);
   sockets_.send(client, wire::encode(request));
   std::string input;
   const auto has_reply = [&] {
     std::string_view received = input += sockets_.receive(client);
     return !store::next_reply(received).empty();
   };
-  run_until([&] { return has_reply() || !sockets_.is_connected(client); }, now() + timeout);
+  run_until([&] { return has_reply() || !sockets_.is_connected(client); }, deadline);
   sockets_.disconnect(client);
   return has_reply() ? std::optional(input) : std::nullopt;
 }
 
+bool server_cluster::put(const std::string& key, const std::string& value) {
+  check_may_run();
+  return execute({"SET", key, value}) == "+OK\r\n";
+}
+
 std::optional<std::string> server_cluster::get(const std::string& key) {
+  check_may_run();
   const auto reply = execute({"GET", key});
   return reply && reply->starts_with('$') ? std::optional(std::string(wire::last_bulk(*reply)))
                                           : std::nullopt;
@@ -298,7 +376,7 @@ bool server_cluster::has_quorum_without(const std::set<replica_id>& faulty) cons
 }
 
 bool server_cluster::may_have_skipped(replica_id id, log_index index) const {
-  return std::ranges::any_of(machines_.at(id.value).skipped,
+  return std::ranges::any_of(machine_of(id).skipped,
                              [&](const auto& range) { return range.first < index && index <= range.second; });
 }
 
@@ -318,7 +396,14 @@ void server_cluster::check_restored_gate() {
   }
 }
 
+std::vector<std::string> server_cluster::verify() {
+  check_may_run();
+  return replay().violations;
+}
+
 server_history::outcome server_cluster::replay() {
+  check_may_run();
+  flush_trace();
   check_restored_gate();
   std::vector<replica_state> logs;
   for (const auto id : ids())

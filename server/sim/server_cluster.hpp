@@ -9,6 +9,8 @@
 //
 // The actors, the log format, the peer encoding and the lifecycle are those of troupe-server.
 // Sockets, disks and clocks are simulated, and the seed decides how the threads interleave.
+//
+// Unstable: this header, and those that it includes, may change in any release.
 
 #include "actors/disk/recover.hpp"
 #include "server/cluster/backup_stream.hpp"
@@ -45,24 +47,30 @@ struct server_cluster_options {
   std::vector<duration> clock_offsets{};
   duration storage_latency = std::chrono::milliseconds(1);
   trace::recorder* recorder = nullptr;
+  std::string trace_file{};
   std::shared_ptr<const restored_backup> backup{}; ///< null: one without keys
   /// `sharded_cluster` sets these two.
   testkit::site site{};
   shard_link send_to_shard{};
 };
 
+/// "Throws" means `usage_error`, and the general rules of `test_cluster` apply.
 class server_cluster : public virtual_cluster {
  public:
-  /// Starts all nodes.
+  /// Starts all nodes. Throws if an option is invalid.
   explicit server_cluster(const server_cluster_options& options);
   /// Machines like those of `original`, for `copy_node`. None is started, and Raft's invariants are not
   /// checked.
   server_cluster(const server_cluster& original, std::uint64_t seed);
-  ~server_cluster() override { crash_all(); }
+  ~server_cluster() override { tear_down(); }
 
-  virtual_network& network() { return streams_.links(); }
+  /// Returns the links, to cut or degrade them.
+  network_links& network() { return streams_.links(); }
+  /// Returns the ordered streams that run over the links.
   stream_network& streams() { return streams_; }
+  /// Returns the connections between the nodes.
   peer_connections& peers() { return peers_; }
+  /// Returns the connections of clients.
   virtual_sockets& sockets() { return sockets_; }
   /// Delivers a message from another shard, unless the node does not serve, or is not the one in `to`.
   void receive(replica_id node, const cluster::shard_contact& to, cluster::from_shard message);
@@ -71,51 +79,61 @@ class server_cluster : public virtual_cluster {
 
   // ---- nodes and faults (virtual_cluster has more)
 
-  /// Partitions these nodes from the rest until `heal`. Clients still reach every node.
-  void isolate(const std::vector<replica_id>& inside) { network().cut(inside, ids()); }
+  /// Partitions these nodes from the rest until `heal`. Clients still reach every node. Throws if `inside`
+  /// has none or all of the nodes.
+  void isolate(const std::vector<replica_id>& inside) {
+    streams_.links().partition(inside, ids(), "isolate");
+  }
+  /// Restores all links that are cut.
   void heal() { network().heal(); }
+  /// Resets all connections that the node has with its peers.
   void reset_peer_connections(replica_id id);
-  /// Resets only the connection on which `from` sends to `to`.
+  /// Resets only the connection on which `from` sends to `to`, if there is one.
   void reset_peer_connection(replica_id from, replica_id to);
   /// Like `crash`, but the peers do not see the connections close.
   void power_off(replica_id id);
-  /// Empties the directory. At its next start, the node joins the cluster under its name.
+  /// Empties the directory. At its next start, the node joins the cluster under its name. Throws unless the
+  /// node is down.
   void wipe(replica_id id) override;
-  /// Stops the node and gives it an empty directory, as if its volume were not mounted.
+  /// Stops the node and gives it an empty directory, as if its volume were not mounted. Throws if the volume
+  /// is already unmounted, or damaged.
   void unmount(replica_id id);
-  /// Stops the node and gives it back the directory from before `unmount`.
+  /// Stops the node and gives it back the directory from before `unmount`. Throws if there is none.
   void remount(replica_id id);
-  /// Gives a node that is down the directory and the options of the same node of another cluster.
+  /// Gives a node the directory and the options of the same node of another cluster. Throws unless the node
+  /// is down, and the original exists and is intact.
   void copy_node(const server_cluster& original, replica_id id);
-  /// Gives the lone node of `cluster_origin::growth` its list, and restarts it unless it is down.
+  /// Gives the lone node of `cluster_origin::growth` its list, and restarts it unless it is down. Throws if
+  /// it has a list already.
   void grow();
-  /// The node's memory budget has at least this level from now on, also after a restart.
-  void set_memory_level(replica_id id, store::memory_level level) {
-    machines_.at(id.value).memory_level = level;
-  }
-  /// These two apply from the node's next start.
-  void set_name(replica_id id, std::string name) { machines_.at(id.value).name = std::move(name); }
-  void set_version(replica_id id, std::uint32_t version) { machines_.at(id.value).version = version; }
-  const std::string& name_of(replica_id id) const { return machines_.at(id.value).name; }
-  std::uint32_t version_of(replica_id id) const { return machines_.at(id.value).version; }
+  /// Sets the least level of the node's memory budget, also after a restart. Throws for an unknown level.
+  void set_memory_level(replica_id id, store::memory_level level);
+  /// Sets the name with which the node starts next. Throws if troupe-server would not accept it.
+  void set_name(replica_id id, std::string name);
+  /// Sets the latest cluster version that the node supports from its next start. Throws if it is 0.
+  void set_version(replica_id id, std::uint32_t version);
+  /// Returns the name with which the node starts next.
+  const std::string& name_of(replica_id id) const { return machine_of(id).name; }
+  /// Returns the version with which the node starts next.
+  std::uint32_t version_of(replica_id id) const { return machine_of(id).version; }
   /// Whether the node has stopped because it was removed from the cluster, and has not been wiped since.
-  bool was_removed(replica_id id) const { return machines_.at(id.value).was_removed; }
+  bool was_removed(replica_id id) const { return machine_of(id).was_removed; }
 
   // ---- clients. For more control, use `sockets`.
 
   /// Sends a command to a node, by default any running one, and runs until its reply arrives. Returns the
-  /// reply in RESP2, or nullopt if the connection ends or the time runs out.
+  /// reply in RESP2, or nullopt if the connection ends or the time runs out. Throws if the command is empty,
+  /// or `timeout` is negative.
   std::optional<std::string> execute(const command& request, replica_id node = no_replica,
                                      duration timeout = std::chrono::seconds(30));
-  /// Returns the value, "" for a missing key, or nullopt on failure.
+  /// Executes GET. Returns the value, "" for a missing key, or nullopt on failure.
   std::optional<std::string> get(const std::string& key);
-  bool put(const std::string& key, const std::string& value) {
-    return execute({"SET", key, value}) == "+OK\r\n";
-  }
+  /// Executes SET. Returns whether it was acknowledged.
+  bool put(const std::string& key, const std::string& value);
 
   // ---- inspection, between steps
 
-  /// Precondition: running(id).
+  /// Returns the node's state machine. Throws unless the node is running.
   const router::state_machine& state(replica_id id) const;
   /// Whether all nodes are running, and each knows all of them, and no others, as voters.
   bool has_full_membership() const;
@@ -128,17 +146,23 @@ class server_cluster : public virtual_cluster {
   bool may_have_skipped(replica_id id, log_index index) const;
   /// The last entry that the node's disk must have. Raft counts a received snapshot before that is synced.
   log_index synced_index(replica_id id) const { return find(id).storage.durable.last_index(); }
+  /// The option `server`.
   const server_settings& settings() const { return settings_; }
+  /// The option `site`.
   const site& place() const { return peers_.place; }
+  /// The voters before the first entry of the log.
   const std::vector<replica_id>& initial_voters() const { return initial_members().voters; }
+  /// The requests and responses that the routers have seen.
   const server_history& history() const { return history_; }
 
   // ---- verification
 
   /// Compares the logs with each other, and the replies and states with a replay of the committed log. The
-  /// violations include all since the start.
+  /// violations include all since the start. Throws std::runtime_error if the trace file could not be
+  /// written.
   server_history::outcome replay();
-  std::vector<std::string> verify() { return replay().violations; }
+  /// Returns the violations that `replay` finds.
+  std::vector<std::string> verify();
 
  private:
   friend class server_process;
@@ -170,6 +194,10 @@ class server_cluster : public virtual_cluster {
   /// checkers the id.
   void on_serving(virtual_node& node, const disk::log_identity& identity);
   void check_restored_gate();
+  machine& machine_of(replica_id id, call_name call = {}) { return machines_[find(id, call).id.value]; }
+  const machine& machine_of(replica_id id, call_name call = {}) const {
+    return machines_[find(id, call).id.value];
+  }
 
   server_settings settings_;
   instant started_at_ = now();

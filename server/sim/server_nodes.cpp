@@ -130,10 +130,10 @@ void server_nodes::corrupt(replica_id node, std::uint64_t selector) {
   cluster_.clear_disk_faults(node);
   if (selector % 4 == 0) {
     cluster_.shut_down(node);
-    cluster_.zero_log_tail(node);
+    cluster_.try_zero_log_tail(node);
   } else {
     cluster_.crash(node);
-    cluster_.flip_bit(node, selector / 4);
+    cluster_.try_flip_bit(node, selector / 4);
   }
   cluster_.start(node);
 }

@@ -15,7 +15,7 @@ class server_nodes final : public node_driver {
   server_nodes(workload_context& context, random_source rng, note_logger log);
 
   server_cluster& cluster() override { return cluster_; }
-  virtual_network& network() override { return cluster_.network(); }
+  network_links& network() override { return cluster_.network(); }
   void on_delivery_status(virtual_network::status_hook hook) override {
     cluster_.streams().on_delivery_status(std::move(hook));
   }

@@ -47,9 +47,9 @@ void server_process::serve() {
   serving_ = lifecycle_->node();
   cluster_.on_serving(node_, serving_->identity());
   auto setup = make_setup();
-  auto& system = cluster_.actor_system();
+  auto& loop = cluster_.scheduler();
   try {
-    server_.emplace(actors::server_systems{system, system, system}, std::move(setup));
+    server_.emplace(actors::server_loops{loop, loop, loop}, std::move(setup));
   } catch (...) {
     cluster_.sockets_.stop_listening(node_.id);
     throw;

@@ -6,9 +6,10 @@ namespace troupe::testkit {
 
 stream_network::stream_network(virtual_cluster& cluster, random_source rng, trace::recorder* recorder)
     : cluster_(cluster), recorder_(recorder),
-      links_(std::move(rng), [this](replica_id, replica_id, std::string bytes, instant arrival) {
-        copies_.emplace_back(arrival, std::move(bytes));
-      }) {
+      links_(cluster.ids().size(), virtual_network::traffic::streams, std::move(rng),
+             [this](replica_id, replica_id, std::string bytes, instant arrival) {
+               copies_.emplace_back(arrival, std::move(bytes));
+             }) {
   links_.on_delivery_status(
       [this](replica_id, replica_id, std::string_view, delivery_status status) { status_ = status; });
 }

@@ -13,9 +13,20 @@ constexpr std::size_t socket_buffer_bytes = 4 << 10;
 
 } // namespace
 
+const virtual_sockets::socket& virtual_sockets::find(client_id client, call_name call) const {
+  const auto found = sockets_.find(client);
+  check_usage(found != sockets_.end(), "there is no such connection; pass the result of connect", call);
+  return found->second;
+}
+
+virtual_sockets::socket& virtual_sockets::find(client_id client, call_name call) {
+  return const_cast<socket&>(std::as_const(*this).find(client, call));
+}
+
 // ---- the client's side
 
 client_id virtual_sockets::connect(replica_id node, const std::string& host) {
+  check_replica(node, cluster_.ids().size());
   const auto sequence = sockets_.size() + 1;
   const auto client = resp::make_client_id(sequence, cluster_.member_of(node));
   auto& connection =
@@ -31,7 +42,7 @@ client_id virtual_sockets::connect(replica_id node, const std::string& host) {
 }
 
 void virtual_sockets::send(client_id client, std::string_view bytes) {
-  auto& connection = sockets_.at(client);
+  auto& connection = find(client);
   const auto deliver = [this, client, &connection](const std::string& data) {
     if (connection.has_input_ended)
       return;
@@ -43,7 +54,7 @@ void virtual_sockets::send(client_id client, std::string_view bytes) {
 }
 
 std::string virtual_sockets::receive(client_id client) {
-  auto& connection = sockets_.at(client);
+  auto& connection = find(client);
   connection.unread_bytes -= connection.output.size();
   if (connection.is_writing) // actors run only in a step, and the caller may be outside of one
     cluster_.schedule_at(cluster_.now(), [] {});
@@ -52,11 +63,11 @@ std::string virtual_sockets::receive(client_id client) {
 }
 
 void virtual_sockets::on_readable(client_id client, std::function<void()> callback) {
-  sockets_.at(client).on_readable = std::move(callback);
+  find(client).on_readable = std::move(callback);
 }
 
 void virtual_sockets::disconnect(client_id client) {
-  auto& connection = sockets_.at(client);
+  auto& connection = find(client);
   connection.is_connected = false;
   network_.after_data(connection.to_server, [this, client, &connection] {
     connection.has_input_ended = true;
@@ -65,7 +76,8 @@ void virtual_sockets::disconnect(client_id client) {
 }
 
 void virtual_sockets::disconnect_unnoticed(client_id client, duration lag) {
-  auto& connection = sockets_.at(client);
+  check_duration("the lag", lag, {}, max_delay);
+  auto& connection = find(client);
   connection.is_connected = false;
   network_.after_data(connection.to_server, [this, client, lag, &connection] {
     connection.has_input_ended = true;
@@ -79,14 +91,14 @@ void virtual_sockets::notify(const socket& connection) {
 }
 
 void virtual_sockets::end_output(client_id client) {
-  auto& connection = sockets_.at(client);
+  auto& connection = find(client);
   if (std::exchange(connection.is_connected, false))
     notify(connection);
 }
 
 /// Breaks the connection in both directions. Data in flight is lost.
 void virtual_sockets::reset(client_id client) {
-  sockets_.at(client).has_input_ended = true;
+  find(client).has_input_ended = true;
   cluster_.schedule_at(cluster_.now(), [this, client] {
     complete_operations(client);
     end_output(client);
@@ -108,12 +120,12 @@ void virtual_sockets::stop_listening(replica_id node) {
 }
 
 void virtual_sockets::read(client_id client) {
-  sockets_.at(client).is_reading = true;
+  find(client).is_reading = true;
   complete_operations(client);
 }
 
 bool virtual_sockets::write(client_id client, resp::output_chunk& chunk) {
-  auto& connection = sockets_.at(client);
+  auto& connection = find(client);
   if (!connection.is_open || !cluster_.is_alive(connection.to_server.to))
     return false;
   const auto deliver = [&connection](const std::string& data) {
@@ -136,17 +148,17 @@ bool virtual_sockets::write(client_id client, resp::output_chunk& chunk) {
 }
 
 void virtual_sockets::half_close(client_id client) {
-  network_.after_data(sockets_.at(client).to_client, [this, client] { end_output(client); });
+  network_.after_data(find(client).to_client, [this, client] { end_output(client); });
 }
 
 void virtual_sockets::close(client_id client) {
-  if (std::exchange(sockets_.at(client).is_open, false))
+  if (std::exchange(find(client).is_open, false))
     half_close(client);
 }
 
 /// Completes the server's read and write if they can proceed.
 void virtual_sockets::complete_operations(client_id client) {
-  auto& connection = sockets_.at(client);
+  auto& connection = find(client);
   if (!connection.is_open)
     return;
   const auto& report = listeners_.at(connection.to_server.to);

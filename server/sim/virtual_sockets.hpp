@@ -19,24 +19,27 @@ class virtual_sockets final : private resp::client_sockets {
   virtual_sockets(virtual_cluster& cluster, stream_network& network, random_source rng, site place)
       : cluster_(cluster), network_(network), rng_(std::move(rng)), site_(place) {}
 
-  // ---- the client's side
+  // ---- the client's side. These throw `usage_error` for a node or a connection that does not exist.
 
-  /// If the node does not accept connections, the socket is closed from the start.
+  /// Opens a connection. If the node does not accept connections, the socket is closed from the start.
   /// @param host  the client's IP address
   client_id connect(replica_id node, const std::string& host = "10.0.1.1");
+  /// Sends bytes, unless the connection has ended.
   void send(client_id client, std::string_view bytes);
   /// Returns the bytes that have arrived since the last call.
   std::string receive(client_id client);
   /// False once nothing more will arrive.
-  bool is_connected(client_id client) const { return sockets_.at(client).is_connected; }
+  bool is_connected(client_id client) const { return find(client).is_connected; }
   /// Called, outside of any actor, when data arrives or the connection ends. Null removes the callback.
   void on_readable(client_id client, std::function<void()> callback);
+  /// Closes the connection. What was sent still arrives.
   void disconnect(client_id client);
   /// Appends what the server writes while it cannot know that the client has left, even if that never
   /// arrives.
   /// @param copy  must live as long as the cluster runs
-  void record_output(client_id client, std::string& copy) { sockets_.at(client).recorded_output = &copy; }
+  void record_output(client_id client, std::string& copy) { find(client).recorded_output = &copy; }
   /// Like `disconnect`, but the server's pending read completes late, as when its event loop is behind.
+  /// Throws unless `lag` is from 0 to `max_delay`.
   void disconnect_unnoticed(client_id client, duration lag);
 
   // ---- the server's side
@@ -46,7 +49,7 @@ class virtual_sockets final : private resp::client_sockets {
   /// Closes all connections of the node. What it has already written still arrives.
   void stop_listening(replica_id node);
   bool has_peer_closed(client_id client) override {
-    return sockets_.at(client).has_input_ended || !sockets_.at(client).is_open;
+    return find(client).has_input_ended || !find(client).is_open;
   }
 
  private:
@@ -71,6 +74,8 @@ class virtual_sockets final : private resp::client_sockets {
   void half_close(client_id client) override;
   void close(client_id client) override;
 
+  const socket& find(client_id client, call_name call = {}) const;
+  socket& find(client_id client, call_name call = {});
   void complete_operations(client_id client);
   void end_output(client_id client);
   void reset(client_id client);

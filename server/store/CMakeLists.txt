@@ -124,7 +124,7 @@ target_include_directories(troupe_store SYSTEM
   PRIVATE ${ISAL_INCLUDE_DIR} ${LZF_INCLUDE_DIR} ${LUA_INCLUDE_DIR} ${OPENSSL_INCLUDE_DIR})
 
 # Reads whole RDB files, for imports. A server reads only the values of RESTORE.
-troupe_library(troupe_rdb_reader INSTALL
+troupe_library(troupe_rdb_reader
   SOURCES rdb/file_reader.cpp
   PUBLIC troupe_store)
 target_compile_options(troupe_rdb_reader PRIVATE -fsigned-char)

@@ -16,22 +16,22 @@ namespace {
 /// The replica 0000. The test must not make it stop.
 struct lone_replica {
   explicit lone_replica(const std::vector<std::string>& peers) : endpoint("0000", peers, transport) {
-    system.scheduler().run_jobs();
+    scheduler.run_jobs();
   }
-  void run_for(duration span) { system.scheduler().run_until(system.scheduler().now() + span); }
+  void run_for(duration span) { scheduler.run_until(scheduler.now() + span); }
   /// Returns what the replica sends in response.
   std::vector<std::string> receive(const std::string& message) {
     transport.sent.clear();
     replica.receive(message);
-    system.scheduler().run_jobs();
+    scheduler.run_jobs();
     return transport.sent;
   }
 
   actors::memory_storage disk;
   recording_transport transport;
   json_setup endpoint;
-  actors::loop_system system{actors::time_source::virtual_time};
-  actors::replica replica{system.system(),
+  actors::loop_scheduler scheduler{actors::time_source::virtual_time};
+  actors::replica replica{scheduler,
                           endpoint.setup(disk, {[](actors::log_level, const std::string&) {},
                                                 [](const std::string& reason) { FAIL_CHECK(reason); }})};
 };
@@ -54,7 +54,7 @@ TEST_CASE("replica: shuts down safely with non-empty mailboxes") {
       node.replica.receive(get_message("0000", fmt::format("g{}", i), "k"));
     }
     for (int i = 0; i < jobs; ++i)
-      node.system.scheduler().run_one();
+      node.scheduler.run_one();
   }
 }
 

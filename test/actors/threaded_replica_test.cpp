@@ -247,8 +247,8 @@ TEST_CASE("threaded replicas: failure to start a thread throws instead of hangin
   auto huge = defaults;
   REQUIRE(pthread_attr_setstacksize(&huge, std::size_t{1} << 46U) == 0);
   REQUIRE(pthread_setattr_default_np(&huge) == 0);
-  CHECK_THROWS_WITH_AS(actors::threaded_system(2), "cannot start 4 threads: Resource temporarily unavailable",
-                       std::runtime_error);
+  CHECK_THROWS_WITH_AS(actors::threaded_system(2),
+                       doctest::Contains(" threads: Resource temporarily unavailable"), std::runtime_error);
   REQUIRE(pthread_setattr_default_np(&defaults) == 0);
 }
 

@@ -51,12 +51,12 @@ class fuzzed_replica {
 
  private:
   void run() {
-    for (std::size_t jobs = 0; system_.scheduler().run_one(); ++jobs)
+    for (std::size_t jobs = 0; scheduler_.run_one(); ++jobs)
       require(jobs < max_jobs, "the job queue drains");
   }
 
   void advance_clock(duration interval) {
-    auto& loop = system_.scheduler();
+    auto& loop = scheduler_;
     const auto end = loop.now() + interval;
     for (std::size_t timers = 0; loop.next_timer() <= end; ++timers) {
       require(timers < max_jobs, "the clock advances");
@@ -80,8 +80,8 @@ class fuzzed_replica {
   checking_transport transport_;
   test::json_setup endpoint_{"0000", {"0001", "0002"}, transport_};
   actors::memory_storage disk_;
-  actors::loop_system system_{actors::time_source::virtual_time};
-  actors::replica replica_{system_.system(), setup(endpoint_, disk_)};
+  actors::loop_scheduler scheduler_{actors::time_source::virtual_time};
+  actors::replica replica_{scheduler_, setup(endpoint_, disk_)};
 };
 
 void fuzz(const std::uint8_t* data, std::size_t size) {

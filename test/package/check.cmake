@@ -2,22 +2,28 @@
 # Variables: BUILD (the build directory), SOURCE (this directory), WORK (a scratch directory), COMPILER, FLAGS and
 # HAS_SERVER.
 file(REMOVE_RECURSE ${WORK})
-set(server_step "${CMAKE_COMMAND};-E;true")
-if(HAS_SERVER)
-  set(server_step "${WORK}/prefix/bin/troupe-server;--version")
-endif()
-foreach(step
-    "${CMAKE_COMMAND};--install;${BUILD};--prefix;${WORK}/prefix"
-    "${CMAKE_COMMAND};-S;${SOURCE};-B;${WORK}/build;-G;Ninja;-DCMAKE_PREFIX_PATH=${WORK}/prefix;-DCMAKE_CXX_COMPILER=${COMPILER};-DCMAKE_CXX_FLAGS=${FLAGS}"
-    "${CMAKE_COMMAND};--build;${WORK}/build"
-    "${WORK}/build/user"
-    "${WORK}/prefix/bin/troupe-check;--help"
-    "${WORK}/prefix/bin/troupe-replica;--version"
-    "${server_step}"
-    "${WORK}/prefix/bin/troupe-sim;--help"
-    "${WORK}/prefix/bin/troupe-trace;--help")
-  execute_process(COMMAND ${step} RESULT_VARIABLE status OUTPUT_VARIABLE output ERROR_VARIABLE output)
+file(MAKE_DIRECTORY ${WORK})
+set(bin ${WORK}/prefix/bin)
+
+function(run)
+  execute_process(COMMAND ${ARGN} WORKING_DIRECTORY ${WORK}
+                  RESULT_VARIABLE status OUTPUT_VARIABLE output ERROR_VARIABLE output)
   if(NOT status EQUAL 0)
-    message(FATAL_ERROR "${step}\n${output}")
+    message(FATAL_ERROR "${ARGN}\n${output}")
   endif()
-endforeach()
+endfunction()
+
+run(${CMAKE_COMMAND} --install ${BUILD} --prefix prefix)
+run(${CMAKE_COMMAND} -S ${SOURCE} -B build -G Ninja -DCMAKE_PREFIX_PATH=${WORK}/prefix -DCMAKE_CXX_COMPILER=${COMPILER}
+    -DCMAKE_CXX_FLAGS=${FLAGS})
+run(${CMAKE_COMMAND} --build build)
+run(build/user)
+run(${bin}/troupe-check trace user.jsonl)
+run(${bin}/troupe-trace explain M1 user.jsonl)
+run(${bin}/troupe-replica --version)
+run(${bin}/troupe-sim --help)
+if(HAS_SERVER)
+  run(build/servers)
+  run(${bin}/troupe-check trace servers.jsonl)
+  run(${bin}/troupe-server --version)
+endif()

@@ -4,8 +4,12 @@
 
 #include <cstdio>
 
+#if defined(CAF_VERSION) || defined(FMT_VERSION)
+#error "the main headers must include neither CAF nor fmt"
+#endif
+
 int main() {
-  troupe::testkit::test_cluster cluster({.replicas = 3, .seed = 1});
+  troupe::testkit::test_cluster cluster({.replicas = 3, .seed = 1, .trace_file = "user.jsonl"});
   cluster.elect();
   cluster.put("k", "v");
   cluster.crash_leader();

@@ -14,7 +14,11 @@ troupe_library(troupe_testkit INSTALL PRECOMPILE caf
     chaos/schedule.cpp
     chaos/shrink.cpp
     machine_chaos.cpp
+    network_links.cpp
+    networked_cluster.cpp
     test_cluster.cpp
+    trace_file.cpp
+    usage_checks.cpp
     checkers/agreement_checker.cpp
     checkers/commit_checker.cpp
     checkers/recovery_checker.cpp
@@ -30,14 +34,16 @@ troupe_library(troupe_testkit INSTALL PRECOMPILE caf
     virtual_cluster_disks.cpp
     virtual_cluster_checkers.cpp
     virtual_cluster_time.cpp
+    virtual_cluster_usage.cpp
     virtual_disk.cpp
     virtual_log.cpp
     virtual_network.cpp
     chaos/replica_target.cpp
   PUBLIC troupe_course troupe_history troupe_actors troupe_raft_invariants)
+target_compile_definitions(troupe_testkit PRIVATE TROUPE_VERSION="${PROJECT_VERSION}")
 
 # Parser and runner for the scenario language, which controls a cluster message by message.
-troupe_library(troupe_scenarios INSTALL PRECOMPILE caf
+troupe_library(troupe_scenarios PRECOMPILE caf
   SOURCES
     scenarios/deliveries.cpp
     scenarios/expectations.cpp

@@ -16,6 +16,8 @@
 
 #include <doctest/doctest.h>
 
+#include <algorithm>
+
 namespace troupe::testkit {
 
 template <std::size_t Replicas, std::uint64_t Seed = 1, class Cluster = test_cluster>

@@ -29,8 +29,12 @@ chaos::schedule make_schedule(const chaos_options& options, std::uint64_t seed) 
   auto make_command = options.make_command; // NOLINT(performance-unnecessary-copy-initialization): has state
   for (auto& request : plan.requests)
     request.command = make_command(rng);
-  if (!options.keep.empty())
-    chaos::apply_selection(plan, options.keep);
+  try {
+    if (!options.keep.empty())
+      chaos::apply_selection(plan, options.keep);
+  } catch (const std::invalid_argument& error) {
+    throw_usage_error("option keep", error.what());
+  }
   return plan;
 }
 
@@ -64,8 +68,8 @@ chaos_failure shrink_failure(const chaos::schedule& plan, chaos::run_result fail
 } // namespace
 
 std::optional<chaos_failure> run_chaos(const chaos_options& options) {
-  if (!options.make_state || !options.make_command)
-    throw std::invalid_argument("run_chaos needs make_state and make_command");
+  check_usage(options.make_state && options.make_command, "make_state and make_command must be set");
+  check_usage(options.runs > 0, "runs is 0, so nothing would be tested");
   const bool is_replay = !options.keep.empty();
   for (std::size_t run = 0; run < (is_replay ? 1 : options.runs); ++run) {
     const auto plan = make_schedule(options, options.seed + run);

@@ -9,9 +9,11 @@
 //   if (failure)
 //     std::puts(failure->report.c_str());
 
-#include "actors/replica.hpp"
+#include "actors/state/key_value_store.hpp"
 #include "protocol/command.hpp"
 #include "protocol/random_source.hpp"
+#include "protocol/small_state_machine.hpp"
+#include "testkit/cluster/usage_error.hpp"
 
 #include <cstddef>
 #include <cstdint>
@@ -21,8 +23,9 @@
 
 namespace troupe::testkit {
 
+/// What `run_chaos` tests, and how often.
 struct chaos_options {
-  actors::state_machine_factory make_state;
+  state_machine_factory make_state;
   /// Returns a read or a write. For a seed to replay, it must use no other source of randomness. Each run
   /// calls a copy of it, so it may keep state in variables that it has captured by value.
   std::function<command(random_source&)> make_command;
@@ -32,6 +35,7 @@ struct chaos_options {
   std::string keep{};
 };
 
+/// A run that has failed.
 struct chaos_failure {
   std::uint64_t seed = 0;
   std::string keep;      ///< the faults and requests that remain after shrinking, such as "f3,r7-8"
@@ -40,8 +44,9 @@ struct chaos_failure {
   std::string report;
 };
 
-/// Stops at the first run that fails, and shrinks it. Returns nullopt if all runs pass.
-/// @throws std::invalid_argument if a function is missing, `keep` is malformed, or `test_cluster::submit`
+/// Runs the state machine in random clusters, under random faults. Stops at the first run that fails, and
+/// shrinks it. Returns nullopt if all runs pass. Exceptions from the two functions propagate.
+/// @throws usage_error if a function is missing, `runs` is 0, `keep` is malformed, or `test_cluster::submit`
 ///         rejects a command
 std::optional<chaos_failure> run_chaos(const chaos_options& options);
 

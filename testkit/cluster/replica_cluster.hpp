@@ -8,31 +8,24 @@
 //   cluster.start_all();
 //   cluster.elect();
 //
-// The caller provides the network through `on_send` and `deliver`; test_cluster adds a network and clients.
+// The caller provides the network through `on_send` and `deliver`; networked_cluster adds a network and
+// clients.
 
 #include "actors/json/codec.hpp"
 #include "actors/replica.hpp"
 #include "testkit/cluster/binary_transport.hpp"
 #include "testkit/cluster/checkers/request_checker.hpp"
+#include "testkit/cluster/test_cluster.hpp"
 #include "testkit/cluster/virtual_cluster.hpp"
 
 namespace troupe::testkit {
-
-/// How replicas and clients encode their messages.
-enum class wire_format {
-  /// The protocol of troupe-replica. It carries only UTF-8, in datagrams of limited size, and no log time.
-  course_json,
-  /// Carries any bytes, and the log time. Replicas cache replies of any size, and accept entries up to
-  /// `raft::options::max_uncommitted_bytes`.
-  binary,
-};
 
 struct replica_settings {
   actors::router_options router{};
   json::limits transport{}; ///< for `course_json`
   bool needs_hello = false; ///< whether replicas send `hello` at startup
   /// Creates the replicated state machine.
-  actors::state_machine_factory make_state = actors::make_key_value_store;
+  state_machine_factory make_state = actors::make_key_value_store;
   wire_format wire = wire_format::course_json;
 };
 
@@ -40,9 +33,9 @@ class replica_cluster : public virtual_cluster {
  public:
   using send_hook = std::function<void(replica_id from, std::string_view bytes)>;
 
-  /// Starts no replicas. Throws std::invalid_argument for invalid options.
+  /// Starts no replicas. Throws `usage_error` for invalid options.
   explicit replica_cluster(virtual_cluster_options options, replica_settings settings = {});
-  ~replica_cluster() override { crash_all(); }
+  ~replica_cluster() override { tear_down(); }
 
   /// Called synchronously with every encoded message that a replica sends.
   void on_send(send_hook hook) { on_send_ = std::move(hook); }
@@ -50,14 +43,15 @@ class replica_cluster : public virtual_cluster {
   /// its socket buffer is full.
   void deliver(replica_id to, std::string bytes, instant when);
 
-  // ---- inspection, between steps. Precondition: running(id).
+  // ---- inspection, between steps. These throw unless the replica is running.
 
-  const actors::router& router(replica_id id) const {
-    return running_node(id).inspect<actors::router>(actors::actor_kind::router);
+  /// Returns the replica's router.
+  const actors::router& router(replica_id id, call_name call = "router") const {
+    return running_node(id, call).inspect<actors::router>(actors::actor_kind::router);
   }
   /// The state machine, including the cached replies for deduplication.
-  actors::exactly_once& state(replica_id id) const { return router(id).state(); }
-  /// Reads a key from the replica's local state; "" if it is missing.
+  actors::exactly_once& state(replica_id id) const { return router(id, "state").state(); }
+  /// Reads a key from the replica's local state; "" if it is missing. Throws if `GET` is not a read.
   std::string value(replica_id id, std::string_view key) const;
 
   /// Compares the replicas' logs, and their state machines at equal applied indexes. Adds to `violations`.

@@ -1,275 +1,118 @@
+// Forwards to networked_cluster, so that a user's test compiles neither the simulator's headers nor CAF's.
+
 #include "testkit/cluster/test_cluster.hpp"
 
-#include "protocol/quote.hpp"
-#include "protocol/request_entry.hpp"
-#include "testkit/check/history/from_command.hpp"
-#include "testkit/check/replay/machine_checker.hpp"
-#include "testkit/check/replay/replay.hpp"
-
-#include <fmt/format.h>
-
-#include <algorithm>
-#include <stdexcept>
+#include "testkit/cluster/networked_cluster.hpp"
 
 namespace troupe::testkit {
 
-namespace {
-
-// RNG stream ids, distinct from those in virtual_cluster.cpp.
-constexpr std::uint64_t client_rng_stream = 103;
-constexpr std::uint64_t network_rng_stream = 104;
-
-/// A client's backoff after a `fail` reply.
-constexpr duration fail_backoff = std::chrono::milliseconds(100);
-
-} // namespace
-
 test_cluster::test_cluster(cluster_options options)
-    : replica_cluster({.replicas = options.replicas,
-                       .stored = std::move(options.stored),
-                       .committed = std::move(options.committed),
-                       .members = std::move(options.members),
-                       .seed = options.seed,
-                       .raft = options.raft,
-                       .clock_rates = std::move(options.clock_rates),
-                       .clock_offsets = std::move(options.clock_offsets),
-                       .storage_latency = options.storage_latency,
-                       .durable = options.durable,
-                       .recorder = options.recorder},
-                      {.router = options.router,
-                       .transport = options.transport,
-                       .make_state = options.make_state,
-                       .wire = options.wire}),
-      rng_(options.seed, client_rng_stream), max_command_bytes_(options.raft.max_uncommitted_bytes),
-      machine_(options.make_state()),
-      network_({options.seed, network_rng_stream},
-               [this](replica_id from, replica_id to, std::string bytes, instant when) {
-                 if (is_client(to))
-                   return schedule_at(when, [this, from, text = std::move(bytes)] { on_reply(from, text); });
-                 deliver(to, std::move(bytes), when);
-               }) {
-  network_.set_quality(options.network);
-  network_.set_client_quality(options.client_network);
-  network_.on_delivery_status(
-      [this](replica_id from, replica_id to, std::string_view bytes, delivery_status status) {
-        record_delivery_status(from, to, bytes, status);
-      });
-  on_send([this](replica_id from, std::string_view bytes) { route(from, bytes); });
-  start_all();
+    : cluster_(std::make_unique<networked_cluster>(cluster_setup{std::move(options)})) {}
+test_cluster::~test_cluster() = default;
+
+instant test_cluster::now() const { return cluster_->now(); }
+wall_time test_cluster::true_wall_time() const { return cluster_->true_wall_time(); }
+void test_cluster::run_for(duration interval) { cluster_->run_for(interval); }
+void test_cluster::run_until(instant deadline) { cluster_->run_until(deadline); }
+bool test_cluster::run_until(const std::function<bool()>& condition, instant deadline) {
+  return cluster_->run_until(condition, deadline);
+}
+replica_id test_cluster::elect(duration timeout) { return cluster_->elect(timeout); }
+void test_cluster::schedule_at(instant when, std::function<void()> callback) {
+  check_deadline(when);
+  cluster_->schedule_at(when, std::move(callback));
 }
 
-std::optional<json::envelope> test_cluster::parse_envelope(std::string_view bytes, std::string& error) const {
-  return settings().wire == wire_format::binary ? binary::parse_envelope(bytes, error)
-                                                : json::parse_envelope(bytes, error);
-}
-
-void test_cluster::route(replica_id from, std::string_view bytes) {
-  std::string error;
-  const auto message = parse_envelope(bytes, error);
-  if (!message)
-    return add_violation(fmt::format("{} sent a malformed message: {}", to_string(from), error));
-  if (message->kind == json::message_kind::hello)
-    return;
-  if (message->dst != no_replica)
-    return transmit(from, message->dst, bytes);
-  for (auto id : ids())
-    if (id != from)
-      transmit(from, id, bytes);
-}
-
-/// Scopes the trace context, so that the send is recorded as the cause of this delivery only.
-void test_cluster::transmit(replica_id from, replica_id to, std::string_view bytes) {
-  const trace::context_scope trace_scope(trace::current);
-  network_.send(from, to, bytes, now());
-}
-
-void test_cluster::record_delivery_status(replica_id from, replica_id to, std::string_view bytes,
-                                          delivery_status status) {
-  if (recorder()) {
-    auto labels = labels_of(bytes);
-    if (!is_client(from) && !is_client(to))
-      labels.mid = labels.key = "";
-    recorder()->record_event({to_string(from), to_string(to), to_string(status), labels.type, labels.mid,
-                              bytes.size(), labels.key, network_.current_arrival()},
-                             now());
-  }
-  if (on_delivery_status_)
-    on_delivery_status_(from, to, bytes, status);
-}
-
-// ---- clients
-
-bool test_cluster::is_read(const command& cmd) const { return machine_->is_read(cmd); }
-
-/// Strictly increasing, so that a request is ordered after the preceding reply even if no time has passed.
-instant test_cluster::next_timestamp() {
-  return last_timestamp_ = std::max(now(), last_timestamp_ + duration(1));
-}
-
-replica_id test_cluster::random_replica() { return rng_.pick(ids()); }
-
-std::string test_cluster::mid_of(request_number request_no) { return fmt::format("M{}", request_no); }
-
-/// Replicas would drop or refuse such a request, and the client would retry it until its timeout.
-void test_cluster::validate(const client_request& request) const {
-  if (request.command.empty())
-    throw std::invalid_argument("a command must have a name");
-  if (const auto bytes = raft::encoded_bytes(encode_request(request)); bytes > max_command_bytes_)
-    throw std::invalid_argument(
-        fmt::format("the command {} takes {} bytes, but raft.max_uncommitted_bytes is {}",
-                    quote(request.command[0]), bytes, max_command_bytes_));
-}
-
-request_number test_cluster::register_request(command cmd, replica_id client, retry_policy retry) {
-  const auto request_no = requests_.size();
-  validate({{to_string(client), mid_of(request_no)}, cmd});
-  requests_.push_back({.client = client,
-                       .mid = mid_of(request_no),
-                       .command = std::move(cmd),
-                       .retry = retry,
-                       .sent_at = next_timestamp(),
-                       .replied_at = {}});
-  by_mid_.emplace(requests_[request_no].mid, request_no);
-  return request_no;
-}
-
-request_number test_cluster::submit(command cmd, replica_id client, replica_id to, retry_policy retry) {
-  const auto request_no = register_request(std::move(cmd), client, retry);
-  if (to == no_replica)
-    to = leader_hints_.contains(client) ? leader_hints_[client] : random_replica();
-  try_send(request_no, to);
-  return request_no;
-}
-
-const tracked_request* test_cluster::find_request(const std::string& mid) const {
-  const auto found = by_mid_.find(mid);
-  return found == by_mid_.end() ? nullptr : &requests_[found->second];
-}
-
-void test_cluster::try_send(request_number request_no, replica_id to) {
-  const auto& tracked = requests_[request_no];
-  if (!tracked.replied_at && tracked.attempts < tracked.retry.max_attempts)
-    resend(request_no, to);
-}
-
-void test_cluster::resend(request_number request_no, replica_id to) {
-  auto& tracked = requests_[request_no];
-  ++tracked.attempts;
-  tracked.last_target = to;
-  const auto hint = leader_hints_.find(tracked.client);
-  const auto leader = hint == leader_hints_.end() ? no_replica : hint->second;
-  const auto write_request =
-      settings().wire == wire_format::binary ? binary::write_request : json::write_request;
-  transmit(tracked.client, to, write_request({tracked.client, to, leader, tracked.mid}, tracked.command));
-  if (tracked.retry.retry_after > duration::zero())
-    schedule_retry(request_no, tracked.retry.retry_after);
-}
-
-/// Retries on a random replica, unless the request has been resent or has completed by then.
-void test_cluster::schedule_retry(request_number request_no, duration delay) {
-  schedule_at(now() + delay, [this, request_no, attempts = requests_[request_no].attempts] {
-    if (requests_[request_no].attempts == attempts && !requests_[request_no].replied_at)
-      try_send(request_no, random_replica());
-  });
-}
-
-void test_cluster::on_reply(replica_id from, const std::string& bytes) {
-  std::string error;
-  const auto reply = parse_envelope(bytes, error);
-  const auto found = reply->mid ? by_mid_.find(*reply->mid) : by_mid_.end();
-  if (found == by_mid_.end() || requests_[found->second].client != reply->dst)
-    return add_violation(fmt::format("{} replied to an unknown request: {} of {}", to_string(from),
-                                     quote(reply->mid.value_or("")), to_string(reply->dst)));
-  const auto request_no = found->second;
-  auto& tracked = requests_[request_no];
-  if (reply->leader != no_replica)
-    leader_hints_[tracked.client] = reply->leader;
-  switch (reply->kind) {
-  case json::message_kind::ok:
-    ++tracked.ok_replies;
-    if (!tracked.replied_at) {
-      tracked.replied_at = next_timestamp();
-      tracked.reply = *reply;
-    } else if (!is_read(tracked.command) && reply->value && tracked.reply->value &&
-               reply->value != tracked.reply->value)
-      add_violation(fmt::format("applied exactly once: {} of {} got two different replies: {} and {}",
-                                tracked.mid, to_string(tracked.client), quote(*tracked.reply->value),
-                                quote(*reply->value)));
-    return;
-  case json::message_kind::redirect:
-    ++tracked.redirects;
-    return try_send(request_no, reply->leader);
-  case json::message_kind::fail:
-    ++tracked.fail_replies;
-    return schedule_retry(request_no, fail_backoff);
-  case json::message_kind::hello:
-  case json::message_kind::other:
-    return add_violation(
-        fmt::format("{} sent an unexpected message to a client: {}", to_string(from), quote(reply->type)));
-  }
-}
-
+bool test_cluster::put(const std::string& key, const std::string& value) { return cluster_->put(key, value); }
+std::optional<std::string> test_cluster::get(const std::string& key) { return cluster_->get(key); }
 std::optional<std::string> test_cluster::execute(command cmd, duration timeout) {
-  const auto request_no = submit(std::move(cmd));
-  if (!run_until([&] { return requests_[request_no].replied_at.has_value(); }, now() + timeout))
-    return std::nullopt;
-  return requests_[request_no].reply->value;
+  return cluster_->execute(std::move(cmd), timeout);
+}
+request_number test_cluster::submit(command cmd, replica_id client, replica_id to, retry_policy retry) {
+  return cluster_->submit(std::move(cmd), client, to, retry);
+}
+void test_cluster::resend(request_number number, replica_id to) { cluster_->resend(number, to); }
+const tracked_request& test_cluster::request(request_number number) const {
+  return cluster_->request(number);
+}
+const std::deque<tracked_request>& test_cluster::requests() const { return cluster_->requests(); }
+
+void test_cluster::crash(replica_id id) { cluster_->crash(id); }
+replica_id test_cluster::crash_leader() { return cluster_->crash_leader(); }
+void test_cluster::shut_down(replica_id id) { cluster_->shut_down(id); }
+void test_cluster::start(replica_id id) { cluster_->start(id); }
+void test_cluster::start_all() { cluster_->start_all(); }
+void test_cluster::pause(replica_id id) { cluster_->pause(id); }
+void test_cluster::resume(replica_id id) { cluster_->resume(id); }
+
+void test_cluster::isolate(const std::vector<replica_id>& inside) { cluster_->isolate(inside); }
+void test_cluster::heal() { cluster_->heal(); }
+network_links& test_cluster::network() { return cluster_->network(); }
+void test_cluster::deliver(replica_id to, std::string bytes, instant when) {
+  check_deadline(when);
+  cluster_->deliver(to, std::move(bytes), when);
 }
 
-std::optional<std::string> test_cluster::get(const std::string& key) { return execute({"GET", key}); }
+void test_cluster::set_storage_latency(replica_id id, duration latency) {
+  cluster_->set_storage_latency(id, latency);
+}
+void test_cluster::wipe(replica_id id) { cluster_->wipe(id); }
+void test_cluster::fail_write(replica_id id, std::size_t operations) { cluster_->fail_write(id, operations); }
+void test_cluster::clear_disk_faults(replica_id id) { cluster_->clear_disk_faults(id); }
 
-bool test_cluster::put(const std::string& key, const std::string& value) {
-  return execute({"SET", key, value}).has_value();
+void test_cluster::crash_in_write(replica_id id, std::size_t operations) {
+  cluster_->crash_in_write(id, operations);
+}
+void test_cluster::fail_reads(replica_id id) { cluster_->fail_reads(id); }
+void test_cluster::shrink_disk(replica_id id, std::size_t free_segments) {
+  cluster_->shrink_disk(id, free_segments);
+}
+void test_cluster::grow_disk(replica_id id) { cluster_->grow_disk(id); }
+void test_cluster::flip_bit(replica_id id, std::uint64_t selector) { cluster_->flip_bit(id, selector); }
+void test_cluster::zero_log_tail(replica_id id) { cluster_->zero_log_tail(id); }
+disk_copy test_cluster::copy_disk(replica_id id) const {
+  return std::make_shared<virtual_disk>(cluster_->copy_disk(id));
+}
+void test_cluster::restore_disk(replica_id id, const disk_copy& copy) {
+  check_usage(copy != nullptr, "the copy is null");
+  cluster_->restore_disk(id, copy->copy());
 }
 
-// ---- verification
-
-history::operations test_cluster::history() const {
-  history::operations result;
-  history::unmodelled_keys unmodelled;
-  for (const auto& tracked : requests_)
-    unmodelled.add(tracked.command);
-  for (const auto& tracked : requests_) {
-    auto operation = history::from_command(tracked.command);
-    if (!operation || unmodelled.contains(operation->key))
-      continue;
-    operation->client = to_string(tracked.client);
-    operation->id = tracked.mid;
-    operation->call_time = tracked.sent_at.since_start.count();
-    if (tracked.replied_at)
-      history::record_reply(*operation, tracked.replied_at->since_start.count(), tracked.reply->value);
-    result.push_back(std::move(*operation));
-  }
-  return result;
+void test_cluster::set_clock_rate(replica_id id, std::int64_t rate) { cluster_->set_clock_rate(id, rate); }
+void test_cluster::advance_clock(replica_id id, duration amount) { cluster_->advance_clock(id, amount); }
+void test_cluster::set_clock_skew(replica_id id, std::chrono::milliseconds skew) {
+  cluster_->set_clock_skew(id, skew);
 }
 
-std::vector<std::string> test_cluster::verify() {
-  compare_replicas();
-  auto result = violations();
-  const auto& log = committed();
-  if (std::find(log.begin(), log.end(), nullptr) != log.end())
-    return result; // part of the log is known only as a snapshot and cannot be replayed
-  std::vector<replay::observation> observations;
-  observations.reserve(requests_.size());
-  for (const auto& tracked : requests_) {
-    auto& operation = observations.emplace_back();
-    operation.id = {to_string(tracked.client), tracked.mid};
-    operation.command = tracked.command;
-    operation.call_time = tracked.sent_at.since_start.count();
-    if (tracked.replied_at) {
-      operation.return_time = tracked.replied_at->since_start.count();
-      operation.reply = tracked.reply->value;
-    }
-  }
-  // A faulty state machine comes first, because it is the cause of the replicas' disagreements.
-  if (settings().wire == wire_format::binary)
-    if (auto violation = replay::check_machine(observations, log, settings().make_state)) {
-      result.insert(result.begin(), std::move(*violation));
-      return result;
-    }
-  for (auto& violation : replay::check(observations, log, *settings().make_state()))
-    result.push_back(std::move(violation));
-  return result;
+void test_cluster::transfer_leadership(replica_id from, replica_id to) {
+  cluster_->transfer_leadership(from, to);
 }
+void test_cluster::reconfigure(replica_id leader, raft::configuration new_members) {
+  cluster_->reconfigure(leader, std::move(new_members));
+}
+
+const std::vector<replica_id>& test_cluster::ids() const { return cluster_->ids(); }
+std::optional<replica_id> test_cluster::leader() const { return cluster_->leader(); }
+bool test_cluster::running(replica_id id) const { return cluster_->running(id); }
+bool test_cluster::paused(replica_id id) const { return cluster_->paused(id); }
+bool test_cluster::has_converged() const { return cluster_->has_converged(); }
+raft::configuration test_cluster::members(replica_id id) const { return cluster_->members(id); }
+term_number test_cluster::term(replica_id id) const { return cluster_->core(id, "term").term(); }
+log_index test_cluster::commit_index(replica_id id) const {
+  return cluster_->core(id, "commit_index").commit_index();
+}
+state_machine& test_cluster::state(replica_id id) const { return cluster_->state(id).inner(); }
+std::string test_cluster::value(replica_id id, std::string_view key) const {
+  return cluster_->value(id, key);
+}
+std::uint64_t test_cluster::steps() const { return cluster_->steps(); }
+
+const std::vector<std::string>& test_cluster::violations() const { return cluster_->violations(); }
+std::vector<std::string> test_cluster::verify() { return cluster_->verify(); }
+history::operations test_cluster::history() const { return cluster_->history(); }
+
+const raft::core& test_cluster::core(replica_id id) const { return cluster_->core(id); }
+const actors::router& test_cluster::router(replica_id id) const { return cluster_->router(id); }
+networked_cluster& test_cluster::internals() { return *cluster_; }
 
 } // namespace troupe::testkit

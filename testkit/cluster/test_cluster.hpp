@@ -1,143 +1,302 @@
 #pragma once
-// An in-process cluster for tests and experiments: replicas, a network with fault injection, and clients.
+// An in-process cluster for tests: replicas, a network with fault injection, and clients. See
+// docs/library.md.
 //
 //   troupe::testkit::test_cluster cluster({.replicas = 5, .seed = 7});
 //   cluster.elect();
 //   cluster.put("colour", "blue");
-//   cluster.crash(*cluster.leader());
+//   cluster.crash_leader();
 //   assert(cluster.get("colour") == "blue");  // runs until the next leader replies
 //   assert(cluster.verify().empty());         // no invariant violation, no wrong reply
-//
-// Time is virtual and advances only in `run_for`, `run_until`, `elect` and the calls that wait for a reply.
-// The same seed and calls produce an identical history. See virtual_cluster.hpp for process control, clocks
-// and inspection, and virtual_network.hpp for links.
 
-#include "actors/json/simulator_codec.hpp"
+#include "actors/state/key_value_store.hpp"
+#include "actors/state/options.hpp"
+#include "protocol/raft/options.hpp"
+#include "protocol/small_state_machine.hpp"
 #include "testkit/check/history/history.hpp"
-#include "testkit/cluster/replica_cluster.hpp"
-#include "testkit/cluster/virtual_network.hpp"
+#include "testkit/cluster/members.hpp"
+#include "testkit/cluster/network_links.hpp"
+#include "testkit/cluster/usage_error.hpp"
 
-#include <map>
+#include <deque>
+#include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
+namespace troupe::raft {
+class core;
+}
+namespace troupe::actors {
+class router;
+}
+
 namespace troupe::testkit {
 
+class networked_cluster;
+class virtual_disk;
+
+/// How replicas and clients encode their messages.
+enum class wire_format {
+  /// The protocol of troupe-replica. It carries only UTF-8, in datagrams of limited size, and no log time.
+  course_json,
+  /// Carries any bytes, and the log time. Replicas cache replies of any size, and accept entries up to
+  /// `raft::options::max_uncommitted_bytes`.
+  binary,
+};
+
+/// The configuration of a `test_cluster`. No timeout or latency may be negative, or longer than a day.
+struct cluster_options {
+  std::size_t replicas = 3; ///< 1 to 21; ids start at 0000
+  std::uint64_t seed = 1;   ///< determines everything that is random
+  raft::options raft{};     ///< `raft.seed` is ignored
+  actors::router_options router{};
+  link_quality network{};        ///< between replicas
+  link_quality client_network{}; ///< between replicas and clients
+  /// The initial configuration. By default all replicas are voters.
+  std::optional<raft::configuration> members{};
+  std::vector<std::int64_t> clock_rates{}; ///< of the first replicas; see `set_clock_rate`
+  std::vector<duration> clock_offsets{};   ///< of the first replicas; see `advance_clock`
+  duration storage_latency{0};             ///< of all replicas; see `set_storage_latency`
+  /// Writes the real log format to simulated disks, which lose unsynced data in a crash. Disk faults need it.
+  bool durable = false;
+  /// Creates the state machine of a replica. Every call must return one in the same initial state.
+  state_machine_factory make_state = actors::make_key_value_store;
+  wire_format wire = wire_format::binary;
+  /// Records a trace in this file, which is complete once the cluster is destroyed. It does not affect the
+  /// run.
+  std::string trace_file{};
+};
+
+/// When a client repeats a request. Replicas apply it only once.
 struct retry_policy {
-  /// After this long without a reply, resend to a random replica with the same message id (MID). 0: never.
+  /// After this long without a reply, the client resends it to a random replica. 0: never.
   duration retry_after = std::chrono::seconds(2);
-  /// Includes redirects.
-  std::size_t max_attempts = 1'000;
+  std::size_t max_attempts = 1'000; ///< at least 1; includes redirects
+};
+
+/// The reply to a request that has been executed.
+struct ok_reply {
+  replica_id src;                   ///< the replica that sent it
+  std::optional<std::string> value; ///< the state machine's reply; `course_json` may omit it
 };
 
 /// A client request and the replies it has received.
 struct tracked_request {
   replica_id client;
-  std::string mid;
+  std::string mid; ///< the message id, under which a trace shows the request
   troupe::command command;
   retry_policy retry;
-  instant sent_at;                       ///< time of the first attempt
-  std::optional<instant> replied_at;     ///< time of the first `ok` reply
-  std::optional<json::envelope> reply{}; ///< the first `ok` reply
+  instant sent_at;                   ///< time of the first attempt
+  std::optional<instant> replied_at; ///< time of the first `ok` reply
+  std::optional<ok_reply> reply{};   ///< the first `ok` reply
   replica_id last_target = no_replica;
   std::size_t attempts = 0;
   std::size_t ok_replies = 0;
   std::size_t redirects = 0;
   std::size_t fail_replies = 0;
 };
+/// Numbers the requests of a cluster, from 0.
 using request_number = std::size_t;
 
-struct cluster_options {
-  std::size_t replicas = 3; ///< 1 to 21; ids start at 0000
-  std::uint64_t seed = 1;
-  raft::options raft{};
-  actors::router_options router{};
-  json::limits transport{};      ///< for `wire_format::course_json`
-  link_quality network{};        ///< between replicas
-  link_quality client_network{}; ///< between replicas and clients
-  /// The remaining fields are described in virtual_cluster_options.
-  std::vector<raft::stored_state> stored{};
-  std::vector<raft::entry_ptr> committed{};
-  std::optional<raft::configuration> members{};
-  std::vector<std::int64_t> clock_rates{};
-  std::vector<duration> clock_offsets{};
-  duration storage_latency{0};
-  bool durable = false;
-  trace::recorder* recorder = nullptr;
-  actors::state_machine_factory make_state = actors::make_key_value_store;
-  wire_format wire = wire_format::binary;
-};
+/// The files of a replica at one instant; see `copy_disk`.
+using disk_copy = std::shared_ptr<const virtual_disk>;
 
-class test_cluster : public replica_cluster {
+/// Runs replicas and their clients on the calling thread. The same seed and calls produce the same run.
+///
+/// Time is virtual. It begins at 1 s, ends after 365 days, and advances only in the calls that say "runs".
+///
+/// "Throws" means `usage_error`. Besides the cases that it lists, a function throws if it is given an id that
+/// does not exist, an empty function, or a deadline beyond the end of time. A state machine must not control
+/// its cluster; that throws too. An exception from a callback ends the call that runs the cluster.
+class test_cluster {
  public:
-  /// Starts all replicas.
-  explicit test_cluster(cluster_options options);
+  /// Starts all replicas. Throws if an option is invalid, or the trace file cannot be created.
+  explicit test_cluster(cluster_options options = {});
+  ~test_cluster();
+  test_cluster(const test_cluster&) = delete;
+  test_cluster& operator=(const test_cluster&) = delete;
 
-  virtual_network& network() { return network_; }
-  /// Reports the delivery status of every message, including client traffic.
-  void on_delivery_status(virtual_network::status_hook hook) { on_delivery_status_ = std::move(hook); }
+  // ---- time
 
-  // ---- faults (virtual_cluster has more)
+  /// Returns the virtual time.
+  instant now() const;
+  /// Returns the Unix time of a wall clock without skew.
+  wall_time true_wall_time() const;
+  /// Runs for this long. Throws if `interval` is negative.
+  void run_for(duration interval);
+  /// Runs up to and including `deadline`. Does nothing if that has passed.
+  void run_until(instant deadline);
+  /// Runs until `condition` holds. Returns false if it does not by `deadline`.
+  bool run_until(const std::function<bool()>& condition, instant deadline);
+  /// Runs until a leader has committed an entry of its term, and a majority follows it. Returns it, or
+  /// `no_replica` after the timeout. Throws if `timeout` is negative.
+  replica_id elect(duration timeout = std::chrono::seconds(30));
+  /// Schedules a callback, which may use the cluster. One for a time that has passed is called as soon as the
+  /// cluster runs. Callbacks for the same instant are called in order.
+  void schedule_at(instant when, std::function<void()> callback);
 
-  /// Partitions these replicas from the rest until `heal`. Clients still reach every replica.
-  void isolate(const std::vector<replica_id>& inside) { network_.cut(inside, ids()); }
-  void heal() { network_.heal(); }
+  // ---- clients
 
-  // ---- clients (ids start at C000)
-
+  /// Sets a key, and runs until that is acknowledged. Returns false after 30 s. Throws like `submit`.
+  bool put(const std::string& key, const std::string& value);
+  /// Reads a key, and runs until the reply arrives. Returns "" for a missing key, and nullopt after 30 s.
+  /// Throws like `submit`.
+  std::optional<std::string> get(const std::string& key);
+  /// Submits a command, and runs until its reply arrives. Returns nullopt after the timeout; the command may
+  /// then still take effect. Throws like `submit`, and if `timeout` is negative.
+  std::optional<std::string> execute(command cmd, duration timeout = std::chrono::seconds(30));
   /// Sends a request without waiting. `to` defaults to the client's last known leader, else a random replica.
-  /// Throws std::invalid_argument if the command is empty, or larger than `raft.max_uncommitted_bytes`.
+  /// Throws if `client` is not from C000 to FFFE, if `retry` is invalid, and if the command is empty, larger
+  /// than `raft.max_uncommitted_bytes`, or does not fit the wire format.
   request_number submit(command cmd, replica_id client = first_client, replica_id to = no_replica,
                         retry_policy retry = {});
-  /// Tracks a request without sending it. For requests that are already in an initial log, with the MID given
-  /// by `mid_of`.
-  request_number register_request(command cmd, replica_id client, retry_policy retry = {});
-  static std::string mid_of(request_number request_no);
-  /// Resends a request with the same MID, even if it has completed.
-  void resend(request_number request_no, replica_id to);
-  const tracked_request& request(request_number request_no) const { return requests_.at(request_no); }
-  const std::vector<tracked_request>& requests() const { return requests_; }
-  /// Returns nullptr for an unknown MID.
-  const tracked_request* find_request(const std::string& mid) const;
+  /// Sends a request again, even if it has completed. Throws if there is no such request.
+  void resend(request_number number, replica_id to);
+  /// Returns a request. The reference stays valid, and shows later replies. Throws if there is none.
+  const tracked_request& request(request_number number) const;
+  /// Returns all requests, by number.
+  const std::deque<tracked_request>& requests() const;
 
-  /// Submits a command and runs until its reply arrives. Returns nullopt on timeout. Throws like `submit`.
-  std::optional<std::string> execute(command cmd, duration timeout = std::chrono::seconds(30));
-  /// Returns the value, "" for a missing key, or nullopt on timeout.
-  std::optional<std::string> get(const std::string& key);
-  /// Returns false on timeout.
-  bool put(const std::string& key, const std::string& value);
+  // ---- processes
+
+  /// Kills a replica, unless it is down. Its storage survives.
+  void crash(replica_id id);
+  /// Kills the leader, and returns its id. Throws if there is no leader.
+  replica_id crash_leader();
+  /// Stops a replica cleanly, unless it is down: it first syncs its log.
+  void shut_down(replica_id id);
+  /// Starts a replica from its storage, unless it is running. A disk fault may stop it again at once. Throws
+  /// if `make_state` returns null.
+  void start(replica_id id);
+  /// Calls `start` for every replica.
+  void start_all();
+  /// Suspends a replica, like SIGSTOP. Messages wait in its socket buffer. Throws if it is down.
+  void pause(replica_id id);
+  /// Continues a replica, if it is paused.
+  void resume(replica_id id);
+
+  // ---- the network
+
+  /// Partitions these replicas from the rest until `heal`. Clients still reach every replica. Throws if
+  /// `inside` has none or all of the replicas.
+  void isolate(const std::vector<replica_id>& inside);
+  /// Restores all links that are cut.
+  void heal();
+  /// Returns the links, to cut or degrade them, or to hold messages.
+  network_links& network();
+  /// Schedules the delivery of a held message to a replica or a client. A replica that is down loses it.
+  void deliver(replica_id to, std::string bytes, instant when);
+
+  // ---- storage
+
+  /// Delays the replica's writes; a crash during the delay loses them. Throws unless `latency` is from 0 to
+  /// one day.
+  void set_storage_latency(replica_id id, duration latency);
+  /// Erases a replica's storage. Raft assumes that this never happens, so violations may follow. Throws if
+  /// the replica is running.
+  void wipe(replica_id id);
+  /// Fails one of the next disk operations (1: the next one), so that the replica stops itself. Throws if
+  /// `operations` is 0. Without the option `durable`, it also throws unless `operations` is 1 and the replica
+  /// is running.
+  void fail_write(replica_id id, std::size_t operations);
+  /// Cancels the faults of `fail_write`, `crash_in_write` and `fail_reads` that have not occurred yet.
+  void clear_disk_faults(replica_id id);
+
+  // ---- disks. All of these throw without the option `durable`.
+
+  /// Cuts the power just before one of the next disk operations (1: the next one). If the replica is down,
+  /// counting begins at its next start. Throws if `operations` is 0.
+  void crash_in_write(replica_id id, std::size_t operations);
+  /// Fails all reads of the disk, so that the replica refuses to start.
+  void fail_reads(replica_id id);
+  /// Shrinks the disk to what it holds now plus this many log segments, unless it is already smaller.
+  void shrink_disk(replica_id id, std::size_t free_segments);
+  /// Undoes `shrink_disk`.
+  void grow_disk(replica_id id);
+  /// Corrupts one bit, which `selector` chooses; any value is valid. If the replica then refuses to start,
+  /// `start` restores the bit and tries again. Throws if the replica is running, or has no intact log.
+  void flip_bit(replica_id id, std::uint64_t selector);
+  /// Zeroes the last batch of the log; otherwise like `flip_bit`. Throws unless `shut_down` has stopped the
+  /// replica, because after a crash this damage could not be told from a torn write.
+  void zero_log_tail(replica_id id);
+  /// Returns a copy of the replica's files.
+  disk_copy copy_disk(replica_id id) const;
+  /// Replaces the replica's files with an older copy. As after `wipe`, violations may follow. Throws if the
+  /// replica is running, or if the copy is null, damaged or that of another replica.
+  void restore_disk(replica_id id, const disk_copy& copy);
+
+  // ---- clocks
+
+  /// Sets the rate of a replica's clock, in millionths of the true rate. Timers that are already set keep
+  /// their deadlines. Throws unless `rate` is from 10'000 to 100'000'000.
+  void set_clock_rate(replica_id id, std::int64_t rate);
+  /// Steps a replica's clock forward, and fires the timeouts that expire. Throws if `amount` is negative, or
+  /// takes the clock beyond 50 years.
+  void advance_clock(replica_id id, duration amount);
+  /// Sets how far a machine's wall clock is ahead. The replica reads it when it starts. Throws if `skew`
+  /// exceeds 50 years in either direction.
+  void set_clock_skew(replica_id id, std::chrono::milliseconds skew);
+
+  // ---- leadership and membership
+
+  /// Begins a leadership transfer. Throws if `from` is down or paused, or refuses: it must be the leader, and
+  /// `to` another voter that it can reach.
+  void transfer_leadership(replica_id from, replica_id to);
+  /// Proposes a configuration; `with_role` builds one. Throws if `leader` is down or paused, or refuses: it
+  /// must be the leader, the previous change must be committed, and at most one voter may differ.
+  void reconfigure(replica_id leader, raft::configuration new_members);
+
+  // ---- inspection
+
+  /// Returns the ids of all replicas, in order.
+  const std::vector<replica_id>& ids() const;
+  /// Returns the running leader with the highest term, if any. It may be paused or cut off.
+  std::optional<replica_id> leader() const;
+  /// Whether the replica is up, even if it is paused.
+  bool running(replica_id id) const;
+  /// Whether the replica is paused.
+  bool paused(replica_id id) const;
+  /// Whether all replicas are running, and have committed their whole logs up to the same index.
+  bool has_converged() const;
+  /// Returns the latest configuration in the replica's log.
+  raft::configuration members(replica_id id) const;
+  /// Returns the replica's term. Throws if it is down.
+  term_number term(replica_id id) const;
+  /// Returns the replica's commit index. Throws if it is down.
+  log_index commit_index(replica_id id) const;
+  /// Returns the replica's state machine, which is valid until the cluster runs or the replica stops. The
+  /// caller must not change it. Throws if the replica is down.
+  state_machine& state(replica_id id) const;
+  /// Reads a key from the replica's own state; "" if it is missing. Throws if the replica is down, or if
+  /// `GET` is not a read of its state machine.
+  std::string value(replica_id id, std::string_view key) const;
+  /// Returns the number of inputs that the Raft cores of all replicas have processed.
+  std::uint64_t steps() const;
 
   // ---- verification
 
-  /// The history of all single-key string operations, for the linearizability checker.
-  history::operations history() const;
-  /// Compares the replicas with each other and the replies with the committed log, and checks that the
-  /// state machine is deterministic and its snapshots are complete. Returns all violations since the start.
+  /// Returns the first 100 violations of Raft's invariants so far, as "invariant: details".
+  const std::vector<std::string>& violations() const;
+  /// Compares the replicas with each other and the replies with the committed log, and checks that the state
+  /// machine is deterministic and its snapshots are complete. Returns all violations since the start. Throws
+  /// std::runtime_error if the trace file could not be written.
   std::vector<std::string> verify();
+  /// Returns the operations on the default state machine, for the linearizability checker.
+  history::operations history() const;
+
+  // ---- unstable: the results need testkit/cluster/networked_cluster.hpp, which includes CAF
+
+  /// Returns the replica's Raft core, which is valid until it stops. Throws if it is down.
+  const raft::core& core(replica_id id) const;
+  /// Returns the replica's router, which is valid until it stops. Throws if it is down.
+  const actors::router& router(replica_id id) const;
+  /// Returns the simulator behind this class, with its hooks, single steps and stalls.
+  networked_cluster& internals();
 
  private:
-  void validate(const client_request& request) const;
-  std::optional<json::envelope> parse_envelope(std::string_view bytes, std::string& error) const;
-  void route(replica_id from, std::string_view bytes);
-  void transmit(replica_id from, replica_id to, std::string_view bytes);
-  void record_delivery_status(replica_id from, replica_id to, std::string_view bytes, delivery_status status);
-  void try_send(request_number request_no, replica_id to);
-  void schedule_retry(request_number request_no, duration delay);
-  void on_reply(replica_id from, const std::string& bytes);
-  replica_id random_replica();
-  instant next_timestamp();
-  bool is_read(const command& cmd) const;
-
-  random_source rng_;
-  std::size_t max_command_bytes_;
-  std::unique_ptr<state_machine> machine_; ///< only used to classify commands as reads or writes
-  virtual_network network_;
-  virtual_network::status_hook on_delivery_status_;
-  std::vector<tracked_request> requests_;
-  std::map<std::string, request_number> by_mid_;
-  std::map<replica_id, replica_id> leader_hints_; ///< by client
-  instant last_timestamp_{};
+  std::unique_ptr<networked_cluster> cluster_;
 };
 
 } // namespace troupe::testkit

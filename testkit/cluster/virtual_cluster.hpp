@@ -19,9 +19,12 @@
 #include "testkit/cluster/checkers/election_checker.hpp"
 #include "testkit/cluster/checkers/lease_checker.hpp"
 #include "testkit/cluster/checkers/storage_checker.hpp"
+#include "testkit/cluster/trace_file.hpp"
+#include "testkit/cluster/usage_checks.hpp"
 #include "testkit/cluster/virtual_log.hpp"
 
 #include <cstdint>
+#include <exception>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -52,6 +55,8 @@ struct virtual_cluster_options {
   bool durable = false;
   /// Optional. Tracing does not affect the run.
   trace::recorder* recorder = nullptr;
+  /// The alternative to `recorder`: the cluster records a trace in this file.
+  std::string trace_file{};
   /// Sync as a server does, while the log store actor keeps running; see virtual_log.
   bool syncs_in_background = false;
   /// Allows `keep_router_busy`, at the cost of two stack switches for each message.
@@ -60,6 +65,7 @@ struct virtual_cluster_options {
   bool checks_raft = true;
 };
 
+/// Unstable. "Throws" means `usage_error`, and the general rules of `test_cluster` apply.
 class virtual_cluster {
  public:
   using message_hook = std::function<void(replica_id from, replica_id to, const peer_message&)>;
@@ -70,124 +76,160 @@ class virtual_cluster {
   virtual_cluster(const virtual_cluster&) = delete;
   virtual_cluster& operator=(const virtual_cluster&) = delete;
 
-  /// Called with every peer message before it is encoded.
-  void on_message(message_hook hook) { on_message_ = std::move(hook); }
-  /// Called with every log line.
-  void on_log(log_hook hook) { on_log_ = std::move(hook); }
-  /// Called when a replica's Raft core rejects an input.
-  void on_rejection(rejection_hook hook) { on_rejection_ = std::move(hook); }
+  // ---- hooks. They run inside an actor, where the functions that control or run the cluster throw. An
+  // exception from a hook is rethrown at the end of the current or next step. Null removes a hook.
 
+  /// Sets the hook for every peer message, before it is encoded.
+  void on_message(message_hook hook) { set_hook(on_message_, std::move(hook)); }
+  /// Sets the hook for every log line.
+  void on_log(log_hook hook) { set_hook(on_log_, std::move(hook)); }
+  /// Sets the hook for every input that a Raft core rejects.
+  void on_rejection(rejection_hook hook) { set_hook(on_rejection_, std::move(hook)); }
+
+  /// Returns the ids of all machines, in order.
   const std::vector<replica_id>& ids() const { return ids_; }
-  /// The node's id in Raft; `no_replica` if it is a server with an empty disk.
+  /// Returns the node's id in Raft; `no_replica` if it is a server with an empty disk.
   replica_id member_of(replica_id id) const { return find(id).member; }
   /// The inverse of `member_of`; `no_replica` for an id that is not in use.
   replica_id node_of(replica_id member) const;
 
-  // ---- process control. Calls take effect immediately; use `schedule_at` to defer them.
+  // ---- processes. Calls take effect immediately; use `schedule_at` to defer them.
 
-  /// Starts a replica from its storage. Does nothing if it is running.
+  /// Starts a node from its storage, unless it has a process.
   void start(replica_id id);
+  /// Calls `start` for every node.
   void start_all();
-  /// Kills a replica. Its storage survives.
+  /// Kills a node, unless it is down. Its storage survives.
   void crash(replica_id id);
-  /// Crashes the leader and returns its id, or `no_replica` if there is no leader.
+  /// Kills the leader, and returns its id. Throws if there is no leader.
   replica_id crash_leader();
-  /// Stops a replica after it has finished its sync and recorded a clean shutdown.
+  /// Stops a node, unless it is down, after it has finished its sync and recorded a clean shutdown.
   void shut_down(replica_id id);
-  /// Cuts the power just before the given disk operation (1: the next one). If the replica is down, counting
-  /// begins at its next start. Does nothing unless `durable` is set.
-  void crash_in_write(replica_id id, std::size_t operations);
-  /// Fails the given disk operation (1: the next one); the replica must then stop itself. Unless `durable` is
-  /// set, fails the next write.
+  /// Suspends a node, like SIGSTOP. Messages wait in its socket buffers. Throws unless it is running.
+  void pause(replica_id id);
+  /// Ends a node's pause and all its stalls, if it has any.
+  void resume(replica_id id);
+  /// Suspends the actors of one thread. Throws unless the node is running.
+  void stall(replica_id id, node_thread thread);
+  /// Ends the stall of one thread, if it has one.
+  void end_stall(replica_id id, node_thread thread);
+  /// Calls `callback` after the node's actors have processed `steps` more messages, so that a fault can occur
+  /// while messages between them are still queued. Cancelled if the node crashes first. The callback must not
+  /// start a node or run the cluster. Throws if `steps` is 0, or unless the node is running.
+  void after_steps(replica_id id, std::size_t steps, std::function<void()> callback);
+
+  // ---- leadership and membership
+
+  /// Begins a leadership transfer. Throws if `from` is not running, is suspended, or refuses.
+  void transfer_leadership(replica_id from, replica_id to);
+  /// Proposes a configuration. Throws if it names an unknown member, and like `transfer_leadership`.
+  void reconfigure(replica_id target, raft::configuration new_members);
+  /// Requests a leadership transfer, and does not report whether it begins.
+  void try_transfer_leadership(replica_id from, replica_id to);
+  /// Requests a configuration, and does not report whether it is proposed. Throws for an unknown member.
+  void try_reconfigure(replica_id target, raft::configuration new_members);
+
+  // ---- storage
+
+  /// Delays the node's writes; a crash during the delay loses them. Throws unless `latency` is from 0 to
+  /// `max_delay`.
+  void set_storage_latency(replica_id id, duration latency);
+  /// Erases the storage, as if the disk were replaced. Throws unless the node is down.
+  virtual void wipe(replica_id id);
+  /// Fails the given disk operation (1: the next one), so that the node stops itself. Throws if `operations`
+  /// is 0. Without `durable`, it also throws unless `operations` is 1 and the node is running.
   void fail_write(replica_id id, std::size_t operations);
-  /// Shrinks the disk to what it holds now plus `free_segments`, unless it is already smaller. Needs
-  /// `durable`.
+  /// Cancels the faults of `fail_write`, `crash_in_write` and `fail_reads` that have not occurred yet.
+  void clear_disk_faults(replica_id id);
+
+  // ---- disks. All of these throw without the option `durable`.
+
+  /// Cuts the power just before the given disk operation (1: the next one). If the node is down, counting
+  /// begins at its next start. Throws if `operations` is 0.
+  void crash_in_write(replica_id id, std::size_t operations);
+  /// Fails all disk reads, so that the node refuses to start.
+  void fail_reads(replica_id id);
+  /// Shrinks the disk to what it holds now plus `free_segments`, unless it is already smaller.
   void shrink_disk(replica_id id, std::size_t free_segments);
   /// Undoes `shrink_disk`.
   void grow_disk(replica_id id);
-  /// Fails all disk reads; the replica must then refuse to start.
-  void fail_reads(replica_id id);
-  /// Cancels the pending disk faults injected by `crash_in_write`, `fail_write` and `fail_reads`.
-  void clear_disk_faults(replica_id id);
   /// Corrupts one durable bit in any file. The last batch is excluded, because corruption there looks like a
-  /// torn write. If the node then refuses to start, the bit is restored and the start is retried.
-  /// Precondition: the replica is down.
+  /// torn write. If the node then refuses to start, the bit is restored and the start is retried. Throws
+  /// unless the node is down, and has an intact log.
   /// @param selector  any value; selects the file, byte and bit
   void flip_bit(replica_id id, std::uint64_t selector);
-  /// Erases the storage, as if the disk were replaced. Precondition: the replica is down.
-  virtual void wipe(replica_id id);
-  /// Zeroes the last batch of the log, which a node can detect only after `shut_down`. Otherwise like
-  /// `flip_bit`. Does nothing if the last shutdown was not clean.
+  /// Zeroes the last batch of the log; otherwise like `flip_bit`. Also throws unless `shut_down` has stopped
+  /// the node, which could not detect the damage otherwise.
   void zero_log_tail(replica_id id);
-  /// A copy of the node's directory at this instant. Precondition: `durable` is set.
-  virtual_disk copy_disk(replica_id id) const { return find(id).storage.disk->copy(); }
-  /// Replaces the directory with an older copy. Precondition: the replica is down.
+  /// Like the previous two, but return false if the log does not allow the damage.
+  bool try_flip_bit(replica_id id, std::uint64_t selector, call_name call = "try_flip_bit");
+  bool try_zero_log_tail(replica_id id, call_name call = "try_zero_log_tail");
+  /// Returns a copy of the node's directory at this instant.
+  virtual_disk copy_disk(replica_id id) const;
+  /// Replaces the directory with an older copy. Throws unless the node is down, and if the copy is damaged or
+  /// that of another member.
   void restore_disk(replica_id id, virtual_disk copy);
-  /// Suspends a replica until `resume`, like SIGSTOP. Incoming messages queue in simulated socket buffers.
-  void pause(replica_id id);
-  /// Also ends all stalls.
-  void resume(replica_id id);
-  /// Suspends the actors of one thread.
-  void stall(replica_id id, node_thread thread);
-  void end_stall(replica_id id, node_thread thread);
-  /// Requests a leadership transfer. Has no effect unless `from` is the leader.
-  void transfer_leadership(replica_id from, replica_id to);
-  /// Proposes a membership change. The replica rejects it unless it is the leader and the change is allowed.
-  void reconfigure(replica_id target, raft::configuration new_members);
-  /// Calls `callback` after the replica's actors have processed `steps` more messages (at least 1), so that a
-  /// fault can occur while messages between them are still queued. Cancelled if the replica crashes first.
-  void after_steps(replica_id id, std::size_t steps, std::function<void()> callback);
 
-  /// Delays the replica's writes; a crash during the delay loses them. 0: writes complete immediately.
-  void set_storage_latency(replica_id id, duration latency);
+  // ---- clocks
 
-  /// Sets the clock rate in ppm of true time. Timers that are already armed keep their deadlines.
+  /// Sets the clock rate in millionths of the true rate. Timers that are already set keep their deadlines.
+  /// Throws unless `rate` is from 10'000 to 100'000'000.
   void set_clock_rate(replica_id id, std::int64_t rate);
-  /// Steps the replica's clock forward and fires the Raft timeouts that expire as a result.
+  /// Steps the node's clock forward, and fires the Raft timeouts that expire. Throws if `amount` is negative,
+  /// or takes the clock beyond `max_clock_error`.
   void advance_clock(replica_id id, duration amount);
+  /// Sets how far the machine's wall clock is ahead of `true_wall_time`, also after a restart. Throws if that
+  /// exceeds `max_clock_error` in either direction.
+  void set_clock_skew(replica_id id, std::chrono::milliseconds skew);
+  /// Returns the node's monotonic clock.
   const virtual_clock& clock(replica_id id) const { return find(id).clock; }
-  /// Sets how far the machine's wall clock is ahead of `true_wall_time`. The skew survives restarts.
-  void set_clock_skew(replica_id id, std::chrono::milliseconds skew) { find(id).wall_clock_skew = skew; }
-  /// The Unix time of a wall clock without skew.
+  /// Returns the Unix time of a wall clock without skew.
   wall_time true_wall_time() const;
-
-  /// Whether the node takes part in Raft. A server does not while it waits to join its cluster.
-  bool running(replica_id id) const { return find(id).actors() != nullptr; }
-  /// Whether the node has a process whose output has an effect.
-  bool is_alive(replica_id id) const { return find(id).is_alive; }
-  bool paused(replica_id id) const { return find(id).paused; }
-  /// Whether the node's router is in the middle of a message. Its state may then hold uncommitted writes.
-  bool is_router_busy(replica_id id) const { return find(id).busy_router != nullptr; }
-  /// The number of times the replica has been started.
-  std::uint64_t incarnation(replica_id id) const { return find(id).incarnation; }
 
   // ---- time
 
+  /// Returns the virtual time.
   instant now() const;
-  /// Schedules a callback. Callbacks for the same instant run in FIFO order.
+  /// Schedules a callback; for the next step if `when` has passed. Those for the same instant run in order.
   void schedule_at(instant when, std::function<void()> callback);
   /// The same, but cancelled if the node's current process has ended by then.
   void schedule_for(replica_id id, instant when, std::function<void()> callback);
 
-  /// Returns `never` if no event is pending.
+  /// Returns the time of the next step, or `never` if no event is pending.
   instant next_event_time() const;
-  /// Advances to `next_event_time` and processes the events that are due.
+  /// Advances to `next_event_time` and processes the events that are due. Then rethrows the first exception
+  /// of a callback or a hook. Throws if callbacks keep scheduling each other for the same instant.
   void step();
   /// Processes all events up to and including `deadline`.
   void run_until(instant deadline);
   /// Steps until `condition` holds. Returns false if it does not by `deadline`.
   bool run_until(const std::function<bool()>& condition, instant deadline);
-  void run_for(duration interval) { run_until(now() + interval); }
-  /// Runs until `established_leader` has a value. Returns it, or `no_replica` on timeout.
+  /// Runs for this long. Throws if `interval` is negative.
+  void run_for(duration interval) { run_until(deadline_after(interval)); }
+  /// Runs until `established_leader` has a value. Returns it, or `no_replica` on timeout. Throws if `timeout`
+  /// is negative.
   replica_id elect(duration timeout = std::chrono::seconds(30));
 
   // ---- inspection, between steps
 
-  /// Precondition for this and the next two functions: running(id).
-  const raft::core& core(replica_id id) const { return running_node(id).core(); }
+  /// Whether the node takes part in Raft. A server does not while it waits to join its cluster.
+  bool running(replica_id id) const { return find(id).actors() != nullptr; }
+  /// Whether the node has a process whose output has an effect.
+  bool is_alive(replica_id id) const { return find(id).is_alive; }
+  /// Whether the node is paused.
+  bool paused(replica_id id) const { return find(id).paused; }
+  /// Whether the node's router is in the middle of a message. Its state may then hold uncommitted writes.
+  bool is_router_busy(replica_id id) const { return find(id).busy_router != nullptr; }
+  /// The number of times the node has been started.
+  std::uint64_t incarnation(replica_id id) const { return find(id).incarnation; }
+  /// Returns the node's Raft core. Throws unless the node is running.
+  const raft::core& core(replica_id id, call_name call = "core") const {
+    return running_node(id, call).core();
+  }
+  /// Returns the number of messages that wait for each actor. Throws unless the node is running.
   actors::mailbox_depths mailbox_depths(replica_id id) const { return running_node(id).depths(); }
-  /// Hashes the applied state.
-  std::uint64_t checksum(replica_id id) const { return find(id).process->checksum(); }
+  /// Hashes the applied state. Throws unless the node is running, and while its router is busy.
+  std::uint64_t checksum(replica_id id) const;
   /// The running leader with the highest term. It may be paused, and therefore stale.
   std::optional<replica_id> leader() const;
   /// The leader, if it has committed an entry of its term and a majority follows it.
@@ -198,8 +240,8 @@ class virtual_cluster {
   virtual bool has_quorum_without(const std::set<replica_id>& faulty) const;
   /// The number of successful elections.
   std::size_t election_count() const { return raft_checker_.leaders().size(); }
-  /// The configuration in a replica's log. Precondition: the replica has been started at least once.
-  const raft::configuration& members(replica_id id) const { return raft_checker_.members_of(member_of(id)); }
+  /// The configuration in a node's log. Throws if the node has never run under its current id in Raft.
+  const raft::configuration& members(replica_id id) const;
   /// The committed entries from index 1. Entries seen only as part of a snapshot are null.
   const std::vector<raft::entry_ptr>& committed() const { return raft_checker_.committed(); }
   /// Total number of Raft steps on all replicas.
@@ -207,12 +249,13 @@ class virtual_cluster {
 
   // ---- verification
 
+  /// Records a violation that the caller has found.
   void add_violation(std::string violation);
   /// The first 100 violations, as "invariant: details".
   const std::vector<std::string>& violations() const { return violations_; }
 
  protected:
-  /// Starts no nodes. Virtual time begins at 1 s. Throws std::invalid_argument for invalid options.
+  /// Starts no nodes. Virtual time begins at 1 s. Throws for invalid options.
   explicit virtual_cluster(virtual_cluster_options options);
 
   /// Starts the program. It must get its storage from `open_log`, and report to `after_step` and
@@ -224,8 +267,10 @@ class virtual_cluster {
   /// The expiry of the router's read lease in true time, or the distant past if it has none.
   virtual instant router_lease_expiry(const virtual_node&) const { return instant{duration::min()}; }
 
-  /// A subclass must call this in its destructor.
-  void crash_all();
+  /// Ends the trace, removes the hooks and crashes all nodes. A subclass must call this in its destructor.
+  void tear_down();
+  /// Throws std::runtime_error if the file of the option `trace_file` could not be written.
+  void flush_trace();
   /// Crashes a node from inside one of its actors, which cannot destroy the process. Output stops
   /// immediately. The deferred crash is skipped if the node has restarted in the meantime.
   void defer_crash(replica_id id);
@@ -250,17 +295,63 @@ class virtual_cluster {
   void emit_log(replica_id id, actors::log_level level, const std::string& text);
 
   replica_view view_of(const virtual_node& node, const raft::core& core) const;
-  const virtual_node& find(replica_id id) const { return nodes_.at(id.value); }
-  virtual_node& find(replica_id id) { return nodes_.at(id.value); }
-  actors::node& running_node(replica_id id) const;
+
+  // ---- checks, which throw in the name of their caller
+
+  /// Returns the node, if it exists.
+  const virtual_node& find(replica_id id, call_name call = {}) const;
+  virtual_node& find(replica_id id, call_name call = {});
+  /// Returns the node's actors, if it is running.
+  actors::node& running_node(replica_id id, call_name call = {}) const;
+  /// Returns the node, if the caller may start, stop or suspend actors.
+  virtual_node& controlled_node(replica_id id, call_name call = {});
+  /// The same, if the node is also down.
+  virtual_node& stopped_node(replica_id id, call_name call = {});
+  /// Returns what the files hold, if they are an intact log of this member.
+  static raft::stored_state read_log(virtual_disk& files, replica_id member, call_name call = {});
+  /// Checks that each member is the id of a node in Raft.
+  void check_members(const raft::configuration& config, call_name call = {}) const;
+  /// Checks that the caller is not inside an actor.
+  void check_may_control(call_name call = {}) const;
+  /// Checks that the caller may start nodes and advance time.
+  void check_may_run(call_name call = {}) const;
+  /// Returns the end of `interval`, if the caller may run the cluster for that long.
+  instant deadline_after(duration interval, call_name call = {}) const;
+
+  template <class Hook>
+  void set_hook(Hook& slot, Hook hook, call_name call = {}) {
+    check_may_control(call); // the old hook may be running
+    slot = std::move(hook);
+  }
+  template <class Hook, class... Args>
+  void call_hook(const Hook& hook, const Args&... args) {
+    if (hook)
+      call_as(caller::actor, hook, args...);
+  }
+
   const raft::configuration& initial_members() const { return *options_.members; }
   const raft::invariant_checker& raft_checker() const { return raft_checker_; }
   lease_checker& stickiness_checker() { return checkers_.leases; }
-  caf::actor_system& actor_system() { return system_->system(); }
+  actors::loop_scheduler& scheduler() { return scheduler_; }
   trace::recorder* recorder() const { return options_.recorder; }
 
  private:
   friend class virtual_log;
+  /// From where the cluster is being called. Each level allows fewer calls.
+  enum class caller { test, between_messages, actor };
+  /// Sets `caller_` until the end of a scope.
+  class caller_scope {
+   public:
+    caller_scope(virtual_cluster& cluster, caller level)
+        : cluster_(cluster), previous_(std::exchange(cluster.caller_, level)) {}
+    ~caller_scope() { cluster_.caller_ = previous_; }
+    caller_scope(const caller_scope&) = delete;
+    caller_scope& operator=(const caller_scope&) = delete;
+
+   private:
+    virtual_cluster& cluster_;
+    caller previous_;
+  };
   struct checker_set {
     election_checker elections;
     lease_checker leases;
@@ -277,6 +368,22 @@ class virtual_cluster {
     }
   };
 
+  /// Calls a user's function. Its exception waits for the end of the step, which leaves the cluster intact.
+  template <class Function, class... Args>
+  void call_as(caller level, const Function& function, const Args&... args) {
+    const caller_scope scope(*this, level);
+    try {
+      function(args...);
+    } catch (...) {
+      if (!callback_error_)
+        callback_error_ = std::current_exception();
+    }
+  }
+  void run_due_events();
+  void check_durable(call_name call = {}) const;
+  void require_acceptance(replica_id id, const std::function<void()>& request, call_name call = {});
+  void stop_actors(virtual_node& node);
+  void schedule_tick(virtual_node& node, instant when);
   bool try_start(virtual_node& node);
   void resume_actors(virtual_node& node);
   void trace_event(std::string_view event, const virtual_node& node, std::string_view text = {});
@@ -295,12 +402,16 @@ class virtual_cluster {
   void flush_storage(virtual_node& node);
 
   virtual_cluster_options options_; ///< `members` is set
+  std::optional<trace_file> trace_file_;
   std::vector<replica_id> ids_;
   random_source scheduler_rng_;
   random_source seed_rng_;
   message_hook on_message_;
   log_hook on_log_;
   rejection_hook on_rejection_;
+  caller caller_ = caller::test;
+  std::exception_ptr callback_error_;
+  std::size_t nested_steps_ = 0; ///< steps whose callbacks are running
 
   raft::invariant_checker raft_checker_;
   checker_set checkers_;
@@ -316,7 +427,7 @@ class virtual_cluster {
   std::uint64_t next_event_sequence_ = 0;
   std::size_t steps_this_instant_ = 0;
   bool livelocked_ = false; ///< virtual time has stopped advancing
-  std::unique_ptr<actors::loop_system> system_;
+  actors::loop_scheduler scheduler_{actors::time_source::virtual_time};
   std::unique_ptr<fiber> fiber_; ///< on which the next actor runs, if `routers_take_time` is set
   std::vector<virtual_node> nodes_;
   std::map<replica_id, std::unique_ptr<virtual_log>> logs_; ///< of the current processes

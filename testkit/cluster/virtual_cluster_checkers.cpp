@@ -51,10 +51,12 @@ void virtual_cluster::after_step(virtual_node& node, const raft::core& core, con
     checkers_.storage.on_step(replica);
     checkers_.leases.on_step(replica, effects);
   }
-  if (effects.input_error && on_rejection_)
-    on_rejection_(node.id, *effects.input_error);
+  if (effects.input_error) {
+    node.last_rejection = effects.input_error;
+    call_hook(on_rejection_, node.id, *effects.input_error);
+  }
   if (node.clock_jumped && effects.next_deadline != never)
-    schedule_at(node.clock.from_local(effects.next_deadline), [this, &node] { tick_raft(node); });
+    schedule_tick(node, node.clock.from_local(effects.next_deadline));
   if (!effects.write.empty())
     schedule_flush(node);
 }
@@ -67,8 +69,7 @@ void virtual_cluster::check_message(const virtual_node& node, replica_id to, con
   checkers_.leases.on_send(replica, to, message);
   checkers_.elections.on_send(replica, to, message);
   checkers_.commits.on_send(replica, to, message);
-  if (on_message_)
-    on_message_(node.member, to, message);
+  call_hook(on_message_, node.member, to, message);
 }
 
 void virtual_cluster::add_violation(std::string violation) {

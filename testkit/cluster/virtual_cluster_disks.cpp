@@ -1,7 +1,6 @@
 // The storage of a virtual cluster: disks, their faults and their latency.
 
 #include "actors/disk/metadata_file.hpp"
-#include "protocol/invariant.hpp"
 #include "testkit/cluster/checkers/recovery_checker.hpp"
 #include "testkit/cluster/virtual_cluster.hpp"
 
@@ -17,6 +16,22 @@ constexpr std::uint64_t disk_rng_stream = 10'000;
 
 caf::actor log_store_of(const virtual_node& node) {
   return node.actors()->actor(actors::actor_kind::log_store);
+}
+
+/// Returns nullopt unless the node's disk has a log that can be read, and has not been damaged yet.
+std::optional<disk::recovery_result> intact_log(virtual_node& node) {
+  if (node.storage.undo_damage)
+    return std::nullopt;
+  try {
+    auto log = disk::recover(*node.storage.disk, node.member);
+    return log.segments.empty() ? std::nullopt : std::optional(std::move(log));
+  } catch (const disk::disk_error&) {
+    return std::nullopt;
+  }
+}
+
+void check_operations(std::size_t operations, call_name call = {}) {
+  check_range("the number of operations", operations, 1, UINT32_MAX, call);
 }
 
 } // namespace
@@ -49,8 +64,7 @@ actors::storage& virtual_cluster::open_log(virtual_node& node, const std::string
 // ---- data loss
 
 void virtual_cluster::wipe(replica_id id) {
-  auto& node = find(id);
-  require(node.process == nullptr, "cannot wipe {} while it is running", to_string(id));
+  auto& node = stopped_node(id);
   node.storage.durable = {};
   node.storage.unsynced.clear();
   create_disk(node);
@@ -67,109 +81,131 @@ void virtual_cluster::change_member(virtual_node& node, replica_id member) {
   node.member = member;
 }
 
+virtual_disk virtual_cluster::copy_disk(replica_id id) const {
+  check_durable();
+  return find(id).storage.disk->copy();
+}
+
+raft::stored_state virtual_cluster::read_log(virtual_disk& files, replica_id member, call_name call) {
+  try {
+    return read_into_memory(disk::recover(files, member).state);
+  } catch (const disk::disk_error& error) {
+    throw_usage_error(
+        call, fmt::format("the files are not an intact log of {}: {}", to_string(member), error.what()));
+  }
+}
+
 void virtual_cluster::restore_disk(replica_id id, virtual_disk copy) {
-  auto& node = find(id);
-  require(node.process == nullptr, "cannot restore the disk of {} while it is running", to_string(id));
+  check_durable();
+  auto& node = stopped_node(id);
+  const auto state = read_log(copy, node.member);
   forget_storage(node);
-  const auto state =
-      read_into_memory(disk::recover(node.storage.disk.emplace(std::move(copy)), node.member).state);
+  node.storage.disk.emplace(std::move(copy));
   node.storage.durable.apply({state.hard_state, state.snapshot, std::nullopt, state.entries, state.commit});
 }
 
 // ---- disk faults
 
 void virtual_cluster::crash_in_write(replica_id id, std::size_t operations) {
-  auto& node = find(id);
-  if (!node.storage.disk)
-    return;
-  node.storage.disk->interrupt(operations, [this, id] { defer_crash(id); });
+  check_durable();
+  check_operations(operations);
+  find(id).storage.disk->interrupt(operations, [this, id] { defer_crash(id); });
 }
 
 void virtual_cluster::fail_write(replica_id id, std::size_t operations) {
-  auto& node = find(id);
-  if (node.storage.disk)
-    node.storage.disk->fail_at(operations, "Input/output error");
-  else if (node.process)
-    node.storage.fault = node_storage::write_fault::next_fails;
+  auto& storage = find(id).storage;
+  check_operations(operations);
+  if (storage.disk)
+    return storage.disk->fail_at(operations, "Input/output error");
+  check_usage(operations == 1 && running(id),
+              "without the option durable, only the next write of a running replica can fail");
+  storage.fault = node_storage::write_fault::next_fails;
 }
 
 void virtual_cluster::shrink_disk(replica_id id, std::size_t free_segments) {
-  if (auto& disk = find(id).storage.disk)
-    disk->set_capacity(
-        std::min(disk->capacity(), disk->used_bytes() + free_segments * small_segments.segment_bytes));
+  check_durable();
+  auto& disk = *find(id).storage.disk;
+  const auto free_bytes = std::min<std::size_t>(free_segments, UINT32_MAX) * small_segments.segment_bytes;
+  disk.set_capacity(std::min(disk.capacity(), disk.used_bytes() + free_bytes));
 }
 
 void virtual_cluster::grow_disk(replica_id id) {
-  if (auto& files = find(id).storage.disk)
-    files->set_capacity(disk::unlimited_bytes);
+  check_durable();
+  find(id).storage.disk->set_capacity(disk::unlimited_bytes);
 }
 
 void virtual_cluster::fail_reads(replica_id id) {
-  if (auto& disk = find(id).storage.disk)
-    disk->fail_reads();
+  check_durable();
+  find(id).storage.disk->fail_reads();
 }
 
 void virtual_cluster::clear_disk_faults(replica_id id) {
-  auto& node = find(id);
-  if (!node.storage.disk)
+  auto& storage = controlled_node(id).storage;
+  if (storage.fault == node_storage::write_fault::next_fails)
+    storage.fault = node_storage::write_fault::none;
+  if (!storage.disk)
     return;
-  if (node.storage.disk->is_interrupted() || node.storage.disk->has_failed())
+  if (storage.disk->is_interrupted() || storage.disk->has_failed())
     crash(id); // the crash is already scheduled for this instant
-  node.storage.disk->clear_faults();
+  storage.disk->clear_faults();
 }
 
 void virtual_cluster::flip_bit(replica_id id, std::uint64_t selector) {
-  auto& node = find(id);
-  require(node.process == nullptr, "cannot corrupt the disk of {} while it is running", to_string(id));
-  if (!node.storage.disk || node.storage.undo_damage)
-    return;
+  check_usage(try_flip_bit(id, selector, "flip_bit"), "the log is empty, unreadable or already damaged");
+}
+
+void virtual_cluster::zero_log_tail(replica_id id) {
+  check_usage(try_zero_log_tail(id, "zero_log_tail"),
+              "the log was not closed by shut_down, or is empty, unreadable or already damaged");
+}
+
+bool virtual_cluster::try_flip_bit(replica_id id, std::uint64_t selector, call_name call) {
+  check_durable(call);
+  auto& node = stopped_node(id, call);
+  const auto log = intact_log(node);
+  if (!log)
+    return false;
   auto names = node.storage.disk->list();
   std::erase_if(names, [&](const auto& file_name) { return node.storage.disk->read(file_name).empty(); });
-  disk::recovery_result log;
-  try {
-    log = disk::recover(*node.storage.disk, node.member);
-  } catch (const disk::disk_error&) {
-    return; // already corrupt; the next start reports it
-  }
-  if (log.segments.empty())
-    return;
   const auto& name = names[selector % names.size()];
   auto byte = selector / names.size() % node.storage.disk->read(name).size();
-  const auto& last = log.segments.back();
+  const auto& last = log->segments.back();
   if (name == disk::segment_name(last.number) && byte >= last.last_batch_offset &&
-      byte < last.bytes + log.torn_bytes)
+      byte < last.bytes + log->torn_bytes)
     byte %= last.last_batch_offset;
   const auto flip = [&disk = *node.storage.disk, name, byte, bit = static_cast<unsigned>(selector % 8)] {
     disk.flip_bit(name, byte, bit);
   };
   flip();
   node.storage.undo_damage = flip;
+  return true;
 }
 
-void virtual_cluster::zero_log_tail(replica_id id) {
-  auto& node = find(id);
-  require(node.process == nullptr, "cannot corrupt the disk of {} while it is running", to_string(id));
-  if (!node.storage.disk || node.storage.undo_damage)
-    return;
+bool virtual_cluster::try_zero_log_tail(replica_id id, call_name call) {
+  check_durable(call);
+  auto& node = stopped_node(id, call);
+  const auto log = intact_log(node);
+  if (!log)
+    return false;
   auto& files = *node.storage.disk;
   const auto marker = disk::read_metadata<disk::shutdown_marker>(files);
-  if (!marker)
-    return;
-  const auto last = disk::recover(files, node.member).segments.back();
-  if (marker->segment != last.number || marker->durable_bytes <= last.last_batch_offset)
-    return;
+  const auto& last = log->segments.back();
+  if (!marker || marker->segment != last.number || marker->durable_bytes <= last.last_batch_offset)
+    return false;
   const auto name = disk::segment_name(last.number);
   const auto tail = files.read(name).substr(last.last_batch_offset);
   files.overwrite(name, last.last_batch_offset, std::string(tail.size(), '\0'));
   node.storage.undo_damage = [&files, name, tail, offset = last.last_batch_offset] {
     files.overwrite(name, offset, tail);
   };
+  return true;
 }
 
 // ---- latency. Unless the log syncs in the background, it is simulated by suspending the log store actor.
 
 void virtual_cluster::set_storage_latency(replica_id id, duration latency) {
-  auto& node = find(id);
+  auto& node = controlled_node(id);
+  check_duration("the latency", latency, {}, max_delay);
   if (std::exchange(node.storage.latency, latency) > latency)
     flush_storage(node); // pending writes must not keep the old, higher latency
   suspend_storage(node);
@@ -182,7 +218,7 @@ bool virtual_cluster::delays_log_store(const virtual_node& node) const {
 
 void virtual_cluster::suspend_storage(virtual_node& node) {
   if (node.actors() && !node.paused && delays_log_store(node))
-    system_->scheduler().pause({log_store_of(node)});
+    scheduler_.pause({log_store_of(node)});
 }
 
 void virtual_cluster::schedule_flush(virtual_node& node) {
@@ -199,7 +235,7 @@ void virtual_cluster::flush_storage(virtual_node& node) {
     return logs_.at(node.id)->finish_sync();
   if (node.is_suspended(node_thread::raft)) // `resume` completes the writes
     return;
-  system_->scheduler().resume({log_store_of(node)});
+  scheduler_.resume({log_store_of(node)});
   run_until_idle();
   suspend_storage(node);
 }

@@ -61,6 +61,7 @@ struct virtual_node {
   node_storage storage;
   virtual_clock clock;
   bool clock_jumped = false; ///< after a jump, armed timers may fire too late
+  instant next_tick = never; ///< the last tick that was scheduled to make up for that
   std::chrono::milliseconds wall_clock_skew{0};
 
   std::unique_ptr<node_process> process; ///< null while the node is down
@@ -70,6 +71,7 @@ struct virtual_node {
   bool paused = false;
   std::set<node_thread> stalled;
   std::vector<countdown> countdowns;
+  std::optional<std::string> last_rejection; ///< why the Raft core last rejected an input
   /// Holds the router while it is in the middle of a message; see `virtual_cluster::keep_router_busy`.
   std::unique_ptr<fiber> busy_router;
 

@@ -59,7 +59,8 @@ class shard_replacement {
     const auto asked = rng_.pick(survivors_);
     const auto late = rng_.pick(survivors_);
     for (std::size_t other = 0; late != asked && other <= shards_.size(); ++other)
-      shards_.network().cut(late, other);
+      if (other != late)
+        shards_.network().cut(late, other);
     const command forget{"CLUSTER", "FORGET", committed_.state(lost_).name, "FORCE"};
     insist(asked, forget);
     if (rng_.bernoulli(0.3))

@@ -45,8 +45,10 @@ cluster::shard_message shard_network::packet::message() const {
 
 shard_network::shard_network(const shard_list& shards, std::uint64_t seed)
     : shards_(shards), rng_(seed, shard_replay_rng_stream),
-      links_({seed, shard_link_rng_stream}, [this](replica_id, replica_id, const std::string&,
-                                                   instant arrival) { schedule_delivery(arrival); }) {
+      links_(first_client.value, virtual_network::traffic::streams, {seed, shard_link_rng_stream},
+             [this](replica_id, replica_id, const std::string&, instant arrival) {
+               schedule_delivery(arrival);
+             }) {
   links_.set_quality({.delay = std::chrono::microseconds(100), .jitter = {}});
   links_.on_delivery_status([this](replica_id, replica_id, std::string_view, delivery_status status) {
     if (on_status_)

@@ -41,8 +41,8 @@ TEST_CASE("an established client does not wait for a burst of TLS handshakes") {
   auto& tls = contexts.at("server");
   int handshakes = 0;
   SSL_CTX_set_client_hello_cb(tls.native_handle(), count_handshake, &handshakes);
-  actors::loop_system runtime(actors::time_source::real);
-  actors::event_loop loop(runtime.scheduler());
+  actors::loop_scheduler runtime(actors::time_source::real);
+  actors::event_loop loop(runtime);
   net::tcp_sockets sockets(loop.io(), replica_id{1}, 1'000, [](const std::string&) {});
   const auto connect = [&](std::uint16_t port) {
     asio::ip::tcp::socket socket(loop.io());

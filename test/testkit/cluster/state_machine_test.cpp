@@ -2,7 +2,7 @@
 
 #include "protocol/small_state_machine.hpp"
 #include "testkit/cluster/machine_chaos.hpp"
-#include "testkit/cluster/test_cluster.hpp"
+#include "testkit/cluster/networked_cluster.hpp"
 
 #include <doctest/doctest.h>
 #include <fmt/format.h>
@@ -172,7 +172,7 @@ TEST_CASE("state machine: log time advances with virtual time, on all replicas a
       }
       cluster.run_for(10s);
       for (const auto id : cluster.ids())
-        CHECK(cluster.state(id).read({"READ"}, {}) == std::to_string(second));
+        CHECK(cluster.internals().state(id).read({"READ"}, {}) == std::to_string(second));
       CHECK(time_of(cluster, "READ") == second);
       const auto third = time_of(cluster, "TIME");
       CHECK(std::abs(third - cluster.true_wall_time().ms) <= 1);
@@ -255,10 +255,11 @@ TEST_CASE("state machine: a retried write gets its large reply, also after a res
 
 TEST_CASE("state machine: a command that cannot be replicated is rejected at once") {
   testkit::test_cluster cluster({.raft = {.max_uncommitted_bytes = 100'000}, .make_state = make<cell>});
-  CHECK_THROWS_WITH_AS(cluster.execute({}), "a command must have a name", std::invalid_argument);
-  CHECK_THROWS_WITH_AS(cluster.execute({"SWAP", std::string(99'939, 'x')}),
-                       R"(the command "SWAP" takes 100001 bytes, but raft.max_uncommitted_bytes is 100000)",
-                       std::invalid_argument);
+  CHECK_THROWS_WITH_AS(cluster.execute({}), "execute: a command must have a name", std::invalid_argument);
+  CHECK_THROWS_WITH_AS(
+      cluster.execute({"SWAP", std::string(99'939, 'x')}),
+      R"(execute: the command "SWAP" takes 100001 bytes, but raft.max_uncommitted_bytes is 100000)",
+      std::invalid_argument);
   CHECK(cluster.execute({"SWAP", std::string(99'938, 'x')}) == "");
   CHECK(cluster.verify() == no_violations);
 }

@@ -7,7 +7,7 @@
 #include "testkit/check/history/witness.hpp"
 #include "testkit/check/trace/invariant_checker.hpp"
 #include "testkit/cluster/chaos/run.hpp"
-#include "testkit/cluster/test_cluster.hpp"
+#include "testkit/cluster/networked_cluster.hpp"
 
 #include <doctest/doctest.h>
 #include <map>
@@ -105,7 +105,7 @@ TEST_CASE("trace: records message delivery status and process events") {
   memory_sink sink;
   trace::recorder recorder(sink);
   {
-    testkit::test_cluster cluster({.replicas = 3, .seed = 5, .recorder = &recorder});
+    testkit::networked_cluster cluster({{.replicas = 3, .seed = 5}, &recorder});
     const auto leader = cluster.elect();
     cluster.network().set_quality({.loss = 0.3, .duplicate = 0.3});
     cluster.put("k", "v");
@@ -137,7 +137,7 @@ TEST_CASE("trace: records message delivery status and process events") {
 TEST_CASE("trace: a timer message is caused by the handler that armed the timer") {
   memory_sink sink;
   trace::recorder recorder(sink);
-  testkit::test_cluster cluster({.replicas = 3, .seed = 5, .recorder = &recorder});
+  testkit::networked_cluster cluster({{.replicas = 3, .seed = 5}, &recorder});
   cluster.elect();
   cluster.run_for(1s);
   recorder.end(cluster.now());

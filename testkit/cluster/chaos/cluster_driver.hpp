@@ -18,7 +18,7 @@ class node_driver {
   virtual ~node_driver() = default;
 
   virtual virtual_cluster& cluster() = 0;
-  virtual virtual_network& network() = 0;
+  virtual network_links& network() = 0;
   virtual void on_delivery_status(virtual_network::status_hook hook) = 0;
   /// A printable form of a message that was passed to that hook.
   virtual std::string describe_message(replica_id from, replica_id to, std::string_view bytes) const = 0;

@@ -55,15 +55,18 @@ void fault_injector::inject(const fault& spec) {
   if (spec.kind != fault_kind::transfer)
     driver_.inject(spec, targets);
   else if (const auto leader = cluster_.leader(); leader && !cluster_.paused(*leader))
-    cluster_.transfer_leadership(*leader, targets.front());
+    cluster_.try_transfer_leadership(*leader, targets.front());
 }
 
 void fault_injector::begin_fault(const fault& spec, const std::vector<replica_id>& targets) {
   active_.push_back({&spec, targets});
   if (spec.kind == fault_kind::crash || spec.kind == fault_kind::pause || spec.kind == fault_kind::stall)
-    for (auto id : targets)
-      spec.steps == 0 ? stop_node(spec, id)
-                      : cluster_.after_steps(id, spec.steps, [this, &spec, id] { stop_node(spec, id); });
+    for (auto id : targets) {
+      if (spec.steps == 0)
+        stop_node(spec, id);
+      else if (cluster_.running(id))
+        cluster_.after_steps(id, spec.steps, [this, &spec, id] { stop_node(spec, id); });
+    }
   if (spec.kind == fault_kind::disk_error)
     for (auto id : targets)
       cluster_.fail_write(id, spec.steps);
@@ -92,6 +95,8 @@ void fault_injector::stop_node(const fault& spec, replica_id id) {
     return;
   if (spec.steps > 0)
     log_(fmt::format("f{} hits {}", spec.number, to_string(id)));
+  if (spec.kind != fault_kind::crash && !cluster_.running(id))
+    return;
   if (spec.kind == fault_kind::pause)
     cluster_.pause(id);
   else if (spec.kind == fault_kind::stall)
@@ -155,7 +160,7 @@ void fault_injector::repair(const fault& spec, replica_id id) {
       cluster_.add_violation(fmt::format("unreadable log prevents startup: {} is running", to_string(id)));
     cluster_.clear_disk_faults(id);
   } else if (spec.number % 3 == 1 && !schedule_.target->is_server()) {
-    cluster_.flip_bit(id, spec.bit); // a corrupt server would rejoin, which needs a majority
+    cluster_.try_flip_bit(id, spec.bit); // a corrupt server would rejoin, which needs a majority
   }
   cluster_.start(id);
 }
@@ -180,7 +185,7 @@ void fault_injector::configure_nodes() {
       skews[id] += spec->skew;
     }
   for (auto id : cluster_.ids()) {
-    if (!small_disks.contains(id))
+    if (schedule_.setup.durable && !small_disks.contains(id))
       cluster_.grow_disk(id);
     cluster_.set_clock_skew(id, skews[id]);
     cluster_.set_storage_latency(id, std::max(latencies[id], schedule_.setup.storage_latency));

@@ -16,7 +16,7 @@ class replica_driver final : public cluster_driver, private node_driver {
 
   node_driver& nodes() override { return *this; }
   virtual_cluster& cluster() override { return cluster_; }
-  virtual_network& network() override { return cluster_.network(); }
+  network_links& network() override { return cluster_.network(); }
   void on_delivery_status(virtual_network::status_hook hook) override {
     cluster_.on_delivery_status(std::move(hook));
   }
@@ -29,7 +29,7 @@ class replica_driver final : public cluster_driver, private node_driver {
   }
   void inject(const fault& spec, const std::vector<replica_id>& targets) override {
     if (const auto leader = cluster_.leader(); leader && !cluster_.paused(*leader))
-      cluster_.reconfigure(*leader, with_role(cluster_.members(*leader), targets, spec.role));
+      cluster_.try_reconfigure(*leader, with_role(cluster_.members(*leader), targets, spec.role));
   }
 
   std::size_t pending_requests() override {
@@ -59,7 +59,7 @@ class replica_driver final : public cluster_driver, private node_driver {
           cluster_.core(*leader).commit_index() == cluster_.core(*leader).log().last_index())
         return true;
       if (leader && missing != ids.end())
-        cluster_.reconfigure(*leader, with_role(members, {*missing}, member_role::voter));
+        cluster_.try_reconfigure(*leader, with_role(members, {*missing}, member_role::voter));
       cluster_.run_until(has_violation, std::min(cluster_.now() + retry_interval, deadline));
     }
     return false;
@@ -84,7 +84,7 @@ class replica_driver final : public cluster_driver, private node_driver {
   }
 
  private:
-  static cluster_options with_recorder(cluster_options options, trace::recorder* recorder) {
+  static cluster_setup with_recorder(cluster_setup options, trace::recorder* recorder) {
     options.recorder = recorder;
     return options;
   }
@@ -121,7 +121,7 @@ class replica_driver final : public cluster_driver, private node_driver {
   }
 
   const schedule& schedule_;
-  test_cluster cluster_;
+  networked_cluster cluster_;
   steady_state_checker steady_state_;
   std::size_t first_pending_ = 0;
 };

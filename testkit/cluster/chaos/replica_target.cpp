@@ -49,8 +49,8 @@ std::vector<std::int64_t> random_clock_rates(random_source& rng, const raft::opt
   return rates;
 }
 
-cluster_options random_cluster_options(std::uint64_t seed, random_source& rng) {
-  cluster_options options;
+cluster_setup random_cluster_setup(std::uint64_t seed, random_source& rng) {
+  cluster_setup options;
   options.seed = seed;
   options.wire = wire_format::course_json;
   options.replicas = rng.bernoulli(0.85) ? one_of<std::size_t>(rng, {2, 3, 3, 3, 4, 5, 5, 5, 7})
@@ -142,7 +142,7 @@ class course_replica final : public target {
   bool is_server() const override { return false; }
 
   void choose_setup(random_source& rng, schedule& plan) const override {
-    plan.setup = random_cluster_options(plan.seed, rng);
+    plan.setup = random_cluster_setup(plan.seed, rng);
     plan.fault_phase = uniform(rng, 2s, 20s);
   }
   std::uint64_t choose_fault_limit(random_source& rng, fault_kind, const schedule&) const override {

@@ -2,7 +2,7 @@
 // The faults and requests of a chaos run, as data: generated from a seed, and shrunk when the run fails.
 
 #include "testkit/cluster/members.hpp"
-#include "testkit/cluster/test_cluster.hpp"
+#include "testkit/cluster/networked_cluster.hpp"
 
 #include <any>
 #include <cstdint>
@@ -97,7 +97,7 @@ const target& replica_target();
 struct schedule {
   const chaos::target* target = &replica_target();
   std::uint64_t seed = 0;
-  cluster_options setup;
+  cluster_setup setup;
   std::any settings;            ///< the target's own configuration, beyond `setup`
   duration request_timeout{0};  ///< after this long a node fails a request; 0: it never does
   duration fault_phase{0};      ///< faults and requests are spread over this period

@@ -19,7 +19,7 @@ namespace troupe::testkit::chaos {
 class steady_state_checker {
  public:
   /// Installs the cluster's `on_message` hook.
-  steady_state_checker(test_cluster& cluster, const schedule& plan);
+  steady_state_checker(networked_cluster& cluster, const schedule& plan);
   steady_state_checker(const steady_state_checker&) = delete;
   steady_state_checker& operator=(const steady_state_checker&) = delete;
 
@@ -47,7 +47,7 @@ class steady_state_checker {
                              instant elected_at) const;
   void add_violation(std::string violation) { violations_.push_back(std::move(violation)); }
 
-  test_cluster& cluster_;
+  networked_cluster& cluster_;
   raft::options options_;
   duration latency_; ///< one-way network latency
   replica_id leader_ = no_replica;

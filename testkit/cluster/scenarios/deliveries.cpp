@@ -84,7 +84,7 @@ bool runner::is_reachable(const held_message& message) {
 
 std::vector<std::uint64_t> runner::find(const message_filter& filter, bool reachable_only) {
   std::vector<std::uint64_t> found;
-  for (const auto& message : cluster_.network().held()) {
+  for (const auto& message : cluster_.network().held_view()) {
     const auto [cached, is_new] = decoded_.try_emplace(message.number);
     if (is_new)
       cached->second = decode(message.to, message.bytes);
@@ -114,14 +114,14 @@ runner::held_message runner::take(std::uint64_t number) {
 }
 
 const runner::held_message& runner::peek(std::uint64_t number) {
-  const auto& held = cluster_.network().held();
+  const auto& held = cluster_.network().held_view();
   return *std::find_if(held.begin(), held.end(),
                        [&](const auto& message) { return message.number == number; });
 }
 
 std::string runner::describe_in_flight() {
   std::string text;
-  for (const auto& held : cluster_.network().held()) {
+  for (const auto& held : cluster_.network().held_view()) {
     const auto message = try_decode(held.to, held.bytes);
     text += fmt::format("{}{} -> {} {}", text.empty() ? "" : "; ", format_id(held.from), format_id(held.to),
                         message ? message_types()[message->index()] : "(malformed)");

@@ -23,7 +23,7 @@ class log_builder {
   log_builder(const setup& config, client_names& clients) : setup_(config) {
     for (std::size_t n = 0; n < config.entries.size(); ++n) {
       const auto& entry = config.entries[n];
-      const request_id id{to_string(clients.id_of(entry.client)), test_cluster::mid_of(n)};
+      const request_id id{to_string(clients.id_of(entry.client)), networked_cluster::mid_of(n)};
       requests_.emplace(std::pair(entry.index, entry.term), client_request{id, entry.write});
     }
   }
@@ -77,9 +77,9 @@ replica_id client_names::id_of(const std::string& name) {
   return ids_.try_emplace(name, replica_id{next}).first->second;
 }
 
-cluster_options make_cluster_options(const setup& config, client_names& clients) {
+cluster_setup make_cluster_setup(const setup& config, client_names& clients) {
   const log_builder builder(config, clients);
-  cluster_options options;
+  cluster_setup options;
   options.replicas = config.replicas;
   options.seed = config.seed;
   options.wire = wire_format::course_json;

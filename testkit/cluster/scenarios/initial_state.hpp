@@ -1,8 +1,8 @@
 #pragma once
 // Builds a scenario's initial cluster state.
 
+#include "testkit/cluster/networked_cluster.hpp"
 #include "testkit/cluster/scenarios/parsed_scenario.hpp"
-#include "testkit/cluster/test_cluster.hpp"
 
 #include <map>
 #include <string>
@@ -24,6 +24,6 @@ class client_names {
 
 /// Returns cluster options with the scenario's initial logs. Client entries use the MIDs of the cluster's
 /// first requests, in the order of `config.entries`.
-cluster_options make_cluster_options(const setup& config, client_names& clients);
+cluster_setup make_cluster_setup(const setup& config, client_names& clients);
 
 } // namespace troupe::testkit::scenarios

@@ -36,7 +36,7 @@ std::string renumber_ids(const std::string& text, std::size_t replicas) {
 }
 
 runner::runner(const parsed_scenario& parsed, event_logger logger)
-    : scenario_(parsed), logger_(std::move(logger)), cluster_(make_cluster_options(parsed.setup, clients_)) {
+    : scenario_(parsed), logger_(std::move(logger)), cluster_(make_cluster_setup(parsed.setup, clients_)) {
   for (auto self : cluster_.ids()) {
     std::vector<std::string> peers;
     for (auto id : cluster_.ids())
@@ -73,6 +73,8 @@ std::optional<failure> runner::run_scenario() {
       std::visit([this](const auto& step) { execute(step); }, stmt.action);
     } catch (mismatch& error) {
       return make_failure(stmt, std::move(error));
+    } catch (const usage_error& error) {
+      return make_failure(stmt, {"a valid statement", error.what()});
     }
     if (auto error = find_violation(stmt))
       return error;
@@ -186,6 +188,8 @@ void runner::execute(const change_process& step) {
 void runner::execute(const cut& step) {
   for (auto from : step.from)
     for (auto to : step.to) {
+      if (from == to)
+        continue;
       cluster_.network().cut_one_way(from, to);
       if (step.both_ways)
         cluster_.network().cut_one_way(to, from);
@@ -196,14 +200,14 @@ void runner::execute(const heal&) { cluster_.heal(); }
 
 void runner::execute(const transfer& step) {
   require_running(step.from);
-  cluster_.transfer_leadership(step.from, step.to);
+  cluster_.try_transfer_leadership(step.from, step.to);
   run_until_idle();
 }
 
 void runner::execute(const change_members& step) {
   require_running(step.at);
-  cluster_.reconfigure(step.at,
-                       with_role(cluster_.core(step.at).active_configuration(), step.replicas, step.role));
+  cluster_.try_reconfigure(
+      step.at, with_role(cluster_.core(step.at).active_configuration(), step.replicas, step.role));
   run_until_idle();
 }
 

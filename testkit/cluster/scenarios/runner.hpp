@@ -1,5 +1,5 @@
 #pragma once
-// Executes scenario statements on a test_cluster.
+// Executes scenario statements on a networked_cluster.
 
 #include "actors/json/codec.hpp"
 #include "testkit/cluster/scenarios/initial_state.hpp"
@@ -110,7 +110,7 @@ class runner {
   std::map<std::string, std::vector<std::string>> replies_; ///< by MID
   std::map<replica_id, std::string> rejections_;            ///< from the last statement other than `expect`
   std::vector<std::string> expected_violations_;
-  test_cluster cluster_; ///< destroyed first, because its hooks use the members above
+  networked_cluster cluster_; ///< destroyed first, because its hooks use the members above
 };
 
 } // namespace troupe::testkit::scenarios

@@ -1,0 +1,37 @@
+#pragma once
+// The options of the actor that owns the state machine.
+
+#include "protocol/types.hpp"
+
+#include <cstddef>
+
+namespace troupe::actors {
+
+/// When and how a router takes snapshots.
+struct snapshot_options {
+  /// The least amount of entries between two snapshots, in bytes; see `maybe_begin_snapshot`. 0 disables
+  /// snapshots.
+  std::size_t snapshot_after_bytes = 8 << 20;
+  /// Bytes to serialize per step. The default takes about 0.25 ms.
+  std::size_t snapshot_chunk_bytes = 128 << 10;
+  /// False for a node that has neither a disk nor peers. It compacts its log with empty snapshots.
+  bool needs_data = true;
+};
+
+/// The limits of the router of a `replica`.
+struct router_options {
+  /// After this long without a message from the leader, redirects are delayed until the next one arrives.
+  duration leader_contact_timeout = std::chrono::milliseconds(400);
+  /// Backpressure: the maximum number of parked requests. Further requests fail.
+  std::size_t max_parked = 10'000;
+  /// The maximum total size of parked requests.
+  std::size_t max_parked_bytes = 64 << 20;
+  /// See `snapshot_options`.
+  std::size_t snapshot_after_bytes = snapshot_options{}.snapshot_after_bytes;
+  std::size_t snapshot_chunk_bytes = snapshot_options{}.snapshot_chunk_bytes;
+  /// The retry of a write with a larger reply gets `ok` without the reply. Otherwise a few clients that swap
+  /// one large value would make every replica store it thousands of times. Must be equal on all replicas.
+  std::size_t max_cached_reply_bytes = 1'024;
+};
+
+} // namespace troupe::actors

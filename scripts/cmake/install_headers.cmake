@@ -1,0 +1,25 @@
+# Runs during `cmake --install`.
+cmake_policy(VERSION 3.22)
+
+# troupe_install_headers(<source directory> <destination> <header>...)
+#
+# Installs the headers and all that they include, except those that an earlier call has installed.
+function(troupe_install_headers source destination)
+  if(NOT IS_ABSOLUTE ${destination})
+    set(destination ${CMAKE_INSTALL_PREFIX}/${destination})
+  endif()
+  set(pending ${ARGN})
+  while(pending)
+    list(POP_FRONT pending header)
+    if(NOT header IN_LIST troupe_installed_headers)
+      list(APPEND troupe_installed_headers ${header})
+      cmake_path(GET header PARENT_PATH folder)
+      file(INSTALL ${source}/${header} DESTINATION ${destination}/${folder})
+      file(STRINGS ${source}/${header} included REGEX "^#include \"")
+      list(TRANSFORM included REPLACE "^#include \"([^\"]+)\".*" "\\1")
+      list(APPEND pending ${included})
+    endif()
+  endwhile()
+  set(troupe_installed_headers ${troupe_installed_headers} PARENT_SCOPE)
+  set(CMAKE_INSTALL_MANIFEST_FILES ${CMAKE_INSTALL_MANIFEST_FILES} PARENT_SCOPE)
+endfunction()

@@ -1,0 +1,96 @@
+#include "testkit/cluster/network_links.hpp"
+
+#include "testkit/cluster/usage_checks.hpp"
+
+#include <algorithm>
+
+namespace troupe::testkit {
+
+namespace {
+
+void check_link(replica_id from, replica_id to, std::size_t replicas, call_name call = {}) {
+  for (const auto id : {from, to})
+    if (!is_client(id))
+      check_replica(id, replicas, call);
+}
+
+} // namespace
+
+void network_links::set_quality(link_quality params) {
+  check_quality(params);
+  quality_ = params;
+}
+
+void network_links::set_client_quality(link_quality params) {
+  check_quality(params);
+  client_quality_ = params;
+}
+
+void network_links::set_quality(replica_id from, replica_id to, std::optional<link_quality> params) {
+  check_link(from, to, replicas_);
+  if (params) {
+    check_quality(*params);
+    overrides_[{from, to}] = *params;
+  } else {
+    overrides_.erase({from, to});
+  }
+}
+
+link_quality network_links::quality(replica_id from, replica_id to) const {
+  check_link(from, to, replicas_);
+  if (const auto found = overrides_.find({from, to}); found != overrides_.end())
+    return found->second;
+  return is_client(from) || is_client(to) ? client_quality_ : quality_;
+}
+
+void network_links::cut_one_way(replica_id from, replica_id to) {
+  check_link(from, to, replicas_);
+  check_usage(from != to, "a replica has no link to itself");
+  cuts_.emplace(from, to);
+}
+
+void network_links::cut(replica_id a, replica_id b) { partition({a}, {b}, "cut"); }
+
+void network_links::cut(const std::vector<replica_id>& inside, const std::vector<replica_id>& outside) {
+  partition(inside, outside, "cut");
+}
+
+void network_links::partition(const std::vector<replica_id>& inside, const std::vector<replica_id>& outside,
+                              const char* call) {
+  std::set<direction> added;
+  for (const auto a : inside)
+    for (const auto b : outside) {
+      check_link(a, b, replicas_, call);
+      if (std::ranges::find(inside, b) == inside.end())
+        added.insert({direction{a, b}, direction{b, a}});
+    }
+  check_usage(!added.empty(), "one side of the partition is empty, so no link would be cut", call);
+  cuts_.merge(added);
+}
+
+void network_links::heal_one_way(replica_id from, replica_id to) {
+  check_link(from, to, replicas_);
+  cuts_.erase({from, to});
+}
+
+bool network_links::is_cut(replica_id from, replica_id to) const {
+  check_link(from, to, replicas_);
+  return cuts_.contains({from, to});
+}
+
+void network_links::hold(bool enabled, bool include_clients) {
+  check_usage(can_hold_, "the messages of servers cannot be held; delay them with set_quality");
+  holding_ = enabled;
+  holding_clients_ = enabled && include_clients;
+}
+
+network_links::held_message network_links::take(std::uint64_t number) {
+  const auto found = std::ranges::find(held_, number, &held_message::number);
+  if (found == held_.end())
+    throw_usage_error("take", fmt::format("message {} is not held", number));
+  auto message = std::move(*found);
+  held_.erase(found);
+  return message;
+}
+
+} // namespace troupe::testkit

@@ -1,0 +1,314 @@
+#include "testkit/cluster/networked_cluster.hpp"
+
+#include "protocol/quote.hpp"
+#include "protocol/request_entry.hpp"
+#include "protocol/utf8.hpp"
+#include "testkit/check/history/from_command.hpp"
+#include "testkit/check/replay/machine_checker.hpp"
+#include "testkit/check/replay/replay.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <stdexcept>
+
+namespace troupe::testkit {
+
+namespace {
+
+// RNG stream ids, distinct from those in virtual_cluster.cpp.
+constexpr std::uint64_t client_rng_stream = 103;
+constexpr std::uint64_t network_rng_stream = 104;
+
+/// A client's backoff after a `fail` reply.
+constexpr duration fail_backoff = std::chrono::milliseconds(100);
+
+} // namespace
+
+networked_cluster::networked_cluster(cluster_setup options)
+    : replica_cluster({.replicas = options.replicas,
+                       .stored = std::move(options.stored),
+                       .committed = std::move(options.committed),
+                       .members = std::move(options.members),
+                       .seed = options.seed,
+                       .raft = options.raft,
+                       .clock_rates = std::move(options.clock_rates),
+                       .clock_offsets = std::move(options.clock_offsets),
+                       .storage_latency = options.storage_latency,
+                       .durable = options.durable,
+                       .recorder = options.recorder,
+                       .trace_file = std::move(options.trace_file)},
+                      {.router = options.router,
+                       .transport = options.transport,
+                       .make_state = options.make_state,
+                       .wire = options.wire}),
+      rng_(options.seed, client_rng_stream), max_command_bytes_(options.raft.max_uncommitted_bytes),
+      machine_(settings().make_state()),
+      network_(options.replicas, virtual_network::traffic::datagrams, {options.seed, network_rng_stream},
+               [this](replica_id, replica_id to, std::string bytes, instant when) {
+                 deliver(to, std::move(bytes), when);
+               }) {
+  check_quality(options.network, "option network");
+  check_quality(options.client_network, "option client_network");
+  network_.set_quality(options.network);
+  network_.set_client_quality(options.client_network);
+  network_.on_delivery_status(
+      [this](replica_id from, replica_id to, std::string_view bytes, delivery_status status) {
+        record_delivery_status(from, to, bytes, status);
+      });
+  on_send([this](replica_id from, std::string_view bytes) { route(from, bytes); });
+  start_all();
+}
+
+networked_cluster::~networked_cluster() { on_send(nullptr); }
+
+void networked_cluster::deliver(replica_id to, std::string bytes, instant when) {
+  if (!is_client(to))
+    return replica_cluster::deliver(to, std::move(bytes), when);
+  std::string error;
+  auto reply = parse_envelope(bytes, error);
+  check_usage(reply && reply->dst == to, "the bytes are not a reply to this client");
+  schedule_at(when, [this, parsed = std::move(*reply)] { on_reply(parsed); });
+}
+
+std::optional<json::envelope> networked_cluster::parse_envelope(std::string_view bytes,
+                                                                std::string& error) const {
+  return settings().wire == wire_format::binary ? binary::parse_envelope(bytes, error)
+                                                : json::parse_envelope(bytes, error);
+}
+
+void networked_cluster::route(replica_id from, std::string_view bytes) {
+  std::string error;
+  const auto message = parse_envelope(bytes, error);
+  if (!message)
+    return add_violation(fmt::format("{} sent a malformed message: {}", to_string(from), error));
+  if (message->kind == json::message_kind::hello)
+    return;
+  if (message->dst != no_replica)
+    return transmit(from, message->dst, bytes);
+  for (auto id : ids())
+    if (id != from)
+      transmit(from, id, bytes);
+}
+
+/// Scopes the trace context, so that the send is recorded as the cause of this delivery only.
+void networked_cluster::transmit(replica_id from, replica_id to, std::string_view bytes) {
+  const trace::context_scope trace_scope(trace::current);
+  network_.send(from, to, bytes, now());
+}
+
+void networked_cluster::record_delivery_status(replica_id from, replica_id to, std::string_view bytes,
+                                               delivery_status status) {
+  if (recorder()) {
+    auto labels = labels_of(bytes);
+    if (!is_client(from) && !is_client(to))
+      labels.mid = labels.key = "";
+    recorder()->record_event({to_string(from), to_string(to), to_string(status), labels.type, labels.mid,
+                              bytes.size(), labels.key, network_.current_arrival()},
+                             now());
+  }
+  call_hook(on_delivery_status_, from, to, bytes, status);
+}
+
+// ---- clients
+
+bool networked_cluster::is_read(const command& cmd) const { return machine_->is_read(cmd); }
+
+/// Strictly increasing, so that a request is ordered after the preceding reply even if no time has passed.
+instant networked_cluster::next_timestamp() {
+  return last_timestamp_ = std::max(now(), last_timestamp_ + duration(1));
+}
+
+replica_id networked_cluster::random_replica() { return rng_.pick(ids()); }
+
+std::string networked_cluster::mid_of(request_number request_no) { return fmt::format("M{}", request_no); }
+
+/// Replicas would drop or refuse such a request, and the client would retry it until its timeout.
+void networked_cluster::validate(const client_request& request, call_name call) const {
+  const auto& cmd = request.command;
+  check_usage(!cmd.empty(), "a command must have a name", call);
+  if (const auto bytes = raft::encoded_bytes(encode_request(request)); bytes > max_command_bytes_)
+    throw_usage_error(call, fmt::format("the command {} takes {} bytes, but raft.max_uncommitted_bytes is {}",
+                                        quote(cmd[0]), bytes, max_command_bytes_));
+  if (settings().wire == wire_format::course_json)
+    check_usage(std::ranges::all_of(cmd.args(), is_utf8) &&
+                    cmd.total_bytes() < settings().transport.max_datagram_bytes,
+                "with wire_format::course_json, a command must be UTF-8 and fit into a datagram", call);
+}
+
+request_number networked_cluster::register_request(command cmd, replica_id client, retry_policy retry,
+                                                   call_name call) {
+  if (!is_client(client))
+    throw_usage_error(call,
+                      fmt::format("there is no client {}; the ids are C000 to FFFE", to_string(client)));
+  check_duration("retry_after", retry.retry_after, {}, max_delay, call);
+  check_usage(retry.max_attempts > 0, "max_attempts must be at least 1", call);
+  const auto request_no = requests_.size();
+  validate({{to_string(client), mid_of(request_no)}, cmd}, call);
+  requests_.push_back({.client = client,
+                       .mid = mid_of(request_no),
+                       .command = std::move(cmd),
+                       .retry = retry,
+                       .sent_at = next_timestamp(),
+                       .replied_at = {}});
+  by_mid_.emplace(requests_[request_no].mid, request_no);
+  return request_no;
+}
+
+request_number networked_cluster::submit(command cmd, replica_id client, replica_id to, retry_policy retry,
+                                         call_name call) {
+  check_may_control(call);
+  if (to != no_replica)
+    find(to, call);
+  const auto request_no = register_request(std::move(cmd), client, retry, call);
+  if (to == no_replica)
+    to = leader_hints_.contains(client) ? leader_hints_[client] : random_replica();
+  try_send(request_no, to);
+  return request_no;
+}
+
+const tracked_request& networked_cluster::request(request_number request_no, call_name call) const {
+  if (request_no >= requests_.size())
+    throw_usage_error(call,
+                      fmt::format("there is no request {}; {} were submitted", request_no, requests_.size()));
+  return requests_[request_no];
+}
+
+const tracked_request* networked_cluster::find_request(const std::string& mid) const {
+  const auto found = by_mid_.find(mid);
+  return found == by_mid_.end() ? nullptr : &requests_[found->second];
+}
+
+void networked_cluster::try_send(request_number request_no, replica_id to) {
+  const auto& tracked = requests_[request_no];
+  if (!tracked.replied_at && tracked.attempts < tracked.retry.max_attempts)
+    resend(request_no, to);
+}
+
+void networked_cluster::resend(request_number request_no, replica_id to) {
+  request(request_no, "resend");
+  controlled_node(to);
+  auto& tracked = requests_[request_no];
+  ++tracked.attempts;
+  tracked.last_target = to;
+  const auto hint = leader_hints_.find(tracked.client);
+  const auto leader = hint == leader_hints_.end() ? no_replica : hint->second;
+  const auto write_request =
+      settings().wire == wire_format::binary ? binary::write_request : json::write_request;
+  transmit(tracked.client, to, write_request({tracked.client, to, leader, tracked.mid}, tracked.command));
+  if (tracked.retry.retry_after > duration::zero())
+    schedule_retry(request_no, tracked.retry.retry_after);
+}
+
+/// Retries on a random replica, unless the request has been resent or has completed by then.
+void networked_cluster::schedule_retry(request_number request_no, duration delay) {
+  schedule_at(now() + delay, [this, request_no, attempts = requests_[request_no].attempts] {
+    if (requests_[request_no].attempts == attempts && !requests_[request_no].replied_at)
+      try_send(request_no, random_replica());
+  });
+}
+
+void networked_cluster::on_reply(const json::envelope& reply) {
+  const auto found = reply.mid ? by_mid_.find(*reply.mid) : by_mid_.end();
+  if (found == by_mid_.end() || requests_[found->second].client != reply.dst)
+    return add_violation(fmt::format("{} replied to an unknown request: {} of {}", to_string(reply.src),
+                                     quote(reply.mid.value_or("")), to_string(reply.dst)));
+  const auto request_no = found->second;
+  auto& tracked = requests_[request_no];
+  if (reply.leader != no_replica)
+    leader_hints_[tracked.client] = reply.leader;
+  switch (reply.kind) {
+  case json::message_kind::ok:
+    ++tracked.ok_replies;
+    if (!tracked.replied_at) {
+      tracked.replied_at = next_timestamp();
+      tracked.reply = {reply.src, reply.value};
+    } else if (!is_read(tracked.command) && reply.value && tracked.reply->value &&
+               reply.value != tracked.reply->value)
+      add_violation(fmt::format("applied exactly once: {} of {} got two different replies: {} and {}",
+                                tracked.mid, to_string(tracked.client), quote(*tracked.reply->value),
+                                quote(*reply.value)));
+    return;
+  case json::message_kind::redirect:
+    ++tracked.redirects;
+    return try_send(request_no, reply.leader);
+  case json::message_kind::fail:
+    ++tracked.fail_replies;
+    return schedule_retry(request_no, fail_backoff);
+  case json::message_kind::hello:
+  case json::message_kind::other:
+    return add_violation(fmt::format("{} sent an unexpected message to a client: {}", to_string(reply.src),
+                                     quote(reply.type)));
+  }
+}
+
+std::optional<std::string> networked_cluster::execute(command cmd, duration timeout, call_name call) {
+  const auto deadline = deadline_after(timeout, call);
+  const auto request_no = submit(std::move(cmd), first_client, no_replica, {}, call);
+  if (!run_until([&] { return requests_[request_no].replied_at.has_value(); }, deadline))
+    return std::nullopt;
+  return requests_[request_no].reply->value;
+}
+
+std::optional<std::string> networked_cluster::get(const std::string& key) {
+  return execute({"GET", key}, default_timeout, "get");
+}
+
+bool networked_cluster::put(const std::string& key, const std::string& value) {
+  return execute({"SET", key, value}, default_timeout, "put").has_value();
+}
+
+// ---- verification
+
+history::operations networked_cluster::history() const {
+  history::operations result;
+  history::unmodelled_keys unmodelled;
+  for (const auto& tracked : requests_)
+    unmodelled.add(tracked.command);
+  for (const auto& tracked : requests_) {
+    auto operation = history::from_command(tracked.command);
+    if (!operation || unmodelled.contains(operation->key))
+      continue;
+    operation->client = to_string(tracked.client);
+    operation->id = tracked.mid;
+    operation->call_time = tracked.sent_at.since_start.count();
+    if (tracked.replied_at)
+      history::record_reply(*operation, tracked.replied_at->since_start.count(), tracked.reply->value);
+    result.push_back(std::move(*operation));
+  }
+  return result;
+}
+
+std::vector<std::string> networked_cluster::verify() {
+  check_may_run();
+  run_until_idle();
+  compare_replicas();
+  flush_trace();
+  auto result = violations();
+  const auto& log = committed();
+  if (std::find(log.begin(), log.end(), nullptr) != log.end())
+    return result; // part of the log is known only as a snapshot and cannot be replayed
+  std::vector<replay::observation> observations;
+  observations.reserve(requests_.size());
+  for (const auto& tracked : requests_) {
+    auto& operation = observations.emplace_back();
+    operation.id = {to_string(tracked.client), tracked.mid};
+    operation.command = tracked.command;
+    operation.call_time = tracked.sent_at.since_start.count();
+    if (tracked.replied_at) {
+      operation.return_time = tracked.replied_at->since_start.count();
+      operation.reply = tracked.reply->value;
+    }
+  }
+  // A faulty state machine comes first, because it is the cause of the replicas' disagreements.
+  if (settings().wire == wire_format::binary)
+    if (auto violation = replay::check_machine(observations, log, settings().make_state)) {
+      result.insert(result.begin(), std::move(*violation));
+      return result;
+    }
+  for (auto& violation : replay::check(observations, log, *settings().make_state()))
+    result.push_back(std::move(violation));
+  return result;
+}
+
+} // namespace troupe::testkit

@@ -1,0 +1,92 @@
+#pragma once
+// A replica_cluster with a network and clients: the implementation of test_cluster.
+//
+// Unstable: this header, and those that it includes, may change in any release.
+
+#include "actors/json/simulator_codec.hpp"
+#include "testkit/check/history/history.hpp"
+#include "testkit/cluster/replica_cluster.hpp"
+#include "testkit/cluster/virtual_network.hpp"
+
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+namespace troupe::testkit {
+
+/// The options of a `test_cluster`, and those that only Troupe's own tools need.
+struct cluster_setup : cluster_options {
+  /// These three are described in virtual_cluster_options.
+  trace::recorder* recorder = nullptr;
+  std::vector<raft::stored_state> stored{};
+  std::vector<raft::entry_ptr> committed{};
+  json::limits transport{}; ///< for `wire_format::course_json`
+};
+
+class networked_cluster : public replica_cluster {
+ public:
+  /// Starts all replicas. Throws `usage_error` for invalid options.
+  explicit networked_cluster(cluster_setup options);
+  ~networked_cluster() override;
+
+  /// Sets the hook for the delivery status of every message, including client traffic.
+  void on_delivery_status(virtual_network::status_hook hook) {
+    set_hook(on_delivery_status_, std::move(hook));
+  }
+  /// Tracks a request that is already in an initial log, without sending it. Throws like `submit`.
+  request_number register_request(command cmd, replica_id client, retry_policy retry = {},
+                                  call_name call = "register_request");
+  /// Returns the message id (MID) of the request with this number.
+  static std::string mid_of(request_number request_no);
+  /// Returns the request with this MID, or null.
+  const tracked_request* find_request(const std::string& mid) const;
+
+  // ---- test_cluster.hpp describes the following
+
+  virtual_network& network() { return network_; }
+  void isolate(const std::vector<replica_id>& inside) { network_.partition(inside, ids(), "isolate"); }
+  void heal() { network_.heal(); }
+  void deliver(replica_id to, std::string bytes, instant when);
+
+  request_number submit(command cmd, replica_id client = first_client, replica_id to = no_replica,
+                        retry_policy retry = {}, call_name call = "submit");
+  void resend(request_number request_no, replica_id to);
+  const tracked_request& request(request_number request_no, call_name call = "request") const;
+  const std::deque<tracked_request>& requests() const { return requests_; }
+  std::optional<std::string> execute(command cmd, duration timeout = default_timeout,
+                                     call_name call = "execute");
+  std::optional<std::string> get(const std::string& key);
+  bool put(const std::string& key, const std::string& value);
+
+  history::operations history() const;
+  std::vector<std::string> verify();
+
+ private:
+  static constexpr duration default_timeout = std::chrono::seconds(30);
+  using replica_cluster::on_send;
+
+  void validate(const client_request& request, call_name call) const;
+  std::optional<json::envelope> parse_envelope(std::string_view bytes, std::string& error) const;
+  void route(replica_id from, std::string_view bytes);
+  void transmit(replica_id from, replica_id to, std::string_view bytes);
+  void record_delivery_status(replica_id from, replica_id to, std::string_view bytes, delivery_status status);
+  void try_send(request_number request_no, replica_id to);
+  void schedule_retry(request_number request_no, duration delay);
+  void on_reply(const json::envelope& reply);
+  replica_id random_replica();
+  instant next_timestamp();
+  bool is_read(const command& cmd) const;
+
+  random_source rng_;
+  std::size_t max_command_bytes_;
+  std::unique_ptr<state_machine> machine_; ///< only used to classify commands as reads or writes
+  virtual_network network_;
+  virtual_network::status_hook on_delivery_status_;
+  std::deque<tracked_request> requests_;
+  std::map<std::string, request_number> by_mid_;
+  std::map<replica_id, replica_id> leader_hints_; ///< by client
+  instant last_timestamp_{};
+};
+
+} // namespace troupe::testkit
