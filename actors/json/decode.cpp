@@ -61,17 +61,6 @@ bool is_peer_message(std::string_view type) {
   return type == types::hello || with_alternative<peer_message>(type, [](const auto&) {});
 }
 
-/// Returns an error if the request is too large for the transport, otherwise an empty string. Each argument
-/// must fit into both the append_request that replicates it and the reply to a later read.
-std::string check_request_size(const client_request& request, std::size_t max_bytes) {
-  auto needed = append_overhead_bytes + wire_bytes(request);
-  for (std::size_t n = 0; n < request.command.size(); ++n)
-    needed = std::max(needed, reply_overhead_bytes + max_request_id_bytes + json_bytes(request.command[n]));
-  if (needed <= max_bytes)
-    return {};
-  return fmt::format("request too large: needs a message of {} bytes, the limit is {}", needed, max_bytes);
-}
-
 command read_command(value_reader& reader, const json_value& root, std::string_view type) {
   if (type == types::command) {
     const json_value* args = reader.find(root, keys::args);
@@ -157,6 +146,15 @@ decode_result read_message(const json_value& root, const directory& replicas, co
   const auto member = replicas.find(header.from);
   return member ? read_from_member(root, header, *member, replicas)
                 : read_from_client(root, header, transport);
+}
+
+std::string check_request_size(const client_request& request, std::size_t max_bytes) {
+  auto needed = append_overhead_bytes + wire_bytes(request);
+  for (std::size_t n = 0; n < request.command.size(); ++n)
+    needed = std::max(needed, reply_overhead_bytes + max_request_id_bytes + json_bytes(request.command[n]));
+  if (needed <= max_bytes)
+    return {};
+  return fmt::format("request too large: needs a message of {} bytes, the limit is {}", needed, max_bytes);
 }
 
 } // namespace troupe::json

@@ -81,9 +81,7 @@ class server_cluster : public virtual_cluster {
 
   /// Partitions these nodes from the rest until `heal`. Clients still reach every node. Throws if `inside`
   /// has none or all of the nodes.
-  void isolate(const std::vector<replica_id>& inside) {
-    streams_.links().partition(inside, ids(), "isolate");
-  }
+  void isolate(const std::vector<replica_id>& inside) { streams_.links().isolate(inside, ids()); }
   /// Restores all links that are cut.
   void heal() { network().heal(); }
   /// Resets all connections that the node has with its peers.

@@ -151,7 +151,7 @@ class small_disk_run {
     const auto node = rng_.pick(cluster_.ids());
     if (const auto choice = rng_.below(4); choice == 0)
       cluster_.crash(node);
-    else if (choice == 1)
+    else if (choice == 1 && cluster_.ids().size() > 1)
       cluster_.isolate({node});
     else if (choice == 2)
       cluster_.set_storage_latency(node, 100ms);

@@ -8,6 +8,7 @@
 
 #include <cmath>
 #include <cstdlib>
+#include <sstream>
 
 /// Adds `object.function(arguments...)` to the calls of a `random_caller`.
 #define TROUPE_RANDOM_CALL(object, function, ...)                                                            \
@@ -23,11 +24,14 @@ class random_caller {
   /// Runs `Caller(seed)` for many seeds. A refusal must name its call and have no effect, so a second run
   /// without the refused calls must end in the same state. Every call must succeed in some run.
   template <class Caller>
-  static void check_seeds(std::uint64_t default_seeds) {
-    const char* const seeds = std::getenv("TROUPE_API_SEEDS");
+  static void check_seeds(std::uint64_t last_seed) {
+    std::uint64_t seed = 1;
+    const char* const range = std::getenv("TROUPE_API_SEEDS"); // such as 1-3000
+    if (char dash = 0; range)
+      std::istringstream(range) >> seed >> dash >> last_seed;
     std::map<std::string, bool> has_succeeded;
-    for (std::uint64_t seed = 1; seed <= (seeds ? std::stoull(seeds) : default_seeds); ++seed) {
-      INFO("seed ", seed, "; TROUPE_API_SEEDS=", seed, " runs up to it");
+    for (; seed <= last_seed; ++seed) {
+      INFO("replay with TROUPE_API_SEEDS=", seed, "-", seed);
       std::optional<Caller> first;
       try {
         first.emplace(seed);
@@ -41,6 +45,8 @@ class random_caller {
       for (const auto& call : first->calls_)
         has_succeeded[call.name] |= call.has_succeeded;
     }
+    if (range)
+      return;
     REQUIRE_FALSE(has_succeeded.empty());
     for (const auto& entry : has_succeeded)
       CHECK_MESSAGE(entry.second, entry.first, " never succeeded");

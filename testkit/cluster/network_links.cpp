@@ -45,7 +45,6 @@ link_quality network_links::quality(replica_id from, replica_id to) const {
 
 void network_links::cut_one_way(replica_id from, replica_id to) {
   check_link(from, to, replicas_);
-  check_usage(from != to, "a replica has no link to itself");
   cuts_.emplace(from, to);
 }
 

@@ -46,7 +46,7 @@ class network_links {
   /// Returns the current properties of one direction of a link.
   link_quality quality(replica_id from, replica_id to) const;
 
-  /// Drops all further messages from `from` to `to`. Throws if they are the same.
+  /// Drops all further messages from `from` to `to`. A replica sends none to itself.
   void cut_one_way(replica_id from, replica_id to);
   /// Cuts both directions. Throws if `a` and `b` are the same.
   void cut(replica_id a, replica_id b);
@@ -83,7 +83,7 @@ class network_links {
   bool holds(replica_id from, replica_id to) const {
     return is_client(from) || is_client(to) ? holding_clients_ : holding_;
   }
-  /// Implements the third `cut`. `call` begins an error message.
+  /// Like `cut` with two lists. `call` begins an error message.
   void partition(const std::vector<replica_id>& inside, const std::vector<replica_id>& outside,
                  const char* call);
 

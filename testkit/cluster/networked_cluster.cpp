@@ -43,6 +43,7 @@ networked_cluster::networked_cluster(cluster_setup options)
                        .make_state = options.make_state,
                        .wire = options.wire}),
       rng_(options.seed, client_rng_stream), max_command_bytes_(options.raft.max_uncommitted_bytes),
+      checks_datagrams_(options.wire == wire_format::course_json && !options.sends_any_command),
       machine_(settings().make_state()),
       network_(options.replicas, virtual_network::traffic::datagrams, {options.seed, network_rng_stream},
                [this](replica_id, replica_id to, std::string bytes, instant when) {
@@ -84,6 +85,8 @@ void networked_cluster::route(replica_id from, std::string_view bytes) {
     return add_violation(fmt::format("{} sent a malformed message: {}", to_string(from), error));
   if (message->kind == json::message_kind::hello)
     return;
+  if (message->dst != no_replica && !is_client(message->dst) && node_of(message->dst) == no_replica)
+    return; // the answer to a message that the test has forged
   if (message->dst != no_replica)
     return transmit(from, message->dst, bytes);
   for (auto id : ids())
@@ -130,10 +133,12 @@ void networked_cluster::validate(const client_request& request, call_name call) 
   if (const auto bytes = raft::encoded_bytes(encode_request(request)); bytes > max_command_bytes_)
     throw_usage_error(call, fmt::format("the command {} takes {} bytes, but raft.max_uncommitted_bytes is {}",
                                         quote(cmd[0]), bytes, max_command_bytes_));
-  if (settings().wire == wire_format::course_json)
-    check_usage(std::ranges::all_of(cmd.args(), is_utf8) &&
-                    cmd.total_bytes() < settings().transport.max_datagram_bytes,
-                "with wire_format::course_json, a command must be UTF-8 and fit into a datagram", call);
+  if (!checks_datagrams_)
+    return;
+  check_usage(std::ranges::all_of(cmd.args(), is_utf8), "wire_format::course_json carries only UTF-8", call);
+  if (const auto error = json::check_request_size(request, settings().transport.max_datagram_bytes);
+      !error.empty())
+    throw_usage_error(call, error);
 }
 
 request_number networked_cluster::register_request(command cmd, replica_id client, retry_policy retry,
@@ -141,7 +146,8 @@ request_number networked_cluster::register_request(command cmd, replica_id clien
   if (!is_client(client))
     throw_usage_error(call,
                       fmt::format("there is no client {}; the ids are C000 to FFFE", to_string(client)));
-  check_duration("retry_after", retry.retry_after, {}, max_delay, call);
+  if (retry.retry_after != duration::zero())
+    check_duration("retry_after", retry.retry_after, std::chrono::microseconds(100), max_delay, call);
   check_usage(retry.max_attempts > 0, "max_attempts must be at least 1", call);
   const auto request_no = requests_.size();
   validate({{to_string(client), mid_of(request_no)}, cmd}, call);
@@ -282,8 +288,22 @@ history::operations networked_cluster::history() const {
 std::vector<std::string> networked_cluster::verify() {
   check_may_run();
   run_until_idle();
-  compare_replicas();
   flush_trace();
+  const caller_scope scope(*this, caller::actor);
+  std::string reason = "an unknown exception";
+  try {
+    return find_violations();
+  } catch (const std::exception& error) {
+    reason = error.what();
+  } catch (...) { // NOLINT(bugprone-empty-catch): it keeps the default reason
+  }
+  auto result = violations();
+  result.insert(result.begin(), "state machine does not throw: " + reason);
+  return result;
+}
+
+std::vector<std::string> networked_cluster::find_violations() {
+  compare_replicas();
   auto result = violations();
   const auto& log = committed();
   if (std::find(log.begin(), log.end(), nullptr) != log.end())

@@ -22,6 +22,8 @@ struct cluster_setup : cluster_options {
   std::vector<raft::stored_state> stored{};
   std::vector<raft::entry_ptr> committed{};
   json::limits transport{}; ///< for `wire_format::course_json`
+  /// Sends commands that the wire format cannot carry, instead of throwing. The replicas refuse them.
+  bool sends_any_command = false;
 };
 
 class networked_cluster : public replica_cluster {
@@ -45,7 +47,7 @@ class networked_cluster : public replica_cluster {
   // ---- test_cluster.hpp describes the following
 
   virtual_network& network() { return network_; }
-  void isolate(const std::vector<replica_id>& inside) { network_.partition(inside, ids(), "isolate"); }
+  void isolate(const std::vector<replica_id>& inside) { network_.isolate(inside, ids()); }
   void heal() { network_.heal(); }
   void deliver(replica_id to, std::string bytes, instant when);
 
@@ -74,12 +76,14 @@ class networked_cluster : public replica_cluster {
   void try_send(request_number request_no, replica_id to);
   void schedule_retry(request_number request_no, duration delay);
   void on_reply(const json::envelope& reply);
+  std::vector<std::string> find_violations();
   replica_id random_replica();
   instant next_timestamp();
   bool is_read(const command& cmd) const;
 
   random_source rng_;
   std::size_t max_command_bytes_;
+  bool checks_datagrams_;
   std::unique_ptr<state_machine> machine_; ///< only used to classify commands as reads or writes
   virtual_network network_;
   virtual_network::status_hook on_delivery_status_;

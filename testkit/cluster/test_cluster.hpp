@@ -71,7 +71,8 @@ struct cluster_options {
 
 /// When a client repeats a request. Replicas apply it only once.
 struct retry_policy {
-  /// After this long without a reply, the client resends it to a random replica. 0: never.
+  /// After this long without a reply, the client resends it to a random replica. 0: never. Otherwise from 100
+  /// us to one day.
   duration retry_after = std::chrono::seconds(2);
   std::size_t max_attempts = 1'000; ///< at least 1; includes redirects
 };
@@ -134,7 +135,9 @@ class test_cluster {
   /// `no_replica` after the timeout. Throws if `timeout` is negative.
   replica_id elect(duration timeout = std::chrono::seconds(30));
   /// Schedules a callback, which may use the cluster. One for a time that has passed is called as soon as the
-  /// cluster runs. Callbacks for the same instant are called in order.
+  /// cluster runs. Callbacks for the same instant are called in order. If one runs the cluster, as `put`
+  /// does, later ones are called inside it, and that throws beyond a depth of 100; `submit` has no such
+  /// limit.
   void schedule_at(instant when, std::function<void()> callback);
 
   // ---- clients
@@ -204,10 +207,11 @@ class test_cluster {
   /// Cancels the faults of `fail_write`, `crash_in_write` and `fail_reads` that have not occurred yet.
   void clear_disk_faults(replica_id id);
 
-  // ---- disks. All of these throw without the option `durable`.
+  // ---- disks. All of these throw without the option `durable`. Faults belong to the disk, so `wipe` and
+  // `restore_disk` end them.
 
   /// Cuts the power just before one of the next disk operations (1: the next one). If the replica is down,
-  /// counting begins at its next start. Throws if `operations` is 0.
+  /// counting begins at its next start. An earlier crash cancels this one. Throws if `operations` is 0.
   void crash_in_write(replica_id id, std::size_t operations);
   /// Fails all reads of the disk, so that the replica refuses to start.
   void fail_reads(replica_id id);
@@ -224,7 +228,7 @@ class test_cluster {
   /// Returns a copy of the replica's files.
   disk_copy copy_disk(replica_id id) const;
   /// Replaces the replica's files with an older copy. As after `wipe`, violations may follow. Throws if the
-  /// replica is running, or if the copy is null, damaged or that of another replica.
+  /// replica is running, or if the copy is null, damaged or that of another id.
   void restore_disk(replica_id id, const disk_copy& copy);
 
   // ---- clocks
@@ -241,8 +245,8 @@ class test_cluster {
 
   // ---- leadership and membership
 
-  /// Begins a leadership transfer. Throws if `from` is down or paused, or refuses: it must be the leader, and
-  /// `to` another voter that it can reach.
+  /// Begins a leadership transfer, unless both ids are the leader's. Throws if `from` is down or paused, or
+  /// refuses: it must be the leader, and `to` another voter that it can reach.
   void transfer_leadership(replica_id from, replica_id to);
   /// Proposes a configuration; `with_role` builds one. Throws if `leader` is down or paused, or refuses: it
   /// must be the leader, the previous change must be committed, and at most one voter may differ.
@@ -254,7 +258,8 @@ class test_cluster {
   const std::vector<replica_id>& ids() const;
   /// Returns the running leader with the highest term, if any. It may be paused or cut off.
   std::optional<replica_id> leader() const;
-  /// Whether the replica is up, even if it is paused.
+  /// Whether the replica is up, even if it is paused. One that has stopped itself goes down when the cluster
+  /// next runs.
   bool running(replica_id id) const;
   /// Whether the replica is paused.
   bool paused(replica_id id) const;

@@ -120,7 +120,8 @@ class virtual_cluster {
 
   // ---- leadership and membership
 
-  /// Begins a leadership transfer. Throws if `from` is not running, is suspended, or refuses.
+  /// Begins a leadership transfer, unless both ids are the leader's. Throws if `from` is not running, is
+  /// suspended, or refuses.
   void transfer_leadership(replica_id from, replica_id to);
   /// Proposes a configuration. Throws if it names an unknown member, and like `transfer_leadership`.
   void reconfigure(replica_id target, raft::configuration new_members);
@@ -142,10 +143,11 @@ class virtual_cluster {
   /// Cancels the faults of `fail_write`, `crash_in_write` and `fail_reads` that have not occurred yet.
   void clear_disk_faults(replica_id id);
 
-  // ---- disks. All of these throw without the option `durable`.
+  // ---- disks. All of these throw without the option `durable`. Faults belong to the disk, so `wipe` and
+  // `restore_disk` end them.
 
   /// Cuts the power just before the given disk operation (1: the next one). If the node is down, counting
-  /// begins at its next start. Throws if `operations` is 0.
+  /// begins at its next start. An earlier crash cancels this one. Throws if `operations` is 0.
   void crash_in_write(replica_id id, std::size_t operations);
   /// Fails all disk reads, so that the node refuses to start.
   void fail_reads(replica_id id);
@@ -197,8 +199,9 @@ class virtual_cluster {
 
   /// Returns the time of the next step, or `never` if no event is pending.
   instant next_event_time() const;
-  /// Advances to `next_event_time` and processes the events that are due. Then rethrows the first exception
-  /// of a callback or a hook. Throws if callbacks keep scheduling each other for the same instant.
+  /// Advances to `next_event_time` and processes the events that are due. If a callback or a hook throws,
+  /// the remaining events wait for the next step, and the exception is rethrown. Throws if callbacks keep
+  /// scheduling each other for the same instant.
   void step();
   /// Processes all events up to and including `deadline`.
   void run_until(instant deadline);
@@ -318,6 +321,22 @@ class virtual_cluster {
   /// Returns the end of `interval`, if the caller may run the cluster for that long.
   instant deadline_after(duration interval, call_name call = {}) const;
 
+  /// From where the cluster is being called. Each level allows fewer calls.
+  enum class caller { test, between_messages, actor };
+  /// Sets `caller_` until the end of a scope.
+  class caller_scope {
+   public:
+    caller_scope(const virtual_cluster& cluster, caller level)
+        : cluster_(cluster), previous_(std::exchange(cluster.caller_, level)) {}
+    ~caller_scope() { cluster_.caller_ = previous_; }
+    caller_scope(const caller_scope&) = delete;
+    caller_scope& operator=(const caller_scope&) = delete;
+
+   private:
+    const virtual_cluster& cluster_;
+    caller previous_;
+  };
+
   template <class Hook>
   void set_hook(Hook& slot, Hook hook, call_name call = {}) {
     check_may_control(call); // the old hook may be running
@@ -337,21 +356,6 @@ class virtual_cluster {
 
  private:
   friend class virtual_log;
-  /// From where the cluster is being called. Each level allows fewer calls.
-  enum class caller { test, between_messages, actor };
-  /// Sets `caller_` until the end of a scope.
-  class caller_scope {
-   public:
-    caller_scope(virtual_cluster& cluster, caller level)
-        : cluster_(cluster), previous_(std::exchange(cluster.caller_, level)) {}
-    ~caller_scope() { cluster_.caller_ = previous_; }
-    caller_scope(const caller_scope&) = delete;
-    caller_scope& operator=(const caller_scope&) = delete;
-
-   private:
-    virtual_cluster& cluster_;
-    caller previous_;
-  };
   struct checker_set {
     election_checker elections;
     lease_checker leases;
@@ -409,7 +413,7 @@ class virtual_cluster {
   message_hook on_message_;
   log_hook on_log_;
   rejection_hook on_rejection_;
-  caller caller_ = caller::test;
+  mutable caller caller_ = caller::test;
   std::exception_ptr callback_error_;
   std::size_t nested_steps_ = 0; ///< steps whose callbacks are running
 

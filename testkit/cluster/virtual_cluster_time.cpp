@@ -72,7 +72,7 @@ void virtual_cluster::step() {
 void virtual_cluster::run_due_events() {
   ++nested_steps_;
   auto allowance = events_.size() + max_chained_events;
-  while (!events_.empty() && events_.front().when <= now()) {
+  while (!callback_error_ && !events_.empty() && events_.front().when <= now()) {
     std::pop_heap(events_.begin(), events_.end());
     const auto event = std::move(events_.back());
     events_.pop_back();
@@ -155,6 +155,7 @@ void virtual_cluster::count_step(virtual_node& node) {
 void virtual_cluster::run_until(instant deadline) {
   check_may_run();
   check_deadline(deadline);
+  steps_this_instant_ = 0; // the caller may run one instant any number of times
   while (next_event_time() <= deadline)
     step();
   scheduler_.advance_to(deadline);

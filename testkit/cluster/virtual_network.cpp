@@ -22,6 +22,13 @@ std::string_view to_string(delivery_status status) {
   return "?";
 }
 
+void virtual_network::isolate(const std::vector<replica_id>& inside,
+                              const std::vector<replica_id>& replicas) {
+  for (const auto id : inside)
+    check_replica(id, replicas.size());
+  partition(inside, replicas, "isolate");
+}
+
 void virtual_network::send(replica_id from, replica_id to, std::string_view bytes, instant now) {
   ++sent_;
   current_arrival_ = never;

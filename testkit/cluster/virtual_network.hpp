@@ -43,7 +43,9 @@ class virtual_network final : public network_links {
   /// Sends a message, subject to the faults of its link.
   void send(replica_id from, replica_id to, std::string_view bytes, instant now);
 
-  using network_links::partition;
+  /// Partitions `inside` from the rest of `replicas`. Throws `usage_error` unless it is a proper part of
+  /// them.
+  void isolate(const std::vector<replica_id>& inside, const std::vector<replica_id>& replicas);
   /// Like `held`, but valid only until the next message is sent or taken.
   const std::vector<held_message>& held_view() const { return held_; }
 

@@ -61,8 +61,6 @@ class link_faults {
   void cut(const fault& spec) {
     auto& links = shards_.network().links();
     for (std::size_t shard = 0; shard < shards_.size(); ++shard) {
-      if (shard_network::endpoint(shard) == spec.targets.front())
-        continue;
       if (spec.kind == fault_kind::partition || !spec.inbound)
         links.cut_one_way(spec.targets.front(), shard_network::endpoint(shard));
       if (spec.kind == fault_kind::partition || spec.inbound)

@@ -65,7 +65,8 @@ TEST_CASE_FIXTURE(acl_cluster, "acl: a restarted node admits no client that the 
   const auto local = submit(lagging, "PING"), stored = submit(lagging, "SET k v");
   CHECK(await_reply(local).starts_with("-NOAUTH"));
   CHECK(await_reply(stored).starts_with("-NOAUTH"));
-  crash_all();
+  for (const auto id : ids())
+    crash(id);
   start(lagging);
   CHECK(call(lagging, "INFO").starts_with("-NOAUTH"));
   const auto admin = connect(lagging);

@@ -107,6 +107,7 @@ TEST_CASE("misuse: a fault that cannot happen is not skipped silently") {
   const auto leader = cluster.elect();
   CHECK_THROWS_WITH(cluster.reconfigure(leader, {{leader}, {}}), doctest::Contains("one voter at a time"));
   CHECK_THROWS_AS(cluster.isolate({}), usage_error);
+  CHECK_THROWS_AS(cluster.isolate({testkit::first_client}), usage_error);
   CHECK_THROWS_AS(cluster.isolate(cluster.ids()), usage_error);
   CHECK_THROWS_AS(cluster.crash_in_write({0}, 0), usage_error);
   cluster.crash({0});
@@ -127,7 +128,7 @@ TEST_CASE_FIXTURE(misused_cluster, "misuse: the exception of a callback or a hoo
 
 TEST_CASE_FIXTURE(misused_cluster, "misuse: a run without an end throws") {
   CHECK_THROWS_WITH(run_until(never), "run_until: virtual time ends after 365 days");
-  const std::function<void()> again = [&] { schedule_at(now(), std::ref(again)); };
+  const std::function<void()> again = [&] { schedule_at(now(), again); };
   again();
   CHECK_THROWS_WITH(run_for(1s), doctest::Contains("keep scheduling each other"));
 }
@@ -141,6 +142,38 @@ TEST_CASE("misuse: a replica stays down if its state machine cannot be made") {
   CHECK_THROWS_WITH(cluster.start({0}), "option make_state: the function returned null");
   CHECK_FALSE(cluster.running({0}));
   is_broken = false;
+}
+
+TEST_CASE("misuse: a state machine cannot control its cluster, and its exception is a violation") {
+  static test_cluster* owner = nullptr;
+  struct meddler : small_state_machine<meddler> {
+    meddler() = default;
+    bool is_read(const command&) const override { return true; }
+    std::string read(const command&, wall_time) override { return owner->crash({0}), ""; }
+    std::string apply(const command&, const apply_context&) override { return ""; }
+    void save(std::string&) const { owner->crash({0}); }
+    void load(snapshot_parser&) {}
+  };
+  test_cluster cluster({.make_state = [] { return std::make_unique<meddler>(); }});
+  owner = &cluster;
+  CHECK_THROWS_AS(cluster.value({0}, "k"), usage_error);
+  CHECK(cluster.verify().at(0).starts_with("state machine does not throw: crash: "));
+  CHECK(cluster.running({0}));
+  owner = nullptr;
+}
+
+TEST_CASE("misuse: callbacks that run the cluster inside each other throw before the stack is full") {
+  test_cluster cluster;
+  const std::function<void()> again = [&] {
+    cluster.schedule_at(cluster.now(), again);
+    cluster.put("k", "v");
+  };
+  CHECK_THROWS_WITH(again(), doctest::Contains("put: too many callbacks"));
+}
+
+TEST_CASE("misuse: a command must fit the course's datagrams after escaping") {
+  misused_cluster cluster({.wire = testkit::wire_format::course_json});
+  CHECK_THROWS_WITH(cluster.put("k", std::string(30'000, '\1')), doctest::Contains("put: request too large"));
 }
 
 TEST_CASE("misuse: run_chaos checks its options, and the helpers their arguments") {

@@ -53,6 +53,7 @@ cluster_setup random_cluster_setup(std::uint64_t seed, random_source& rng) {
   cluster_setup options;
   options.seed = seed;
   options.wire = wire_format::course_json;
+  options.sends_any_command = true;
   options.replicas = rng.bernoulli(0.85) ? one_of<std::size_t>(rng, {2, 3, 3, 3, 4, 5, 5, 5, 7})
                                          : uniform(rng, std::uint64_t{1}, std::uint64_t{9});
   options.raft = random_raft_options(rng);

@@ -169,7 +169,11 @@ std::string run_result::violated_invariant() const {
 }
 
 run_result run_schedule(const schedule& plan, const event_logger& logger, trace::recorder* recorder) {
-  return plan.target->run(plan, logger, recorder);
+  try {
+    return plan.target->run(plan, logger, recorder);
+  } catch (const usage_error& error) {
+    throw usage_error(fmt::format("{} (in the chaos run of seed {})", error.what(), plan.seed));
+  }
 }
 
 run_result run_one_cluster(const schedule& plan, const event_logger& logger, trace::recorder* recorder,

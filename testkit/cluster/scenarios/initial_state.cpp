@@ -83,6 +83,7 @@ cluster_setup make_cluster_setup(const setup& config, client_names& clients) {
   options.replicas = config.replicas;
   options.seed = config.seed;
   options.wire = wire_format::course_json;
+  options.sends_any_command = true;
   options.raft = config.raft;
   if (config.one_entry_per_append)
     options.raft.entry_size = max_entry_size;

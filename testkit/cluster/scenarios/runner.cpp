@@ -188,8 +188,6 @@ void runner::execute(const change_process& step) {
 void runner::execute(const cut& step) {
   for (auto from : step.from)
     for (auto to : step.to) {
-      if (from == to)
-        continue;
       cluster_.network().cut_one_way(from, to);
       if (step.both_ways)
         cluster_.network().cut_one_way(to, from);
