@@ -250,6 +250,14 @@ std::string running_program;
 
 const std::string& program_name() { return running_program; }
 
+/// Reports a lack of memory before `main`, where CAF 1.x allocates its table of message types.
+[[gnu::constructor(500)]] static void report_early_out_of_memory() {
+  std::set_new_handler([] {
+    std::fprintf(stderr, "%s: out of memory\n", program_invocation_short_name);
+    std::_Exit(2);
+  });
+}
+
 int run_program(const std::string& name, int error_status, const std::function<int()>& run) {
   running_program = name;
   reserve_standard_descriptors();

@@ -53,7 +53,7 @@ void check_settings(const server_settings& server, std::size_t nodes) {
   check_duration("memory_faults.length", server.memory_faults.length, {}, max_virtual_time, option);
   check_duration("memory_faults.period", server.memory_faults.period, 1ns, max_virtual_time, option);
   check_range("version", server.version, 1, UINT32_MAX, option);
-  check_range("listed_nodes", server.listed_nodes, 0, nodes, option);
+  check_range("listed_nodes", listed_node_count(server, nodes), 0, nodes, option);
   check_range("max_append_bytes", server.max_append_bytes, 1'024, SIZE_MAX, option);
   check_range("max_script_time_ms", server.max_script_time_ms, 0, max_delay / 1ms, option);
   check_range("busy_threshold_ms", server.busy_threshold_ms, 0, max_delay / 1ms, option);

@@ -247,8 +247,10 @@ TEST_CASE("threaded replicas: failure to start a thread throws instead of hangin
   auto huge = defaults;
   REQUIRE(pthread_attr_setstacksize(&huge, std::size_t{1} << 46U) == 0);
   REQUIRE(pthread_setattr_default_np(&huge) == 0);
-  CHECK_THROWS_WITH_AS(actors::threaded_system(2),
-                       doctest::Contains(" threads: Resource temporarily unavailable"), std::runtime_error);
+  CHECK_THROWS_WITH_AS(
+      actors::threaded_system(2),
+      doctest::Contains("cannot start a thread: Resource temporarily unavailable; CAF needs "),
+      std::runtime_error);
   REQUIRE(pthread_setattr_default_np(&defaults) == 0);
 }
 

@@ -19,6 +19,10 @@ class server_caller : public random_caller {
     TROUPE_RANDOM_CALL(cluster_, execute, redis_command(), id(), span());
     TROUPE_RANDOM_CALL(cluster_, reset_peer_connections, id());
     TROUPE_RANDOM_CALL(cluster_, reset_peer_connection, id(), id());
+    for (int weight = 0; weight < 3; ++weight) { // the second succeeds only soon after the first
+      TROUPE_RANDOM_CALL(cluster_, shut_down, id());
+      TROUPE_RANDOM_CALL(cluster_, zero_log_tail, id());
+    }
     TROUPE_RANDOM_CALL(cluster_, power_off, id());
     TROUPE_RANDOM_CALL(cluster_, unmount, id());
     TROUPE_RANDOM_CALL(cluster_, remount, id());
@@ -90,7 +94,7 @@ class server_caller : public random_caller {
 } // namespace
 
 TEST_CASE("misuse: random calls to servers neither crash nor hang, and a refused one has no effect") {
-  random_caller::check_seeds<server_caller>(150);
+  random_caller::check_seeds<server_caller>(300);
 }
 
 } // namespace troupe::test::server_misuse_test
