@@ -236,21 +236,58 @@ TEST_CASE("EDN maps yield one operation per invocation, with line numbers as tim
   CHECK(history[3].completion == completion::unknown);
 }
 
+TEST_CASE("Jepsen's register histories may have brackets, comments, tags, faults and further fields") {
+  const auto history = read(R"(; a comment
+[{:process 0, :type :invoke, :f :write, :value 1} {:process 0, :type :ok, :f :write, :value 1}
+ {:process :nemesis, :type :info, :f :start, :value {"n1" #{"n2"}}} ; another
+ #jepsen.history.Op{:process 0, :type :invoke, :f :cas, :value [1 2], :node "n1"}
+ {:process 0, :type :fail, :f :cas,
+  :value [1 2], :error [:unavailable "; ]"]}
+ {:process 1, :type :invoke, :f :read} {:process 1, :type :ok, :f :read, :value nil}])");
+  REQUIRE(history.size() == 3);
+  CHECK(history[0].value == "1");
+  CHECK(history[0].call_time < history[0].return_time);
+  CHECK(history[1].expected == "1");
+  CHECK(history[1].completion == completion::refused);
+  CHECK(history[2].result == "");
+  CHECK(history[2].line == 7);
+}
+
+TEST_CASE("the values of a register history may begin with a key") {
+  const auto history = read(R"({:process 0, :type :invoke, :f :write, :value [7 1]}
+{:process 1, :type :invoke, :f :cas, :value [8 [1 2]]}
+{:process 1, :type :info, :f :cas, :value :timed-out}
+{:process 2, :type :invoke, :f :read, :value [7 nil]}
+{:process 2, :type :ok, :f :read, :value [7 1]})");
+  REQUIRE(history.size() == 3);
+  CHECK(history[0].key + history[1].key + history[2].key == "787");
+  CHECK(history[1].value == "2");
+  CHECK(history[2].result == "1");
+}
+
+TEST_CASE("in a log, a cas that fails with a reason says nothing about the register") {
+  for (const std::string rest : {"[1 2]\t:not-leader", ":not-leader"})
+    CHECK(read(jepsen("1 :invoke :cas [1 2]") + jepsen("1 :fail :cas " + rest))[0].completion ==
+          completion::refused);
+}
+
 TEST_CASE("malformed EDN maps are rejected with a specific error") {
   const std::string invoke = R"({:process 9, :type :invoke, :f :put, :key "0", :value "a"})";
   CHECK(fails_with(invoke + "\nx", "2: found \"x\", expected {"));
-  CHECK(fails_with(invoke + "}", "1: \"}\" after the end of the map"));
+  CHECK(fails_with(invoke + "}", "1: found \"}\", expected {"));
   CHECK(fails_with("{:process 9", "the end of the line is neither a string"));
-  CHECK(fails_with("{:process", "the end of the line is neither a string"));
-  CHECK(fails_with("{:process \"a", "unterminated string"));
-  CHECK(fails_with("{:process \"a\\", "unterminated string"));
-  CHECK(fails_with("{:process \"\\q\"}", "\"\\\\q\" is not a supported escape sequence"));
-  CHECK(fails_with("{:process [1]}", "is neither a string, a number, a keyword nor nil"));
+  CHECK(fails_with("{:process", "unterminated value"));
+  CHECK(fails_with("{:process \"a", "unterminated value"));
+  CHECK(fails_with("{:process \"a\\", "unterminated value"));
+  CHECK(fails_with("{:type :ok :process \"\\q\"}", "\"\\\\q\" is not a supported escape sequence"));
+  CHECK(fails_with("{:type :ok :process [1]}", "is neither a string, a number, a keyword nor nil"));
   CHECK(fails_with("{:process 9 :process 9}", "duplicate field :process"));
-  CHECK(fails_with("{:colour 9}", "\":colour\" is not a field of an operation"));
+  CHECK(fails_with("[" + invoke + "\n", "2: found the end of the line, expected {"));
+  CHECK(fails_with("{:type :invoke :f :cas :process 1 :value [1 2 3]}", "expected ]"));
+  CHECK(fails_with("{:type :ok :f :read :process 1 :latency ##Inf}", ":value is missing"));
   CHECK(fails_with("{:process 9}", ":type is missing"));
   CHECK(fails_with("{:type :go}", ":type must be one of :invoke, :ok, :fail, :info"));
-  CHECK(fails_with("{:type :ok :f :cas}", ":f must be one of :get, :put, :append"));
+  CHECK(fails_with("{:type :ok :f :lock}", ":f must be one of :get, :put, :append"));
   CHECK(fails_with("{:type :ok :f :get :process nil}", ":process must be a number or a keyword"));
   CHECK(fails_with("{:type :invoke :f :get :process 1 :key 1}", ":key must be a string"));
   CHECK(fails_with("{:type :invoke :f :put :process 1 :key \"1\" :value nil}", ":value must be a string"));

@@ -90,6 +90,7 @@ TEST_CASE("the list-append format is detected from the first client operation") 
   CHECK_FALSE(
       transactions::is_list_append(R"({:process 9, :type :invoke, :f :put, :key "0", :value "[[:r 1]]"})"));
   CHECK_FALSE(transactions::is_list_append(R"({"op":"put","key":"k"})"));
+  CHECK_FALSE(transactions::is_list_append("{:process 9, :type :invoke, :f :cas, :value [1 2]}"));
   CHECK_FALSE(transactions::is_list_append(""));
 }
 

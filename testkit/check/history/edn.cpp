@@ -10,10 +10,7 @@ namespace troupe::history {
 
 namespace {
 
-bool is_delimiter(char c) {
-  return c == ' ' || c == '\t' || c == ',' || c == '"' || c == '[' || c == ']' || c == '{' || c == '}' ||
-         c == '(' || c == ')';
-}
+bool is_delimiter(char c) { return std::string_view(" \t\r\n,;\"[]{}()").find(c) != std::string_view::npos; }
 
 /// Empty if `text` starts with a bracket or a string.
 std::string_view first_token(std::string_view text) {
@@ -35,12 +32,37 @@ std::size_t string_length(std::string_view text) {
 void edn_reader::reject(const std::string& reason) const { throw read_error(line_number_, reason); }
 
 std::string edn_reader::error_context() const {
-  return rest_.empty() ? "the end of the line" : quote(rest_, 40);
+  return rest_.empty() ? "the end of the line" : quote(rest_.substr(0, rest_.find('\n')), 40);
 }
 
-bool edn_reader::at(char expected) {
-  rest_.remove_prefix(std::min(rest_.find_first_not_of(" \t,"), rest_.size()));
-  return rest_.starts_with(expected);
+void edn_reader::advance(std::size_t bytes) {
+  const auto passed = rest_.substr(0, bytes);
+  line_number_ += static_cast<std::size_t>(std::ranges::count(passed, '\n'));
+  rest_.remove_prefix(passed.size());
+}
+
+bool edn_reader::at_end() {
+  for (;;) {
+    advance(rest_.find_first_not_of(" \t\r\n,"));
+    if (!rest_.starts_with(';'))
+      return rest_.empty();
+    advance(rest_.find('\n'));
+  }
+}
+
+bool edn_reader::at(char expected) { return !at_end() && rest_.front() == expected; }
+
+std::optional<char> edn_reader::open_sequence() {
+  if (!at('[') && !at('('))
+    return std::nullopt;
+  const char closer = at('[') ? ']' : ')';
+  advance(1);
+  return closer;
+}
+
+void edn_reader::skip_tag() {
+  if (at('#') && !rest_.starts_with("#_")) // which would discard the next value
+    advance(first_token(rest_).size());
 }
 
 void edn_reader::expect(char expected) {
@@ -50,8 +72,7 @@ void edn_reader::expect(char expected) {
 }
 
 void edn_reader::expect_end() {
-  at(' ');
-  if (!rest_.empty())
+  if (!at_end())
     reject(fmt::format("{} after the end of the map", error_context()));
 }
 
@@ -72,10 +93,10 @@ edn_value edn_reader::value() {
 }
 
 std::string_view edn_reader::skip() {
-  at(' ');
+  at_end();
   const auto whole = rest_;
   for (int depth = 0;;) {
-    at(' ');
+    at_end();
     auto size = std::max<std::size_t>(first_token(rest_).size(), 1);
     const char c = rest_.empty() ? '\0' : rest_.front();
     if (c == '"')
@@ -88,8 +109,9 @@ std::string_view edn_reader::skip() {
       --depth;
     if (depth < 0)
       reject(fmt::format("found {}, expected a value", error_context()));
-    rest_.remove_prefix(size);
-    if (depth == 0 && c != '#') // a tag is part of the value that follows
+    const bool is_tag = c == '#' && !rest_.starts_with("##"); // ##Inf is a number
+    advance(size);
+    if (depth == 0 && !is_tag) // a tag is part of the value that follows
       return whole.substr(0, whole.size() - rest_.size());
   }
 }

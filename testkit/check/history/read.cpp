@@ -2,6 +2,7 @@
 
 #include "protocol/quote.hpp"
 #include "protocol/utf8.hpp"
+#include "testkit/check/history/edn.hpp"
 #include "testkit/check/history/readers.hpp"
 
 #include <algorithm>
@@ -55,14 +56,15 @@ std::optional<format> detect_format(std::string_view text) {
   const auto line = first_line(text);
   if (line.find("jepsen.util - ") != line.npos)
     return format::jepsen;
-  if (!line.starts_with('{'))
+  edn_reader start(text, 1);
+  start.open_sequence();
+  start.skip_tag();
+  if (!start.at('{'))
     return std::nullopt;
-  const auto next = line.find_first_not_of(" \t,", 1);
-  if (next == line.npos)
-    return std::nullopt;
-  return line[next] == ':'   ? std::optional(format::edn)
-         : line[next] == '"' ? std::optional(format::troupe)
-                             : std::nullopt;
+  start.expect('{');
+  if (start.at(':'))
+    return format::edn;
+  return line.starts_with('{') && start.at('"') ? std::optional(format::troupe) : std::nullopt;
 }
 
 operations read(std::string_view text, std::optional<format> file_format) {

@@ -10,7 +10,7 @@ namespace troupe::history {
 enum class format {
   troupe, ///< native format: one JSON object per operation
   jepsen, ///< Jepsen log of a single register: one line per invocation or completion
-  edn     ///< key-value history: one EDN map per invocation or completion
+  edn     ///< registers or a map of strings: one EDN map per invocation or completion
 };
 
 /// The --format name: troupe, jepsen, edn.
@@ -23,7 +23,7 @@ struct read_error : std::runtime_error {
   std::size_t line; ///< 1-based
 };
 
-/// Detects the format from the first non-blank line.
+/// Detects the format from the first operation.
 std::optional<format> detect_format(std::string_view text);
 
 /// Parses a whole file, detecting the format if none is given. The jepsen and edn formats use line numbers as

@@ -11,109 +11,156 @@ namespace troupe::history {
 
 namespace {
 
-/// One EDN map. Rejects unknown and duplicate fields.
-class edn_line {
+/// One invocation or completion. Its fields are parsed on demand, so unknown ones may hold anything.
+class edn_event {
  public:
-  edn_line(std::string_view line, std::size_t line_number) : reader_(line, line_number) {
-    reader_.expect('{');
-    while (!reader_.at('}'))
-      read_field();
-    reader_.expect('}');
-    reader_.expect_end();
+  explicit edn_event(edn_reader& input) {
+    input.skip_tag();
+    input.expect('{');
+    line_ = input.line();
+    while (!input.at('}')) {
+      const auto name = input.value().content;
+      if (!fields_.emplace(name, input.skip()).second)
+        reject(fmt::format("duplicate field {}", printable(name)));
+    }
+    input.expect('}');
   }
 
-  [[noreturn]] void reject(const std::string& reason) const { reader_.reject(reason); }
+  std::size_t line() const { return line_; }
+  [[noreturn]] void reject(const std::string& reason) const { throw read_error(line_, reason); }
 
-  const edn_value& at(std::string_view name) const {
+  bool has(std::string_view name) const { return fields_.contains(name); }
+  edn_reader field(std::string_view name) const {
     const auto found = fields_.find(name);
     if (found == fields_.end())
       reject(fmt::format("{} is missing", name));
-    return found->second;
+    return {found->second, line_};
   }
 
   std::string process() const {
-    const auto& field = at(":process");
-    if (field.type != edn_value::kind::number && field.type != edn_value::kind::keyword)
+    const auto value = field(":process").value();
+    if (value.type != edn_value::kind::number && value.type != edn_value::kind::keyword)
       reject(":process must be a number or a keyword");
-    return field.content;
+    return value.content;
   }
 
   std::string text(std::string_view name) const {
-    const auto& field = at(name);
-    if (field.type != edn_value::kind::text)
+    const auto value = field(name).value();
+    if (value.type != edn_value::kind::text)
       reject(fmt::format("{} must be a string", name));
-    return field.content;
+    return value.content;
   }
 
   /// Returns the index of the field's value in `keywords`.
   template <std::size_t count>
   std::size_t one_of(std::string_view name, const std::array<std::string_view, count>& keywords) const {
-    const auto& field = at(name);
-    const auto found = std::find(keywords.begin(), keywords.end(), field.content);
-    if (field.type != edn_value::kind::keyword || found == keywords.end())
+    const auto found = std::ranges::find(keywords, field(name).skip());
+    if (found == keywords.end())
       reject(fmt::format("{} must be one of {}", name, fmt::join(keywords, ", ")));
     return static_cast<std::size_t>(found - keywords.begin());
   }
 
  private:
-  void read_field() {
-    static constexpr std::array<std::string_view, 8> names{":process", ":type", ":f",     ":key",
-                                                           ":value",   ":time", ":index", ":error"};
-    const auto name = reader_.value();
-    if (name.type != edn_value::kind::keyword ||
-        std::find(names.begin(), names.end(), name.content) == names.end())
-      reject(fmt::format("{} is not a field of an operation", quote(name.content, 40)));
-    if (!fields_.emplace(name.content, reader_.value()).second)
-      reject(fmt::format("duplicate field {}", name.content));
-  }
-
-  edn_reader reader_;
-  std::map<std::string, edn_value, std::less<>> fields_;
+  std::size_t line_ = 0;
+  std::map<std::string, std::string_view, std::less<>> fields_;
 };
 
-enum line_type : std::size_t { invoke, ok, fail, info };
+enum event_type : std::size_t { invoke, ok, fail, info };
 constexpr std::array<std::string_view, 4> types{":invoke", ":ok", ":fail", ":info"};
-constexpr std::array<std::string_view, 3> functions{":get", ":put", ":append"};
-constexpr std::array kinds{operation_kind::get, operation_kind::put, operation_kind::append};
 constexpr std::array completions{completion::unknown, completion::ok, completion::refused,
                                  completion::unknown};
 
-void on_invoke(const edn_line& line, std::size_t line_number, operation_kind kind, line_pairing& pairing) {
-  operation op;
-  op.client = line.process();
-  op.kind = kind;
-  op.key = line.text(":key");
-  if (kind != operation_kind::get)
-    op.value = line.text(":value");
-  pairing.on_invoke(line_number, std::move(op));
+/// The first three work on a map of strings, and the others on registers.
+constexpr std::array<std::string_view, 6> functions{":get", ":put", ":append", ":read", ":write", ":cas"};
+constexpr std::size_t first_register_function = 3;
+constexpr std::array kinds{operation_kind::get, operation_kind::put, operation_kind::append,
+                           operation_kind::get, operation_kind::put, operation_kind::cas};
+
+/// A string keeps its quotes, so that "1" differs from 1, and "" from nil.
+std::string register_value(edn_reader& input) {
+  const auto value = input.value();
+  return value.type == edn_value::kind::text ? '"' + value.content + '"' : value.content;
 }
 
-void on_complete(const edn_line& line, std::size_t line_number, operation_kind kind,
-                 completion completion_type, line_pairing& pairing) {
-  const auto process = line.process();
-  auto& op = pairing.on_complete(line_number, process, kind, line.text(":key"), completion_type);
-  if (completion_type != completion::ok)
-    return;
-  const auto value = line.text(":value");
-  if (kind == operation_kind::get)
-    op.result = value;
-  else if (op.value != value)
-    line.reject(fmt::format("{} does not match the invocation in line {}", quote(value, 40), op.line));
+/// Whether the value is `[key value]`, or for a cas `[key [from to]]`, as jepsen.independent writes it.
+bool is_keyed(edn_reader value, operation_kind kind) {
+  if (!value.at('['))
+    return false;
+  value.expect('[');
+  value.skip();
+  return kind != operation_kind::cas || value.at('[');
+}
+
+void read_register_arguments(const edn_event& event, std::size_t type, operation& op) {
+  const bool needs_value = type == ok || op.kind != operation_kind::get;
+  auto input = needs_value || event.has(":value") ? event.field(":value") : edn_reader("nil", event.line());
+  op.key = event.has(":key") ? event.field(":key").skip() : register_name;
+  const bool has_key = !event.has(":key") && is_keyed(input, op.kind);
+  if (has_key) {
+    input.expect('[');
+    op.key = input.skip();
+  }
+  if (op.kind == operation_kind::cas) {
+    input.expect('[');
+    op.expected = register_value(input);
+  }
+  op.value = register_value(input);
+  if (op.kind == operation_kind::cas)
+    input.expect(']');
+  if (has_key)
+    input.expect(']');
+}
+
+/// Returns the operation that the event names. For a get, `value` is its result.
+operation operation_of(const edn_event& event, std::size_t type) {
+  const auto function = event.one_of(":f", functions);
+  operation op;
+  op.kind = kinds[function];
+  op.client = event.process();
+  if (function < first_register_function)
+    op.key = event.text(":key");
+  if (type == fail || type == info) // the value may be a reason
+    return op;
+  if (function >= first_register_function) {
+    read_register_arguments(event, type, op);
+    return op;
+  }
+  if (type == ok || op.kind != operation_kind::get)
+    op.value = event.text(":value");
+  return op;
+}
+
+void add_event(const edn_event& event, line_pairing& pairing) {
+  const auto type = event.one_of(":type", types);
+  if (event.has(":process") && event.process() == ":nemesis")
+    return; // fault injection, not a client operation
+  auto named = operation_of(event, type);
+  if (type == invoke) {
+    if (named.kind == operation_kind::get)
+      named.value.clear();
+    return pairing.on_invoke(event.line(), std::move(named));
+  }
+  const auto key =
+      type == ok || !named.key.empty() ? std::optional<std::string_view>(named.key) : std::nullopt;
+  auto& op = pairing.on_complete(event.line(), named.client, named.kind, key, completions[type]);
+  if (type == ok && op.kind == operation_kind::get)
+    op.result = named.value;
+  else if (type == ok && (op.value != named.value || op.expected != named.expected))
+    event.reject(fmt::format("{} does not match the invocation in line {}",
+                             quote(op.value != named.value ? named.value : named.expected, 40), op.line));
 }
 
 } // namespace
 
 operations read_edn(std::string_view text) {
+  edn_reader input(text, 1);
+  const auto closer = input.open_sequence();
   line_pairing pairing;
-  for_each_line(text, [&](std::string_view content, std::size_t line_number) {
-    const edn_line line(content, line_number);
-    const auto type = line.one_of(":type", types);
-    const auto kind = kinds[line.one_of(":f", functions)];
-    if (type == invoke)
-      on_invoke(line, line_number, kind, pairing);
-    else
-      on_complete(line, line_number, kind, completions[type], pairing);
-  });
+  while (closer ? !input.at(*closer) : !input.at_end())
+    add_event(edn_event(input), pairing);
+  if (closer)
+    input.expect(*closer);
+  input.expect_end();
   return pairing.take();
 }
 

@@ -10,8 +10,6 @@ namespace {
 
 constexpr std::string_view logger = "jepsen.util - ";
 constexpr std::string_view spaces = " \t";
-/// Jepsen register logs have no key.
-constexpr std::string_view register_name = "register";
 constexpr std::string_view timed_out = ":timed-out";
 
 std::string_view take_token(std::string_view& rest) {
@@ -45,7 +43,11 @@ class jepsen_line {
     process = take_token(rest);
     type = take_token(rest);
     function = take_token(rest);
-    value = trimmed(rest);
+    rest = trimmed(rest);
+    value = trimmed(rest.substr(0, type == ":fail" ? rest.find_first_of(":\"") : rest.npos));
+    if (const auto bracket = value.find(']'); type == ":fail" && bracket != value.npos)
+      value = value.substr(0, bracket + 1);
+    failure_reason = trimmed(rest.substr(value.size()));
   }
 
   [[noreturn]] void reject(const std::string& reason) const { throw read_error(line_number_, reason); }
@@ -87,6 +89,7 @@ class jepsen_line {
   std::string_view type;
   std::string_view function;
   std::string_view value;
+  std::string_view failure_reason; ///< what a `:fail` has besides its value
 
  private:
   std::size_t line_number_;
@@ -101,15 +104,15 @@ operation parse_invocation(const jepsen_line& line) {
   return op;
 }
 
-/// For a cas, `:fail` means that the comparison failed, which is an observation. A write that timed out is
-/// indeterminate. Other failures had no effect.
+/// For a cas, `:fail` without a reason means that the comparison failed, which is an observation. A write
+/// that timed out is indeterminate. Other failures had no effect.
 completion failure_completion(const jepsen_line& line) {
   const auto kind = line.kind();
   if (kind == operation_kind::get)
     return completion::refused;
-  if (line.value == timed_out)
+  if (line.failure_reason == timed_out)
     return completion::unknown;
-  return kind == operation_kind::cas ? completion::ok : completion::refused;
+  return kind == operation_kind::cas && line.failure_reason.empty() ? completion::ok : completion::refused;
 }
 
 void on_complete(const jepsen_line& line, std::size_t line_number, completion completion_type,

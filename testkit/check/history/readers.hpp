@@ -7,6 +7,9 @@
 
 namespace troupe::history {
 
+/// The key of a register that has no name in its history.
+inline constexpr std::string_view register_name = "register";
+
 operations read_troupe(std::string_view text);
 operations read_jepsen(std::string_view text);
 operations read_edn(std::string_view text);
@@ -28,14 +31,15 @@ void for_each_line(std::string_view text, ReadLine read_line) {
   }
 }
 
-/// Pairs each invocation with its completion. Line numbers serve as timestamps.
+/// Pairs each invocation with its completion. Line numbers serve as timestamps, except that each event is
+/// later than the one before it.
 class line_pairing {
  public:
   /// Throws read_error if the process already has a pending operation.
   void on_invoke(std::size_t line, operation op);
-  /// Throws read_error unless the process has a pending operation with this kind and key.
+  /// Throws read_error unless the process has a pending operation with this kind and, if given, this key.
   operation& on_complete(std::size_t line, const std::string& process, operation_kind kind,
-                         std::string_view key, completion completion_type);
+                         std::optional<std::string_view> key, completion completion_type);
   operations take() { return std::move(history_); }
 
  private:
@@ -44,6 +48,11 @@ class line_pairing {
     bool indeterminate = false; ///< completed with :info, so it stays pending
   };
 
+  std::int64_t next_time(std::size_t line) {
+    return time_ = std::max(time_ + 1, static_cast<std::int64_t>(line));
+  }
+
+  std::int64_t time_ = 0;
   operations history_;
   std::map<std::string, pending_operation, std::less<>> pending_;
 };

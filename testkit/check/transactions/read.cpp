@@ -24,11 +24,9 @@ struct event {
 };
 
 event parse(std::string_view text, std::size_t line) {
-  constexpr std::string_view tag = "#jepsen.history.Op";
-  if (text.starts_with(tag))
-    text.remove_prefix(tag.size());
   event parsed{.line = line};
   edn_reader reader(text, line);
+  reader.skip_tag();
   reader.expect('{');
   while (!reader.at('}')) {
     const auto field = reader.skip();
@@ -187,7 +185,8 @@ bool is_list_append(std::string_view text) {
     try {
       const auto parsed = parse(line, number);
       decided = parsed.is_client_event();
-      has_transaction = decided && parsed.value.starts_with('[');
+      has_transaction = decided && parsed.value.starts_with('[') && parsed.function != ":read" &&
+                        parsed.function != ":write" && parsed.function != ":cas";
     } catch (const read_error&) {
       decided = true;
     }
