@@ -30,8 +30,10 @@ jobs:
           - TROUPE_JOBS=1 scripts/survival --node-size 1280 'ulimit/*'
           - scripts/job-queues --rate 25 sidekiq celery rq bullmq
           - scripts/upgrade
-          - scripts/replay-languages
           - scripts/bench speed --rounds 1 --seconds 0.2
           - scripts/package
     uses: ./.github/workflows/run.yml
     with: {command: "${{ matrix.command }}"}
+  languages: # Debian 12's Go is too old
+    uses: ./.github/workflows/run.yml
+    with: {command: scripts/replay-languages, debian: "13"}

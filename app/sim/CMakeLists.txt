@@ -3,35 +3,35 @@ find_package(Threads REQUIRED)
 
 # Shared with the tests.
 troupe_library(troupe_child_process
-  SOURCES child_process.cpp udp_socket.cpp watchdog.cpp
+  SOURCES system/child_process.cpp system/udp_socket.cpp system/watchdog.cpp
   PUBLIC troupe_protocol)
 
 add_subdirectory(processes)
 
 troupe_library(troupe_sim_program PRECOMPILE caf
   SOURCES
-    chaos.cpp
-    chaos_report.cpp
-    distribution.cpp
-    failure_report.cpp
-    json_report.cpp
-    message_fields.cpp
+    commands/chaos.cpp
+    commands/process_session.cpp
+    commands/runner.cpp
+    commands/scenario_command.cpp
     options.cpp
-    output_files.cpp
-    process_run.cpp
-    process_session.cpp
-    process_trials.cpp
     program.cpp
-    run_printers.cpp
-    run_recording.cpp
-    run_result.cpp
-    run_tracer.cpp
-    runner.cpp
-    scenario_command.cpp
-    stop_signal.cpp
-    summary.cpp
-    terminal.cpp
-    virtual_run.cpp
+    reports/chaos_report.cpp
+    reports/distribution.cpp
+    reports/failure_report.cpp
+    reports/json_report.cpp
+    reports/output_files.cpp
+    reports/run_printers.cpp
+    reports/summary.cpp
+    reports/terminal.cpp
+    runs/actor_run.cpp
+    runs/message_fields.cpp
+    runs/process_run.cpp
+    runs/process_trials.cpp
+    runs/run_recording.cpp
+    runs/run_result.cpp
+    runs/run_tracer.cpp
+    system/stop_signal.cpp
   PUBLIC troupe_testkit troupe_command_line
   PRIVATE troupe_processes troupe_rapidjson troupe_scenarios troupe_web Threads::Threads)
 troupe_program(sim)

@@ -126,7 +126,7 @@ void complete_replica_options(const CLI::App& app, options& opts) {
   if (!opts.shrink && app.count("--shrink-time") > 0)
     throw usage_error("--shrink-time requires --shrink");
   const fs::path replica = is_default ? default_replica() : fs::path(opts.replica_argument);
-  opts.replica = opts.mode == run_mode::virtual_time ? replica.string() : check_executable(replica);
+  opts.replica = opts.mode == run_mode::actors ? replica.string() : check_executable(replica);
   if (opts.mode == run_mode::virtual_processes && app.count("--jobs") == 0)
     opts.jobs = usable_cores();
   const bool has_unix_sockets = opts.transport == "stream" || opts.transport == "seqpacket";

@@ -2,7 +2,7 @@
 
 #include "actors/json/transport.hpp"
 #include "app/command_line.hpp"
-#include "app/sim/run_result.hpp"
+#include "app/sim/runs/run_result.hpp"
 
 #include <array>
 #include <chrono>
@@ -26,7 +26,7 @@ course::scenario load_scenario(const std::string& name_or_path, std::string_view
 
 struct options {
   std::vector<std::string> scenarios; ///< built-in names and paths, with `all` expanded
-  run_mode mode = run_mode::virtual_time;
+  run_mode mode = run_mode::actors;
   std::string transport{transport_names[0]};
   std::string replica;          ///< absolute path of the executable
   std::string replica_argument; ///< as given with --replica; empty for troupe-replica

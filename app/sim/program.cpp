@@ -1,9 +1,9 @@
 #include "app/sim/program.hpp"
 
-#include "app/sim/chaos.hpp"
+#include "app/sim/commands/chaos.hpp"
+#include "app/sim/commands/runner.hpp"
+#include "app/sim/commands/scenario_command.hpp"
 #include "app/sim/options.hpp"
-#include "app/sim/runner.hpp"
-#include "app/sim/scenario_command.hpp"
 
 namespace troupe::sim {
 

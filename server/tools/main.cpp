@@ -2,7 +2,7 @@
 // troupe-trace are built without it, and share their subcommands with this program.
 
 #include "app/check/command.hpp"
-#include "app/sim/chaos.hpp"
+#include "app/sim/commands/chaos.hpp"
 #include "app/trace/command.hpp"
 #include "server/actors/traced_payload.hpp"
 #include "server/sim/server_chaos.hpp"

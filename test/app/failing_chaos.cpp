@@ -2,7 +2,7 @@
 // the message size limit.
 
 #include "app/command_line.hpp"
-#include "app/sim/chaos.hpp"
+#include "app/sim/commands/chaos.hpp"
 
 namespace {
 

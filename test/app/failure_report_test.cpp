@@ -39,6 +39,39 @@ process_result run_printed(const temp_directory& dir, const std::string& command
 
 } // namespace
 
+TEST_CASE("on virtual time, retries are as many as in the course, and reach a new leader together") {
+  const temp_directory dir;
+  const auto scenario =
+      dir.write("six.json", R"({"start_wait": 1, "lifetime": 0.1, "replicas": 3, "requests": 6, "mix": 0})");
+  const auto result = simulate(
+      dir, {"--seed", "1", "--verbose", "--replica", link(dir, "minimal.py", "hesitates"), scenario});
+  CHECK(result.run()["failures"].GetInt() > 5'000);
+  std::vector<double> times;
+  for (auto at = result.err.find("put at "); at != std::string::npos; at = result.err.find("put at ", at + 1))
+    times.push_back(std::stod(result.err.substr(at + 7, 20)));
+  REQUIRE(times.size() == 6);
+  CHECK(times.back() - times.front() < 0.003);
+}
+
+TEST_CASE("the message above a long stack is shown") {
+  const temp_directory dir;
+  CHECK(contains(simulate(dir, {"--replica", link(dir, "minimal.py", "throws"), "simple-1"}).out,
+                 "Error: no such module"));
+}
+
+TEST_CASE("an interrupted run says what has happened so far") {
+  const temp_directory dir;
+  const auto scenario =
+      dir.write("long.json",
+                R"({"lifetime": 3000, "replicas": 3, "requests": 100000, "mix": 0, "max_packets": 1000000})");
+  simulator run(dir, {"--verbose", "--replica", link(dir, "minimal.py", "hesitates"), scenario});
+  REQUIRE(eventually([&] { return contains(run.err(), "put at 6"); }));
+  run.signal(SIGINT);
+  CHECK(run.wait() == 130);
+  CHECK(contains(run.err(), "requests were answered"));
+  CHECK(contains(run.err(), " copy\n  the last was {"));
+}
+
 TEST_CASE("a failed virtual run is explained, and its printed command gives the same trace") {
   const temp_directory dir;
   const auto first = simulate(dir, {"--seed", "1", "--replica", link(dir, "minimal.py", "forgets"),

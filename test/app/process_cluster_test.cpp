@@ -93,6 +93,26 @@ TEST_CASE_FIXTURE(fixture, "a replica process answers, pauses, dies and restarts
   std::filesystem::current_path(working_directory);
 }
 
+TEST_CASE_FIXTURE(fixture, "clocks, files, sockets, threads and child processes behave as on Linux") {
+  probe_cluster native(guard, {.virtual_time = false, .directory = dir.path()});
+  native.ask("prepare_oracle");
+  const auto files = native.ask("describe_tree");
+  const auto results_of = [](probe_cluster& cluster) {
+    std::vector results{cluster.ask("compare")};
+    while (results.back() != "done" && !results.back().empty())
+      results.push_back(cluster.next());
+    REQUIRE_MESSAGE(results.back() == "done", cluster.output);
+    return results;
+  };
+  probe_cluster simulated(guard, {.directory = dir.path()});
+  const auto actual = results_of(simulated);
+  CHECK_MESSAGE((native.ask("describe_tree") == files), "a real file has changed");
+  const auto expected = results_of(native);
+  REQUIRE(actual.size() == expected.size());
+  for (std::size_t i = 0; i < actual.size(); ++i)
+    CHECK(actual[i] == expected[i]);
+}
+
 TEST_CASE_FIXTURE(fixture, "every way in which Python waits or spins takes its time on the virtual clock") {
   check_each_takes_a_second({}, {"wait_sleep", "wait_select", "wait_selectors", "wait_socket_timeout",
                                  "wait_queue", "wait_timer_thread", "wait_join", "wait_alarm",
@@ -168,6 +188,16 @@ TEST_CASE_FIXTURE(fixture, "printing and logging do not change a run on virtual 
   CHECK(verbose.messages == quiet.messages);
   CHECK(verbose.output_times.size() == 10);
   CHECK(std::set(verbose.output_times.begin(), verbose.output_times.end()).size() == 5);
+}
+
+TEST_CASE_FIXTURE(fixture, "a print with a time stamp does not change the run of a C program") {
+  probe_cluster quiet(guard, {.program = C_PROBE, .transport = standard_io});
+  probe_cluster verbose(guard, {.program = C_PROBE, .transport = standard_io, .setting = "PROBE_VERBOSE=1"});
+  for (auto* cluster : {&quiet, &verbose})
+    for (const auto* command : {"wait_mutex", "wait_timerfd", "random_numbers"})
+      cluster->ask(command);
+  CHECK(verbose.messages == quiet.messages);
+  CHECK(verbose.output_times.size() == 3);
 }
 
 TEST_CASE_FIXTURE(fixture, "on virtual time, a line that C prints is reported at once") {
@@ -258,6 +288,14 @@ TEST_CASE_FIXTURE(fixture, "virtual time passes while a replica sends without wa
   CHECK(cluster->now() - start > 10ms);
 }
 
+TEST_CASE_FIXTURE(fixture, "a replica's clock is never further ahead than a message takes") {
+  constexpr auto min_latency = 75us; // of the cost model and the cluster together
+  probe_cluster cluster(guard, {});
+  auto stamp = cluster.ask("send_times");
+  for (const auto start = cluster->now(); stamp != "None"; stamp = cluster.next())
+    REQUIRE(duration(std::stoll(stamp)) < cluster->now() - start + min_latency);
+}
+
 TEST_CASE_FIXTURE(fixture, "a message takes no more virtual time if it is written in pieces") {
   CHECK(probe_cluster(guard, {.transport = standard_io}).time("send_in_pieces") < 0.0001);
 }
@@ -278,14 +316,18 @@ TEST_CASE_FIXTURE(fixture, "a program that bypasses the preloaded library needs 
   using namespace std::string_literals;
   const auto elf = ELFMAG "\2"s + std::string(100, '\0');
   const auto go = write_program(dir, "raft", elf + "\4\0\0\0Go\0\0"s);
-  CHECK(refusal({.program = go}) == "raft is a Go program, which bypasses the C library");
-  CHECK(refusal({.program = script(go + "; exit")}) == "raft is a Go program, which bypasses the C library");
+  CHECK(refusal({.program = go}).starts_with("raft is a Go program, and those replay only on x86-64"));
+  CHECK(refusal({.program = script(go + "; exit")}) == refusal({.program = go}));
   CHECK(contains(refusal({.program = script(write_program(dir, "static", elf))}),
                  "static is linked statically"));
   CHECK(contains(refusal({.program = script("unset LD_PRELOAD; " + python_probe)}), "LD_PRELOAD"));
 }
 
 TEST_CASE_FIXTURE(fixture, "a replica that does what virtual time does not cover needs real time") {
+  dir.write("old", "");
+  CHECK(contains(refusal({.directory = dir.path()}, "change_removed_file"), "attributes"));
+  CHECK(contains(refusal({}, "trace_itself"), "debugger"));
+  CHECK(contains(refusal({}, "stop_child"), "stops one of its processes"));
   CHECK(contains(refusal({}, "use_tcp"), "TCP"));
   CHECK(contains(refusal({}, "overwrite_shared_memory"), "overwrites the memory"));
   CHECK(contains(refusal({}, "send_elsewhere"), "an address other than the simulator's"));

@@ -3,7 +3,7 @@
 // are interleaved.
 
 #include "actors/trace/recorder.hpp"
-#include "app/sim/virtual_run.hpp"
+#include "app/sim/runs/actor_run.hpp"
 #include "test/bench/program.hpp"
 #include "test/bench/statistics.hpp"
 #include "test/support/replica_processes.hpp"
@@ -51,7 +51,7 @@ void run_crash_scenario(trace::recorder* recorder) {
   static const auto scenario =
       std::make_shared<const troupe::course::scenario>(course::load_scenario("crash-4"));
   for (std::uint64_t seed = 1; seed <= 5; ++seed)
-    sim::run_virtual({scenario, sim::run_mode::virtual_time, seed}, null_observer, recorder);
+    sim::run_actors({scenario, sim::run_mode::actors, seed}, null_observer, recorder);
 }
 
 void run_puts(trace::recorder* recorder) {

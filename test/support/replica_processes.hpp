@@ -2,8 +2,8 @@
 // Runs replicas as child processes. This process acts as their network and their clients.
 
 #include "actors/json/simulator_codec.hpp"
-#include "app/sim/child_process.hpp"
-#include "app/sim/udp_socket.hpp"
+#include "app/sim/system/child_process.hpp"
+#include "app/sim/system/udp_socket.hpp"
 
 #include <functional>
 #include <map>

@@ -15,9 +15,6 @@ constexpr std::uint64_t client_stream = 1;
 constexpr std::uint64_t network_stream = 2;
 constexpr std::uint64_t event_stream = 3;
 
-/// The delay that each further attempt adds to a redirect loop, and its limit.
-constexpr duration redirect_loop_step = std::chrono::microseconds(100);
-constexpr duration max_redirect_loop_delay = std::chrono::milliseconds(20);
 /// The messages that wait for a paused replica, about as many as a socket buffer holds.
 constexpr std::size_t max_held_messages = 100;
 
@@ -116,10 +113,10 @@ void simulation::send(std::optional<outgoing_request> request, instant now, acti
   if (auto* to = find(request->to); to && !to->paused)
     to->first_ignored = std::min(to->first_ignored, now);
   deliver message{request->to, std::move(request->bytes), request->from, now};
-  if (!options_.slows_redirect_loops || request->retries <= clients::redirect_loop_retries)
+  if (request->retries == 0 || options_.retry_cost == duration::zero())
     return deliver_now(std::move(message), now, actions);
-  const auto excess = static_cast<duration::rep>(request->retries - clients::redirect_loop_retries);
-  delayed_.emplace(now + std::min(redirect_loop_step * excess, max_redirect_loop_delay), std::move(message));
+  busy_until_ = std::max(busy_until_, now) + options_.retry_cost;
+  deliver_at(busy_until_, std::move(message), now, actions);
 }
 
 instant simulation::end_time() const {
@@ -282,6 +279,7 @@ void simulation::consume(const deliver& message, std::string_view outcome) const
 }
 
 void simulation::deliver_at(instant arrival, deliver message, instant now, action_list& actions) {
+  arrival = std::max(arrival, busy_until_);
   // A message that is due must not overtake a delayed one that is due too.
   if (arrival > now || (!delayed_.empty() && delayed_.begin()->first <= now))
     delayed_.emplace(arrival, std::move(message));

@@ -65,9 +65,10 @@ struct simulation_options {
   /// Gives each request and event its own random choices, so that `as_replayed` can repeat the run. A
   /// scenario with a workload always has them.
   bool is_replayable = false;
-  /// Delays the attempts of a request that is caught in a redirect loop. On virtual time, the loop would
-  /// otherwise take far longer to simulate than to run.
-  bool slows_redirect_loops = false;
+  /// How long the simulator is busy with a `fail` or a `redirect`, and the retry that follows. Further
+  /// retries and the messages between replicas wait their turn, as in the course's single thread. Only
+  /// virtual time needs this.
+  duration retry_cost{0};
   /// Is called for each message that needs no delivery: a reply to a client, with the outcome "sent", or a
   /// dropped message. See trace::network_event::outcome.
   std::function<void(const deliver& message, std::string_view outcome)> on_consumed = {};
@@ -214,6 +215,7 @@ class simulation {
   std::uint64_t attempts_sent_ = 0; ///< requests, with their retries
   std::size_t events_done_ = 0;
   instant last_wakeup_;
+  instant busy_until_{}; ///< see `retry_cost`
   bool is_healed_ = false;
   bool finished_ = false;
 };

@@ -4,8 +4,8 @@
 set(preload_library /dev/null)
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "^(x86_64|aarch64)$")
   add_library(troupe_preload MODULE
-    preload/clocks.cpp preload/descriptors.cpp preload/entry.cpp preload/files.cpp preload/machine.cpp
-    preload/scheduler.cpp preload/sockets.cpp preload/tasks.cpp)
+    preload/clocks.cpp preload/descriptors.cpp preload/entry.cpp preload/files.cpp preload/go.cpp
+    preload/machine.cpp preload/paths.cpp preload/scheduler.cpp preload/sockets.cpp preload/tasks.cpp)
   target_compile_options(troupe_preload PRIVATE
     $<FILTER:$<TARGET_PROPERTY:troupe_options,INTERFACE_COMPILE_OPTIONS>,INCLUDE,^-W>
     -O2 -fvisibility=hidden -fno-exceptions -fno-rtti -fno-sanitize=all -fno-stack-protector -fno-lto
@@ -23,10 +23,10 @@ troupe_library(troupe_processes
   SOURCES
     process_cluster.cpp
     program_check.cpp
-    real_cluster.cpp
+    real_time_cluster.cpp
     replica_socket.cpp
-    virtual_cluster.cpp
-    virtual_link.cpp
+    virtual_time_cluster.cpp
+    replica_inbox.cpp
     virtual_process.cpp
     ${CMAKE_CURRENT_BINARY_DIR}/preload_library.cpp
   PUBLIC troupe_child_process troupe_course

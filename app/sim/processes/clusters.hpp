@@ -25,7 +25,8 @@ std::vector<std::vector<std::string>> id_arguments(const process_config& config)
 /// process group and outlive the run. Async-signal-safe. Has no effect on a system without seccomp.
 void keep_descendants_in_group();
 
-std::unique_ptr<process_cluster> start_virtual_cluster(process_config config, process_listener& listener);
-std::unique_ptr<process_cluster> start_real_cluster(process_config config, process_listener& listener);
+std::unique_ptr<process_cluster> start_virtual_time_cluster(process_config config,
+                                                            process_listener& listener);
+std::unique_ptr<process_cluster> start_real_time_cluster(process_config config, process_listener& listener);
 
 } // namespace troupe::sim

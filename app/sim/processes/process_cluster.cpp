@@ -44,8 +44,8 @@ std::unique_ptr<process_cluster> process_cluster::start(process_config config, p
   if (!config.environment)
     config.environment = [](replica_id) { return std::vector<std::string>(); };
   if (config.virtual_time)
-    return start_virtual_cluster(std::move(config), listener);
-  return start_real_cluster(std::move(config), listener);
+    return start_virtual_time_cluster(std::move(config), listener);
+  return start_real_time_cluster(std::move(config), listener);
 }
 
 } // namespace troupe::sim

@@ -2,8 +2,8 @@
 // The replica processes of one run, on real or on virtual time. This layer moves bytes and signals, and knows
 // nothing about the messages.
 
-#include "app/sim/child_process.hpp"
-#include "app/sim/watchdog.hpp"
+#include "app/sim/system/child_process.hpp"
+#include "app/sim/system/watchdog.hpp"
 #include "protocol/types.hpp"
 #include "testkit/course/run_log.hpp"
 

@@ -59,24 +59,59 @@ bool is_sanitized(std::ifstream& file, const Elf64_Ehdr& elf) {
   return false;
 }
 
-/// What is wrong with a binary, as a predicate; empty if nothing is.
-std::string_view obstacle_in(std::ifstream& file, std::string_view start) {
-  if (start.find("\4\0\0\0Go\0\0"sv) != start.npos) // the note with the build id
-    return "is a Go program, which bypasses the C library";
+/// The version and the settings with which Go has built the program; empty if it is not a Go program.
+std::string go_build_info(std::ifstream& file, const Elf64_Ehdr& elf) {
+  constexpr auto magic = "\xff Go buildinf:"sv;
+  for (std::size_t i = 0; i < elf.e_shnum; ++i)
+    if (const auto section = header_at<Elf64_Shdr>(file, elf.e_shoff + i * sizeof(Elf64_Shdr));
+        section.sh_type == SHT_PROGBITS && section.sh_size >= magic.size() &&
+        read_at(file, section.sh_offset, magic.size()) == magic)
+      return read_at(file, section.sh_offset, std::min(section.sh_size, max_symbol_name_bytes));
+  return {};
+}
+
+/// What keeps a Go program from replaying, as a predicate; empty if nothing does.
+std::string_view obstacle_in_go(const Elf64_Ehdr& elf, const std::string& build_info) {
+  constexpr int first_minor_version = 22;
+  constexpr auto version_prefix = "go1."sv;
+  if (elf.e_machine != EM_X86_64)
+    return "is a Go program, and those replay only on x86-64";
+  if (const auto version = build_info.find(version_prefix);
+      version == build_info.npos ||
+      std::strtol(&build_info[version + version_prefix.size()], nullptr, 10) < first_minor_version)
+    return "is not built with Go 1.22 or later, and earlier versions take random numbers from the "
+           "processor's clock";
+  if (build_info.find("path\tcmd/go\n") != build_info.npos)
+    return "is Go's build tool; run `go build` first, and start the program that it makes";
+  return build_info.find("-race=true") != build_info.npos ? "is built with Go's race detector" : "";
+}
+
+/// @param start  the first bytes of the file
+preload::program_kind classify_binary(const std::filesystem::path& path, std::ifstream& file,
+                                      std::string_view start) {
+  const auto refuse_if = [&](bool condition, std::string_view predicate) {
+    if (condition)
+      throw needs_real_time(fmt::format("{} {}", printable(path.filename().string()), predicate));
+  };
   const auto elf = header_at<Elf64_Ehdr>(file, 0);
-  if (elf.e_ident[EI_CLASS] != ELFCLASS64)
-    return "is a 32-bit program";
+  refuse_if(elf.e_ident[EI_CLASS] != ELFCLASS64, "is a 32-bit program");
   const auto loader = loader_of(file, elf);
-  if (loader.empty())
-    return "is linked statically, so it cannot load the library that provides virtual time";
-  if (loader.find("musl") != loader.npos)
-    return "uses musl instead of the GNU C library";
-  return is_sanitized(file, elf) ? "is built with a sanitizer, which bypasses the C library" : "";
+  refuse_if(loader.find("musl") != loader.npos, "uses musl instead of the GNU C library");
+  const auto build_info = go_build_info(file, elf);
+  const bool is_go =
+      !build_info.empty() || start.find("\4\0\0\0Go\0\0"sv) != start.npos; // the note with the build id
+  const auto obstacle = is_go ? obstacle_in_go(elf, build_info) : "";
+  refuse_if(!obstacle.empty(), obstacle);
+  refuse_if(is_sanitized(file, elf), "is built with a sanitizer, which bypasses the C library");
+  refuse_if(loader.empty() && !(is_go && elf.e_type == ET_EXEC),
+            "is linked statically, so it cannot load the library that provides virtual time");
+  using enum preload::program_kind;
+  return !is_go ? ordinary : loader.empty() ? static_go : dynamic_go;
 }
 
 } // namespace
 
-void require_interceptable(const std::filesystem::path& program) {
+preload::program_kind classify_program(const std::filesystem::path& program) {
   constexpr int max_interpreters = 4; // as in the kernel
   auto path = program;
   std::error_code ignored;
@@ -85,15 +120,19 @@ void require_interceptable(const std::filesystem::path& program) {
     const auto start = read_at(file, 0, header_bytes);
     // The dynamic loader looks like a static program. The tarball's programs start through links to it.
     const auto real_name = std::filesystem::canonical(path, ignored).filename().string();
-    if (start.starts_with(ELFMAG) && !real_name.starts_with("ld-linux"))
-      if (const auto obstacle = obstacle_in(file, start); !obstacle.empty())
-        throw needs_real_time(fmt::format("{} {}", printable(path.filename().string()), obstacle));
+    if (start.starts_with(ELFMAG) && !real_name.starts_with("ld-linux")) {
+      const auto kind = classify_binary(path, file, start);
+      if (kind == preload::program_kind::static_go && depth > 0)
+        throw needs_real_time("the interpreter of its script is linked statically");
+      return kind;
+    }
     if (!start.starts_with("#!"))
-      return;
+      break;
     std::string interpreter;
     std::istringstream(start.substr(2)) >> interpreter;
     path = interpreter;
   }
+  return preload::program_kind::ordinary;
 }
 
 } // namespace troupe::sim

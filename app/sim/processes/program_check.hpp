@@ -1,11 +1,13 @@
 #pragma once
 
+#include "app/sim/processes/preload/shared_state.hpp"
+
 #include <filesystem>
 
 namespace troupe::sim {
 
-/// Throws needs_real_time if the file is a program whose system calls the preloaded library cannot intercept,
-/// or a script with such an interpreter.
-void require_interceptable(const std::filesystem::path& program);
+/// Finds out how the preloaded library can intercept the system calls of a program, or of a script's
+/// interpreter. Throws needs_real_time if it cannot.
+preload::program_kind classify_program(const std::filesystem::path& program);
 
 } // namespace troupe::sim

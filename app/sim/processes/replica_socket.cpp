@@ -1,7 +1,7 @@
 #include "app/sim/processes/replica_socket.hpp"
 
-#include "app/sim/file_descriptor.hpp"
-#include "app/sim/udp_socket.hpp"
+#include "app/sim/system/file_descriptor.hpp"
+#include "app/sim/system/udp_socket.hpp"
 
 #include <algorithm>
 #include <array>

@@ -1,8 +1,8 @@
 #include "app/sim/processes/virtual_process.hpp"
 
-#include "app/sim/parallel.hpp"
 #include "app/sim/processes/clusters.hpp"
 #include "app/sim/processes/program_check.hpp"
+#include "app/sim/system/parallel.hpp"
 
 #include <csignal>
 #include <cstddef>
@@ -37,6 +37,12 @@ constexpr int max_times_asleep = 100;
 /// A wrapper script may compile the replica first, and a slow file system may hold up its imports.
 constexpr int start_up_allowance = 10;
 constexpr std::size_t max_output_per_stretch = 16 << 20;
+
+constexpr std::array runtime_settings{
+    // The idle threads of numerical libraries, such as NumPy's, spin on the processor's own clock.
+    "OPENBLAS_NUM_THREADS=1", "OMP_NUM_THREADS=1", "MKL_NUM_THREADS=1",
+    // Go runs one goroutine at a time, and collects garbage so late that a print rarely moves a collection.
+    "GOMAXPROCS=1", "GODEBUG=asyncpreemptoff=1", "GOGC=off", "GOMEMLIMIT=256MiB"};
 
 struct task_status {
   char state = 'X'; ///< as in `ps`; X if there is no such task
@@ -133,8 +139,8 @@ virtual_process::virtual_process(const launch& setup, random_source& rng)
   if (address == MAP_FAILED)
     throw std::system_error(errno, std::generic_category(), "shared memory");
   state_.reset(static_cast<preload::shared_state*>(address));
-  state_->socket_type = setup.link.socket_type();
-  state_->address = setup.link.address();
+  state_->socket_type = setup.inbox.socket_type();
+  state_->address = setup.inbox.address();
   store(state_->replica_name, to_string(setup.id));
   store(state_->overlay_path, setup.overlay.string());
   store(state_->library_path, path_for_children(library_file()));
@@ -155,9 +161,13 @@ void virtual_process::spawn(const launch& setup) {
   // latency.
   if (config_.transport != process_transport::standard_io)
     environment.emplace_back("PYTHONUNBUFFERED=1");
-  child_.emplace(setup.command, config_.guard, environment,
-                 child_options{.input = setup.link.child_input(), .prepare = prepare_child});
-  state_->standard_input = identity_of(setup.link.child_input());
+  environment.insert(environment.end(), runtime_settings.begin(), runtime_settings.end());
+  auto command = setup.command;
+  if (classify_program(command.front()) != preload::program_kind::ordinary) // the library must start it
+    command.insert(command.begin(), {"/bin/sh", "-c", R"(exec "$0" "$@")"});
+  child_.emplace(command, config_.guard, environment,
+                 child_options{.input = setup.inbox.child_input(), .prepare = prepare_child});
+  state_->standard_input = identity_of(setup.inbox.child_input());
   state_->standard_output = identity_of(child_->pipes()[0]);
   state_->standard_error = identity_of(child_->pipes()[1]);
   state_->slots[0].process = state_->slots[0].thread = {child_->id(), state_->last_virtual_id};
@@ -185,7 +195,7 @@ void virtual_process::terminate() {
 }
 
 virtual_process::outcome virtual_process::run_turn(instant now, const record_sink& sink) {
-  state_->now = now.since_start.count();
+  state_->turn_start = state_->now = now.since_start.count();
   state_->switches = 0;
   state_->sends = 0;
   if (std::exchange(has_input_, false))
@@ -241,7 +251,7 @@ std::optional<virtual_process::outcome> virtual_process::await_turn() {
     // The first message is still in the outbox if the replica has never waited.
     const int allowance = has_started_ || state_->sends > 0 ? 1 : start_up_allowance;
     const bool is_asleep =
-        (status.state == 'S' || status.state == 'T') && (state_->is_running || state_->is_loading);
+        status.state == 'T' || (status.state == 'S' && (state_->is_running || state_->is_loading));
     if (is_asleep && ++stretch.times_asleep > max_times_asleep * allowance) {
       require_library_loaded();
       throw needs_real_time("it blocks in a system call that virtual time does not cover");
@@ -264,10 +274,38 @@ void virtual_process::require_library_loaded() const {
     throw needs_real_time("it starts a program that does not load the library that provides virtual time");
 }
 
+/// Makes the Go program print its stacks and exit. Returns " in FUNCTION (FILE:LINE)" for the running
+/// goroutine, or nothing.
+std::string virtual_process::locate_goroutine() {
+  state_->is_released = true;
+  syscall(SYS_tgkill, state_->go_process, state_->current_thread().thread.real, SIGQUIT);
+  std::vector<std::string> lines;
+  for (int i = 0; i < max_times_asleep && !has_ended(state_->go_process); ++i)
+    std::this_thread::sleep_for(watch_interval);
+  child_->read_output([&](output_stream, const std::string& line) { lines.push_back(line); });
+  // Each frame has two lines: "main.run(0x1)" and "/path/main.go:12 +0x2a".
+  const auto heading =
+      std::ranges::find_if(lines, [](const auto& line) { return line.find(" [running") != line.npos; });
+  for (auto frame = heading; lines.end() - frame > 2 && frame[2].find(".go:") != std::string::npos;
+       frame += 2) {
+    const auto& function = frame[1];
+    const auto place = frame[2].substr(frame[2].rfind('/') + 1);
+    if (!function.starts_with("runtime.") && !function.starts_with("sync") &&
+        !function.starts_with("internal/"))
+      return fmt::format(" in {} ({})", function.substr(0, function.rfind('(')),
+                         place.substr(0, place.find(' ')));
+  }
+  return {};
+}
+
 /// On real time, another thread or a signal could end the loop.
 virtual_process::outcome virtual_process::classify_endless_computation() {
   require_library_loaded();
   const auto process = state_->current_thread().process.real;
+  if (process == state_->go_process)
+    throw needs_real_time(fmt::format(
+        "a goroutine loops{} without waiting or reading the clock, and virtual time cannot interrupt it",
+        locate_goroutine()));
   const auto is_sibling = [&](const auto& thread) { return thread.process.real == process; };
   if (std::ranges::count_if(state_->threads(), is_sibling) > 1 || state_->has_signal_timer)
     throw needs_real_time("one of its threads loops without waiting or reading the clock, and virtual time "
@@ -288,7 +326,7 @@ void virtual_process::read_outbox(const record_sink& sink) {
     if (header.kind == record_kind::unsupported)
       throw needs_real_time(std::string(bytes));
     if (header.kind == record_kind::executes)
-      require_interceptable(bytes);
+      state_->program = classify_program(bytes);
     else
       sink(header, bytes);
   }

@@ -1,9 +1,9 @@
 #pragma once
 // The processes and threads of one replica on virtual time. They run only during `run_turn`.
 
-#include "app/sim/child_process.hpp"
 #include "app/sim/processes/preload/shared_state.hpp"
-#include "app/sim/processes/virtual_link.hpp"
+#include "app/sim/processes/replica_inbox.hpp"
+#include "app/sim/system/child_process.hpp"
 #include "protocol/random_source.hpp"
 
 #include <filesystem>
@@ -24,7 +24,7 @@ class virtual_process {
     const process_config& config;
     replica_id id;
     std::vector<std::string> command;
-    const virtual_link& link;
+    const replica_inbox& inbox;
     std::filesystem::path overlay; ///< receives the files that the replica writes
     duration unix_epoch_offset;
     instant start;
@@ -63,6 +63,7 @@ class virtual_process {
   void spawn(const launch& setup);
   std::optional<outcome> await_turn();
   outcome classify_endless_computation();
+  std::string locate_goroutine();
   void read_outbox(const record_sink& sink);
   void remove_process(pid_t process);
   void require_library_loaded() const;

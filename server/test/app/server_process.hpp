@@ -1,7 +1,7 @@
 #pragma once
 // Runs troupe-server as a process.
 
-#include "app/sim/child_process.hpp"
+#include "app/sim/system/child_process.hpp"
 #include "server/test/redis_client.hpp"
 #include "test/support/process.hpp"
 

@@ -6,6 +6,7 @@ import os
 import socket
 import sys
 import threading
+import time
 
 defect = os.path.basename(sys.argv[0])
 port, me, peers = int(sys.argv[1]), sys.argv[2], sys.argv[3:]
@@ -20,12 +21,20 @@ def send(to, kind, **fields):
     sock.sendto(json.dumps(message).encode(), ("127.0.0.1", port))
 
 
+if defect == "throws":
+    sys.exit("Error: no such module\n" + "\tat Main.run(Main.java:1)\n" * 40)
 send("FFFF", "hello")
+started = time.time()
 while True:
     m = json.loads(sock.recv(65535))
     messages += 1
     if defect == "mute":
         continue
+    if defect == "hesitates" and time.time() < started + 2.5:
+        send(m["src"], "fail", MID=m["MID"])
+        continue
+    if defect == "hesitates" and m["type"] == "put":
+        print("put at", time.time() - started)
     if defect == "forgets" and messages % 60 == 0:
         values.clear()
     if defect == "raises" and me == leader:

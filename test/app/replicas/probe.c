@@ -132,6 +132,8 @@ int main(void) {
   for (char line[100]; fgets(line, sizeof line, stdin);)
     for (size_t i = 0; i < sizeof commands / sizeof *commands; ++i)
       if (strcmp(line, commands[i].line) == 0) {
+        if (getenv("PROBE_VERBOSE"))
+          fprintf(stderr, "%ld %s", (long)time(NULL), line);
         putchar('{');
         commands[i].function();
         puts("}");

@@ -223,6 +223,33 @@ def change_files():
     return list_files()
 
 
+# Linux as the oracle.
+
+
+def load_oracle():
+    sys.dont_write_bytecode = True
+    import oracle
+    oracle.send = send
+    return oracle
+
+
+def prepare_oracle():
+    load_oracle().prepare()
+
+
+def describe_tree():
+    return load_oracle().tree()
+
+
+def compare():
+    """Sends one message for each case of oracle.py."""
+    oracle = load_oracle()
+    for name, case in oracle.cases.items():
+        os.chdir(os.path.join(os.environ["PROBE_DIRECTORY"], name))
+        send((name, oracle.outcome(list, case()), oracle.tree()))
+    return "done"
+
+
 # Misbehaviour.
 
 
@@ -286,6 +313,12 @@ def send_forever():
         send(number)
 
 
+def send_times():
+    start = time.monotonic_ns()
+    for _ in range(60):
+        send(time.monotonic_ns() - start)
+
+
 def send_in_pieces():
     for piece in "{" + "x" * 1000 + "}\n":
         os.write(1, piece.encode())
@@ -295,6 +328,21 @@ def lock_twice():
     files = [open("lock", "w"), open("lock", "w")]
     for file in files:
         fcntl.flock(file, fcntl.LOCK_EX)
+
+
+def change_removed_file():
+    with open("old") as file:
+        os.remove("old")
+        os.fchmod(file.fileno(), 0)
+
+
+def trace_itself():
+    import ctypes
+    ctypes.CDLL(None).ptrace(0, 0, 0, 0)
+
+
+def stop_child():
+    subprocess.run("kill -STOP $$", shell=True)
 
 
 def use_tcp():

@@ -1,7 +1,7 @@
 #include "test/app/trace/export_support.hpp"
 
 #include "actors/trace/recorder.hpp"
-#include "app/sim/virtual_run.hpp"
+#include "app/sim/runs/actor_run.hpp"
 #include "app/trace/export/reorder_buffer.hpp"
 #include "testkit/check/history/from_command.hpp"
 #include "testkit/cluster/chaos/run.hpp"
@@ -23,9 +23,9 @@ traced_run trace_scenario(const std::string& name, std::uint64_t seed) {
   text_sink sink;
   trace::recorder recorder(sink);
   sim::run_observer observer;
-  sim::run_virtual({std::make_shared<const course::scenario>(course::load_scenario(name)),
-                    sim::run_mode::virtual_time, seed},
-                   observer, &recorder);
+  sim::run_actors(
+      {std::make_shared<const course::scenario>(course::load_scenario(name)), sim::run_mode::actors, seed},
+      observer, &recorder);
   return {fmt::format("{}, seed {}", name, seed), sink.text, timeline_of(sink.text)};
 }
 

@@ -3,7 +3,7 @@
 
 #include "actors/trace/reader.hpp"
 #include "actors/trace/recorder.hpp"
-#include "app/sim/run_tracer.hpp"
+#include "app/sim/runs/run_tracer.hpp"
 
 #include <chrono>
 #include <doctest/doctest.h>

@@ -1,8 +1,8 @@
 // Traces of virtual runs are complete and deterministic, and do not affect the run.
 
 #include "actors/trace/recorder.hpp"
-#include "app/sim/chaos_report.hpp"
-#include "app/sim/virtual_run.hpp"
+#include "app/sim/reports/chaos_report.hpp"
+#include "app/sim/runs/actor_run.hpp"
 #include "test/support/recorded_trace.hpp"
 #include "testkit/check/history/witness.hpp"
 #include "testkit/check/trace/invariant_checker.hpp"
@@ -22,9 +22,8 @@ namespace {
 sim::run_result run_virtual_scenario(const course::scenario& config, std::uint64_t seed,
                                      trace::recorder* recorder) {
   sim::run_observer no_output;
-  return sim::run_virtual(
-      {std::make_shared<const course::scenario>(config), sim::run_mode::virtual_time, seed}, no_output,
-      recorder);
+  return sim::run_actors({std::make_shared<const course::scenario>(config), sim::run_mode::actors, seed},
+                         no_output, recorder);
 }
 
 sim::run_result run_virtual_scenario(const char* name, std::uint64_t seed, trace::recorder* recorder) {

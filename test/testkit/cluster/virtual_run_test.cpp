@@ -1,4 +1,4 @@
-#include "app/sim/virtual_run.hpp"
+#include "app/sim/runs/actor_run.hpp"
 
 #include <doctest/doctest.h>
 #include <fmt/format.h>
@@ -12,8 +12,7 @@ namespace {
 
 run_result run_with_seed(const course::scenario& config, std::uint64_t seed) {
   run_observer no_output;
-  return run_virtual({std::make_shared<const course::scenario>(config), run_mode::virtual_time, seed},
-                     no_output);
+  return run_actors({std::make_shared<const course::scenario>(config), run_mode::actors, seed}, no_output);
 }
 
 std::string first_failure(const run_result& result) {

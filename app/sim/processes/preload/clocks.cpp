@@ -6,7 +6,9 @@
 #include <csignal>
 #include <cstring>
 #include <sys/eventfd.h>
+#include <sys/resource.h>
 #include <sys/timerfd.h>
+#include <sys/times.h>
 #include <unistd.h>
 
 namespace troupe::preload {
@@ -18,44 +20,76 @@ constexpr nanoseconds uptime = 1000 * second;
 /// Longer times are cut, so that sums cannot overflow.
 constexpr std::int64_t max_seconds = 4'000'000'000;
 
-/// The clocks of CPU time run like the monotonic clock, as they do in a busy loop.
+/// What starting a program counts for.
+constexpr nanoseconds start_cpu_time = millisecond;
+nanoseconds process_cpu_time = start_cpu_time;
+
+/// The negative ids are those of the CPU time of a given process or thread.
+bool is_cpu_clock(clockid_t clock) {
+  return clock < 0 || clock == CLOCK_PROCESS_CPUTIME_ID || clock == CLOCK_THREAD_CPUTIME_ID;
+}
+
 nanoseconds offset_of(clockid_t clock) {
+  if (is_cpu_clock(clock))
+    refuse("it sets a timer on CPU time");
   const bool is_calendar = clock == CLOCK_REALTIME || clock == CLOCK_REALTIME_COARSE || clock == CLOCK_TAI;
   return is_calendar ? shared->unix_epoch_offset : uptime;
 }
 
-long on_clock_gettime(const system_call& call) {
+nanoseconds time_on(clockid_t clock) {
+  if (!is_cpu_clock(clock))
+    return shared->now + offset_of(clock);
+  constexpr clockid_t per_thread = 4; // a flag of the negative ids
+  return clock == CLOCK_THREAD_CPUTIME_ID || (clock < 0 && (clock & per_thread)) ? self().cpu_time
+                                                                                 : process_cpu_time;
+}
+
+/// Reads a clock, and lets time pass if the thread does nothing else.
+nanoseconds paced_time_on(clockid_t clock) {
   if (clock_is_spinning())
     pace_clock();
-  *call.pointer<timespec>(1) = to_timespec(shared->now + offset_of(call.integer(0)));
+  return time_on(clock);
+}
+
+long on_clock_gettime(const system_call&, clockid_t clock, timespec* time) {
+  if (clock > CLOCK_TAI)
+    return -EINVAL;
+  *time = to_timespec(paced_time_on(clock));
   return 0;
 }
 
-/// Enters the signal handler only if time must pass.
-timespec read_clock(clockid_t clock) {
-  if (shared && !clock_is_spinning())
-    return to_timespec(shared->now + offset_of(clock));
-  timespec time{};
-  syscall(SYS_clock_gettime, clock, &time);
-  return time;
+long on_getrusage(const system_call& call, int who, rusage* usage) {
+  if (const long error = call.forward())
+    return error;
+  *usage = {};
+  if (who != RUSAGE_CHILDREN)
+    usage->ru_utime =
+        to_timeval(paced_time_on(who == RUSAGE_SELF ? CLOCK_PROCESS_CPUTIME_ID : CLOCK_THREAD_CPUTIME_ID));
+  return 0;
 }
 
-long sleep_until(const system_call& call, nanoseconds deadline, timespec* remaining) {
+long on_times(const system_call&, tms* usage) {
+  constexpr nanoseconds tick = 10 * millisecond;
+  if (usage)
+    *usage = {process_cpu_time / tick, 0, 0, 0};
+  return paced_time_on(CLOCK_MONOTONIC) / tick;
+}
+
+long on_clock_nanosleep(const system_call& call, clockid_t clock, int flags, const timespec* time,
+                        timespec* remaining) {
+  if (!time || time->tv_sec < 0 || time->tv_nsec < 0 || time->tv_nsec >= second)
+    return time ? -EINVAL : -EFAULT;
+  hold_go_monitor();
+  const auto deadline = flags & TIMER_ABSTIME ? deadline_at(clock, time) : deadline_after(time);
   if (wait_until(call, {.deadline = deadline}, [] { return -EAGAIN; }) == -ETIMEDOUT)
     return 0;
-  if (remaining)
+  if (remaining && !(flags & TIMER_ABSTIME))
     *remaining = to_timespec(std::max<nanoseconds>(deadline - shared->now, 0));
   return -EINTR;
 }
 
-long on_nanosleep(const system_call& call) {
-  return sleep_until(call, deadline_after(call.pointer<timespec>(0)), call.pointer<timespec>(1));
-}
-
-long on_clock_nanosleep(const system_call& call) {
-  if (call.integer(1) & TIMER_ABSTIME)
-    return sleep_until(call, deadline_at(call.integer(0), call.pointer<timespec>(2)), nullptr);
-  return sleep_until(call, deadline_after(call.pointer<timespec>(2)), call.pointer<timespec>(3));
+long on_nanosleep(const system_call& call, const timespec* time, timespec* remaining) {
+  return on_clock_nanosleep(call, CLOCK_MONOTONIC, 0, time, remaining);
 }
 
 /// A timer of this process. It counts on an eventfd that stands in for a timerfd, or it sends a signal.
@@ -83,6 +117,7 @@ std::size_t used_timers = 1;
 std::span<timer> all_timers() { return {timers.data(), used_timers}; }
 
 timer& add_timer(timer::kind type, clockid_t clock) {
+  offset_of(clock); // refuses CPU time
   std::size_t index = 1;
   while (index < timers.size() && timers[index].type != timer::kind::unused)
     ++index;
@@ -144,31 +179,34 @@ long get_timer(const timer* entry, itimerspec* setting) {
   return entry ? 0 : -EINVAL;
 }
 
-/// `timerfd_settime` and `timer_settime` take the same arguments.
-long set_timer(timer* entry, const system_call& call) {
+long set_timer(timer* entry, int flags, itimerspec setting, itimerspec* previous) {
   if (!entry)
     return -EINVAL;
-  const auto setting = *call.pointer<itimerspec>(2);
-  get_timer(entry, call.pointer<itimerspec>(3));
-  const auto deadline = call.integer(1) & TIMER_ABSTIME ? deadline_at(entry->clock, &setting.it_value)
-                                                        : deadline_after(&setting.it_value);
+  get_timer(entry, previous);
+  const auto deadline = flags & TIMER_ABSTIME ? deadline_at(entry->clock, &setting.it_value)
+                                              : deadline_after(&setting.it_value);
   arm(*entry, to_nanoseconds(setting.it_value) == 0 ? forever : deadline,
       to_nanoseconds(setting.it_interval));
   return 0;
 }
 
-long on_timerfd_create(const system_call& call) {
-  const long fd = kernel(SYS_eventfd2, 0, call.integer(1));
+long on_timerfd_create(const system_call&, clockid_t clock, int flags) {
+  const long fd = kernel(SYS_eventfd2, 0, flags);
   if (fd >= 0)
-    add_timer(timer::kind::descriptor, call.integer(0)).fd = static_cast<int>(fd);
+    add_timer(timer::kind::descriptor, clock).fd = static_cast<int>(fd);
   return fd;
 }
 
-long on_timerfd_settime(const system_call& call) {
-  auto* entry = timer_of_descriptor(call.integer(0));
+long on_timerfd_settime(const system_call&, int fd, int flags, const itimerspec* setting,
+                        itimerspec* previous) {
+  auto* entry = timer_of_descriptor(fd);
   if (std::uint64_t expirations = 0; entry && is_ready(entry->fd, POLLIN))
     kernel(SYS_read, entry->fd, &expirations, sizeof expirations);
-  return set_timer(entry, call);
+  return set_timer(entry, flags, *setting, previous);
+}
+
+long on_timerfd_gettime(const system_call&, int fd, itimerspec* setting) {
+  return get_timer(timer_of_descriptor(fd), setting);
 }
 
 sigevent alarm_event() {
@@ -178,15 +216,26 @@ sigevent alarm_event() {
   return event;
 }
 
-long on_timer_create(const system_call& call) {
-  auto& entry = add_timer(timer::kind::signal, call.integer(0));
-  entry.event = call.args[1] ? *call.pointer<sigevent>(1) : alarm_event();
-  *call.pointer<int>(2) = static_cast<int>(&entry - timers.data());
+long on_timer_create(const system_call&, clockid_t clock, const sigevent* event, int* id) {
+  auto& entry = add_timer(timer::kind::signal, clock);
+  entry.event = event ? *event : alarm_event();
+  *id = static_cast<int>(&entry - timers.data());
   return 0;
 }
 
-long on_timer_delete(const system_call& call) {
-  auto* entry = timer_of_id(call.integer(0));
+long on_timer_settime(const system_call&, int id, int flags, const itimerspec* setting,
+                      itimerspec* previous) {
+  return set_timer(timer_of_id(id), flags, *setting, previous);
+}
+
+long on_timer_gettime(const system_call&, int id, itimerspec* setting) {
+  return get_timer(timer_of_id(id), setting);
+}
+
+long on_timer_getoverrun(const system_call&, int id) { return timer_of_id(id) ? 0 : -EINVAL; }
+
+long on_timer_delete(const system_call&, int id) {
+  auto* entry = timer_of_id(id);
   if (entry)
     *entry = {};
   return entry ? 0 : -EINVAL;
@@ -198,7 +247,7 @@ void set_alarm(nanoseconds delay, nanoseconds interval) {
   arm(timers[0], delay == 0 ? forever : shared->now + delay, interval);
 }
 
-long get_alarm(int which, itimerval* setting) {
+long on_getitimer(const system_call&, int which, itimerval* setting) {
   if (setting)
     *setting = which == ITIMER_REAL
                    ? itimerval{to_timeval(timers[0].interval), to_timeval(timers[0].remaining())}
@@ -206,52 +255,46 @@ long get_alarm(int which, itimerval* setting) {
   return 0;
 }
 
-long on_setitimer(const system_call& call) {
-  const auto setting = call.args[1] ? *call.pointer<itimerval>(1) : itimerval{};
-  get_alarm(call.integer(0), call.pointer<itimerval>(2));
-  if (call.integer(0) == ITIMER_REAL)
+long on_setitimer(const system_call& call, int which, const itimerval* next, itimerval* previous) {
+  const auto setting = next ? *next : itimerval{};
+  on_getitimer(call, which, previous);
+  if (which == ITIMER_REAL)
     set_alarm(to_nanoseconds(setting.it_value), to_nanoseconds(setting.it_interval));
   else if (to_nanoseconds(setting.it_value) != 0)
     refuse("it sets a timer on CPU time");
   return 0;
 }
 
-[[maybe_unused]] long on_alarm(const system_call& call) {
+[[maybe_unused]] long on_alarm(const system_call&, unsigned seconds) {
   const auto remaining = timers[0].remaining();
-  set_alarm(static_cast<unsigned>(call.args[0]) * second, 0);
+  set_alarm(seconds * second, 0);
   return (remaining + second - 1) / second;
 }
 
-long on_getrandom(const system_call& call) {
-  fill_randomly(call.pointer<void>(0), static_cast<std::size_t>(call.args[1]));
-  return call.args[1];
+long on_getrandom(const system_call&, void* buffer, std::size_t size) {
+  fill_randomly(buffer, size);
+  return static_cast<long>(size);
 }
 
 constexpr rule time_table[] = {
-    {SYS_clock_gettime, on_clock_gettime},
-    {SYS_clock_nanosleep, on_clock_nanosleep},
-    {SYS_nanosleep, on_nanosleep},
-    {SYS_getrandom, on_getrandom},
-    {SYS_timerfd_create, on_timerfd_create},
-    {SYS_timerfd_settime, on_timerfd_settime},
-    {SYS_timerfd_gettime,
-     [](const system_call& call) {
-       return get_timer(timer_of_descriptor(call.integer(0)), call.pointer<itimerspec>(1));
-     }},
-    {SYS_timer_create, on_timer_create},
-    {SYS_timer_settime,
-     [](const system_call& call) { return set_timer(timer_of_id(call.integer(0)), call); }},
-    {SYS_timer_gettime,
-     [](const system_call& call) {
-       return get_timer(timer_of_id(call.integer(0)), call.pointer<itimerspec>(1));
-     }},
-    {SYS_timer_getoverrun, [](const system_call&) { return 0L; }},
-    {SYS_timer_delete, on_timer_delete},
-    {SYS_setitimer, on_setitimer},
-    {SYS_getitimer,
-     [](const system_call& call) { return get_alarm(call.integer(0), call.pointer<itimerval>(1)); }},
+    {SYS_clock_gettime, typed<on_clock_gettime>},
+    {SYS_getrusage, typed<on_getrusage>},
+    {SYS_times, typed<on_times>},
+    {SYS_clock_nanosleep, typed<on_clock_nanosleep>},
+    {SYS_nanosleep, typed<on_nanosleep>},
+    {SYS_getrandom, typed<on_getrandom>},
+    {SYS_timerfd_create, typed<on_timerfd_create>},
+    {SYS_timerfd_settime, typed<on_timerfd_settime>},
+    {SYS_timerfd_gettime, typed<on_timerfd_gettime>},
+    {SYS_timer_create, typed<on_timer_create>},
+    {SYS_timer_settime, typed<on_timer_settime>},
+    {SYS_timer_gettime, typed<on_timer_gettime>},
+    {SYS_timer_getoverrun, typed<on_timer_getoverrun>},
+    {SYS_timer_delete, typed<on_timer_delete>},
+    {SYS_setitimer, typed<on_setitimer>},
+    {SYS_getitimer, typed<on_getitimer>},
 #ifdef SYS_alarm
-    {SYS_alarm, on_alarm},
+    {SYS_alarm, typed<on_alarm>},
 #endif
 };
 
@@ -295,7 +338,13 @@ void forget_timer_of(int fd) {
     *entry = {};
 }
 
-void forget_timers() {
+void use_cpu(nanoseconds time) {
+  self().cpu_time += time;
+  process_cpu_time += time;
+}
+
+void reset_clocks() {
+  process_cpu_time = start_cpu_time;
   for (auto& entry : all_timers())
     entry = {};
 }
@@ -317,9 +366,18 @@ long virtual_getrandom(void* buffer, std::size_t size, unsigned flags) asm("getr
 unsigned virtual_random_device() asm("_ZNSt13random_device9_M_getvalEv");
 #pragma GCC visibility pop
 
+/// Enters the signal handler only for an error, or if time must pass.
 int virtual_clock_gettime(clockid_t clock, timespec* time) {
-  *time = read_clock(clock);
+  if (!shared || clock > CLOCK_TAI || clock_is_spinning())
+    return static_cast<int>(syscall(SYS_clock_gettime, clock, time));
+  *time = to_timespec(time_on(clock));
   return 0;
+}
+
+static timespec read_clock(clockid_t clock) {
+  timespec time{};
+  virtual_clock_gettime(clock, &time);
+  return time;
 }
 
 int virtual_gettimeofday(timeval* time, struct timezone* zone) {
@@ -340,7 +398,7 @@ int virtual_timespec_get(timespec* time, int base) {
   return base;
 }
 
-clock_t virtual_clock() { return (to_nanoseconds(read_clock(CLOCK_MONOTONIC)) - uptime) / microsecond; }
+clock_t virtual_clock() { return to_nanoseconds(read_clock(CLOCK_PROCESS_CPUTIME_ID)) / microsecond; }
 
 long virtual_getrandom(void* buffer, std::size_t size, unsigned flags) {
   return syscall(SYS_getrandom, buffer, size, flags);

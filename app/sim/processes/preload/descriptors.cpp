@@ -8,6 +8,7 @@
 #include <climits>
 #include <cstring>
 #include <fcntl.h>
+#include <sys/epoll.h>
 #include <sys/select.h>
 #include <sys/stat.h>
 #include <utility>
@@ -91,14 +92,9 @@ msghdr message_of(iovec* parts, long count, void* address = nullptr, socklen_t a
   return message;
 }
 
-iovec buffer_of(const system_call& call) {
-  return {call.pointer<void>(1), static_cast<std::size_t>(call.args[2])};
-}
-
 /// `execute` makes the call once it cannot block.
 template <class Execute>
-long receive(const system_call& call, const msghdr& message, int flags, Execute execute) {
-  const int fd = call.integer(0);
+long receive(const system_call& call, int fd, const msghdr& message, int flags, Execute execute) {
   const auto source = role_of(fd);
   if (source == role::file)
     return execute();
@@ -119,38 +115,49 @@ long receive(const system_call& call, const msghdr& message, int flags, Execute 
   return result;
 }
 
-long receive_message(const system_call& call, msghdr& message, int flags) {
-  const int fd = call.integer(0);
-  auto room = message.msg_namelen;
-  const long result = receive(call, message, flags, [&] { return kernel(SYS_recvmsg, fd, &message, flags); });
-  if (result >= 0 && message.msg_name && datagram_port(fd) != 0) {
-    store_address(simulator_port, message.msg_name, &room);
-    message.msg_namelen = room;
+long on_recvmsg(const system_call& call, int fd, msghdr* message, int flags) {
+  auto room = message->msg_namelen;
+  const long result =
+      receive(call, fd, *message, flags, [&] { return kernel(SYS_recvmsg, fd, message, flags); });
+  if (result >= 0 && message->msg_name && datagram_port(fd) != 0) {
+    store_address(simulator_port, message->msg_name, &room);
+    message->msg_namelen = room;
   }
   return result;
 }
 
-long on_read(const system_call& call) {
-  auto buffer = buffer_of(call);
-  return receive(call, message_of(&buffer, 1), 0, [&] { return call.forward(); });
+long on_readv(const system_call& call, int fd, iovec* parts, int count) {
+  const auto message = message_of(parts, count);
+  return size_of(message) == 0 ? call.forward()
+                               : receive(call, fd, message, 0, [&] { return call.forward(); });
 }
 
-long on_readv(const system_call& call) {
-  return receive(call, message_of(call.pointer<iovec>(1), call.args[2]), 0, [&] { return call.forward(); });
+long on_read(const system_call& call, int fd, void* buffer, std::size_t size) {
+  iovec part{buffer, size};
+  return on_readv(call, fd, &part, 1);
 }
 
-long on_recvfrom(const system_call& call) {
-  auto buffer = buffer_of(call);
-  auto* size = call.pointer<socklen_t>(5);
-  auto message = message_of(&buffer, 1, call.pointer<void>(4), size ? *size : 0);
-  const long result = receive_message(call, message, call.integer(3));
-  if (result >= 0 && size)
-    *size = message.msg_namelen;
-  return result;
+/// MSG_WAITALL would block in the kernel, so this repeats the call instead.
+long on_recvfrom(const system_call& call, int fd, char* buffer, std::size_t size, int flags, sockaddr* source,
+                 socklen_t* source_size) {
+  const bool wants_all =
+      (flags & (MSG_WAITALL | MSG_PEEK)) == MSG_WAITALL && option_of(fd, SO_TYPE) == SOCK_STREAM;
+  for (long total = 0;;) {
+    iovec part{buffer + total, size - static_cast<std::size_t>(total)};
+    auto message = message_of(&part, 1, source, source_size ? *source_size : 0);
+    const long result = on_recvmsg(call, fd, &message, wants_all ? flags & ~MSG_WAITALL : flags);
+    if (result < 0)
+      return total > 0 ? total : result;
+    if (source_size)
+      *source_size = message.msg_namelen;
+    total += result;
+    if (!wants_all || result == 0 || std::cmp_equal(total, size))
+      return total;
+  }
 }
 
-long on_accept(const system_call& call) {
-  const long error = await_ready(call, call.integer(0), POLLIN, 0);
+long on_accept(const system_call& call, int fd) {
+  const long error = await_ready(call, fd, POLLIN, 0);
   return error != 0 ? error : call.forward();
 }
 
@@ -191,15 +198,16 @@ long send_datagram(int fd, const msghdr& message) {
   return send_packet(message, datagram_port(fd));
 }
 
-/// A pipe that is ready has room for PIPE_BUF bytes. With more, the kernel could block.
-long write_in_chunks(const system_call& call, const msghdr& message) {
+/// A pipe or a stream that is ready has room for PIPE_BUF bytes. With more, the kernel could block.
+long write_in_chunks(const system_call& call, int fd, role target, const msghdr& message, int flags) {
   long total = 0;
   for (const auto& part : parts_of(message))
     for (std::size_t done = 0; done < part.iov_len;) {
-      long result = await_ready(call, call.integer(0), POLLOUT, 0);
+      long result = await_ready(call, fd, POLLOUT, flags);
       if (result == 0)
-        result = kernel(SYS_write, call.integer(0), static_cast<char*>(part.iov_base) + done,
-                        std::min<std::size_t>(part.iov_len - done, PIPE_BUF));
+        result = kernel(target == role::pipe ? SYS_write : SYS_sendto, fd,
+                        static_cast<char*>(part.iov_base) + done,
+                        std::min<std::size_t>(part.iov_len - done, PIPE_BUF), flags);
       if (result < 0)
         return total > 0 ? total : result;
       shared->wake_io_waiters();
@@ -211,8 +219,7 @@ long write_in_chunks(const system_call& call, const msghdr& message) {
 
 /// `execute` makes the call, unless it is emulated.
 template <class Execute>
-long transmit(const system_call& call, const msghdr& message, int flags, Execute execute) {
-  const int fd = call.integer(0);
+long transmit(const system_call& call, int fd, const msghdr& message, int flags, Execute execute) {
   switch (role_of(fd)) {
   case role::standard_output:
     return post_stream(record_kind::standard_output, message);
@@ -223,8 +230,10 @@ long transmit(const system_call& call, const msghdr& message, int flags, Execute
   case role::transport:
     return shared->socket_type == SOCK_SEQPACKET ? send_packet(message) : send_lines(message);
   case role::pipe:
-    return write_in_chunks(call, message);
+    return write_in_chunks(call, fd, role::pipe, message, flags);
   case role::socket:
+    if (message.msg_controllen == 0 && option_of(fd, SO_TYPE) == SOCK_STREAM)
+      return write_in_chunks(call, fd, role::socket, message, flags);
     if (const long error = await_ready(call, fd, POLLOUT, flags))
       return error;
     [[fallthrough]];
@@ -236,174 +245,166 @@ long transmit(const system_call& call, const msghdr& message, int flags, Execute
   }
 }
 
-long send_message(const system_call& call, msghdr& message, int flags) {
-  return transmit(call, message, flags,
-                  [&] { return kernel(SYS_sendmsg, call.integer(0), &message, flags); });
+long on_sendmsg(const system_call& call, int fd, msghdr* message, int flags) {
+  return transmit(call, fd, *message, flags, [&] { return kernel(SYS_sendmsg, fd, message, flags); });
 }
 
-long on_write(const system_call& call) {
-  auto buffer = buffer_of(call);
-  return transmit(call, message_of(&buffer, 1), 0, [&] { return call.forward(); });
+long on_writev(const system_call& call, int fd, iovec* parts, int count) {
+  return transmit(call, fd, message_of(parts, count), 0, [&] { return call.forward(); });
 }
 
-long on_writev(const system_call& call) {
-  return transmit(call, message_of(call.pointer<iovec>(1), call.args[2]), 0, [&] { return call.forward(); });
+long on_write(const system_call& call, int fd, void* buffer, std::size_t size) {
+  iovec part{buffer, size};
+  return on_writev(call, fd, &part, 1);
 }
 
-long on_sendto(const system_call& call) {
-  auto buffer = buffer_of(call);
-  auto message = message_of(&buffer, 1, call.pointer<void>(4), static_cast<socklen_t>(call.args[5]));
-  return send_message(call, message, call.integer(3));
-}
-
-using message_handler = long (*)(const system_call&, msghdr&, int);
-
-template <message_handler Handler>
-long on_message(const system_call& call) {
-  return Handler(call, *call.pointer<msghdr>(1), call.integer(2));
+long on_sendto(const system_call& call, int fd, void* buffer, std::size_t size, int flags, sockaddr* target,
+               socklen_t target_size) {
+  iovec part{buffer, size};
+  auto message = message_of(&part, 1, target, target_size);
+  return on_sendmsg(call, fd, &message, flags);
 }
 
 /// `sendmmsg` and `recvmmsg`. Only the first message is worth waiting for.
-template <message_handler Handler>
-long on_messages(const system_call& call) {
-  int count = 0;
-  for (int flags = call.integer(3) & ~MSG_WAITFORONE; count < call.integer(2);
-       ++count, flags |= MSG_DONTWAIT) {
-    auto& entry = call.pointer<mmsghdr>(1)[count];
-    const long result = Handler(call, entry.msg_hdr, flags);
+template <auto OnMessage>
+long on_messages(const system_call& call, int fd, mmsghdr* messages, int count, int flags) {
+  flags &= ~MSG_WAITFORONE;
+  for (int done = 0; done < count; ++done, flags |= MSG_DONTWAIT) {
+    const long result = OnMessage(call, fd, &messages[done].msg_hdr, flags);
     if (result < 0)
-      return count > 0 ? count : result;
-    entry.msg_len = static_cast<unsigned>(result);
+      return done > 0 ? done : result;
+    messages[done].msg_len = static_cast<unsigned>(result);
   }
   return count;
 }
 
 /// `poll_once` returns the number of ready descriptors.
 template <class Poll>
-long await_events(const system_call& call, nanoseconds deadline, const signal_set* mask, Poll poll_once) {
+long await_events(const system_call& call, wait_options options, Poll poll_once) {
   // A loop is also busy if its descriptors are always ready, as they are for writing.
   if (const long ready = poll_once()) {
     pace_polling();
     return ready;
   }
+  options.awaits_io = true;
   bool is_first = true;
-  const long result = wait_until(call, {.deadline = deadline, .awaits_io = true, .mask = mask}, [&] {
+  const long result = wait_until(call, options, [&] {
     const long ready = std::exchange(is_first, false) ? 0 : poll_once();
     return ready == 0 ? -EAGAIN : ready;
   });
   return result == -ETIMEDOUT ? 0 : result;
 }
 
-nanoseconds deadline_after_ms(int timeout) {
-  return timeout < 0 ? forever : shared->now + timeout * millisecond;
-}
-
-long poll_until(const system_call& call, nanoseconds deadline, const signal_set* mask) {
-  return await_events(call, deadline, mask, [&] {
+long on_ppoll(const system_call& call, pollfd* entries, unsigned count, const timespec* timeout,
+              const signal_set* mask) {
+  return await_events(call, {.deadline = deadline_after(timeout), .mask = mask}, [&] {
     timespec zero{};
-    return kernel(SYS_ppoll, call.args[0], call.args[1], &zero, nullptr, 0);
+    return kernel(SYS_ppoll, entries, count, &zero, nullptr, 0);
   });
 }
 
-long epoll_until(const system_call& call, nanoseconds deadline, const signal_set* mask) {
-  return await_events(call, deadline, mask, [&] {
-    return kernel(SYS_epoll_pwait, call.args[0], call.args[1], call.args[2], 0, nullptr, 0);
-  });
+long on_epoll_pwait2(const system_call& call, int epoll, epoll_event* events, int capacity,
+                     const timespec* timeout, const signal_set* mask) {
+  return await_events(call, {.deadline = deadline_after(timeout), .mask = mask, .is_idle = true},
+                      [&] { return kernel(SYS_epoll_pwait, epoll, events, capacity, 0, nullptr, 0); });
 }
 
-long select_until(const system_call& call, nanoseconds deadline, const signal_set* mask) {
-  const auto count = static_cast<std::size_t>(std::clamp(call.integer(0), 0, FD_SETSIZE));
-  const auto bytes = (count + 63) / 64 * 8;
-  std::array<fd_set, 3> wanted{};
-  for (std::size_t i = 0; i < wanted.size(); ++i)
-    if (call.args[1 + i])
-      std::memcpy(&wanted[i], call.pointer<void>(1 + i), bytes);
-  return await_events(call, deadline, mask, [&] {
-    for (std::size_t i = 0; i < wanted.size(); ++i)
-      if (call.args[1 + i])
-        std::memcpy(call.pointer<void>(1 + i), &wanted[i], bytes);
-    timespec zero{};
-    return kernel(SYS_pselect6, count, call.args[1], call.args[2], call.args[3], &zero, nullptr);
-  });
+long on_epoll_pwait(const system_call& call, int epoll, epoll_event* events, int capacity, int timeout_ms,
+                    const signal_set* mask) {
+  const auto timeout = to_timespec(timeout_ms * millisecond);
+  return on_epoll_pwait2(call, epoll, events, capacity, timeout_ms < 0 ? nullptr : &timeout, mask);
 }
 
-nanoseconds time_left(nanoseconds deadline) { return std::max<nanoseconds>(deadline - shared->now, 0); }
-
-long on_pselect(const system_call& call) {
-  auto* timeout = call.pointer<timespec>(4);
+long on_pselect(const system_call& call, int count, fd_set* readable, fd_set* writable, fd_set* failed,
+                timespec* timeout, const signal_set* const* mask) {
+  if (timeout && (timeout->tv_sec < 0 || timeout->tv_nsec < 0))
+    return -EINVAL;
+  const auto bytes = static_cast<std::size_t>(std::clamp(count, 0, FD_SETSIZE) + 63) / 64 * 8;
+  const std::array sets{readable, writable, failed};
+  std::array<fd_set, sets.size()> wanted{};
+  for (std::size_t i = 0; i < sets.size(); ++i)
+    if (sets[i])
+      std::memcpy(&wanted[i], sets[i], bytes);
   const auto deadline = deadline_after(timeout);
-  const long result =
-      select_until(call, deadline, call.args[5] ? *call.pointer<const signal_set*>(5) : nullptr);
+  const long result = await_events(call, {.deadline = deadline, .mask = mask ? *mask : nullptr}, [&] {
+    for (std::size_t i = 0; i < sets.size(); ++i)
+      if (sets[i])
+        std::memcpy(sets[i], &wanted[i], bytes);
+    timespec zero{};
+    return kernel(SYS_pselect6, std::min(count, FD_SETSIZE), readable, writable, failed, &zero, nullptr);
+  });
   if (timeout)
-    *timeout = to_timespec(time_left(deadline));
+    *timeout = to_timespec(std::max<nanoseconds>(deadline - shared->now, 0));
   return result;
 }
 
-[[maybe_unused]] long on_select(const system_call& call) {
-  auto* timeout = call.pointer<timeval>(4);
-  const auto deadline = timeout ? shared->now + to_nanoseconds(*timeout) : forever;
-  const long result = select_until(call, deadline, nullptr);
-  if (timeout)
-    *timeout = to_timeval(time_left(deadline));
-  return result;
+#ifdef SYS_poll
+long on_poll(const system_call& call, pollfd* entries, unsigned count, int timeout_ms) {
+  const auto timeout = to_timespec(timeout_ms * millisecond);
+  return on_ppoll(call, entries, count, timeout_ms < 0 ? nullptr : &timeout, nullptr);
 }
 
+long on_epoll_wait(const system_call& call, int epoll, epoll_event* events, int capacity, int timeout_ms) {
+  return on_epoll_pwait(call, epoll, events, capacity, timeout_ms, nullptr);
+}
+
+long on_select(const system_call& call, int count, fd_set* readable, fd_set* writable, fd_set* failed,
+               timeval* timeout) {
+  auto left = timeout ? to_timespec(to_nanoseconds(*timeout)) : timespec{};
+  const long result = on_pselect(call, count, readable, writable, failed, timeout ? &left : nullptr, nullptr);
+  if (timeout)
+    *timeout = to_timeval(to_nanoseconds(left));
+  return result;
+}
+#endif
+
+/// A call that fails wakes nobody. Go tries to poll every file that it opens, such as a log.
 long on_readiness_change(const system_call& call) {
-  shared->wake_io_waiters();
-  return call.forward();
+  const long result = call.forward();
+  if (result >= 0)
+    shared->wake_io_waiters();
+  return result;
 }
 
 /// Closing a log file must not wake a thread, or logging would change the run.
-template <std::size_t Index>
-long on_close(const system_call& call) {
-  const int fd = call.integer(Index);
+long on_close(const system_call& call, int fd) {
   forget_timer_of(fd);
-  forget_listing_of(fd);
   const auto closed = role_of(fd);
   return closed == role::pipe || closed == role::socket ? on_readiness_change(call) : call.forward();
 }
 
+long on_dup(const system_call& call, int /*fd*/, int replaced_fd) { return on_close(call, replaced_fd); }
+
 constexpr rule descriptor_table[] = {
-    {SYS_read, on_read},
-    {SYS_write, on_write},
-    {SYS_recvfrom, on_recvfrom},
-    {SYS_sendto, on_sendto},
-    {SYS_pselect6, on_pselect},
-    {SYS_ppoll,
-     [](const system_call& call) {
-       return poll_until(call, deadline_after(call.pointer<timespec>(2)), call.pointer<signal_set>(3));
-     }},
-    {SYS_epoll_pwait,
-     [](const system_call& call) {
-       return epoll_until(call, deadline_after_ms(call.integer(3)), call.pointer<signal_set>(4));
-     }},
+    {SYS_read, typed<on_read>},
+    {SYS_readv, typed<on_readv>},
+    {SYS_recvfrom, typed<on_recvfrom>},
+    {SYS_recvmsg, typed<on_recvmsg>},
+    {SYS_write, typed<on_write>},
+    {SYS_writev, typed<on_writev>},
+    {SYS_sendto, typed<on_sendto>},
+    {SYS_sendmsg, typed<on_sendmsg>},
+    {SYS_ppoll, typed<on_ppoll>},
+    {SYS_epoll_pwait, typed<on_epoll_pwait>},
+    {SYS_epoll_pwait2, typed<on_epoll_pwait2>},
+    {SYS_close, typed<on_close>},
+    {SYS_pselect6, typed<on_pselect>},
+    {SYS_recvmmsg, typed<on_messages<on_recvmsg>>},
+    {SYS_sendmmsg, typed<on_messages<on_sendmsg>>},
+    {SYS_accept, typed<on_accept>},
+    {SYS_accept4, typed<on_accept>},
+    {SYS_dup3, typed<on_dup>},
+    {SYS_close_range, typed<on_readiness_change>},
+    {SYS_shutdown, typed<on_readiness_change>},
+    {SYS_epoll_ctl, typed<on_readiness_change>},
+    {SYS_splice, typed<not_implemented>},
+    {SYS_io_uring_setup, typed<not_implemented>},
 #ifdef SYS_poll
-    {SYS_poll,
-     [](const system_call& call) { return poll_until(call, deadline_after_ms(call.integer(2)), nullptr); }},
-    {SYS_epoll_wait,
-     [](const system_call& call) { return epoll_until(call, deadline_after_ms(call.integer(3)), nullptr); }},
-    {SYS_select, on_select},
-    {SYS_dup2, on_close<1>},
+    {SYS_poll, typed<on_poll>},
+    {SYS_epoll_wait, typed<on_epoll_wait>},
+    {SYS_select, typed<on_select>},
+    {SYS_dup2, typed<on_dup>},
 #endif
-    {SYS_epoll_pwait2,
-     [](const system_call& call) {
-       return epoll_until(call, deadline_after(call.pointer<timespec>(3)), call.pointer<signal_set>(4));
-     }},
-    {SYS_readv, on_readv},
-    {SYS_writev, on_writev},
-    {SYS_recvmsg, on_message<receive_message>},
-    {SYS_sendmsg, on_message<send_message>},
-    {SYS_recvmmsg, on_messages<receive_message>},
-    {SYS_sendmmsg, on_messages<send_message>},
-    {SYS_accept, on_accept},
-    {SYS_accept4, on_accept},
-    {SYS_close, on_close<0>},
-    {SYS_dup3, on_close<1>},
-    {SYS_close_range, on_readiness_change},
-    {SYS_shutdown, on_readiness_change},
-    {SYS_epoll_ctl, on_readiness_change},
-    {SYS_splice, not_implemented},
-    {SYS_io_uring_setup, not_implemented},
 };
 
 } // namespace
@@ -413,6 +414,12 @@ std::span<const rule> descriptor_rules() { return descriptor_table; }
 file_identity identity_of(int fd) {
   struct stat status {};
   kernel(SYS_fstat, fd, &status);
+  return {status.st_dev, status.st_ino};
+}
+
+file_identity identity_of(const char* path) {
+  struct stat status {};
+  kernel(SYS_newfstatat, AT_FDCWD, path, &status, 0);
   return {status.st_dev, status.st_ino};
 }
 

@@ -25,7 +25,9 @@ std::array<handler, 512> handlers;
 void on_trap(int, siginfo_t* info, void* context) {
   auto* caller = static_cast<ucontext_t*>(context);
   const system_call call{info->si_syscall, arguments_of(*caller), caller};
-  const auto handle = shared ? handlers[static_cast<std::size_t>(call.number) % handlers.size()] : nullptr;
+  const auto handle = shared && !shared->is_released
+                          ? handlers[static_cast<std::size_t>(call.number) % handlers.size()]
+                          : nullptr;
   set_result(*caller, handle ? handle(call) : call.forward());
 }
 
@@ -82,24 +84,28 @@ void redirect_clock_symbol(const dl_phdr_info& object, const Elf64_Phdr& dynamic
   // NOLINTEND(performance-no-int-to-ptr)
 }
 
-/// Before version 2.34, the C library was three files.
-int trap_c_library(dl_phdr_info* object, std::size_t, void*) {
+/// Traps the calls of the C library, which was three files before version 2.34, and those of a Go program.
+int trap_object(dl_phdr_info* object, std::size_t, void*) {
   std::string_view name = object->dlpi_name;
   name.remove_prefix(name.rfind('/') + 1);
-  if (!name.starts_with("libc.so") && !name.starts_with("libpthread.so") && !name.starts_with("librt.so"))
+  const bool is_c_library =
+      name.starts_with("libc.so") || name.starts_with("libpthread.so") || name.starts_with("librt.so");
+  if (!is_c_library && !(name.empty() && shared->program == program_kind::dynamic_go))
     return 0;
   for (const auto& segment : std::span(object->dlpi_phdr, object->dlpi_phnum)) {
-    if (segment.p_type == PT_DYNAMIC)
+    if (segment.p_type == PT_DYNAMIC && is_c_library)
       redirect_clock_symbol(*object, segment);
-    if (segment.p_type != PT_LOAD || !(segment.p_flags & PF_X))
-      continue;
-    // A filter compares only 32 bits at a time.
-    const auto last = object->dlpi_addr + segment.p_vaddr + segment.p_memsz;
-    for (auto first = last - segment.p_memsz; first <= last; first = (first | UINT32_MAX) + 1)
-      install_filter(static_cast<std::uint32_t>(first >> 32), static_cast<std::uint32_t>(first),
-                     static_cast<std::uint32_t>(std::min(last, first | UINT32_MAX)));
+    if (segment.p_type == PT_LOAD && (segment.p_flags & PF_X))
+      trap_calls_from(object->dlpi_addr + segment.p_vaddr, segment.p_memsz);
   }
   return 0;
+}
+
+void install_trap_handler(unsigned long flags) {
+  constexpr unsigned long has_restorer = 0x04000000;
+  const signal_action action{reinterpret_cast<void*>(on_trap), flags | SA_SIGINFO | has_restorer,
+                             troupe_signal_return, ~signal_set{0}};
+  kernel(SYS_rt_sigaction, SIGSYS, &action, nullptr, sizeof action.mask);
 }
 
 const char* value_of(std::string_view name, const char* const* environment) {
@@ -114,8 +120,7 @@ shared_state* map_state(const char* path) {
   const long address =
       kernel(SYS_mmap, nullptr, sizeof(shared_state), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
   kernel(SYS_close, fd);
-  return address < 0 ? nullptr
-                     : reinterpret_cast<shared_state*>(address); // NOLINT(performance-no-int-to-ptr)
+  return address < 0 ? nullptr : from_word<shared_state*>(address);
 }
 
 /// `exec` has ended the other threads of the process, and closed some of its descriptors.
@@ -129,7 +134,7 @@ void join_schedule() {
   shared->is_loading = false;
 }
 
-void initialize(const char* const* environment) {
+void initialize(char** argv, char** environment) {
   const char* path = value_of(state_variable, environment);
   shared = path ? map_state(path) : nullptr;
   if (!shared)
@@ -139,11 +144,15 @@ void initialize(const char* const* environment) {
   for (const auto rules : {descriptor_rules(), file_rules(), socket_rules(), task_rules(), time_rules()})
     for (const auto& entry : rules)
       handlers[static_cast<std::size_t>(entry.number)] = entry.handler;
-  dl_iterate_phdr(trap_c_library, nullptr);
+  dl_iterate_phdr(trap_object, nullptr);
   join_schedule();
   // As on a terminal. Otherwise lines would get the wrong times, and be lost when the replica is killed.
   if (shared->socket_type != 0 && identity_of(STDOUT_FILENO) == shared->standard_output)
     setvbuf(stdout, nullptr, _IOLBF, 0);
+  if (shared->program != program_kind::ordinary) {
+    install_trap_handler(SA_ONSTACK); // the stacks of goroutines are too small for the handlers
+    start_go_program(argv, environment);
+  }
 }
 
 } // namespace
@@ -151,17 +160,22 @@ void initialize(const char* const* environment) {
 /// The filter of the previous program may already trap the calls with which the C library initializes itself.
 /// The only code that runs earlier is the resolver of an indirect function.
 extern "C" [[gnu::visibility("hidden")]] decltype(&initialize) troupe_install_handler() {
-  constexpr unsigned long has_restorer = 0x04000000;
-  const signal_action action{reinterpret_cast<void*>(on_trap), SA_SIGINFO | has_restorer,
-                             troupe_signal_return, ~signal_set{0}};
-  kernel(SYS_rt_sigaction, SIGSYS, &action, nullptr, sizeof action.mask);
+  install_trap_handler(0);
   return initialize;
 }
 [[gnu::ifunc("troupe_install_handler"), gnu::visibility("hidden")]] void
-initialize_indirectly(const char* const* environment);
+initialize_indirectly(char** argv, char** environment);
 
-[[gnu::constructor]] static void on_load(int, char**, char** environment) {
-  initialize_indirectly(environment);
+[[gnu::constructor]] static void on_load(int, char** argv, char** environment) {
+  initialize_indirectly(argv, environment);
+}
+
+void trap_calls_from(std::uintptr_t start, std::size_t bytes) {
+  // A filter compares only 32 bits at a time.
+  const auto last = start + bytes;
+  for (auto first = start; first <= last; first = (first | UINT32_MAX) + 1)
+    install_filter(static_cast<std::uint32_t>(first >> 32), static_cast<std::uint32_t>(first),
+                   static_cast<std::uint32_t>(std::min(last, first | UINT32_MAX)));
 }
 
 long not_implemented(const system_call&) { return -ENOSYS; }

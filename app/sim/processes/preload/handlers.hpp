@@ -10,8 +10,21 @@
 #include <string_view>
 #include <sys/socket.h>
 #include <sys/time.h>
+#include <utility>
 
 namespace troupe::preload {
+
+/// Adapts `long Handler(const system_call&, Parameters...)` to a `rule`. The parameters are the leading
+/// arguments of the system call, in the order of its manual page. A handler returns an error as `-errno`.
+template <auto Handler>
+long typed(const system_call& call) {
+  return [&]<class... Parameters>(long (*)(const system_call&, Parameters...)) {
+    return [&]<std::size_t... Index>(std::index_sequence<Index...>) {
+      return Handler(call, from_word<Parameters>(call.args[Index])...);
+    }
+    (std::index_sequence_for<Parameters...>());
+  }(Handler);
+}
 
 struct rule {
   long number;
@@ -39,10 +52,15 @@ nanoseconds deadline_at(clockid_t clock, const timespec* time);
 nanoseconds next_timer(bool awaits_io);
 void fire_timers();
 void forget_timer_of(int fd);
-void forget_timers();
+/// In a new process: drops the parent's timers and CPU time.
+void reset_clocks();
+/// Adds to the CPU time of the calling thread and its process.
+void use_cpu(nanoseconds time);
 void fill_randomly(void* buffer, std::size_t size);
 
 // sockets.cpp
+/// The value of an option at the level SOL_SOCKET.
+int option_of(int fd, int name);
 /// The port of an emulated UDP socket, or 0 for any other descriptor.
 std::uint16_t datagram_port(int fd);
 /// @param address  the destination; null for the socket's peer
@@ -52,36 +70,24 @@ void store_address(std::uint16_t port, void* address, socklen_t* size);
 
 // descriptors.cpp
 file_identity identity_of(int fd);
+file_identity identity_of(const char* path);
 bool is_ready(int fd, short events);
 
 // tasks.cpp
 /// Translates a virtual process or thread id. Any other number stays as it is.
 pid_t real_id(pid_t id);
 
-// files.cpp
-/// A path of limited length that needs no allocation. The handlers run on the replica's stacks.
-class path_buffer {
- public:
-  /// Returns false if the text does not fit.
-  bool append(std::string_view text);
-  void truncate(std::size_t size) { text_[size_ = size] = '\0'; }
-  /// Becomes the absolute form of a path that is relative to the descriptor `directory`.
-  bool resolve(int directory, std::string_view path);
-  const char* c_str() const { return text_.data(); }
-  std::string_view view() const { return {text_.data(), size_}; }
-
- private:
-  /// Becomes the path of a directory as the replica sees it, even if the directory is in the overlay.
-  bool start_at(int directory);
-
-  std::array<char, 1024> text_{};
-  std::size_t size_ = 0;
-};
-/// Returns the path under which the replica's version of a file is found. It may point into `buffer`.
-const char* path_for_reading(int directory, const char* path, path_buffer& buffer);
-void forget_listing_of(int fd);
+// go.cpp
+/// Prepares the process for the Go runtime. For a static program, it then starts that, and does not return.
+void start_go_program(char** argv, char** environment);
+void on_thread_created(thread_slot& thread);
+/// If the caller is Go's monitor thread, waits until another thread is in a `blocking_scope`. Any system call
+/// can wake the monitor, so if it ran freely, a print would change the run.
+void hold_go_monitor();
 
 // entry.cpp
+/// Intercepts the system calls that the code in this range of addresses makes.
+void trap_calls_from(std::uintptr_t start, std::size_t bytes);
 /// Whether a program that is started with this environment loads the library.
 bool keeps_library(const char* const* environment);
 

@@ -12,7 +12,15 @@ extern "C" [[gnu::visibility("hidden")]] long troupe_clone(long flags, void* sta
 
 #if defined(__x86_64__)
 
-const std::size_t clone_child_tid_index = 3;
+const void* child_tid_of(const system_call& clone) {
+  const auto [flags, stack, parent_tid, child_tid, tls, unused] = clone.args;
+  return from_word<void*>(child_tid);
+}
+
+void enter_program(std::uintptr_t entry, char** argv) {
+  asm volatile("mov %0, %%rsp; jmp *%1" : : "r"(argv - 1), "r"(entry), "d"(0L) : "memory");
+  __builtin_unreachable();
+}
 
 struct signal_frame {
   ucontext_t context;
@@ -60,7 +68,12 @@ static void copy_context(ucontext_t& to, const ucontext_t& from) {
 
 #elif defined(__aarch64__)
 
-const std::size_t clone_child_tid_index = 4;
+const void* child_tid_of(const system_call& clone) {
+  const auto [flags, stack, parent_tid, tls, child_tid, unused] = clone.args;
+  return from_word<void*>(child_tid);
+}
+
+void enter_program(std::uintptr_t, char**) { __builtin_trap(); } // the simulator refuses Go here
 
 struct signal_frame {
   siginfo_t info;
@@ -112,14 +125,14 @@ static void copy_context(ucontext_t& to, const ucontext_t& from) { to = from; }
 
 long clone_thread(const system_call& call, void* slot) {
   constexpr long red_zone = 128;
-  const long stack = call.args[1];
+  const auto [flags, stack, parent_tid, tid_or_tls, tls_or_tid, unused] = call.args;
   auto* frame = reinterpret_cast<signal_frame*>( // NOLINT(performance-no-int-to-ptr)
       (stack - red_zone - long{sizeof(signal_frame)}) & ~15L);
   copy_context(frame->context, *call.context);
   frame->context.uc_stack = {nullptr, SS_DISABLE, 0};
   set_result(frame->context, 0);
   set_stack(frame->context, stack);
-  return troupe_clone(call.args[0], frame, call.args[2], call.args[3], call.args[4], slot);
+  return troupe_clone(flags, frame, parent_tid, tid_or_tls, tls_or_tid, slot);
 }
 
 } // namespace troupe::preload

@@ -35,41 +35,47 @@ long to_word(T value) {
     return static_cast<long>(value);
 }
 
+template <class T>
+T from_word(long word) {
+  if constexpr (std::is_pointer_v<T>)
+    return reinterpret_cast<T>(word); // NOLINT(performance-no-int-to-ptr)
+  else
+    return static_cast<T>(word);
+}
+
 template <class... Args>
 long kernel(long number, Args... args) {
   return kernel_call(number, {to_word(args)...});
 }
 
-/// An intercepted system call.
+/// An intercepted system call. Its handler gets the arguments as parameters; see `typed` in handlers.hpp.
 struct system_call {
   long number;
   arguments args;
   ucontext_t* context; ///< of the caller
 
-  int integer(std::size_t index) const { return static_cast<int>(args[index]); }
-  template <class T>
-  T* pointer(std::size_t index) const {
-    return reinterpret_cast<T*>(args[index]); // NOLINT(performance-no-int-to-ptr)
-  }
   /// The signals that the caller blocks. A change takes effect when the call returns.
   signal_set& blocked_signals() const { return *reinterpret_cast<signal_set*>(&context->uc_sigmask); }
-  /// Lets the kernel execute the call.
-  long forward() const { return kernel_call(number, args); }
-  /// Likewise, with one argument replaced.
-  template <class T>
-  long forward_with(std::size_t index, T value) const {
+  /// Lets the kernel execute the call, with `leading` in place of its first arguments.
+  template <class... Args>
+  long forward(Args... leading) const {
     auto changed = args;
-    changed[index] = to_word(value);
+    [[maybe_unused]] auto* next = changed.data();
+    ((*next++ = to_word(leading)), ...);
     return kernel_call(number, changed);
   }
 };
 
-/// The argument of `clone` with the address that is cleared when the thread exits.
-extern const std::size_t clone_child_tid_index;
+/// The argument of `clone` with the address that is cleared when the thread exits. Its position depends on
+/// the processor.
+const void* child_tid_of(const system_call& clone);
 
 arguments arguments_of(const ucontext_t& context);
 void set_result(ucontext_t& context, long result);
 void set_stack(ucontext_t& context, long stack);
+
+/// Jumps to a program's entry point, with the stack that `exec` has prepared around `argv`.
+[[noreturn]] void enter_program(std::uintptr_t entry, char** argv);
 
 /// Executes a `clone` that creates a thread. The thread calls `troupe_thread_started(slot)`, and then returns
 /// from the intercepted call.

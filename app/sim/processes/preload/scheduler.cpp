@@ -26,6 +26,11 @@ constexpr int max_switch_halvings = 5;
 constexpr nanoseconds short_wait = millisecond;
 constexpr nanoseconds max_poll_pause = 8 * millisecond;
 constexpr nanoseconds timer_slack = 50 * microsecond;
+/// How far the clock advances for a send. All messages of a turn leave at its start, so the sum must stay
+/// below their latency, or one could arrive before the time that it carries.
+constexpr nanoseconds send_tick = microsecond;
+/// The CPU time that a thread uses each time that it has waited.
+constexpr nanoseconds wake_up_cost = 20 * microsecond;
 
 spin_count& spin() {
   auto& count = self().spin;
@@ -138,8 +143,13 @@ void park(nanoseconds deadline, bool awaits_io) {
 }
 
 void pace_polling() {
-  if (const auto pause = next_pause(max_poll_pause))
-    park(shared->now + pause, true);
+  const auto pause = next_pause(max_poll_pause);
+  if (pause == 0)
+    return;
+  const blocking_scope scope(pause >= short_wait / 2);
+  const auto start = shared->now;
+  park(start + pause, true);
+  use_cpu(std::min(pause, shared->now - start)); // on Linux, the thread would have been spinning
 }
 
 bool clock_is_spinning() {
@@ -157,11 +167,14 @@ void pace_clock() {
 void pace_sending(std::uint32_t messages) {
   shared->note_progress();
   shared->sends += messages;
+  shared->now += send_tick;
+  use_cpu(messages * send_cost);
   if (shared->sends >= max_sends_at_once)
-    park(shared->now + send_cost, false);
+    park(shared->now, false);
 }
 
 nanoseconds begin_wait(nanoseconds deadline) {
+  use_cpu(wake_up_cost);
   if (deadline - shared->now < short_wait)
     deadline = std::max(deadline, shared->now + next_pause(short_wait));
   else

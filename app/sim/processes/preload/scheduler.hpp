@@ -35,13 +35,27 @@ void pace_polling();
 /// Counts a read of the clock. Returns true if there were so many that the caller must call pace_clock.
 bool clock_is_spinning();
 void pace_clock();
+/// Advances the clock for messages that were sent, and ends a turn that has sent many.
 void pace_sending(std::uint32_t messages);
+
+/// Marks a wait during which a goroutine keeps the others from running; see `hold_go_monitor`.
+class blocking_scope {
+ public:
+  explicit blocking_scope(bool is_blocking);
+  ~blocking_scope();
+  blocking_scope(const blocking_scope&) = delete;
+  blocking_scope& operator=(const blocking_scope&) = delete;
+
+ private:
+  int weight_;
+};
 
 struct wait_options {
   nanoseconds deadline = forever;
   bool awaits_io = false;
   bool restarts = false;            ///< continues after a signal handler with SA_RESTART
   const signal_set* mask = nullptr; ///< replaces the caller's blocked signals during the wait
+  bool is_idle = false; ///< a futex or epoll, in which the Go runtime waits when it has nothing to run
 };
 /// When a wait really ends: a little late, as in the kernel, and later still in a loop of very short waits.
 nanoseconds begin_wait(nanoseconds deadline);
@@ -62,6 +76,7 @@ long wait_until(const system_call& call, const wait_options& options, Attempt at
     result = attempt();
     return result == -EAGAIN ? -ETIMEDOUT : result;
   }
+  const blocking_scope scope(!options.is_idle);
   for (const auto deadline = begin_wait(options.deadline); shared->now < deadline;) {
     park(deadline, options.awaits_io);
     if (result = attempt(); result != -EAGAIN)

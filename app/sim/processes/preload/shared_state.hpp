@@ -29,6 +29,13 @@ inline constexpr pid_t first_virtual_id = 5'000'000;
 /// Sending a message keeps a replica busy for this long.
 inline constexpr nanoseconds send_cost = 20 * microsecond;
 
+/// How the library gets hold of a program's system calls.
+enum class program_kind {
+  ordinary,   ///< it makes them through the C library
+  dynamic_go, ///< it also makes them itself
+  static_go,  ///< it cannot load the library, so the library loads it
+};
+
 /// SplitMix64, whose whole state is one word.
 struct random_stream {
   std::uint64_t state;
@@ -90,6 +97,7 @@ struct thread_slot {
   std::uint64_t futex_order;
   const void* join_futex; ///< the address that the kernel clears when the thread exits
   spin_count spin;
+  nanoseconds cpu_time;
 
   bool is_main() const { return process.real == thread.real; }
 };
@@ -119,9 +127,10 @@ struct shared_state {
   nanoseconds unix_epoch_offset;
 
   std::atomic<turn> holder; ///< the futex on which the simulator waits
-  nanoseconds now;
-  random_stream entropy;  ///< what the replica gets as random bytes
-  random_stream schedule; ///< for the order of threads and the jitter of timers
+  nanoseconds turn_start;   ///< threads that want to run later wait for another turn
+  nanoseconds now;          ///< advances from there with each message that is sent
+  random_stream entropy;    ///< what the replica gets as random bytes
+  random_stream schedule;   ///< for the order of threads and the jitter of timers
 
   // The watchdog reads these while the replica has the turn.
   std::atomic<std::uint32_t> current;  ///< index of the thread that has or last had the turn
@@ -130,6 +139,11 @@ struct shared_state {
   std::atomic<bool> is_running;        ///< the current thread has woken up
   std::atomic<bool> is_loading; ///< the current thread has called exec, and this library is not yet back
   std::atomic<bool> has_signal_timer;
+  std::atomic<bool> is_released; ///< the run is over, and all calls go to the kernel
+
+  program_kind program; ///< the simulator's answer to the record `executes`
+  std::array<char, 1024> program_path;
+  pid_t go_process; ///< the last one that has started a Go program
 
   std::uint32_t sends; ///< in this turn of the replica
   nanoseconds progress_at;
@@ -180,7 +194,7 @@ struct shared_state {
     const thread_slot* chosen = nullptr;
     int candidates = 0;
     for (const auto& thread : threads()) {
-      if (thread.process.real == 0 || thread.wake_at > now)
+      if (thread.process.real == 0 || thread.wake_at > turn_start)
         continue;
       if (thread.signalled && thread.is_main()) {
         chosen = &thread;

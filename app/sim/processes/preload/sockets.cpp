@@ -39,25 +39,17 @@ long open_datagram_socket(int type) {
 }
 
 /// The simulator has no IPv6 address. Runtimes that prefer IPv6 fall back to IPv4.
-long on_socket(const system_call& call) {
-  if (call.integer(0) == AF_INET6)
+long on_socket(const system_call& call, int domain, int type) {
+  if (domain == AF_INET6)
     return -EAFNOSUPPORT;
-  const bool is_udp =
-      call.integer(0) == AF_INET && (call.integer(1) & ~(SOCK_NONBLOCK | SOCK_CLOEXEC)) == SOCK_DGRAM;
-  return is_udp ? open_datagram_socket(call.integer(1)) : call.forward();
+  const bool is_udp = domain == AF_INET && (type & ~(SOCK_NONBLOCK | SOCK_CLOEXEC)) == SOCK_DGRAM;
+  return is_udp ? open_datagram_socket(type) : call.forward();
 }
 
-int option_of(int fd, int name) {
-  int value = 0;
-  socklen_t size = sizeof value;
-  kernel(SYS_getsockopt, fd, SOL_SOCKET, name, &value, &size);
-  return value;
-}
-
-std::string_view unix_path_in(const system_call& call) {
+std::string_view unix_path_in(const sockaddr* address, socklen_t size) {
   constexpr auto offset = sizeof(sa_family_t);
-  const std::string_view bytes(call.pointer<char>(1) + offset,
-                               std::max<std::size_t>(static_cast<socklen_t>(call.args[2]), offset) - offset);
+  const std::string_view bytes(reinterpret_cast<const char*>(address) + offset,
+                               std::max<std::size_t>(size, offset) - offset);
   return {bytes.data(), std::min(bytes.find('\0'), bytes.size())};
 }
 
@@ -93,14 +85,13 @@ void refuse_tcp(int fd) {
     refuse("it uses TCP, which the simulator does not control");
 }
 
-long on_connect(const system_call& call) {
-  const int fd = call.integer(0);
+long on_connect(const system_call& call, int fd, const sockaddr* address, socklen_t size) {
   if (datagram_port(fd) != 0)
-    return connect_datagram_socket(fd, call.pointer<sockaddr>(1));
+    return connect_datagram_socket(fd, address);
   refuse_tcp(fd);
-  if (call.pointer<sockaddr>(1)->sa_family != AF_UNIX)
+  if (address->sa_family != AF_UNIX)
     return call.forward();
-  const auto path = unix_path_in(call);
+  const auto path = unix_path_in(address, size);
   if (names_replica_socket(path))
     return connect_transport(fd);
   // The system's daemons, such as those for names and for the log, answer on real time.
@@ -112,41 +103,51 @@ long on_connect(const system_call& call) {
   return result;
 }
 
-long on_listen(const system_call& call) {
-  refuse_tcp(call.integer(0));
+long on_listen(const system_call& call, int fd) {
+  refuse_tcp(fd);
   return call.forward();
 }
 
-long on_bind(const system_call& call) {
-  if (call.pointer<sockaddr>(1)->sa_family == AF_UNIX && !unix_path_in(call).empty())
+long on_bind(const system_call& call, int fd, const sockaddr* address, socklen_t size) {
+  if (address->sa_family == AF_UNIX && !unix_path_in(address, size).empty())
     refuse("it creates a Unix socket of its own, which parallel runs would share");
-  return datagram_port(call.integer(0)) != 0 ? 0 : call.forward();
+  if (datagram_port(fd) == 0)
+    return call.forward();
+  return port_in(address) == simulator_port ? -EADDRINUSE : 0;
 }
 
-long on_socket_name(const system_call& call) {
-  const auto port = datagram_port(call.integer(0));
+/// `getsockname` and `getpeername`.
+long on_socket_name(const system_call& call, int fd, sockaddr* address, socklen_t* size) {
+  const auto port = datagram_port(fd);
   if (port == 0)
     return call.forward();
-  store_address(call.number == SYS_getsockname ? port : simulator_port, call.pointer<void>(1),
-                call.pointer<socklen_t>(2));
+  store_address(call.number == SYS_getsockname ? port : simulator_port, address, size);
   return 0;
 }
 
-long on_setsockopt(const system_call& call) {
+/// An emulated UDP socket ignores the options that a Unix socket lacks.
+long on_setsockopt(const system_call& call, int fd) {
   const long result = call.forward();
-  return datagram_port(call.integer(0)) != 0 ? 0 : result;
+  return datagram_port(fd) != 0 ? 0 : result;
 }
 
 constexpr rule socket_table[] = {
-    {SYS_socket, on_socket},           {SYS_connect, on_connect},
-    {SYS_listen, on_listen},           {SYS_bind, on_bind},
-    {SYS_getsockname, on_socket_name}, {SYS_getpeername, on_socket_name},
-    {SYS_setsockopt, on_setsockopt},
+    {SYS_socket, typed<on_socket>},           {SYS_connect, typed<on_connect>},
+    {SYS_listen, typed<on_listen>},           {SYS_bind, typed<on_bind>},
+    {SYS_getsockname, typed<on_socket_name>}, {SYS_getpeername, typed<on_socket_name>},
+    {SYS_setsockopt, typed<on_setsockopt>},
 };
 
 } // namespace
 
 std::span<const rule> socket_rules() { return socket_table; }
+
+int option_of(int fd, int name) {
+  int value = 0;
+  socklen_t size = sizeof value;
+  kernel(SYS_getsockopt, fd, SOL_SOCKET, name, &value, &size);
+  return value;
+}
 
 std::uint16_t datagram_port(int fd) {
   socket_address address{};

@@ -1,10 +1,12 @@
 // Threads, processes, futexes and signals.
 
 #include "app/sim/processes/preload/handlers.hpp"
+#include "app/sim/processes/preload/paths.hpp"
 #include "app/sim/processes/preload/scheduler.hpp"
 
 #include <climits>
 #include <csignal>
+#include <cstring>
 #include <fcntl.h>
 #include <linux/futex.h>
 #include <sched.h>
@@ -51,35 +53,34 @@ long wake_futex(const void* address, int limit, bool is_private) {
   return woken;
 }
 
-long wait_on_futex(const system_call& call, nanoseconds deadline) {
-  const auto* word = call.pointer<const volatile int>(0);
-  if (*word != call.integer(2))
+long wait_on_futex(const system_call& call, const int* word, int expected, nanoseconds deadline) {
+  if (*word != expected)
     return -EAGAIN;
   auto& thread = self();
-  thread.futex = call.pointer<void>(0);
+  thread.futex = word;
   thread.futex_order = ++shared->futex_waits;
-  const long result = wait_until(call, {.deadline = deadline, .restarts = deadline == forever},
-                                 [&] { return thread.futex ? -EAGAIN : 0; });
+  const long result =
+      wait_until(call, {.deadline = deadline, .restarts = deadline == forever, .is_idle = true},
+                 [&] { return thread.futex ? -EAGAIN : 0; });
   thread.futex = nullptr;
   return result;
 }
 
-long on_futex(const system_call& call) {
-  const int operation = call.integer(1);
+long on_futex(const system_call& call, const int* word, int operation, int value, const timespec* timeout) {
   const bool is_private = operation & FUTEX_PRIVATE_FLAG;
   switch (operation & FUTEX_CMD_MASK) {
   case FUTEX_WAIT:
-    return wait_on_futex(call, deadline_after(call.pointer<timespec>(3)));
+    return wait_on_futex(call, word, value, deadline_after(timeout));
   case FUTEX_WAIT_BITSET:
-    return wait_on_futex(call,
-                         deadline_at(operation & FUTEX_CLOCK_REALTIME ? CLOCK_REALTIME : CLOCK_MONOTONIC,
-                                     call.pointer<timespec>(3)));
+    return wait_on_futex(
+        call, word, value,
+        deadline_at(operation & FUTEX_CLOCK_REALTIME ? CLOCK_REALTIME : CLOCK_MONOTONIC, timeout));
   case FUTEX_WAKE:
-    return wake_futex(call.pointer<void>(0), call.integer(2), is_private);
+    return wake_futex(word, value, is_private);
   case FUTEX_WAKE_BITSET: // waiters must expect to be woken needlessly
   case FUTEX_REQUEUE:
   case FUTEX_CMP_REQUEUE:
-    return wake_futex(call.pointer<void>(0), INT_MAX, is_private);
+    return wake_futex(word, INT_MAX, is_private);
   case FUTEX_UNLOCK_PI: // the C library probes for it
     return call.forward();
   default:
@@ -88,7 +89,7 @@ long on_futex(const system_call& call) {
 }
 
 long on_sched_yield(const system_call&) {
-  park(shared->now, false);
+  park(0, false);
   pace_polling();
   return 0;
 }
@@ -105,6 +106,7 @@ thread_slot& free_slot() {
   slot->awaits_io = slot->signalled = false;
   slot->futex = slot->join_futex = nullptr;
   slot->spin = {};
+  slot->cpu_time = 0;
   return *slot;
 }
 
@@ -115,19 +117,20 @@ long start_thread(const system_call& call) {
     return id;
   slot.process = self().process;
   slot.thread = {static_cast<pid_t>(id), ++shared->last_virtual_id};
-  slot.join_futex = call.pointer<void>(clone_child_tid_index);
+  slot.join_futex = child_tid_of(call);
+  on_thread_created(slot);
   return slot.thread.seen;
 }
 
 /// The child gets its own memory even for `vfork`, because it returns through this handler's stack frame.
-long start_process(const system_call& call, const arguments& args) {
+long start_process(const system_call& clone, long flags, long stack) {
   auto& slot = free_slot();
-  const long id = kernel(SYS_clone, args[0] & ~(CLONE_VM | CLONE_VFORK), 0, args[2], args[3], args[4]);
+  const long id = clone.forward(flags & ~(CLONE_VM | CLONE_VFORK), nullptr);
   if (id == 0) {
     await_turn(slot);
-    forget_timers();
-    if (args[1] != 0)
-      set_stack(*call.context, args[1]);
+    reset_clocks();
+    if (stack != 0)
+      set_stack(*clone.context, stack);
   }
   if (id <= 0)
     return id;
@@ -135,27 +138,43 @@ long start_process(const system_call& call, const arguments& args) {
   return slot.process.seen;
 }
 
-long on_clone(const system_call& call) {
-  return call.args[0] & CLONE_THREAD ? start_thread(call) : start_process(call, call.args);
+long on_clone(const system_call& call, long flags, long stack) {
+  return flags & CLONE_THREAD ? start_thread(call) : start_process(call, flags, stack);
 }
 
-[[maybe_unused]] long on_fork(const system_call& call) { return start_process(call, {SIGCHLD}); }
+[[maybe_unused]] long on_fork(const system_call& call) {
+  return start_process({SYS_clone, {}, call.context}, SIGCHLD, 0);
+}
 
-long on_execve(const system_call& call) {
-  path_buffer buffer;
-  const char* path = path_for_reading(AT_FDCWD, call.pointer<char>(0), buffer);
-  if (const long error = kernel(SYS_faccessat, AT_FDCWD, path, X_OK))
+/// Asks the simulator what kind of program this is. Returns 0, or the error of `exec`.
+long examine_program(const char* path) {
+  location file;
+  if (const long error = file.resolve(AT_FDCWD, path, last_link::follow))
     return error;
-  if (path_buffer absolute; absolute.resolve(AT_FDCWD, path))
-    tell_simulator(record_kind::executes, absolute.view());
+  if (const long error = kernel(SYS_faccessat, AT_FDCWD, file.actual(), X_OK))
+    return error;
+  tell_simulator(record_kind::executes, file.actual());
+  // A script sees the path by which it was started, so that one stays if it leads to the same file.
+  const bool is_same = identity_of(path) == identity_of(file.actual());
+  const char* chosen = is_same ? path : file.actual(); // `resolve` has checked both lengths
+  std::copy_n(chosen, std::strlen(chosen) + 1, shared->program_path.data());
+  return 0;
+}
+
+/// For a static Go program, this starts a shell only to get the library, which then loads the program.
+long on_execve(const system_call& call, const char* path, char* const* /*arguments*/,
+               const char* const* environment) {
+  if (const long error = examine_program(path))
+    return error;
   if (++shared->programs_started > max_programs_without_progress)
     refuse("it starts one program after another, which takes no virtual time");
-  if (!keeps_library(call.pointer<const char* const>(2)))
+  if (!keeps_library(environment))
     refuse("it starts a program without the environment variables LD_PRELOAD and TROUPE_VIRTUAL_TIME");
   signal_set all = 0;
   kernel(SYS_rt_sigprocmask, SIG_SETMASK, &call.blocked_signals(), &all, sizeof all);
   shared->is_loading = true;
-  const long error = call.forward_with(0, path);
+  const long error =
+      call.forward(shared->program == program_kind::static_go ? "/bin/sh" : shared->program_path.data());
   shared->is_loading = false;
   kernel(SYS_rt_sigprocmask, SIG_SETMASK, &all, nullptr, sizeof all);
   return error;
@@ -192,121 +211,138 @@ long await_child(const system_call& call, int flags, Reap reap) {
   return result == -ETIMEDOUT ? 0 : result;
 }
 
-long on_wait4(const system_call& call) {
-  const long child = await_child(call, call.integer(2), [&] {
-    return kernel(SYS_wait4, real_id(call.integer(0)), call.args[1], call.integer(2) | WNOHANG, call.args[3]);
-  });
+long on_wait4(const system_call& call, pid_t process, int* status, int flags) {
+  const long child =
+      await_child(call, flags, [&] { return call.forward(real_id(process), status, flags | WNOHANG); });
   return child > 0 ? virtual_id(child) : child;
 }
 
-long on_waitid(const system_call& call) {
+long on_waitid(const system_call& call, idtype_t kind, pid_t id, siginfo_t* result, int flags) {
   siginfo_t info{};
-  const long child = await_child(call, call.integer(3), [&] {
-    const long error = kernel(SYS_waitid, call.args[0], real_id(call.integer(1)), &info,
-                              call.integer(3) | WNOHANG, call.args[4]);
+  const long child = await_child(call, flags, [&] {
+    const long error = call.forward(kind, real_id(id), &info, flags | WNOHANG);
     return error != 0 ? error : info.si_pid;
   });
   if (child > 0)
     info.si_pid = virtual_id(child);
-  if (call.args[2])
-    *call.pointer<siginfo_t>(2) = info;
+  if (result)
+    *result = info;
   return std::min(child, 0L);
 }
 
-/// For the calls whose first `Ids` arguments are ids, followed by a signal.
-template <std::size_t Ids>
-long on_kill(const system_call& call) {
-  auto args = call.args;
-  for (std::size_t i = 0; i < Ids; ++i)
-    args[i] = real_id(call.integer(i));
-  const long result = kernel_call(call.number, args);
-  if (result != 0 || call.integer(Ids) == 0)
+/// A stopped thread would never take its turn.
+void refuse_stop(int signal_number) {
+  if (signal_number == SIGSTOP)
+    refuse("it stops one of its processes, as a debugger or a tracer does");
+}
+
+/// Lets a signal take effect if the kernel has accepted it. Returns the kernel's `result`.
+long after_signal(long result, pid_t target, int signal_number) {
+  if (result != 0 || signal_number == 0)
     return result;
   shared->wake_all();
-  if (call.integer(Ids) == SIGKILL && call.integer(0) >= first_virtual_id) {
+  if (signal_number == SIGKILL && target >= first_virtual_id) {
     auto& thread = self();
-    shared->exiting_process = static_cast<pid_t>(args[0]);
+    shared->exiting_process = real_id(target);
     pass_turn_to_simulator(turn::await_exit);
     await_turn(thread);
   }
   return 0;
 }
 
-long with_real_id(const system_call& call) { return call.forward_with(0, real_id(call.integer(0))); }
+long on_kill(const system_call& call, pid_t target, int signal_number) {
+  refuse_stop(signal_number);
+  return after_signal(call.forward(real_id(target)), target, signal_number);
+}
 
-/// The kernel kills a thread that makes an intercepted call while it blocks SIGSYS.
-long on_sigprocmask(const system_call& call) {
+long on_tgkill(const system_call& call, pid_t process, pid_t thread, int signal_number) {
+  refuse_stop(signal_number);
+  return after_signal(call.forward(real_id(process), real_id(thread)), process, signal_number);
+}
+
+long on_ptrace(const system_call&) { refuse("it runs under a debugger or a tracer, such as gdb or strace"); }
+
+long on_getpid(const system_call&) { return self().process.seen; }
+long on_gettid(const system_call&) { return self().thread.seen; }
+long on_getppid(const system_call& call) { return virtual_id(call.forward()); }
+long with_real_id(const system_call& call, pid_t id) { return call.forward(real_id(id)); }
+
+/// Never blocks SIGSYS, because the kernel kills a thread that then makes an intercepted call.
+long on_sigprocmask(const system_call& call, int how, const signal_set* change, signal_set* previous) {
   auto& blocked = call.blocked_signals();
   const auto before = blocked;
-  if (const auto* change = call.pointer<signal_set>(1)) {
-    const int how = call.integer(0);
+  if (change) {
     if (how != SIG_BLOCK && how != SIG_UNBLOCK && how != SIG_SETMASK)
       return -EINVAL;
     blocked = how == SIG_BLOCK ? before | *change : how == SIG_UNBLOCK ? before & ~*change : *change;
     blocked &= ~set_of(SIGSYS);
   }
-  if (call.args[2])
-    *call.pointer<signal_set>(2) = before;
+  if (previous)
+    *previous = before;
   return 0;
 }
 
-long on_sigaction(const system_call& call) {
-  if (call.integer(0) == SIGSYS) {
-    if (call.args[2])
-      *call.pointer<signal_action>(2) = {};
+long on_sigaction(const system_call& call, int signal_number, const signal_action* action,
+                  signal_action* previous) {
+  if (signal_number == SIGSYS) {
+    if (previous)
+      *previous = {};
     return 0;
   }
-  if (!call.args[1])
+  if (!action)
     return call.forward();
-  auto action = *call.pointer<signal_action>(1);
-  action.mask &= ~set_of(SIGSYS);
-  return call.forward_with(1, &action);
+  auto allowed = *action;
+  allowed.mask &= ~set_of(SIGSYS);
+  return call.forward(signal_number, &allowed);
 }
 
-long await_signal(const system_call& call, const signal_set* mask) {
+long on_sigsuspend(const system_call& call, const signal_set* mask) {
   return wait_until(call, {.mask = mask}, [] { return -EAGAIN; });
 }
 
-long on_sigtimedwait(const system_call& call) {
+[[maybe_unused]] long on_pause(const system_call& call) { return on_sigsuspend(call, nullptr); }
+
+long on_sigtimedwait(const system_call& call, const signal_set* awaited, siginfo_t* info,
+                     const timespec* timeout) {
   const timespec zero{};
-  const long result = wait_until(call, {.deadline = deadline_after(call.pointer<timespec>(2))},
-                                 [&] { return call.forward_with(2, &zero); });
+  const long result = wait_until(call, {.deadline = deadline_after(timeout)},
+                                 [&] { return call.forward(awaited, info, &zero); });
   return result == -ETIMEDOUT ? -EAGAIN : result;
 }
 
 constexpr rule task_table[] = {
-    {SYS_futex, on_futex},
-    {SYS_sched_yield, on_sched_yield},
-    {SYS_getpid, [](const system_call&) -> long { return self().process.seen; }},
-    {SYS_gettid, [](const system_call&) -> long { return self().thread.seen; }},
-    {SYS_getppid, [](const system_call& call) -> long { return virtual_id(call.forward()); }},
-    {SYS_rt_sigprocmask, on_sigprocmask},
-    {SYS_rt_sigaction, on_sigaction},
-    {SYS_rt_sigsuspend,
-     [](const system_call& call) { return await_signal(call, call.pointer<signal_set>(0)); }},
-    {SYS_rt_sigtimedwait, on_sigtimedwait},
-    {SYS_clone, on_clone},
-    {SYS_clone3, not_implemented},
-    {SYS_execve, on_execve},
-    {SYS_execveat, not_implemented},
-    {SYS_exit, on_exit_thread},
-    {SYS_exit_group, on_exit_process},
-    {SYS_wait4, on_wait4},
-    {SYS_waitid, on_waitid},
-    {SYS_pidfd_open, not_implemented},
-    {SYS_kill, on_kill<1>},
-    {SYS_tkill, on_kill<1>},
-    {SYS_tgkill, on_kill<2>},
-    {SYS_rt_sigqueueinfo, on_kill<1>},
-    {SYS_getpgid, with_real_id},
-    {SYS_getsid, with_real_id},
-    {SYS_prlimit64, with_real_id},
-    {SYS_sched_getaffinity, with_real_id},
-    {SYS_sched_setaffinity, with_real_id},
+    {SYS_futex, typed<on_futex>},
+    {SYS_sched_yield, typed<on_sched_yield>},
+    {SYS_getpid, typed<on_getpid>},
+    {SYS_gettid, typed<on_gettid>},
+    {SYS_getppid, typed<on_getppid>},
+    {SYS_rt_sigprocmask, typed<on_sigprocmask>},
+    {SYS_rt_sigaction, typed<on_sigaction>},
+    {SYS_rt_sigsuspend, typed<on_sigsuspend>},
+    {SYS_rt_sigtimedwait, typed<on_sigtimedwait>},
+    {SYS_clone, typed<on_clone>},
+    {SYS_execve, typed<on_execve>},
+    {SYS_wait4, typed<on_wait4>},
+    {SYS_waitid, typed<on_waitid>},
+    {SYS_ptrace, typed<on_ptrace>},
+    {SYS_tgkill, typed<on_tgkill>},
+    {SYS_kill, typed<on_kill>},
+    {SYS_tkill, typed<on_kill>},
+    {SYS_rt_sigqueueinfo, typed<on_kill>},
+    {SYS_exit, typed<on_exit_thread>},
+    {SYS_exit_group, typed<on_exit_process>},
+    {SYS_clone3, typed<not_implemented>},
+    {SYS_execveat, typed<not_implemented>},
+    {SYS_pidfd_open, typed<not_implemented>},
+    {SYS_getpgid, typed<with_real_id>},
+    {SYS_getsid, typed<with_real_id>},
+    {SYS_prlimit64, typed<with_real_id>},
+    {SYS_sched_getaffinity, typed<with_real_id>},
+    {SYS_sched_setaffinity, typed<with_real_id>},
 #ifdef SYS_fork
-    {SYS_fork, on_fork},
-    {SYS_vfork, on_fork},
-    {SYS_pause, [](const system_call& call) { return await_signal(call, nullptr); }},
+    {SYS_fork, typed<on_fork>},
+    {SYS_vfork, typed<on_fork>},
+    {SYS_pause, typed<on_pause>},
 #endif
 };
 

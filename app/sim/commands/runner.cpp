@@ -1,0 +1,224 @@
+#include "app/sim/commands/runner.hpp"
+
+#include "actors/runtime/loop_scheduler.hpp"
+#include "app/sim/commands/process_session.hpp"
+#include "app/sim/reports/failure_report.hpp"
+#include "app/sim/reports/json_report.hpp"
+#include "app/sim/reports/output_files.hpp"
+#include "app/sim/reports/run_printers.hpp"
+#include "app/sim/reports/summary.hpp"
+#include "app/sim/runs/actor_run.hpp"
+#include "app/sim/system/parallel.hpp"
+#include "app/sim/system/stop_signal.hpp"
+
+#include <algorithm>
+#include <atomic>
+#include <fmt/format.h>
+#include <random>
+#include <unistd.h>
+
+namespace troupe::sim {
+
+namespace {
+
+/// A chaos run gets its workload and faults from its seed; this only names it and shows its usual length.
+course::scenario chaos_template(const options& opts) {
+  course::scenario config;
+  set_transport(config, opts.transport);
+  config.name = "chaos";
+  config.replicas = 5;
+  config.lifetime = std::max<duration>(opts.chaos->lifetime, std::chrono::seconds(16));
+  return config;
+}
+
+/// The actors of an in-process cluster know only the course's clients.
+run_mode mode_for(const course::scenario& config, const options& opts) {
+  const bool needs_processes = config.workload || config.checks != course::check_set::course;
+  return opts.mode == run_mode::actors && needs_processes ? run_mode::virtual_processes : opts.mode;
+}
+
+std::vector<run_plan> make_plans(const options& opts) {
+  const std::uint64_t random_seed = std::random_device()();
+  const auto builtin = course::builtin_scenario_names();
+  std::vector<run_plan> plans;
+  for (const auto& name : opts.scenarios) {
+    const auto scenario = std::make_shared<const course::scenario>(
+        opts.chaos ? chaos_template(opts) : load_scenario(name, opts.transport));
+    if (std::ranges::count(builtin, name) == 0)
+      for (const auto& warning : scenario->warnings)
+        fmt::print(stderr, "note: {}: {}\n", scenario->name, warning);
+    const auto first_seed = opts.seed.value_or(scenario->seed.value_or(random_seed));
+    for (std::size_t run = 0; run < opts.runs; ++run)
+      plans.push_back({scenario, mode_for(*scenario, opts), first_seed + run, opts.durable, opts.chaos});
+  }
+  return plans;
+}
+
+/// Fails before the first run if a file cannot be written.
+void check_outputs(const options& opts) {
+  const std::vector outputs{opts.json, opts.trace, opts.html, opts.history};
+  for (const auto& path : outputs)
+    app::reject_overwriting_input(path, opts.scenarios);
+  app::reject_duplicate_outputs(outputs);
+  reject_stdout(opts.html, "report");
+  reject_stdout(opts.trace, "trace");
+  for (const auto& path : outputs)
+    if (path != "-")
+      require_writable(path);
+  if (!opts.trace.empty())
+    remove_replica_traces(opts.trace);
+}
+
+/// Runs troupe-replica's actors in this process.
+class actor_session {
+ public:
+  actor_session(const options& opts, terminal& console) : options_(opts), console_(console) {}
+
+  /// Thread-safe.
+  run_result run(const run_plan& plan, std::size_t index) {
+    const auto header = header_for(
+        plan, actors::virtual_epoch,
+        fmt::format("{} --seed {}",
+                    command_for(options_, plan.mode, options_.scenarios[index / options_.runs]), plan.seed));
+    const bool is_traced = !options_.trace.empty() || !options_.html.empty(); // both imply a single run
+    if (is_traced)
+      start_trace(header);
+    virtual_run_printer printer(console_, options_.verbose, plan);
+    auto result = run_actors(plan, printer, is_traced ? &*recorder_ : nullptr);
+    if (!is_traced && !result.verdict.passed() && ++failures_ <= max_failure_reports)
+      console_.line(
+          fmt::format("{} (seed {}) failed; {}", plan.scenario->name, plan.seed, replay(plan, header)));
+    console_.count(result.verdict.passed());
+    return result;
+  }
+
+  /// Throws usage_error.
+  void write_requested_files() {
+    if (file_)
+      flush_or_throw(*file_);
+    if (!recorder_ || options_.html.empty())
+      return;
+    if (!options_.trace.empty() && !file_) {
+      file_.emplace(options_.trace, header_);
+      file_->write(buffer_.records());
+      flush_or_throw(*file_);
+    }
+    write_html_report(format(header_) + trace::print(buffer_.records()),
+                      options_.trace.empty() ? header_.scenario : options_.trace, options_.html);
+  }
+
+ private:
+  /// A page needs the whole trace in memory. Without one, the trace goes straight to its file.
+  void start_trace(const trace::header& header) {
+    header_ = header;
+    if (options_.html.empty())
+      recorder_.emplace(file_.emplace(options_.trace, header));
+    else
+      recorder_.emplace(buffer_);
+  }
+
+  /// Replays a failed run with tracing. Returns a message with the files or the write error.
+  static std::string replay(const run_plan& plan, const trace::header& header) {
+    run_observer silent;
+    trace::ring_sink buffer(failure_trace_bytes);
+    trace::recorder recorder(buffer);
+    run_actors(plan, silent, &recorder);
+    try {
+      const auto path = write_failure_trace(buffer, header);
+      return fmt::format("trace: {}\n  page: {}\n  replay: {}", path, write_html_report_for(path),
+                         header.command);
+    } catch (const std::runtime_error& error) {
+      return fmt::format("cannot write trace: {}", error.what());
+    }
+  }
+
+  const options& options_;
+  terminal& console_;
+  std::atomic<std::size_t> failures_ = 0;
+  trace::header header_;
+  std::optional<trace::file_sink> file_;
+  memory_sink buffer_;
+  std::optional<trace::recorder> recorder_;
+};
+
+void print_summary(const run_results& outcome, const options& opts) {
+  const auto& results = outcome.results;
+  const bool colour = use_colour(STDOUT_FILENO);
+  if (opts.chaos) {
+    fmt::print("{}", format_chaos_summary(results));
+  } else {
+    const auto rows = summarize(results);
+    // A search through a foreign replica's runs is about its failures.
+    const bool is_search = opts.mode == run_mode::virtual_processes && !opts.verbose;
+    fmt::print("{}{}{}", format_table(rows, colour), is_search ? "" : format_distributions(rows),
+               format_problems(results, colour, opts.verbose));
+    if (std::ranges::any_of(results, [](const run_result& run) { return run.hash.has_value(); }))
+      fmt::print("{}(latencies, and so their tiers, are modelled{})\n", format_hash(results),
+                 opts.mode == run_mode::virtual_processes
+                     ? ": virtual time hides slow code, so use --real for those"
+                     : "");
+  }
+  if (results.size() < outcome.planned)
+    fmt::print("{} after {} of {}\n", outcome.stopped ? "interrupted" : "stopped", results.size(),
+               app::pluralize(outcome.planned, "run"));
+}
+
+void write_json(const run_results& outcome, const std::string& path) {
+  if (path == "-")
+    fmt::print("{}", format_json(outcome));
+  else if (!path.empty())
+    write_file(path, format_json(outcome));
+}
+
+/// With `--json -`, standard output is taken.
+void print_text(const std::string& text, const options& opts) {
+  auto* const out = opts.json == "-" ? stderr : stdout;
+  fmt::print(out, "{}", text);
+  std::fflush(out);
+}
+
+} // namespace
+
+exit_status simulate(const options& opts) {
+  const auto plans = make_plans(opts);
+  check_outputs(opts);
+  const bool has_processes =
+      std::ranges::any_of(plans, [](const run_plan& plan) { return plan.mode != run_mode::actors; });
+  const watchdog guard;
+  const stop_signal stop(has_processes ? stop_signal::on_second_signal::ignore
+                                       : stop_signal::on_second_signal::exit_immediately);
+  terminal console(plans.size());
+  actor_session actors(opts, console);
+  process_session processes(opts, guard, stop.descriptor(), console);
+  std::vector<std::optional<run_result>> results(plans.size());
+  parallel_for(plans.size(), opts.jobs, [&](std::size_t index) {
+    const auto& plan = plans[index];
+    results[index] = plan.mode == run_mode::actors ? actors.run(plan, index) : processes.run(plan, index);
+    return !stop_requested(stop.descriptor()) && !processes.has_seen_enough();
+  });
+  console.end_progress();
+
+  run_results outcome{{}, plans.size(), stop_requested(stop.descriptor())};
+  for (auto& result : results)
+    if (result)
+      outcome.results.push_back(std::move(*result));
+  if (opts.json != "-")
+    print_summary(outcome, opts);
+  print_text(processes.reports(), opts);
+  write_json(outcome, opts.json);
+  // These come after the grades, because they can be slow or fail.
+  actors.write_requested_files();
+  processes.write_requested_files();
+  for (const auto& path : {opts.json, opts.trace, opts.html, opts.history})
+    if (!path.empty() && opts.json != "-" && !outcome.results.empty())
+      print_text(fmt::format("wrote {}\n", path), opts);
+  if (opts.shrink && !outcome.stopped)
+    print_text(processes.shrink_first_failure(), opts);
+  if (stop_requested(stop.descriptor()))
+    return interrupted;
+  return std::ranges::all_of(outcome.results, [](const run_result& run) { return run.verdict.passed(); })
+             ? all_passed
+             : some_failed;
+}
+
+} // namespace troupe::sim

@@ -1,0 +1,245 @@
+#include "app/sim/reports/failure_report.hpp"
+
+#include "app/sim/reports/output_files.hpp"
+#include "app/version.hpp"
+#include "protocol/quote.hpp"
+#include "testkit/check/trace/explanation.hpp"
+#include "testkit/course/client_pool.hpp"
+
+#include <algorithm>
+#include <cctype>
+#include <cerrno>
+#include <cstdlib>
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <map>
+#include <unistd.h>
+
+namespace troupe::sim {
+
+namespace {
+
+constexpr std::size_t last_output_lines = 5;
+constexpr std::size_t last_error_lines = 20;
+constexpr std::size_t max_stack_lines = 2'000;
+constexpr std::size_t max_schedule_lines = 30;
+
+std::string trace_text(const process_outcome& outcome, const trace::header& header) {
+  memory_sink buffer;
+  trace::recorder recorder(buffer);
+  outcome.write_trace(recorder);
+  return format(header) + trace::print(buffer.records());
+}
+
+std::string explanation_of(const std::string& trace) {
+  std::vector<trace::recording> files;
+  files.push_back(trace::read(trace));
+  std::string text;
+  for (const auto& finding : trace::explain_failure(trace::timeline(std::move(files))))
+    text += fmt::format("  {}{}\n", finding.is_guess ? "A guess: " : "", finding.text);
+  return text;
+}
+
+/// Whether the line is a frame of a stack, as Node.js, Java and Ruby print them.
+bool is_stack_frame(std::string_view line) {
+  constexpr std::size_t max_indent = 8;
+  return std::min(line.find("at "), line.find("from ")) <= max_indent &&
+         std::isalnum(static_cast<unsigned char>(line.front())) == 0;
+}
+
+/// Chooses `count` lines from the end of the output. Most languages print an error's message above its stack,
+/// so long stacks give way.
+std::vector<std::string> last_words(const std::vector<std::string>& lines, std::size_t count) {
+  constexpr std::size_t max_frames = 4;
+  std::vector<std::string> kept;
+  std::optional<std::size_t> panic; // of Go or Rust
+  for (std::size_t frames = 0; const auto& line : lines) {
+    frames = is_stack_frame(line) ? frames + 1 : 0;
+    if (line.starts_with("panic: ") || line.starts_with("fatal error: ") ||
+        line.find(" panicked at ") != line.npos)
+      panic = kept.size();
+    if (frames <= max_frames + 1)
+      kept.push_back(frames <= max_frames ? line : "    ...");
+  }
+  count = std::min(count, kept.size());
+  const auto chosen = std::span(kept).subspan(std::min(panic.value_or(SIZE_MAX), kept.size() - count), count);
+  return {chosen.begin(), chosen.end()};
+}
+
+std::string last_output_of(const process_outcome& outcome) {
+  const auto& failure = *outcome.result.stats.first_failure;
+  if (failure.kind != course::failure_kind::died && failure.kind != course::failure_kind::hang)
+    return {};
+  // The streams are shown apart, because buffered output can arrive after the error that ended the replica.
+  const auto show = [&](output_stream stream, std::string_view name, std::size_t count) {
+    const auto lines =
+        last_words(outcome.recording.last_output(failure.replica, stream, max_stack_lines), count);
+    return lines.empty() ? ""
+                         : fmt::format("  The last {} of {}:\n    {}\n", name, to_string(failure.replica),
+                                       fmt::join(lines, "\n    "));
+  };
+  return show(output_stream::standard_output, "output", last_output_lines) +
+         show(output_stream::standard_error, "error output", last_error_lines);
+}
+
+/// The line that names a file, or says why it is missing.
+template <class Write>
+std::string try_to_write(std::string_view label, const std::string& name, Write write) {
+  try {
+    const auto path = (failure_directory() / name).string();
+    write(path);
+    return fmt::format("  {:<8}{}\n", fmt::format("{}:", label), path);
+  } catch (const std::runtime_error& error) {
+    return fmt::format("  cannot write the {}: {}\n", label, error.what());
+  }
+}
+
+std::string describe(const course::event& event, const course::event_outcome& outcome) {
+  std::vector<std::string> names;
+  for (const auto id : outcome.targets)
+    names.push_back(to_string(id));
+  const auto type = to_string(event.type);
+  if (is_network_fault(event.type))
+    return event.amount > 0 ? fmt::format("{} {}", type, event.amount) : fmt::format("{} ends", type);
+  if (names.empty())
+    return std::string(type);
+  return fmt::format("{} ({}{})", type, type.starts_with("part") ? "the majority is " : "",
+                     fmt::join(names, " "));
+}
+
+} // namespace
+
+std::string shell_word(const std::string& word) {
+  const auto is_plain = [](unsigned char letter) {
+    return std::isalnum(letter) != 0 ||
+           std::string_view("+,-./:=@_").find(static_cast<char>(letter)) != std::string_view::npos;
+  };
+  if (std::ranges::all_of(word, is_plain))
+    return word;
+  std::string quoted = "'";
+  for (const char letter : word)
+    quoted += letter == '\'' ? std::string("'\\''") : std::string(1, letter);
+  return quoted + "'";
+}
+
+std::string command_for(const options& opts, run_mode mode, const std::string& scenario) {
+  std::string text = opts.chaos ? "troupe-sim chaos" : "troupe-sim";
+  if (opts.durable)
+    text += " --durable";
+  if (mode == run_mode::real && !opts.chaos)
+    text += " --real";
+  if (!opts.replica_argument.empty())
+    text += " --replica " + shell_word(opts.replica_argument);
+  if (opts.transport != transport_names[0])
+    text += " --transport " + opts.transport;
+  return text + (opts.chaos ? opts.chaos_arguments + " --runs 1" : " " + shell_word(scenario));
+}
+
+trace::header header_for(const run_plan& plan, instant start, std::string command) {
+  return {.program = std::string(app::version),
+          .mode = std::string(to_string(plan.mode)),
+          .scenario = plan.scenario->name,
+          .seed = plan.seed,
+          .command = std::move(command),
+          .replica = "",
+          .replicas = plan.scenario->replicas,
+          .start_time = start};
+}
+
+std::filesystem::path failure_directory() {
+  static const auto directory = []() -> std::filesystem::path {
+    constexpr auto name = "troupe-failures";
+    std::error_code error;
+    std::filesystem::create_directory(name, error);
+    if (!error && ::access(name, W_OK | X_OK) == 0)
+      return name;
+    auto path = (app::temp_directory_path() / "troupe-failures-XXXXXX").string();
+    if (!::mkdtemp(path.data()))
+      throw std::system_error(errno, std::generic_category(), path);
+    return path;
+  }();
+  return directory;
+}
+
+std::string report_failure(const process_outcome& outcome, const trace::header& header,
+                           const std::string& stem, const options& opts) {
+  const auto trace = trace_text(outcome, header);
+  auto text = explanation_of(trace) + last_output_of(outcome);
+  if (opts.html.empty())
+    text += try_to_write("page", stem + ".html",
+                         [&](const std::string& path) { write_html_report(trace, stem, path); });
+  if (opts.trace.empty())
+    text += try_to_write("trace", stem + ".jsonl", [&](const std::string& path) { write_file(path, trace); });
+  if (outcome.recording.has_output())
+    text += try_to_write("output", stem + ".log", [&](const std::string& path) {
+      write_file(path, [&](std::ostream& out) { outcome.recording.write_output(out); });
+    });
+  return text;
+}
+
+void write_requested_files(const process_outcome& outcome, const trace::header& header, const options& opts,
+                           const std::string& replica_traces) {
+  const auto trace = trace_text(outcome, header);
+  if (!opts.trace.empty())
+    write_file(opts.trace, trace);
+  if (opts.html.empty())
+    return;
+  std::vector<trace::recording> files;
+  files.push_back(trace::read(trace, opts.trace.empty() ? header.scenario : opts.trace));
+  for (std::uint16_t id = 0; id < header.replicas && !replica_traces.empty(); ++id)
+    if (const auto path = fmt::format("{}.{}", replica_traces, to_string(replica_id{id}));
+        std::filesystem::exists(path))
+      files.push_back(trace::read(app::read_file(path), path)); // third-party replicas write none
+  write_html_report(std::move(files), opts.html);
+}
+
+std::string describe_schedule(const process_outcome& outcome) {
+  const auto& config = outcome.replay;
+  const auto& fired = outcome.result.stats.events;
+  std::multimap<duration, std::string> lines;
+  if (config.drops > 0)
+    lines.emplace(duration::zero(), fmt::format("loss {}", config.drops));
+  for (std::size_t i = 0; i < fired.size(); ++i)
+    lines.emplace(fired[i].time, describe(config.events[i], fired[i]));
+  for (std::size_t i = 0; i < config.workload->size(); ++i) {
+    const auto& request = (*config.workload)[i];
+    // The course's simulator sends a request when it next wakes up. Its history has one operation for each.
+    const auto sent = config.checks == course::check_set::course
+                          ? duration(outcome.history[i].call_time) - outcome.recording.start().since_start
+                          : config.start_wait + request.time;
+    lines.emplace(sent, fmt::format("{} {} {}", to_string(course::client_id(request.client)),
+                                    to_string(request.kind), request.key));
+  }
+  if (config.checks == course::check_set::linearizability &&
+      outcome.as_failed_run().failed_after >= config.start_wait + config.lifetime)
+    lines.emplace(config.start_wait + config.lifetime,
+                  "the faults end; one more put, then a get of each key");
+  std::string text;
+  if (lines.size() <= max_schedule_lines)
+    for (const auto& [time, line] : lines)
+      text += fmt::format("  {:>8.3f} s  {}\n", in_seconds(time), line);
+  return text;
+}
+
+std::string describe_interrupted_run(const run_plan& plan, const course::run_stats& stats,
+                                     const run_recording& recording) {
+  constexpr std::size_t max_types = 4;
+  auto text =
+      fmt::format("{} (seed {}) was interrupted at {:.3f} s. So far:\n  {} of {} requests were answered, "
+                  "after {} retries\n  {} messages went between replicas",
+                  plan.scenario->name, plan.seed, in_seconds(stats.elapsed), stats.gets_ok + stats.puts_ok,
+                  stats.gets + stats.puts, stats.retries, stats.total_msgs);
+  std::vector<std::pair<std::uint64_t, std::string_view>> types;
+  for (const auto& [type, count] : stats.msgs_by_type)
+    types.emplace_back(count, type);
+  std::ranges::sort(types, std::greater());
+  for (std::size_t i = 0; i < std::min(types.size(), max_types); ++i)
+    text += fmt::format("{} {} {}", i == 0 ? ':' : ',', types[i].first, printable(types[i].second));
+  if (const auto last = recording.last_peer_message(); !last.empty())
+    text += fmt::format("\n  the last was {}", printable(last, 300));
+  if (stats.first_failure)
+    text += fmt::format("\n  it has already failed: {}", to_string(*stats.first_failure));
+  return text;
+}
+
+} // namespace troupe::sim

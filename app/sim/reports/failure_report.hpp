@@ -1,0 +1,44 @@
+#pragma once
+// The files and the text that a failed run of processes leaves.
+
+#include "app/sim/options.hpp"
+#include "app/sim/runs/process_run.hpp"
+
+#include <filesystem>
+#include <string>
+
+namespace troupe::sim {
+
+/// Quotes a word for the shell, if it needs that.
+std::string shell_word(const std::string& word);
+
+/// The command that runs a scenario with the replica and the transport of `opts`, without a seed.
+/// @param scenario  as on the command line; ignored for chaos runs
+std::string command_for(const options& opts, run_mode mode, const std::string& scenario);
+
+/// @param command  replays the run
+trace::header header_for(const run_plan& plan, instant start, std::string command);
+
+/// `troupe-failures` in the working directory or, if that is not writable, a new temporary directory. Creates
+/// it. Throws std::runtime_error.
+std::filesystem::path failure_directory();
+
+/// Writes the trace, the page and the replicas' output to files named like `stem`, and returns the lines that
+/// explain the failure and name them. A file that cannot be written is reported in the text.
+/// @param opts  --trace and --html replace the default paths
+std::string report_failure(const process_outcome& outcome, const trace::header& header,
+                           const std::string& stem, const options& opts);
+
+/// Writes the files of --trace and --html. Throws usage_error.
+/// @param replica_traces  see process_settings
+void write_requested_files(const process_outcome& outcome, const trace::header& header, const options& opts,
+                           const std::string& replica_traces);
+
+/// The requests and faults of a run, one per line, with the victims that the faults have found.
+std::string describe_schedule(const process_outcome& outcome);
+
+/// Says how far a run has come, and what its replicas were doing.
+std::string describe_interrupted_run(const run_plan& plan, const course::run_stats& stats,
+                                     const run_recording& recording);
+
+} // namespace troupe::sim

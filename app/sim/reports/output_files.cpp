@@ -1,0 +1,121 @@
+#include "app/sim/reports/output_files.hpp"
+
+#include "actors/json/directory.hpp"
+#include "app/command_line.hpp"
+#include "app/web/report/page.hpp"
+#include "testkit/check/history/write.hpp"
+
+#include <cerrno>
+#include <cstring>
+#include <filesystem>
+#include <fmt/format.h>
+#include <fstream>
+#include <unistd.h>
+#include <utility>
+
+namespace troupe::sim {
+
+namespace {
+
+/// Also true for an empty file, which a full disk can leave behind.
+bool looks_like_trace(const std::filesystem::path& path) {
+  constexpr std::string_view magic = R"({"event":"header")";
+  std::string text(magic.size(), '\0');
+  std::ifstream file(path, std::ios::binary);
+  file.read(text.data(), static_cast<std::streamsize>(text.size()));
+  text.resize(static_cast<std::size_t>(file.gcount()));
+  return text.empty() || text == magic;
+}
+
+} // namespace
+
+void remove_replica_traces(const std::string& trace) {
+  namespace fs = std::filesystem;
+  const fs::path path(trace);
+  const auto prefix = path.filename().string() + ".";
+  const auto directory = path.parent_path().empty() ? fs::path(".") : path.parent_path();
+  std::error_code error;
+  std::vector<fs::path> stale_traces;
+  for (const auto& entry : fs::directory_iterator(directory, error)) {
+    const auto name = entry.path().filename().string();
+    if (name.starts_with(prefix) && parse_replica_id(name.substr(prefix.size())) &&
+        entry.symlink_status(error).type() == fs::file_type::regular && looks_like_trace(entry.path()))
+      stale_traces.push_back(entry.path());
+  }
+  for (const auto& file : stale_traces)
+    if (!fs::remove(file, error) && error)
+      throw app::usage_error(
+          fmt::format("{}: cannot remove the trace of an earlier run: {}", file.string(), error.message()));
+}
+
+void write_file(const std::string& path, const std::function<void(std::ostream&)>& fill) {
+  std::ofstream file(path, std::ios::binary);
+  fill(file);
+  if (!file.flush())
+    throw app::usage_error(fmt::format("{}: {}", path, std::strerror(errno)));
+}
+
+void write_file(const std::string& path, std::string_view text) {
+  write_file(path, [&](std::ostream& out) { out << text; });
+}
+
+void write_history(const history::operations& operations, const std::string& path) {
+  write_file(path, [&](std::ostream& out) { history::write(operations, out); });
+}
+
+std::string write_failure_trace(const trace::ring_sink& buffer, const trace::header& header,
+                                const std::string& suffix) {
+  const auto path =
+      (app::temp_directory_path() / fmt::format("troupe-{}-{}{}-{}.jsonl",
+                                                std::filesystem::path(header.scenario).stem().string(),
+                                                header.seed, suffix, ::getpid()))
+          .string();
+  trace::file_sink file(path, header, trace::file_sink::open_mode::exclusive);
+  file.write(buffer.records());
+  flush_or_throw(file);
+  return path;
+}
+
+void flush_or_throw(trace::file_sink& file) {
+  file.flush();
+  if (const auto error = file.error(); !error.empty())
+    throw app::usage_error(error);
+}
+
+void reject_stdout(const std::string& file, std::string_view kind) {
+  if (file == "-")
+    throw app::usage_error(fmt::format("cannot write a {} to standard output", kind));
+}
+
+void require_writable_parent(const std::string& file) {
+  const auto directory = std::filesystem::path(file).parent_path() / ".";
+  if (!file.empty() && ::access(directory.c_str(), W_OK | X_OK) != 0)
+    throw app::usage_error(fmt::format("{}: {}", file, std::strerror(errno)));
+}
+
+void require_writable(const std::string& file) {
+  if (!file.empty() && !std::ofstream(file, std::ios::app))
+    throw app::usage_error(fmt::format("{}: {}", file, std::strerror(errno)));
+}
+
+void write_html_report(std::vector<trace::recording> files, const std::string& report_path) {
+  try {
+    web::write(trace::timeline(std::move(files)), report_path);
+  } catch (const std::runtime_error& error) {
+    throw app::usage_error(error.what());
+  }
+}
+
+void write_html_report(const std::string& text, const std::string& name, const std::string& report_path) {
+  std::vector<trace::recording> files;
+  files.push_back(trace::read(text, name));
+  write_html_report(std::move(files), report_path);
+}
+
+std::string write_html_report_for(const std::string& trace) {
+  auto report_path = std::filesystem::path(trace).replace_extension(".html").string();
+  write_html_report(app::read_file(trace), trace, report_path);
+  return report_path;
+}
+
+} // namespace troupe::sim

@@ -1,0 +1,249 @@
+#include "app/sim/runs/process_run.hpp"
+
+#include "app/sim/processes/process_cluster.hpp"
+#include "app/sim/system/scratch_directory.hpp"
+#include "testkit/course/chaos_scenario.hpp"
+#include "testkit/course/cost_model.hpp"
+#include "testkit/course/history_hash.hpp"
+
+#include <algorithm>
+#include <fmt/format.h>
+#include <map>
+
+namespace troupe::sim {
+
+namespace {
+
+constexpr auto progress_interval = std::chrono::milliseconds(200);
+constexpr std::uint64_t process_latency_stream = 302;
+/// What a retry takes in the course's simulators; see docs/results.md#virtual-and-real-time.
+constexpr duration course_retry_cost = std::chrono::microseconds(150);
+
+process_transport transport_of(const course::scenario& config) {
+  if (config.format == course::message_format::maelstrom)
+    return process_transport::standard_io;
+  switch (config.transport) {
+  case json::transport_kind::stream:
+    return process_transport::stream;
+  case json::transport_kind::seqpacket:
+    return process_transport::seqpacket;
+  default:
+    return process_transport::datagram;
+  }
+}
+
+/// Fills in what depends on the seed.
+course::scenario scenario_of(const run_plan& plan) {
+  const auto& config = *plan.scenario;
+  if (plan.chaos)
+    return course::generate_chaos(config, *plan.chaos, plan.seed);
+  // The course's checks do not know Maelstrom's errors, some of which leave the outcome open.
+  const bool needs_checks = config.format == course::message_format::maelstrom ||
+                            config.checks == course::check_set::linearizability;
+  return needs_checks ? course::with_linearizability_checks(config, plan.seed) : config;
+}
+
+class process_run final : process_listener {
+ public:
+  process_run(const run_plan& plan, const process_settings& settings, run_observer& observer)
+      : plan_(plan), settings_(settings), observer_(observer), scenario_(scenario_of(plan)),
+        data_(plan.durable ? std::make_unique<scratch_directory>(settings.guard) : nullptr),
+        start_{std::chrono::steady_clock::now().time_since_epoch()}, cluster_(start_cluster()),
+        simulation_(
+            scenario_, plan.seed, start_,
+            {.is_replayable = is_virtual(),
+             .retry_cost = is_virtual() ? course_retry_cost : duration::zero(),
+             .on_consumed = [this](const course::deliver& message,
+                                   std::string_view outcome) { recording_.add_message(message, outcome); }}),
+        latency_model_({}, scenario_.replicas, {plan.seed, process_latency_stream}), recording_(start_) {
+    for (const auto id : simulation_.replicas())
+      recording_.add_note("start", id, "", start_);
+  }
+
+  std::optional<process_outcome> run() {
+    bool is_complete = true;
+    while (is_complete && !simulation_.finished())
+      is_complete = run_once();
+    if (!is_complete && settings_.on_interrupt) {
+      auto stats = simulation_.stats(); // `finish` would blame the replicas for the open requests
+      stats.elapsed = cluster_->now() - start_;
+      settings_.on_interrupt(plan_, stats, recording_);
+    }
+    simulation_.finish(cluster_->now());
+    is_stopping_ = true;
+    cluster_->stop();
+    publish_events();
+    if (!is_complete)
+      return std::nullopt;
+    for (const auto& [arrival, message] : in_flight_)
+      recording_.add_message(message, "held");
+    return process_outcome{result(), simulation_.as_replayed(), simulation_.history(), std::move(recording_)};
+  }
+
+ private:
+  bool is_virtual() const { return plan_.mode != run_mode::real; }
+
+  std::unique_ptr<process_cluster> start_cluster() {
+    auto cluster =
+        process_cluster::start({.program = settings_.replica,
+                                .transport = transport_of(scenario_),
+                                .replicas = scenario_.replicas,
+                                .seed = plan_.seed,
+                                .virtual_time = is_virtual(),
+                                .guard = settings_.guard,
+                                .stop_fd = settings_.stop_fd,
+                                .environment = [this](replica_id id) { return environment_of(id); }},
+                               *this);
+    if (is_virtual())
+      start_ = cluster->now();
+    return cluster;
+  }
+
+  /// Uses environment variables because third-party replicas accept only the course's arguments. Inherited
+  /// values are unset, or all replicas would write to the same path.
+  std::vector<std::string> environment_of(replica_id id) const {
+    const bool traces = !is_virtual() && !settings_.replica_traces.empty();
+    return {traces ? fmt::format("TROUPE_TRACE={}.{}", settings_.replica_traces, to_string(id))
+                   : "TROUPE_TRACE",
+            data_ ? fmt::format("TROUPE_DATA={}", (data_->path() / to_string(id)).string()) : "TROUPE_DATA"};
+  }
+
+  /// One iteration of the event loop. Returns false if the run is abandoned.
+  bool run_once() {
+    const auto next_arrival = in_flight_.empty() ? never : in_flight_.begin()->first;
+    const auto wake_up = cluster_->run_until(std::min(simulation_.next_due(), next_arrival));
+    if (wake_up == process_cluster::wake_up::interrupted ||
+        (settings_.is_cancelled && settings_.is_cancelled(cluster_->now() - start_)))
+      return false;
+    while (!in_flight_.empty() && in_flight_.begin()->first <= cluster_->now())
+      send_to_replica(in_flight_.extract(in_flight_.begin()).mapped());
+    if (wake_up == process_cluster::wake_up::activity || cluster_->now() >= simulation_.next_due())
+      while (simulation_.advance(cluster_->now(), actions_))
+        execute();
+    if (const auto now = cluster_->now(); now >= next_progress_) {
+      next_progress_ = now + progress_interval;
+      observer_.on_progress(now - start_, simulation_.leader());
+    }
+    publish_events();
+    return true;
+  }
+
+  void on_connected(replica_id replica) override { simulation_.on_connected(replica); }
+  void on_message(replica_id replica, std::string_view bytes) override {
+    hash_.add('s', cluster_->now(), replica, bytes);
+    simulation_.receive(replica, bytes, cluster_->now(), actions_);
+    execute();
+  }
+  /// Output is not part of the hash, so that it shows that a run with an added print is still the same.
+  void on_output(replica_id replica, output_stream stream, const std::string& line) override {
+    observer_.on_replica_output(replica, cluster_->now() - start_, line);
+    recording_.add_output(replica, stream, line, cluster_->now());
+  }
+  void on_exit(replica_id replica, const std::string& reason) override {
+    hash_.add('e', cluster_->now(), replica, reason);
+    recording_.add_note("crash", replica, reason, cluster_->now());
+    simulation_.on_exit(replica, reason, cluster_->now());
+  }
+  void on_send_blocked(replica_id replica) override {
+    was_dropped_ = true;
+    simulation_.on_send_blocked(replica, cluster_->now());
+  }
+  void on_hang(replica_id replica, course::replica_error kind, const std::string& reason) override {
+    // Only the course's simulator waits for its replicas to exit.
+    if (!is_stopping_ || scenario_.checks == course::check_set::course)
+      simulation_.on_hang(replica, kind, reason, cluster_->now());
+  }
+
+  /// An action can call back into this class, so the list is taken first.
+  void execute() {
+    for (auto& action : std::exchange(actions_, {}))
+      std::visit([this](auto& concrete) { execute(concrete); }, action);
+  }
+
+  /// On virtual time, a message takes a modelled time. That also lets the clock advance during a storm.
+  void execute(course::deliver& message) {
+    if (is_virtual())
+      in_flight_.emplace(latency_model_.to_replica(message.to, cluster_->now()), std::move(message));
+    else
+      send_to_replica(message);
+  }
+  void execute(const course::update_address& action) { cluster_->learn_address(action.replica); }
+  void execute(const course::kill& action) {
+    recording_.add_note("crash", action.victim, "killed by the scenario", cluster_->now());
+    cluster_->kill(action.victim, action.force);
+  }
+  void execute(const course::restart& action) {
+    recording_.add_note("start", action.replica, "", cluster_->now());
+    cluster_->restart(action.replica);
+  }
+  void execute(const course::freeze& action) {
+    recording_.add_note("pause", action.victim, "", cluster_->now());
+    cluster_->pause(action.victim);
+  }
+  void execute(const course::thaw& action) {
+    recording_.add_note("resume", action.victim, "", cluster_->now());
+    cluster_->resume(action.victim);
+  }
+
+  void send_to_replica(const course::deliver& message) {
+    if (!simulation_.is_connected(message.to))
+      return recording_.add_message(message, "dead");
+    const auto now = cluster_->now();
+    hash_.add('d', now, message.to, message.bytes);
+    was_dropped_ = false;
+    cluster_->send(message.to, message.bytes, simulation_.end_time());
+    recording_.add_message(message, was_dropped_ ? "full" : "sent", was_dropped_ ? never : now);
+  }
+
+  void publish_events() {
+    for (auto& event : simulation_.take_log_messages()) {
+      observer_.on_event(event.at - start_, event.text);
+      recording_.add_note("fault", no_replica, std::move(event.text), event.at);
+    }
+  }
+
+  run_result result() const {
+    auto graded = make_result(plan_, scenario_, simulation_.stats(), simulation_.errors());
+    if (is_virtual())
+      graded.hash = hash_.value();
+    if (auto& failure = graded.stats.first_failure; !failure && !graded.verdict.passed())
+      failure = {course::failure_kind::failed_check, no_replica, graded.verdict.failed_checks.front(),
+                 start_ + graded.stats.elapsed};
+    return graded;
+  }
+
+  const run_plan& plan_;
+  const process_settings& settings_;
+  run_observer& observer_;
+  course::scenario scenario_;
+  std::unique_ptr<scratch_directory> data_; ///< holds the logs; must outlive the cluster
+  instant start_;
+  std::unique_ptr<process_cluster> cluster_;
+  course::simulation simulation_;
+  course::delay_model latency_model_;
+  run_recording recording_;
+  course::history_hash hash_;
+  course::action_list actions_;
+  std::multimap<instant, course::deliver> in_flight_; ///< by arrival
+  instant next_progress_;
+  bool was_dropped_ = false; ///< the message that is being sent
+  bool is_stopping_ = false;
+};
+
+} // namespace
+
+course::failed_run process_outcome::as_failed_run() const {
+  const auto& failure = *result.stats.first_failure;
+  return {replay, failure, failure.at - recording.start()};
+}
+
+void process_outcome::write_trace(trace::recorder& recorder) const {
+  recording.write_trace(recorder, result.stats.first_failure, recording.start() + result.stats.elapsed);
+}
+
+std::optional<process_outcome> run_processes(const run_plan& plan, const process_settings& settings,
+                                             run_observer& observer) {
+  return process_run(plan, settings, observer).run();
+}
+
+} // namespace troupe::sim

@@ -1,0 +1,105 @@
+#include "app/sim/runs/process_trials.hpp"
+
+#include "app/sim/options.hpp"
+#include "app/sim/processes/process_cluster.hpp"
+#include "app/sim/system/parallel.hpp"
+
+#include <mutex>
+
+namespace troupe::sim {
+
+namespace {
+
+/// How long a trial runs. A stall is reported before the faults end, and most other failures by the final
+/// gets soon after. Only a search for `no_progress` has to wait the whole minute for those.
+duration horizon_of(const course::scenario& config, course::failure_kind kind) {
+  const auto healed = config.start_wait + config.lifetime;
+  if (config.checks == course::check_set::course || kind == course::failure_kind::no_progress)
+    return duration::max();
+  return kind == course::failure_kind::stall ? healed + std::chrono::seconds(1)
+                                             : healed + std::chrono::seconds(15);
+}
+
+} // namespace
+
+process_trials::process_trials(run_plan plan, const process_settings& settings, std::size_t jobs,
+                               duration time_limit, std::function<void()> on_trial)
+    : plan_(std::move(plan)), settings_(settings), jobs_(jobs),
+      deadline_(std::chrono::steady_clock::now() + time_limit), on_trial_(std::move(on_trial)) {}
+
+bool process_trials::is_out_of_time() const {
+  return std::chrono::steady_clock::now() >= deadline_ || stop_requested(settings_.stop_fd);
+}
+
+std::optional<process_outcome> process_trials::run(const course::scenario& config,
+                                                   const std::function<bool(duration)>& is_cancelled) const {
+  const run_plan plan{std::make_shared<const course::scenario>(config), run_mode::virtual_processes,
+                      *config.seed, plan_.durable};
+  run_observer silent;
+  try {
+    return run_processes(plan, {settings_.replica, settings_.guard, settings_.stop_fd, {}, is_cancelled},
+                         silent);
+  } catch (const needs_real_time&) {
+    return std::nullopt;
+  }
+}
+
+/// A hit cancels only the later candidates, so that the result does not depend on which job is faster.
+std::optional<course::trial_runner::hit>
+process_trials::first_failing(const std::vector<course::scenario>& candidates, course::failure_kind kind) {
+  std::optional<hit> first;
+  std::atomic<std::size_t> end = candidates.size();
+  std::mutex mutex;
+  parallel_for(candidates.size(), jobs_, [&](std::size_t index) {
+    if (is_out_of_time())
+      return false;
+    const auto horizon = horizon_of(candidates[index], kind);
+    const auto outcome = run(candidates[index], [&](duration elapsed) {
+      return elapsed > horizon || index > end || std::chrono::steady_clock::now() >= deadline_;
+    });
+    const std::lock_guard lock(mutex);
+    if (outcome && outcome->result.stats.first_failure && outcome->result.stats.first_failure->kind == kind &&
+        index < end) {
+      first = hit{index, outcome->as_failed_run()};
+      end = index;
+    }
+    ++count_;
+    if (on_trial_)
+      on_trial_();
+    return !first;
+  });
+  return first;
+}
+
+std::string find_transport(const run_plan& plan, const process_settings& settings) {
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(30);
+  const process_settings limited{settings.replica, settings.guard, settings.stop_fd, {}, [&](duration) {
+                                   return std::chrono::steady_clock::now() >= deadline;
+                                 }};
+  const auto run = [&](const course::scenario& probe) {
+    run_plan trial{std::make_shared<const course::scenario>(probe), run_mode::virtual_processes, 1,
+                   plan.durable};
+    run_observer silent;
+    try {
+      return run_processes(trial, limited, silent);
+    } catch (const needs_real_time&) {
+      trial.mode = run_mode::real;
+      return run_processes(trial, limited, silent);
+    }
+  };
+  for (const auto name : transport_names) {
+    if (name == transport_name(*plan.scenario))
+      continue;
+    course::scenario probe;
+    set_transport(probe, name);
+    probe.replicas = plan.scenario->replicas;
+    probe.requests = 3;
+    probe.lifetime = probe.end_wait = std::chrono::milliseconds(500);
+    const auto outcome = run(probe);
+    if (outcome && outcome->result.stats.valid_messages > 0)
+      return std::string(name);
+  }
+  return {};
+}
+
+} // namespace troupe::sim
