@@ -214,7 +214,9 @@ TEST_CASE("recover: any write of a batch is listed, and can be the first to be l
   INFO(result.output);
   REQUIRE(result.status == 0);
   CHECK(result.contains("with only 2 writes of that entry"));
-  CHECK(result.contains(" 2 keyspace operations"));
+  // On a busy machine, the node's report of its memory can follow the batch.
+  const bool has_late_settings = line.find("change_settings") != std::string::npos;
+  CHECK(result.contains(has_late_settings ? " 3 keyspace operations" : " 2 keyspace operations"));
   CHECK(result.contains("db 0  SET c\n"));
   CHECK_FALSE(result.contains("SET b"));
   recovered.start();
