@@ -27,10 +27,10 @@ target_compile_options(troupe_test_fixtures PRIVATE $<$<CONFIG:Release>:-O1>)
 
 # The Raft core, each actor in isolation, the disk log, and the course's protocol and simulator.
 troupe_test(test_units UNIT
-  LIBRARIES troupe_test_fixtures troupe_test_property troupe_actors troupe_course troupe_rapidjson)
+  LIBRARIES troupe_test_fixtures troupe_test_property troupe_actors troupe_diagnosis troupe_rapidjson)
 troupe_test_sources(test_units random OPTIMIZE protocol/raft/random_cluster_test.cpp)
 troupe_test_sources(test_units protocol
-  protocol/*.cpp protocol/raft/*.cpp actors/state/*.cpp actors/json/*.cpp testkit/course/*.cpp)
+  protocol/*.cpp protocol/raft/*.cpp actors/state/*.cpp actors/json/*.cpp testkit/course/*.cpp testkit/diagnosis/*.cpp)
 troupe_test_sources(test_units actors PRECOMPILE caf actors/disk/*.cpp actors/runtime/*.cpp actors/*.cpp
   testkit/cluster/misuse_test.cpp testkit/cluster/replica_test.cpp)
 

@@ -115,7 +115,7 @@ bool report_violation(const trace::timeline& merged) {
   for (const auto* record : violation->events)
     if (record)
       fmt::print("  {}\n", describe(*record, merged.start_time()));
-  fmt::print("{}", trace::format_findings(trace::explain_failure(merged)));
+  fmt::print("{}", trace::format_facts(trace::explain_failure(merged)));
   return true;
 }
 

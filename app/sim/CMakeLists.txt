@@ -8,23 +8,29 @@ troupe_library(troupe_child_process
 
 add_subdirectory(processes)
 
+troupe_embed_text(${PROJECT_SOURCE_DIR}/app/sim/runs/executed_lines.py line_tracer.cpp
+  HEADER app/sim/runs/executed_lines.hpp NAMESPACE troupe::sim FUNCTION line_tracer)
 troupe_library(troupe_sim_program PRECOMPILE caf
   SOURCES
     commands/chaos.cpp
+    commands/diagnose.cpp
     commands/process_session.cpp
     commands/runner.cpp
     commands/scenario_command.cpp
     options.cpp
     program.cpp
     reports/chaos_report.cpp
+    reports/diagnosis_report.cpp
     reports/distribution.cpp
     reports/failure_report.cpp
+    reports/finding_report.cpp
     reports/json_report.cpp
     reports/output_files.cpp
     reports/run_printers.cpp
     reports/summary.cpp
     reports/terminal.cpp
     runs/actor_run.cpp
+    runs/executed_lines.cpp
     runs/message_fields.cpp
     runs/process_run.cpp
     runs/process_trials.cpp
@@ -32,6 +38,7 @@ troupe_library(troupe_sim_program PRECOMPILE caf
     runs/run_result.cpp
     runs/run_tracer.cpp
     system/stop_signal.cpp
-  PUBLIC troupe_testkit troupe_command_line
+    ${CMAKE_CURRENT_BINARY_DIR}/line_tracer.cpp
+  PUBLIC troupe_testkit troupe_diagnosis troupe_command_line
   PRIVATE troupe_processes troupe_rapidjson troupe_scenarios troupe_web Threads::Threads)
 troupe_program(sim)

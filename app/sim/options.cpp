@@ -97,6 +97,9 @@ course::scenario load_scenario(const std::string& name_or_path, std::string_view
   if (config.format == course::message_format::course && config.workload &&
       std::ranges::any_of(*config.workload, is_cas))
     throw usage_error(fmt::format("{}: a cas requires --transport maelstrom", name_or_path));
+  if (!config.fails_on.empty() && !diagnosis::rule_named(config.fails_on))
+    throw usage_error(
+        fmt::format("{}: fails_on names the unknown rule {}", name_or_path, quote(config.fails_on)));
   return config;
 }
 
@@ -108,6 +111,10 @@ void add_replica_options(CLI::App& app, options& opts) {
                  "predecessor), or maelstrom (a lin-kv node, on standard input and output)")
       ->capture_default_str()
       ->check(CLI::IsMember(std::vector<std::string>(transport_names.begin(), transport_names.end())));
+  app.add_option("--protocol", opts.protocol_argument,
+                 "A file that says which of the replica's messages are which of Raft's, where Troupe is "
+                 "wrong or unsure")
+      ->needs("--replica");
   app.add_option_function<double>(
          "--shrink-time",
          [&opts](double seconds) {
@@ -125,6 +132,8 @@ void complete_replica_options(const CLI::App& app, options& opts) {
     throw usage_error("--shrink requires --replica, and cannot be combined with --real");
   if (!opts.shrink && app.count("--shrink-time") > 0)
     throw usage_error("--shrink-time requires --shrink");
+  if (!opts.protocol_argument.empty())
+    opts.protocol = diagnosis::parse_protocol(app::read_file(opts.protocol_argument), opts.protocol_argument);
   const fs::path replica = is_default ? default_replica() : fs::path(opts.replica_argument);
   opts.replica = opts.mode == run_mode::actors ? replica.string() : check_executable(replica);
   if (opts.mode == run_mode::virtual_processes && app.count("--jobs") == 0)

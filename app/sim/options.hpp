@@ -28,8 +28,10 @@ struct options {
   std::vector<std::string> scenarios; ///< built-in names and paths, with `all` expanded
   run_mode mode = run_mode::actors;
   std::string transport{transport_names[0]};
-  std::string replica;          ///< absolute path of the executable
-  std::string replica_argument; ///< as given with --replica; empty for troupe-replica
+  std::string replica;           ///< absolute path of the executable
+  std::string replica_argument;  ///< as given with --replica; empty for troupe-replica
+  std::string protocol_argument; ///< the path given with --protocol, or empty
+  diagnosis::protocol protocol;  ///< the roles in that file
   std::optional<std::uint64_t> seed;
   std::size_t runs = 1;
   std::size_t jobs = 1;
@@ -50,7 +52,7 @@ struct options {
 
 using app::usage_error;
 
-/// Adds --replica, --transport and --shrink-time, which `chaos` has too.
+/// Adds --replica, --transport, --protocol and --shrink-time, which several commands have.
 void add_replica_options(CLI::App& app, options& opts);
 /// Call after parsing, with `mode` set. Checks the replica and, without --jobs, uses several cores for
 /// processes on virtual time. Throws usage_error.

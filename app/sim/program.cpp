@@ -1,6 +1,7 @@
 #include "app/sim/program.hpp"
 
 #include "app/sim/commands/chaos.hpp"
+#include "app/sim/commands/diagnose.hpp"
 #include "app/sim/commands/runner.hpp"
 #include "app/sim/commands/scenario_command.hpp"
 #include "app/sim/options.hpp"
@@ -14,6 +15,7 @@ int run_simulator(int argc, char** argv) {
         "explains their failures.",
         "troupe-sim");
     int status = all_passed;
+    add_diagnose_command(app, status);
     add_chaos_command(app, status, nullptr);
     add_scenario_command(app, status);
     const auto options = parse_options(app, argc, argv);

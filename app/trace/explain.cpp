@@ -79,8 +79,8 @@ exit_status explain_event(const trace::timeline& timeline, const trace_record& r
   constexpr std::int64_t path_begin = 0;
   const auto violation = std::ranges::find(timeline.records(), "violation", &trace_record::event);
   if (violation != timeline.records().end() && &*violation == &record)
-    if (const auto findings = trace::explain_failure(timeline); !findings.empty()) {
-      fmt::print("{}\n{}", describe(record), trace::format_findings(findings));
+    if (const auto facts = trace::explain_failure(timeline); !facts.empty()) {
+      fmt::print("{}\n{}", describe(record), trace::format_facts(facts));
       return success;
     }
   fmt::print("causes of #{}:\n", record.id);

@@ -15,26 +15,12 @@ namespace {
 const std::string two_seconds = R"({"start_wait": 3, "lifetime": 2, "end_wait": 0.5, "replicas": 3,
   "requests": 200, "mix": 0.5, "tests": {"maximum_get_generation_fail_fraction": 1}})";
 
-bool contains(const std::string& text, const std::string& part) { return text.find(part) != text.npos; }
-
-/// Links a program of test/app/replicas under a name that selects its defect.
-std::string link(const temp_directory& dir, const std::string& program, const std::string& name) {
-  std::filesystem::create_symlink(TROUPE_TEST_DIR "/app/replicas/" + program, dir / name);
-  return "./" + name;
-}
-
 /// The rest of the last line that begins with the label, such as "replay:".
 std::string value_of(const std::string& text, const std::string& label) {
   const auto at = text.rfind("  " + label);
   REQUIRE_MESSAGE(at != text.npos, text);
   const auto begin = text.find_first_not_of(' ', at + 2 + label.size());
   return text.substr(begin, text.find('\n', begin) - begin);
-}
-
-/// Runs a command that troupe-sim has printed.
-process_result run_printed(const temp_directory& dir, const std::string& command) {
-  const auto programs = std::filesystem::path(TROUPE_SIM).parent_path().string();
-  return run_process(dir, {"/bin/sh", "-c", "PATH='" + programs + "':$PATH; " + command});
 }
 
 } // namespace
@@ -44,7 +30,7 @@ TEST_CASE("on virtual time, retries are as many as in the course, and reach a ne
   const auto scenario =
       dir.write("six.json", R"({"start_wait": 1, "lifetime": 0.1, "replicas": 3, "requests": 6, "mix": 0})");
   const auto result = simulate(
-      dir, {"--seed", "1", "--verbose", "--replica", link(dir, "minimal.py", "hesitates"), scenario});
+      dir, {"--seed", "1", "--verbose", "--replica", link_replica(dir, "minimal.py", "hesitates"), scenario});
   CHECK(result.run()["failures"].GetInt() > 5'000);
   std::vector<double> times;
   for (auto at = result.err.find("put at "); at != std::string::npos; at = result.err.find("put at ", at + 1))
@@ -55,7 +41,7 @@ TEST_CASE("on virtual time, retries are as many as in the course, and reach a ne
 
 TEST_CASE("the message above a long stack is shown") {
   const temp_directory dir;
-  CHECK(contains(simulate(dir, {"--replica", link(dir, "minimal.py", "throws"), "simple-1"}).out,
+  CHECK(contains(simulate(dir, {"--replica", link_replica(dir, "minimal.py", "throws"), "simple-1"}).out,
                  "Error: no such module"));
 }
 
@@ -64,7 +50,7 @@ TEST_CASE("an interrupted run says what has happened so far") {
   const auto scenario =
       dir.write("long.json",
                 R"({"lifetime": 3000, "replicas": 3, "requests": 100000, "mix": 0, "max_packets": 1000000})");
-  simulator run(dir, {"--verbose", "--replica", link(dir, "minimal.py", "hesitates"), scenario});
+  simulator run(dir, {"--verbose", "--replica", link_replica(dir, "minimal.py", "hesitates"), scenario});
   REQUIRE(eventually([&] { return contains(run.err(), "put at 6"); }));
   run.signal(SIGINT);
   CHECK(run.wait() == 130);
@@ -74,7 +60,7 @@ TEST_CASE("an interrupted run says what has happened so far") {
 
 TEST_CASE("a failed virtual run is explained, and its printed command gives the same trace") {
   const temp_directory dir;
-  const auto first = simulate(dir, {"--seed", "1", "--replica", link(dir, "minimal.py", "forgets"),
+  const auto first = simulate(dir, {"--seed", "1", "--replica", link_replica(dir, "minimal.py", "forgets"),
                                     dir.write("a b.json", two_seconds)});
   CAPTURE(first.out);
   CHECK(first.status == 1);
@@ -101,7 +87,7 @@ TEST_CASE("a failure shrinks to a file that replays it") {
   CHECK(contains(result.out, "kill_leader (0000)"));
   const auto replayed = run_printed(dir, value_of(result.out, "replay:"));
   CHECK(contains(replayed.out, "crash-3-1-small"));
-  CHECK(contains(replayed.out, "wrong value"));
+  CHECK(replayed.status == 1);
   CHECK(run_process(dir, {TROUPE_SIM, "troupe-failures/crash-3-1-small.json"}).status == 0); // troupe-replica
 }
 
@@ -117,8 +103,9 @@ TEST_CASE("shrinking that is out of time keeps a file that replays the failure")
 TEST_CASE("the last output of a crashed replica is shown, and all of it is in a file") {
   for (const std::string clock : {"--virtual", "--real"}) {
     const temp_directory dir;
-    const auto result = simulate(dir, {clock, "--seed", "1", "--replica", link(dir, "minimal.py", "raises"),
-                                       dir.write("short.json", two_seconds)});
+    const auto result =
+        simulate(dir, {clock, "--seed", "1", "--replica", link_replica(dir, "minimal.py", "raises"),
+                       dir.write("short.json", two_seconds)});
     CAPTURE(result.out);
     CHECK(contains(result.out, "died: 0000: exited with status 1"));
     CHECK(contains(result.out, "    ValueError: the hundredth message\n"));
@@ -142,7 +129,7 @@ TEST_CASE("only ten failed runs of a command leave files") {
 
 TEST_CASE("a flood passes as in the course, with a warning, and fails a chaos run") {
   const temp_directory dir;
-  const auto replica = link(dir, "minimal.py", "floods");
+  const auto replica = link_replica(dir, "minimal.py", "floods");
   const auto course =
       simulate(dir, {"--replica", replica, "--seed", "1", dir.write("flood.json", R"({"lifetime": 30,
     "replicas": 5, "requests": 500, "max_packets": 3000, "events": [{"type": "kill_leader", "time": 25}]})")});
@@ -161,7 +148,7 @@ TEST_CASE("a replica that blocks, or floods the simulator itself, is named") {
   const temp_directory dir;
   const auto scenario = dir.write("long.json", R"({"lifetime": 10, "replicas": 3, "requests": 400})");
   const auto run = [&](const std::string& defect) {
-    return simulate(dir, {"--replica", link(dir, "minimal.py", defect), "--seed", "1", scenario}).out;
+    return simulate(dir, {"--replica", link_replica(dir, "minimal.py", defect), "--seed", "1", scenario}).out;
   };
   CHECK(contains(run("blocks"), "warning: 0000 may hang: it sent nothing after "));
   CHECK(contains(run("greets"), "0000 message storm"));
@@ -170,8 +157,8 @@ TEST_CASE("a replica that blocks, or floods the simulator itself, is named") {
 
 TEST_CASE("a replica that never answers is shrunk as a stall, and one that never starts ends the search") {
   const temp_directory dir;
-  const auto mute = simulate(dir, {"--replica", link(dir, "minimal.py", "mute"), "simple-1", "--seed", "1",
-                                   "--shrink", "--shrink-time", "500"});
+  const auto mute = simulate(dir, {"--replica", link_replica(dir, "minimal.py", "mute"), "simple-1", "--seed",
+                                   "1", "--shrink", "--shrink-time", "500"});
   CHECK_MESSAGE(contains(mute.out, "no progress: no put was acknowledged"), mute.out);
   CHECK(
       contains(simulate(dir, {"--replica", "/bin/false", "--jobs", "1"}).out, "stopped after 1 of 17 runs"));
@@ -208,8 +195,8 @@ TEST_CASE("a simulator that gets SIGKILL leaves no temporary directory") {
 
 TEST_CASE("a wrong transport suggests the right one, and ends the search") {
   const temp_directory dir;
-  const auto datagram = link(dir, "minimal.py", "correct");
-  const auto node = link(dir, "maelstrom_node.py", "node");
+  const auto datagram = link_replica(dir, "minimal.py", "correct");
+  const auto node = link_replica(dir, "maelstrom_node.py", "node");
   const auto real_only = dir.write("wrapper", "#!/bin/sh\nunset LD_PRELOAD\nexec " + datagram + " \"$@\"\n");
   std::filesystem::permissions(real_only, std::filesystem::perms::owner_all);
   const std::vector<std::array<std::string, 3>> cases{{real_only, "stream", "datagram"},
@@ -241,15 +228,16 @@ TEST_CASE("troupe-replica passes chaos runs as a foreign process, also with rest
 
 TEST_CASE("a Maelstrom node passes, and its stale reads are found, shrunk and explained") {
   const temp_directory dir;
-  const auto correct = simulate(dir, {"--transport", "maelstrom", "--replica",
-                                      link(dir, "maelstrom_node.py", "node"), "crash-4", "--seed", "1"});
+  const auto correct =
+      simulate(dir, {"--transport", "maelstrom", "--replica", link_replica(dir, "maelstrom_node.py", "node"),
+                     "crash-4", "--seed", "1"});
   CAPTURE(correct.out);
   CHECK(correct.status == 0);
   CHECK(correct.run()["puts_ok"].GetInt() > 100);
   CHECK(correct.run()["events"][1]["replicas"].Size() == 1);
   const auto stale = simulator(dir, {"chaos", "--transport", "maelstrom", "--replica",
-                                     link(dir, "maelstrom_node.py", "stale"), "--seed", "1", "--runs", "1",
-                                     "--for", "3", "--shrink", "--shrink-time", "3"})
+                                     link_replica(dir, "maelstrom_node.py", "stale"), "--seed", "1", "--runs",
+                                     "1", "--for", "3", "--shrink", "--shrink-time", "3"})
                          .finish();
   CAPTURE(stale.out);
   CHECK(stale.status == 1);

@@ -30,7 +30,20 @@ TEST_CASE("the flaky example loses puts, and the explanation points to its commi
   const auto result = run_three_seeds(dir, flaky);
   CAPTURE(result.out);
   CHECK(result.status == 1);
-  CHECK(result.out.find("acknowledges writes before a majority has stored them") != std::string::npos);
+  CHECK(result.out.find("The cause is ack-before-majority") != std::string::npos);
+}
+
+TEST_CASE(
+    "a failure shrinks to a file that breaks the same rule, which the example passes once it is corrected") {
+  const temp_directory dir;
+  const auto result = simulate(
+      dir, {"--replica", link_replica(dir, "variant.py", "ack-before-majority+double-vote"),
+            dir.write("cut.json", leader_in_minority), "--seed", "1", "--shrink", "--shrink-time", "3"});
+  CAPTURE(result.out);
+  CHECK(contains(result.out, "s: broken rule: "));
+  const std::string small = "troupe-failures/cut-1-small.json";
+  CHECK(contains(file_contents(dir / small), R"("fails_on": "ack-before-majority")"));
+  CHECK(simulate(dir, {"--replica", link_replica(dir, "variant.py", "correct"), small}).status == 0);
 }
 
 TEST_CASE("the flaky example passes once its faulty line is corrected") {

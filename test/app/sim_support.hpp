@@ -19,6 +19,23 @@ inline std::string faulty_replica(const temp_directory& dir, const std::string& 
   return link;
 }
 
+inline bool contains(const std::string& text, const std::string& part) {
+  return text.find(part) != text.npos;
+}
+
+/// Links a program of test/app/replicas under a name that selects its defect.
+inline std::string link_replica(const temp_directory& dir, const std::string& program,
+                                const std::string& name) {
+  std::filesystem::create_symlink(TROUPE_TEST_DIR "/app/replicas/" + program, dir / name);
+  return "./" + name;
+}
+
+/// Runs a command that troupe-sim has printed.
+inline process_result run_printed(const temp_directory& dir, const std::string& command) {
+  const auto programs = std::filesystem::path(TROUPE_SIM).parent_path().string();
+  return run_process(dir, {"/bin/sh", "-c", "PATH='" + programs + "':$PATH; " + command});
+}
+
 /// A running troupe-sim. It creates the replicas' sockets in `dir`.
 struct simulator : process {
   simulator(const temp_directory& dir, const std::vector<std::string>& arguments)

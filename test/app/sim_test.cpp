@@ -29,10 +29,6 @@ sim_result run_short_scenario(const std::string& fault, const std::string& scena
                         dir.write("short.json", scenario)});
 }
 
-bool contains(const std::string& text, const std::string& part) {
-  return text.find(part) != std::string::npos;
-}
-
 /// Expects exit status 2 and a one-line error.
 void expect_rejected(const temp_directory& dir, const std::vector<std::string>& arguments,
                      const std::string& expected_error) {
@@ -183,7 +179,7 @@ TEST_CASE("detects: a redirect loop") {
       "redirect-loop", scenario_prefix + R"("lifetime": 0.5, "requests": 2, )" + lenient_thresholds);
   CAPTURE(result.out);
   CHECK(result.status == 1);
-  CHECK(contains(result.out, "redirect storm"));
+  CHECK(contains(result.out, "stale-redirects"));
 }
 
 TEST_CASE("detects: silent replicas") {

@@ -43,13 +43,22 @@ chaos_clients::chaos_clients(const scenario& config, std::uint64_t seed, run_log
 
 std::optional<outgoing_request> chaos_clients::issue(const planned_request& request,
                                                      const std::vector<replica_id>& alive, instant now) {
-  const bool is_course = config_.format == message_format::course;
-  if (is_course && request.kind != operation_kind::put && !keys_[request.key].last_seen) {
-    ++log_.stats.gets_not_generated;
+  if (skips(request))
     return std::nullopt;
-  }
   add({.plan = request}, now);
   return send_due(alive, now);
+}
+
+void chaos_clients::issue_once(const planned_request& request, replica_id to, instant now) {
+  if (!skips(request))
+    add({.plan = request, .only_to = to}, now);
+}
+
+bool chaos_clients::skips(const planned_request& request) {
+  const bool is_skipped = !keys_[request.key].last_seen && config_.format == message_format::course &&
+                          request.kind != operation_kind::put;
+  log_.stats.gets_not_generated += is_skipped ? 1 : 0;
+  return is_skipped;
 }
 
 void chaos_clients::add(request_state request, instant due) {
@@ -77,7 +86,7 @@ std::optional<outgoing_request> chaos_clients::send_due(const std::vector<replic
     return std::nullopt;
   }
   auto rng = attempt_choices(seed_, plan.time, request.attempts);
-  const auto to = choose_replica(request, alive, rng);
+  const auto to = request.only_to ? *request.only_to : choose_replica(request, alive, rng);
   const bool is_maelstrom = config_.format == message_format::maelstrom;
   auto& operation = history_.emplace_back();
   operation.client = to_string(client_id(plan.client));
@@ -94,9 +103,9 @@ std::optional<outgoing_request> chaos_clients::send_due(const std::vector<replic
   log_.stats.retries += request.attempts > 0 ? 1 : 0;
   attempts_[operation.id] = {index, ++request.attempts, history_.size() - 1};
   request.awaits_reply = true;
-  if (plan.kind != operation_kind::get && !request.is_final)
+  if (plan.kind != operation_kind::get && !request.is_final && !request.only_to)
     check_for_stall(now);
-  schedule(index, now + reply_timeout);
+  schedule(index, request.only_to ? never : now + reply_timeout);
   return outgoing_request{to, encode(operation, client_id(plan.client), to), client_id(plan.client)};
 }
 

@@ -29,6 +29,9 @@ class chaos_clients : public client_pool {
   void finish(instant start, std::size_t unsent) override;
   history::operations history() const override { return history_; }
 
+  /// Makes one attempt of the request due, which goes to this replica. Skips a get as `issue` does.
+  void issue_once(const planned_request& request, replica_id to, instant now);
+
   /// When `send_due` has to be called; `never` if no request is open.
   instant next_due() const { return timers_.empty() ? never : timers_.begin()->first; }
   /// Sends the attempt that is due first, unless its request is given up. Precondition: one is due.
@@ -47,7 +50,8 @@ class chaos_clients : public client_pool {
     bool is_answered = false;
     std::uint64_t attempts = 0;
     bool awaits_reply = false;
-    instant due = never; ///< of the next attempt
+    instant due = never;                 ///< of the next attempt
+    std::optional<replica_id> only_to{}; ///< see `issue_once`
   };
   struct attempt_state {
     std::size_t request = 0;
@@ -61,6 +65,7 @@ class chaos_clients : public client_pool {
     std::optional<std::string> last_seen; ///< set once a put is acknowledged
   };
 
+  bool skips(const planned_request& request);
   void add(request_state request, instant due);
   void schedule(std::size_t request, instant due);
   replica_id choose_replica(const request_state& request, const std::vector<replica_id>& alive,

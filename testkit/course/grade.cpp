@@ -7,14 +7,16 @@ namespace troupe::course {
 
 namespace {
 
-/// Adds a failed check if `part` of `total` requests exceeds this fraction of the `planned` ones. The two
-/// differ, because a get becomes a put while its client has no key, and because a run can end early.
-void check_fraction(std::vector<std::string>& failed, std::string_view label, std::uint64_t part,
+/// Adds a failed check, and returns true, if `part` of `total` requests exceeds this fraction of the
+/// `planned` ones. The two differ, because a get becomes a put while its client has no key, and because a run
+/// can end early.
+bool check_fraction(std::vector<std::string>& failed, std::string_view label, std::uint64_t part,
                     std::uint64_t total, double fraction, std::uint64_t planned) {
   const auto limit = fraction * static_cast<double>(planned);
   if (static_cast<double>(part) > limit)
     failed.push_back(fmt::format("{} of {} {}: the scenario allows {}", part, total, label,
                                  static_cast<std::uint64_t>(limit)));
+  return static_cast<double>(part) > limit;
 }
 
 /// The course grades a run that has reached max_packets by what has happened until then.
@@ -46,24 +48,35 @@ std::vector<std::string> failed_checks(const scenario& scenario, const run_stats
         scenario.checks == check_set::course && hang.find(to_string(replica_error::not_waiting)) == hang.npos;
     failed.push_back((blocks_course ? "the course simulator would hang: " : "hang: ") + hang);
   }
-  if (scenario.workload) // the remaining checks assume the course's steady workload
-    return failed;
+  for (auto& line : find_missed_rates(scenario, stats).lines)
+    failed.push_back(std::move(line));
+  return failed;
+}
+
+} // namespace
+
+missed_rates find_missed_rates(const scenario& scenario, const run_stats& stats) {
+  missed_rates missed;
+  auto& failed = missed.lines;
+  if (scenario.workload) // these checks assume the course's steady workload
+    return missed;
   if (stats.puts_ok == 0)
     failed.emplace_back("nothing was stored");
   check_fraction(failed, "gets unanswered", stats.gets_unanswered, stats.gets,
                  scenario.maximum_get_fail_fraction, stats.planned_gets());
   check_fraction(failed, "puts unanswered", stats.puts_unanswered, stats.puts,
                  scenario.maximum_put_fail_fraction, stats.planned_puts());
-  check_fraction(failed, "gets not generated", stats.gets_not_generated, stats.planned_gets(),
-                 scenario.maximum_get_generation_fail_fraction, stats.planned_gets());
-  if (static_cast<double>(stats.total_msgs) < min_messages(scenario))
+  missed.answers = !failed.empty();
+  missed.generated_gets =
+      check_fraction(failed, "gets not generated", stats.gets_not_generated, stats.planned_gets(),
+                     scenario.maximum_get_generation_fail_fraction, stats.planned_gets());
+  missed.messages = static_cast<double>(stats.total_msgs) < min_messages(scenario);
+  if (missed.messages)
     failed.push_back(
         fmt::format("{} messages between replicas: fewer than the {:g} that replication requires",
                     stats.total_msgs, min_messages(scenario)));
-  return failed;
+  return missed;
 }
-
-} // namespace
 
 int tier_of(double value, const tier_limits& limits) {
   for (std::size_t i = 0; i < limits.size(); ++i)

@@ -29,6 +29,16 @@ struct verdict {
 /// The index of the first limit that `value` is strictly below, or 3.
 int tier_of(double value, const tier_limits& limits);
 
+/// The checks of a steady workload that a run has failed.
+struct missed_rates {
+  bool answers = false; ///< too many requests are unanswered, or nothing was stored
+  bool generated_gets = false;
+  bool messages = false;
+  std::vector<std::string> lines; ///< as in verdict::failed_checks
+};
+
+missed_rates find_missed_rates(const scenario& scenario, const run_stats& stats);
+
 verdict grade(const scenario& scenario, const run_stats& stats);
 
 } // namespace troupe::course

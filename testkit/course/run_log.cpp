@@ -45,7 +45,7 @@ std::string_view to_string(replica_error kind) {
   case replica_error::message_storm:
     return "message storm";
   case replica_error::redirect_loop:
-    return "redirect storm";
+    return "retry loop";
   case replica_error::silent:
     return "silent";
   }
@@ -53,9 +53,9 @@ std::string_view to_string(replica_error kind) {
 }
 
 std::string_view to_string(failure_kind kind) {
-  constexpr std::array<std::string_view, 8> names{
-      "wrong value", "not linearizable", "no progress", "no progress", "died",
-      "hang",        "protocol error",   "failed check"};
+  constexpr std::array<std::string_view, 9> names{
+      "wrong value", "not linearizable", "no progress",  "no progress", "died",
+      "hang",        "protocol error",   "failed check", "broken rule"};
   return names.at(static_cast<std::size_t>(kind));
 }
 

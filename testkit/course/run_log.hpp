@@ -45,7 +45,8 @@ enum class failure_kind {
   died,
   hang,
   protocol_error,
-  failed_check
+  failed_check,
+  broken_rule ///< see scenario::fails_on
 };
 
 /// The name used in reports and traces, such as "no progress".
@@ -87,7 +88,7 @@ struct unanswered_request {
   std::string key;
   replica_id replica;
   duration sent{0}; ///< since the start of the run
-  /// Time from the send until the replica was killed, if it was. A few microseconds mean that no
+  /// Time from the send until the replica was killed, if that was soon after. A few microseconds mean that no
   /// implementation could have replied.
   std::optional<duration> killed_after;
 };

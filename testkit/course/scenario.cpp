@@ -14,7 +14,6 @@
 #include <fstream>
 #include <limits>
 #include <map>
-#include <rapidjson/error/en.h>
 #include <span>
 
 namespace troupe::course {
@@ -34,14 +33,6 @@ constexpr std::array<std::string_view, 16> event_names{
 constexpr std::string_view generation_fraction = "maximum_get_generation_fail_fraction";
 
 duration seconds(double value) { return duration(std::llround(value * 1e9)); }
-
-/// Formats a byte offset as 1-based `line:column`.
-std::string line_and_column(std::string_view text, std::size_t offset) {
-  const auto before = text.substr(0, std::min(offset, text.size()));
-  const auto line = 1 + std::count(before.begin(), before.end(), '\n');
-  const auto newline = before.rfind('\n');
-  return fmt::format("{}:{}", line, newline == before.npos ? before.size() + 1 : before.size() - newline);
-}
 
 /// Returns the position of the field's value among `names`.
 std::size_t read_choice(const scenario_fields& fields, std::string_view name,
@@ -193,16 +184,6 @@ void read_misplaced_fraction(const scenario_fields& root, scenario& result) {
                   generation_fraction));
 }
 
-rapidjson::Document parse_json(std::string_view text, const std::string& origin) {
-  rapidjson::Document document;
-  // Parse iteratively, so that deep nesting cannot overflow the stack.
-  document.Parse<rapidjson::kParseIterativeFlag>(text.data(), text.size());
-  if (document.HasParseError())
-    throw scenario_error(fmt::format("{}:{}: {}", origin, line_and_column(text, document.GetErrorOffset()),
-                                     rapidjson::GetParseError_En(document.GetParseError())));
-  return document;
-}
-
 std::string read_file(const std::string& path) {
   if (std::filesystem::is_directory(path))
     throw scenario_error(fmt::format("{}: is a directory, not a scenario file", path));
@@ -239,7 +220,7 @@ scenario parse_scenario(std::string_view text, const std::string& name, const st
   const auto document = parse_json(text, origin);
   const scenario_fields root(document, origin, "");
   root.allow_only({"lifetime", "replicas", "requests", "seed", "mix", "start_wait", "end_wait", "drops",
-                   "max_packets", "events", "tests", "checks", "workload", generation_fraction});
+                   "max_packets", "events", "tests", "checks", "workload", "fails_on", generation_fraction});
   scenario result;
   result.name = name;
   result.transport = transport;
@@ -258,6 +239,10 @@ scenario parse_scenario(std::string_view text, const std::string& name, const st
     result.events = read_list(root, "events", origin, result, read_event);
   if (root.has("tests"))
     read_tests(root.child("tests"), result);
+  if (root.has("fails_on") && !root.at("fails_on").IsString())
+    root.reject("fails_on", "must be the name of a rule");
+  if (root.has("fails_on"))
+    result.fails_on = root.at("fails_on").GetString();
   read_misplaced_fraction(root, result);
   return result;
 }

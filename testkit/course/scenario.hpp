@@ -104,6 +104,8 @@ struct scenario {
   double maximum_put_fail_fraction = 0.5;
   double maximum_get_generation_fail_fraction = 0.1;
   double maximum_appends_batched_fraction = 0.5;
+  /// The name of one of Raft's rules, or empty. A run that breaks it fails, even if no client notices.
+  std::string fails_on;
   std::vector<std::string> warnings; ///< one-line warnings for the scenario's author
 };
 

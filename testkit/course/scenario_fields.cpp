@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <fmt/format.h>
+#include <rapidjson/error/en.h>
 #include <set>
 #include <vector>
 
@@ -16,7 +17,25 @@ std::string_view text_of(const rapidjson::Value& string) {
   return {string.GetString(), string.GetStringLength()};
 }
 
+/// Formats a byte offset as 1-based `line:column`.
+std::string line_and_column(std::string_view text, std::size_t offset) {
+  const auto before = text.substr(0, std::min(offset, text.size()));
+  const auto line = 1 + std::count(before.begin(), before.end(), '\n');
+  const auto newline = before.rfind('\n');
+  return fmt::format("{}:{}", line, newline == before.npos ? before.size() + 1 : before.size() - newline);
+}
+
 } // namespace
+
+rapidjson::Document parse_json(std::string_view text, const std::string& origin) {
+  rapidjson::Document document;
+  // Parse iteratively, so that deep nesting cannot overflow the stack.
+  document.Parse<rapidjson::kParseIterativeFlag>(text.data(), text.size());
+  if (document.HasParseError())
+    throw scenario_error(fmt::format("{}:{}: {}", origin, line_and_column(text, document.GetErrorOffset()),
+                                     rapidjson::GetParseError_En(document.GetParseError())));
+  return document;
+}
 
 scenario_fields::scenario_fields(const rapidjson::Value& object, std::string origin, std::string path)
     : object_(object), origin_(std::move(origin)), path_(std::move(path)) {

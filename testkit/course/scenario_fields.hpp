@@ -10,6 +10,9 @@
 
 namespace troupe::course {
 
+/// Throws scenario_error with the origin, the line and the column.
+rapidjson::Document parse_json(std::string_view text, const std::string& origin);
+
 /// An object in a scenario file. `path` is its location, such as `tests.benchmarks`, and is empty for the
 /// root. Errors throw scenario_error with the origin and path.
 class scenario_fields {

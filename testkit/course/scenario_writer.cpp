@@ -42,7 +42,7 @@ void write_planned_request(json::json_writer& out, const planned_request& reques
 std::string format_scenario(const scenario& config) {
   require(config.workload && config.seed, "a scenario without a workload or a seed does not repeat a run");
   return fmt::format(R"({{
-  "checks": "{}",
+  "checks": "{}",{}
   "seed": {},
   "replicas": {},
   "start_wait": {},
@@ -54,10 +54,11 @@ std::string format_scenario(const scenario& config) {
   "workload": {}
 }}
 )",
-                     config.checks == check_set::course ? "course" : "linearizability", *config.seed,
-                     config.replicas, in_seconds(config.start_wait), in_seconds(config.lifetime),
-                     in_seconds(config.end_wait), config.drops, config.max_packets,
-                     format_list(config.events, write_event),
+                     config.checks == check_set::course ? "course" : "linearizability",
+                     config.fails_on.empty() ? "" : fmt::format("\n  \"fails_on\": \"{}\",", config.fails_on),
+                     *config.seed, config.replicas, in_seconds(config.start_wait),
+                     in_seconds(config.lifetime), in_seconds(config.end_wait), config.drops,
+                     config.max_packets, format_list(config.events, write_event),
                      format_list(*config.workload, write_planned_request));
 }
 

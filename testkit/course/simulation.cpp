@@ -62,8 +62,11 @@ bool simulation::advance(instant now, action_list& actions) {
     fire_event(scenario_.events[events_done_++], now, actions);
   else if (healing_time() <= now)
     heal(now, actions);
+  else if (adversary_time() <= now)
+    options_.adversary->on_time(now);
   else
     return false;
+  follow_adversary(now, actions);
   return true;
 }
 
@@ -72,7 +75,8 @@ instant simulation::next_due() const {
   const auto due = std::min(last_wakeup_ + max_sleep, delayed_.empty() ? never : delayed_.begin()->first);
   if (is_course())
     return due;
-  return std::min({due, next_request_time(), next_event_time(), healing_time(), chaos_clients_->next_due()});
+  return std::min({due, next_request_time(), next_event_time(), healing_time(), adversary_time(),
+                   chaos_clients_->next_due()});
 }
 
 bool simulation::finished() const {
@@ -95,6 +99,27 @@ instant simulation::healing_time() const {
   return is_course() || is_healed_ ? never : start_ + scenario_.start_wait + scenario_.lifetime;
 }
 
+instant simulation::adversary_time() const {
+  return options_.adversary ? std::max(options_.adversary->next_due(), start_ + scenario_.start_wait) : never;
+}
+
+void simulation::follow_adversary(instant now, action_list& actions) {
+  if (!options_.adversary)
+    return;
+  auto moves = options_.adversary->take_moves();
+  for (auto& note : moves.notes)
+    log_.add_message(now, std::move(note));
+  for (const auto& message : moves.dropped)
+    consume(message, "partitioned");
+  log_.stats.lost_by_partition += moves.dropped.size();
+  for (auto& message : moves.delivered)
+    deliver_now(std::move(message), now, actions);
+  for (const auto& [replica, request] : moves.requests)
+    chaos_clients_->issue_once(request, replica, now);
+  if (options_.adversary->is_done())
+    scenario_.lifetime = std::min(scenario_.lifetime, now - start_ - scenario_.start_wait);
+}
+
 void simulation::send_next_request(instant now, action_list& actions) {
   const auto number = requests_sent_++;
   send(scenario_.workload ? clients_.issue((*scenario_.workload)[number], live_replicas(), now)
@@ -112,7 +137,7 @@ void simulation::send(std::optional<outgoing_request> request, instant now, acti
   ++attempts_sent_;
   if (auto* to = find(request->to); to && !to->paused)
     to->first_ignored = std::min(to->first_ignored, now);
-  deliver message{request->to, std::move(request->bytes), request->from, now};
+  deliver message{request->to, std::move(request->bytes), request->from, now, ++last_serial_};
   if (request->retries == 0 || options_.retry_cost == duration::zero())
     return deliver_now(std::move(message), now, actions);
   busy_until_ = std::max(busy_until_, now) + options_.retry_cost;
@@ -156,7 +181,9 @@ void simulation::receive(replica_id from, std::string_view bytes, instant now, a
   sender.has_sent = true;
   check_ids(sender, *message, now);
   update_leader(*message, now);
+  ++last_serial_;
   dispatch(sender, *message, bytes, now, actions);
+  follow_adversary(now, actions);
   check_max_packets(now);
 }
 
@@ -248,8 +275,10 @@ void simulation::forward(peer_info& sender, peer_info& receiver, const json::env
   ++sender.messages;
   ++stats.total_msgs;
   ++stats.msgs_by_type[message.type];
-  deliver copy{receiver.id, std::string(bytes), sender.id, now};
+  deliver copy{receiver.id, std::string(bytes), sender.id, now, last_serial_};
   const bool is_loopback = !is_course() && receiver.id == sender.id;
+  if (options_.adversary && !is_loopback)
+    return options_.adversary->on_peer_message(std::move(copy));
   switch (is_loopback ? lossy_network::outcome::delivered : network_.decide(message.src, receiver.id)) {
   case lossy_network::outcome::dropped:
     ++stats.lost_by_drops;
@@ -267,7 +296,9 @@ void simulation::forward(peer_info& sender, peer_info& receiver, const json::env
 
 void simulation::on_client_reply(peer_info& sender, json::envelope message, std::string_view bytes,
                                  instant now, action_list& actions) {
-  consume({message.dst, std::string(bytes), sender.id, now}, "sent");
+  consume({message.dst, std::string(bytes), sender.id, now, last_serial_}, "sent");
+  if (options_.adversary)
+    options_.adversary->on_client_reply(message, now);
   if (!find(message.leader))
     message.leader = no_replica;
   send(clients_.receive(message, sender.id, live_replicas(), now), now, actions);
@@ -381,6 +412,9 @@ void simulation::finish(instant now) {
   log_.stats.elapsed = now - start_;
   for (const auto& [arrival, message] : delayed_)
     consume(message, "held");
+  if (options_.adversary)
+    for (const auto& message : options_.adversary->held())
+      consume(message, "held");
   clients_.finish(start_, scenario_.requests - requests_sent_);
   annotate_unanswered();
   for (const auto& peer : peers_)
@@ -406,11 +440,12 @@ course::scenario simulation::as_replayed() const {
   return replayed;
 }
 
-/// Annotates the unanswered requests whose replica was killed.
+/// Annotates the unanswered requests whose replica was killed before it had time to answer.
 void simulation::annotate_unanswered() {
+  constexpr duration time_to_answer = std::chrono::milliseconds(500);
   for (auto& request : log_.stats.unanswered) {
     const auto killed_at = find(request.replica)->killed_at;
-    if (killed_at != never)
+    if (killed_at <= start_ + request.sent + time_to_answer)
       request.killed_after = killed_at - (start_ + request.sent);
   }
 }

@@ -12,6 +12,7 @@
 //   simulation.finish(now);
 
 #include "protocol/random_source.hpp"
+#include "testkit/course/adversary.hpp"
 #include "testkit/course/chaos_clients.hpp"
 #include "testkit/course/clients.hpp"
 #include "testkit/course/events.hpp"
@@ -31,12 +32,6 @@
 
 namespace troupe::course {
 
-struct deliver {
-  replica_id to;
-  std::string bytes;
-  replica_id from = no_replica; ///< a replica or a client
-  instant sent = {};            ///< earlier than now if the message was delayed
-};
 /// Sets the replica's address to the source of its latest datagram.
 struct update_address {
   replica_id replica;
@@ -72,6 +67,9 @@ struct simulation_options {
   /// Is called for each message that needs no delivery: a reply to a client, with the outcome "sent", or a
   /// dropped message. See trace::network_event::outcome.
   std::function<void(const deliver& message, std::string_view outcome)> on_consumed = {};
+  /// If set, it takes the place of the lossy network. It must outlive the simulation, whose scenario must
+  /// check linearizability.
+  course::adversary* adversary = nullptr;
 };
 
 class simulation {
@@ -170,6 +168,8 @@ class simulation {
   instant next_request_time() const;
   instant next_event_time() const;
   instant healing_time() const;
+  instant adversary_time() const;
+  void follow_adversary(instant now, action_list& actions);
 
   // Fault events, in simulation_events.cpp.
   void heal(instant now, action_list& actions);
@@ -213,6 +213,7 @@ class simulation {
   replica_id last_known_leader_ = no_replica;
   std::size_t requests_sent_ = 0;
   std::uint64_t attempts_sent_ = 0; ///< requests, with their retries
+  std::uint64_t last_serial_ = 0;
   std::size_t events_done_ = 0;
   instant last_wakeup_;
   instant busy_until_{}; ///< see `retry_cost`

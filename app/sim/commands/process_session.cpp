@@ -49,6 +49,7 @@ void save_scenario(const course::scenario& config, const std::string& path) {
 
 process_session::process_session(const options& opts, const watchdog& guard, int stop_fd, terminal& console)
     : options_(opts), console_(console), settings_{opts.replica, guard, stop_fd} {
+  settings_.protocol = opts.protocol;
   if (opts.mode == run_mode::real && !opts.trace.empty())
     settings_.replica_traces = opts.trace;
   else if (opts.mode == run_mode::real && !opts.html.empty())
@@ -85,16 +86,10 @@ std::optional<process_outcome> process_session::execute(run_plan& plan, std::siz
       return run_processes(plan, settings, printer);
     } catch (const needs_real_time& reason) {
       if (!needs_real_time_.exchange(true))
-        console_.line(fmt::format(
-            "note: {} cannot run on virtual time, because {}. It runs on real time instead, "
-            "so a seed repeats the faults, but not the run.",
-            options_.replica_argument.empty() ? options_.replica : options_.replica_argument, reason.what()));
+        console_.line(describe_fallback(options_, reason.what()));
     }
   }
   plan.mode = run_mode::real;
-  std::unique_lock lock(socket_mutex_, std::defer_lock);
-  if (plan.scenario->transport != json::transport_kind::datagram)
-    lock.lock();
   real_run_printer printer(console_, options_, plan, index);
   return run_processes(plan, settings, printer);
 }
@@ -113,7 +108,6 @@ void process_session::on_failure(const process_outcome& outcome, std::size_t ind
   if (outcome.result.stats.valid_messages == 0) {
     if (failure.kind == course::failure_kind::died)
       cannot_start_ = true;
-    const std::lock_guard lock(socket_mutex_);
     if (const auto other = find_transport(plan, settings_); !other.empty()) {
       is_transport_wrong_ = true;
       text += fmt::format(
@@ -128,15 +122,19 @@ void process_session::on_failure(const process_outcome& outcome, std::size_t ind
     return;
   reports_.emplace(index, std::move(text));
   if (plan.mode != run_mode::real && !is_transport_wrong_)
-    shrinkable_.emplace(index, std::pair(plan, outcome.as_failed_run()));
+    shrinkable_.emplace(index, std::pair(outcome.result, outcome.as_broken_rule()));
 }
 
 std::string process_session::report(const process_outcome& outcome, const options& opts,
                                     const std::string& scenario) const {
   const auto& plan = outcome.result.plan;
+  const auto& analysis = outcome.result.analysis;
+  std::optional<illustrated_finding> cause;
+  if (const auto* found = analysis.cause ? analysis.find(*analysis.cause) : nullptr)
+    cause = {*found, find_executed_lines(outcome, settings_, *found)};
   return report_failure(outcome,
                         header_for(plan, outcome.recording.start(), replay_command(opts, plan, scenario)),
-                        stem_of(plan), opts);
+                        stem_of(plan), opts, cause);
 }
 
 /// Says how to go on. For a virtual run, first finds out whether it repeats, and what its failure needs.
@@ -163,11 +161,12 @@ std::string process_session::advice(const process_outcome& outcome, const option
   } catch (const needs_real_time& reason) {
     text += fmt::format("  A second run with this seed was not possible, because {}.\n", reason.what());
   }
+  const auto kind = outcome.result.stats.first_failure->kind;
   if (outcome.replay.checks == course::check_set::course)
-    return outcome.result.stats.first_failure->kind == course::failure_kind::hang
+    return kind == course::failure_kind::hang || kind == course::failure_kind::broken_rule
                ? text
                : text + "  The course's simulator fails such a run too.\n";
-  process_trials trials(plan, settings_, 1, experiment_time);
+  process_trials trials(outcome.result, settings_, 1, experiment_time);
   for (const auto& sentence : course::find_preconditions(outcome.as_failed_run(), trials))
     text += fmt::format("  {}\n", sentence);
   return text;
@@ -179,7 +178,7 @@ std::string process_session::reports() const {
     text += item;
   if (failures_ > max_reports())
     text += fmt::format("\nOnly {} of the {} failed runs have a report.\n", max_reports(), failures_.load());
-  if (!shrinkable_.empty() && !options_.shrink && !shrinkable_.begin()->second.first.scenario->workload)
+  if (!shrinkable_.empty() && !options_.shrink && !shrinkable_.begin()->second.first.plan.scenario->workload)
     text += "\nAdd --shrink to reduce a failure to a few requests and faults.\n";
   return text;
 }
@@ -200,7 +199,8 @@ std::string process_session::shrink_first_failure() {
   if (shrinkable_.empty())
     return failures_ == 0 ? "No run failed, so there is nothing to shrink.\n"
                           : "\nNo failed run can be replayed, so there is nothing to shrink.\n";
-  const auto& [plan, original] = shrinkable_.begin()->second;
+  const auto& [result, original] = shrinkable_.begin()->second;
+  const auto& plan = result.plan;
   const auto path = (failure_directory() / (stem_of(plan) + "-small.json")).string();
   console_.line(
       fmt::format("\nShrinking {} (seed {}) for up to {:g} s. The best result so far is always in {}",
@@ -217,7 +217,7 @@ std::string process_session::shrink_first_failure() {
     console_.line(progress());
     next_line = std::chrono::steady_clock::now() + quiet_time;
   };
-  trials.emplace(plan, settings_, options_.jobs, options_.shrink_time, [&] {
+  trials.emplace(result, settings_, options_.jobs, options_.shrink_time, [&] {
     console_.show(progress());
     if (!console_.is_interactive() && std::chrono::steady_clock::now() >= next_line)
       print_progress();
@@ -236,11 +236,11 @@ std::string process_session::shrink_first_failure() {
   return fmt::format("\nShrunk from {} to {} in {}{}:\n{}", size_of(original.scenario),
                      size_of(best->scenario), app::pluralize(trials->count(), "run"),
                      trials->is_out_of_time() ? " (stopped early; see --shrink-time)" : "",
-                     report_shrunk(*best, plan, path));
+                     report_shrunk(*best, result, path));
 }
 
 /// Runs the file as its replay command will.
-std::string process_session::report_shrunk(const course::failed_run& best, const run_plan& original,
+std::string process_session::report_shrunk(const course::failed_run& best, const run_result& original,
                                            const std::string& path) const {
   auto opts = options_;
   opts.chaos.reset();

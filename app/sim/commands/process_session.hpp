@@ -38,7 +38,7 @@ class process_session {
   void on_failure(const process_outcome& outcome, std::size_t index);
   std::string report(const process_outcome& outcome, const options& opts, const std::string& scenario) const;
   std::string advice(const process_outcome& outcome, const options& opts, const std::string& scenario) const;
-  std::string report_shrunk(const course::failed_run& best, const run_plan& plan,
+  std::string report_shrunk(const course::failed_run& best, const run_result& original,
                             const std::string& path) const;
   std::size_t max_reports() const;
   const std::string& scenario_argument(std::size_t index) const;
@@ -51,10 +51,9 @@ class process_session {
   std::atomic<bool> cannot_start_ = false;
   std::atomic<bool> is_transport_wrong_ = false;
   std::atomic<std::size_t> failures_ = 0;
-  std::mutex socket_mutex_; ///< real runs share the Unix sockets in the working directory
-  std::mutex mutex_;        ///< guards the members below
+  std::mutex mutex_; ///< guards the members below
   std::map<std::size_t, std::string> reports_;
-  std::map<std::size_t, std::pair<run_plan, course::failed_run>> shrinkable_;
+  std::map<std::size_t, std::pair<run_result, course::failed_run>> shrinkable_;
   std::optional<process_outcome> single_run_; ///< kept if files are requested
 };
 

@@ -33,7 +33,8 @@ course::scenario chaos_template(const options& opts) {
 
 /// The actors of an in-process cluster know only the course's clients.
 run_mode mode_for(const course::scenario& config, const options& opts) {
-  const bool needs_processes = config.workload || config.checks != course::check_set::course;
+  const bool needs_processes =
+      config.workload || !config.fails_on.empty() || config.checks != course::check_set::course;
   return opts.mode == run_mode::actors && needs_processes ? run_mode::virtual_processes : opts.mode;
 }
 
@@ -150,7 +151,8 @@ void print_summary(const run_results& outcome, const options& opts) {
     const auto rows = summarize(results);
     // A search through a foreign replica's runs is about its failures.
     const bool is_search = opts.mode == run_mode::virtual_processes && !opts.verbose;
-    fmt::print("{}{}{}", format_table(rows, colour), is_search ? "" : format_distributions(rows),
+    fmt::print("{}{}{}{}{}", format_table(rows, colour), is_search ? "" : format_distributions(rows),
+               format_grades(results), format_advice(results),
                format_problems(results, colour, opts.verbose));
     if (std::ranges::any_of(results, [](const run_result& run) { return run.hash.has_value(); }))
       fmt::print("{}(latencies, and so their tiers, are modelled{})\n", format_hash(results),
@@ -158,6 +160,9 @@ void print_summary(const run_results& outcome, const options& opts) {
                      ? ": virtual time hides slow code, so use --real for those"
                      : "");
   }
+  if (const auto broken = list_violations(results); !broken.empty())
+    fmt::print("broken rules of Raft: {}. For the evidence, run: troupe-sim diagnose{}\n", broken,
+               replica_arguments(opts));
   if (results.size() < outcome.planned)
     fmt::print("{} after {} of {}\n", outcome.stopped ? "interrupted" : "stopped", results.size(),
                app::pluralize(outcome.planned, "run"));

@@ -1,6 +1,7 @@
 #include "app/sim/reports/failure_report.hpp"
 
 #include "app/sim/reports/output_files.hpp"
+#include "app/sim/reports/summary.hpp"
 #include "app/version.hpp"
 #include "protocol/quote.hpp"
 #include "testkit/check/trace/explanation.hpp"
@@ -24,20 +25,72 @@ constexpr std::size_t last_error_lines = 20;
 constexpr std::size_t max_stack_lines = 2'000;
 constexpr std::size_t max_schedule_lines = 30;
 
-std::string trace_text(const process_outcome& outcome, const trace::header& header) {
+/// The figures that the course grades, with their tiers, and then what explains them.
+std::vector<std::string> grade_lines(const run_result& run) {
+  const auto tier = [&](std::size_t metric) {
+    return run.verdict.tiers ? fmt::format(" (tier {})", run.verdict.tiers->at(metric)) : "";
+  };
+  std::vector lines{fmt::format(
+      "{}{}, {}{}, {}{}, median latency {}{}", app::pluralize(run.stats.total_msgs, "message"), tier(0),
+      app::pluralize(run.stats.failures(), "failure"), tier(1),
+      app::pluralize(run.stats.duplicates, "duplicate"), tier(2),
+      run.latency.median ? fmt::format("{:.2f} ms", *run.latency.median * 1000) : "unknown", tier(3))};
+  for (const auto& grade : run.analysis.grades)
+    lines.push_back(grade.text);
+  return lines;
+}
+
+struct annotated_trace {
+  std::string text;
+  web::annotations notes;
+};
+
+/// @param focus  a finding to show with all of its evidence. Without one, each of the run's gets a sentence
+annotated_trace trace_of(const process_outcome& outcome, const trace::header& header,
+                         const std::optional<course::failure>& failure,
+                         const std::optional<illustrated_finding>& focus) {
+  annotated_trace result{{}, {.grades = grade_lines(outcome.result)}};
+  std::vector<diagnosis::exhibit> links;
+  const auto add = [&](const std::string& text, const diagnosis::exhibit& link) {
+    result.notes.findings.push_back({text});
+    links.push_back(link);
+  };
+  for (const auto& found : focus ? std::vector{focus->finding} : outcome.result.analysis.findings)
+    add(fmt::format("{}: {}", title_of(found.broken), found.summary), found.evidence.back());
+  if (focus) {
+    for (const auto& item : focus->finding.evidence)
+      add(caption_of(item), item);
+    result.notes.findings.push_back({std::string(describe(focus->finding.broken).demand)});
+    result.notes.source = format_whole_turns(focus->code);
+  }
   memory_sink buffer;
   trace::recorder recorder(buffer);
-  outcome.write_trace(recorder);
-  return format(header) + trace::print(buffer.records());
+  const auto ids = outcome.recording.write_trace(
+      recorder, failure, outcome.recording.start() + outcome.result.stats.elapsed, links);
+  for (std::size_t i = 0; i < ids.size(); ++i)
+    result.notes.findings[i].event = ids[i];
+  result.text = format(header) + trace::print(buffer.records());
+  return result;
 }
 
 std::string explanation_of(const std::string& trace) {
   std::vector<trace::recording> files;
   files.push_back(trace::read(trace));
   std::string text;
-  for (const auto& finding : trace::explain_failure(trace::timeline(std::move(files))))
-    text += fmt::format("  {}{}\n", finding.is_guess ? "A guess: " : "", finding.text);
+  for (const auto& fact : trace::explain_failure(trace::timeline(std::move(files))))
+    text += fmt::format("  {}\n", fact.text);
   return text;
+}
+
+std::string cause_of(const run_result& run, const std::optional<illustrated_finding>& cause) {
+  if (cause)
+    return fmt::format("  The cause is {}.\n{}", title_of(cause->finding.broken), format_finding(*cause));
+  const auto broken = list_violations({run});
+  return broken.empty()
+             ? ""
+             : paragraph(fmt::format("This run also broke {}, but the messages prove no link to its failure.",
+                                     broken),
+                         2);
 }
 
 /// Whether the line is a frame of a stack, as Node.js, Java and Ruby print them.
@@ -94,6 +147,14 @@ std::string try_to_write(std::string_view label, const std::string& name, Write 
   }
 }
 
+std::string write_output(const process_outcome& outcome, const std::string& stem) {
+  if (!outcome.recording.has_output())
+    return {};
+  return try_to_write("output", stem + ".log", [&](const std::string& path) {
+    write_file(path, [&](std::ostream& out) { outcome.recording.write_output(out); });
+  });
+}
+
 std::string describe(const course::event& event, const course::event_outcome& outcome) {
   std::vector<std::string> names;
   for (const auto id : outcome.targets)
@@ -122,16 +183,24 @@ std::string shell_word(const std::string& word) {
   return quoted + "'";
 }
 
+std::string replica_arguments(const options& opts) {
+  std::string text;
+  if (!opts.replica_argument.empty())
+    text += " --replica " + shell_word(opts.replica_argument);
+  if (opts.transport != transport_names[0])
+    text += " --transport " + opts.transport;
+  if (!opts.protocol_argument.empty())
+    text += " --protocol " + shell_word(opts.protocol_argument);
+  return text;
+}
+
 std::string command_for(const options& opts, run_mode mode, const std::string& scenario) {
   std::string text = opts.chaos ? "troupe-sim chaos" : "troupe-sim";
   if (opts.durable)
     text += " --durable";
   if (mode == run_mode::real && !opts.chaos)
     text += " --real";
-  if (!opts.replica_argument.empty())
-    text += " --replica " + shell_word(opts.replica_argument);
-  if (opts.transport != transport_names[0])
-    text += " --transport " + opts.transport;
+  text += replica_arguments(opts);
   return text + (opts.chaos ? opts.chaos_arguments + " --runs 1" : " " + shell_word(scenario));
 }
 
@@ -162,24 +231,58 @@ std::filesystem::path failure_directory() {
 }
 
 std::string report_failure(const process_outcome& outcome, const trace::header& header,
-                           const std::string& stem, const options& opts) {
-  const auto trace = trace_text(outcome, header);
-  auto text = explanation_of(trace) + last_output_of(outcome);
+                           const std::string& stem, const options& opts,
+                           const std::optional<illustrated_finding>& cause) {
+  const auto trace = trace_of(outcome, header, outcome.result.stats.first_failure, cause);
+  auto text = explanation_of(trace.text) + last_output_of(outcome) + cause_of(outcome.result, cause);
   if (opts.html.empty())
-    text += try_to_write("page", stem + ".html",
-                         [&](const std::string& path) { write_html_report(trace, stem, path); });
-  if (opts.trace.empty())
-    text += try_to_write("trace", stem + ".jsonl", [&](const std::string& path) { write_file(path, trace); });
-  if (outcome.recording.has_output())
-    text += try_to_write("output", stem + ".log", [&](const std::string& path) {
-      write_file(path, [&](std::ostream& out) { outcome.recording.write_output(out); });
+    text += try_to_write("page", stem + ".html", [&](const std::string& path) {
+      write_html_report(trace.text, stem, path, trace.notes);
     });
-  return text;
+  if (opts.trace.empty())
+    text += try_to_write("trace", stem + ".jsonl",
+                         [&](const std::string& path) { write_file(path, trace.text); });
+  return text + write_output(outcome, stem);
+}
+
+std::pair<std::string, std::string> write_finding_files(const process_outcome& outcome,
+                                                        const trace::header& header, const std::string& stem,
+                                                        const illustrated_finding& item) {
+  const auto trace = trace_of(outcome, header, as_failure(item.finding, outcome.recording.start()), item);
+  std::string page;
+  const auto text = try_to_write("page", stem + ".html", [&](const std::string& path) {
+    write_html_report(trace.text, stem, path, trace.notes);
+    page = path;
+  });
+  return {page, text + write_output(outcome, stem)};
+}
+
+std::string save_protocol(const diagnosis::protocol& known) {
+  std::string saved;
+  try_to_write("protocol", "protocol.json", [&](const std::string& path) {
+    write_file(path, format_protocol(known));
+    saved = path;
+  });
+  return saved;
+}
+
+std::string describe_start_failure(const process_outcome& outcome) {
+  const auto& failure = outcome.result.stats.first_failure;
+  return failure ? fmt::format("{}\n{}", failure->detail, last_output_of(outcome)) : "it stayed silent\n";
+}
+
+std::string describe_fallback(const options& opts, std::string_view reason) {
+  return fmt::format("note: {} cannot run on virtual time, because {}. It runs on real time instead, "
+                     "so a seed repeats the faults, but not the run.",
+                     opts.replica_argument.empty() ? opts.replica : opts.replica_argument, reason);
 }
 
 void write_requested_files(const process_outcome& outcome, const trace::header& header, const options& opts,
                            const std::string& replica_traces) {
-  const auto trace = trace_text(outcome, header);
+  const auto& analysis = outcome.result.analysis;
+  const auto cause =
+      analysis.cause ? std::optional(illustrated_finding{*analysis.find(*analysis.cause), {}}) : std::nullopt;
+  const auto [trace, notes] = trace_of(outcome, header, outcome.result.stats.first_failure, cause);
   if (!opts.trace.empty())
     write_file(opts.trace, trace);
   if (opts.html.empty())
@@ -190,7 +293,7 @@ void write_requested_files(const process_outcome& outcome, const trace::header& 
     if (const auto path = fmt::format("{}.{}", replica_traces, to_string(replica_id{id}));
         std::filesystem::exists(path))
       files.push_back(trace::read(app::read_file(path), path)); // third-party replicas write none
-  write_html_report(std::move(files), opts.html);
+  write_html_report(std::move(files), opts.html, notes);
 }
 
 std::string describe_schedule(const process_outcome& outcome) {

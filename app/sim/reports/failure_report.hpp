@@ -2,7 +2,7 @@
 // The files and the text that a failed run of processes leaves.
 
 #include "app/sim/options.hpp"
-#include "app/sim/runs/process_run.hpp"
+#include "app/sim/reports/finding_report.hpp"
 
 #include <filesystem>
 #include <string>
@@ -12,6 +12,8 @@ namespace troupe::sim {
 /// Quotes a word for the shell, if it needs that.
 std::string shell_word(const std::string& word);
 
+/// The options that select the replica, its transport and its protocol, each after a space.
+std::string replica_arguments(const options& opts);
 /// The command that runs a scenario with the replica and the transport of `opts`, without a seed.
 /// @param scenario  as on the command line; ignored for chaos runs
 std::string command_for(const options& opts, run_mode mode, const std::string& scenario);
@@ -26,8 +28,23 @@ std::filesystem::path failure_directory();
 /// Writes the trace, the page and the replicas' output to files named like `stem`, and returns the lines that
 /// explain the failure and name them. A file that cannot be written is reported in the text.
 /// @param opts  --trace and --html replace the default paths
+/// @param cause  the broken rule that has led to the failure
 std::string report_failure(const process_outcome& outcome, const trace::header& header,
-                           const std::string& stem, const options& opts);
+                           const std::string& stem, const options& opts,
+                           const std::optional<illustrated_finding>& cause);
+
+/// Writes a page that opens on the finding, and the replicas' output. Returns the path of the page, which is
+/// empty after a write error, and lines as `report_failure` does.
+std::pair<std::string, std::string> write_finding_files(const process_outcome& outcome,
+                                                        const trace::header& header, const std::string& stem,
+                                                        const illustrated_finding& item);
+/// Writes a file for --protocol. Returns its path, which is empty after a write error.
+std::string save_protocol(const diagnosis::protocol& known);
+
+/// Says what a replica did instead of sending a valid message, in whole lines.
+std::string describe_start_failure(const process_outcome& outcome);
+/// The note that the replica runs on real time. `reason` is that of needs_real_time.
+std::string describe_fallback(const options& opts, std::string_view reason);
 
 /// Writes the files of --trace and --html. Throws usage_error.
 /// @param replica_traces  see process_settings

@@ -2,6 +2,7 @@
 
 #include "actors/json/writer.hpp"
 #include "app/sim/options.hpp"
+#include "app/sim/reports/finding_report.hpp"
 #include "app/sim/reports/summary.hpp"
 
 #include <array>
@@ -78,26 +79,14 @@ void write_replica_errors(json_writer& out, const course::error_map& errors) {
   });
 }
 
-void write_run(json_writer& out, const run_result& run) {
-  out.member("scenario", run.plan.scenario->name);
-  out.member("mode", to_string(run.plan.mode));
-  out.member("transport", transport_name(*run.plan.scenario));
-  out.member("seed", run.plan.seed);
-  if (run.hash)
-    out.member("hash", fmt::format("{:016x}", *run.hash));
-  out.member("passed", run.verdict.passed());
-  out.member("failed_checks", run.verdict.failed_checks);
-  out.member("warnings", run.verdict.warnings);
-  out.member("tiers", run.verdict.tiers);
-  write_messages(out, run.stats);
-  write_requests(out, run.stats);
-  write_latencies(out, run.latency);
-  write_events(out, run.stats);
-  out.member("deaths", run.stats.deaths);
-  out.member("hangs", run.stats.hangs);
-  out.member("violations", run.stats.violations);
-  write_replica_errors(out, run.errors);
-  out.member("elapsed", run.stats.elapsed);
+/// The first case of each broken rule, with the count of all runs.
+std::map<diagnosis::rule, diagnosis::finding> distinct_findings(const std::vector<run_result>& results) {
+  std::map<diagnosis::rule, diagnosis::finding> findings;
+  for (const auto& run : results)
+    for (const auto& found : run.analysis.findings)
+      if (const auto [first, is_new] = findings.try_emplace(found.broken, found); !is_new)
+        first->second.count += found.count;
+  return findings;
 }
 
 void write_summary(json_writer& out, const scenario_summary& row) {
@@ -118,6 +107,35 @@ void write_summary(json_writer& out, const scenario_summary& row) {
 
 } // namespace
 
+void write_run(json_writer& out, const run_result& run) {
+  out.member("scenario", run.plan.scenario->name);
+  out.member("mode", to_string(run.plan.mode));
+  out.member("transport", transport_name(*run.plan.scenario));
+  out.member("seed", run.plan.seed);
+  if (run.hash)
+    out.member("hash", fmt::format("{:016x}", *run.hash));
+  out.member("passed", run.verdict.passed());
+  out.member("failed_checks", run.verdict.failed_checks);
+  out.member("warnings", run.verdict.warnings);
+  out.member("tiers", run.verdict.tiers);
+  out.member("findings", run.analysis.findings, [&](const auto& found) { write_finding(out, found); });
+  if (run.analysis.cause)
+    out.member("cause", describe(*run.analysis.cause).name);
+  out.member("grades", run.analysis.grades, [&](const diagnosis::grade_explanation& grade) {
+    out.member("metric", grade.metric);
+    out.member("text", grade.text);
+  });
+  write_messages(out, run.stats);
+  write_requests(out, run.stats);
+  write_latencies(out, run.latency);
+  write_events(out, run.stats);
+  out.member("deaths", run.stats.deaths);
+  out.member("hangs", run.stats.hangs);
+  out.member("violations", run.stats.violations);
+  write_replica_errors(out, run.errors);
+  out.member("elapsed", run.stats.elapsed);
+}
+
 std::string format_json(const run_results& outcome) {
   const auto& results = outcome.results;
   const auto rows = summarize(results);
@@ -126,6 +144,8 @@ std::string format_json(const run_results& outcome) {
   out.object([&] {
     out.member("runs", results, [&](const run_result& run) { write_run(out, run); });
     out.member("scenarios", rows, [&](const scenario_summary& row) { write_summary(out, row); });
+    out.member("findings", distinct_findings(results),
+               [&](const auto& item) { write_finding(out, item.second); });
     out.member("tier_sum", tier_sum(rows));
     out.member("planned_runs", outcome.planned);
     out.member("interrupted", outcome.stopped);

@@ -2,7 +2,6 @@
 
 #include "actors/json/directory.hpp"
 #include "app/command_line.hpp"
-#include "app/web/report/page.hpp"
 #include "testkit/check/history/write.hpp"
 
 #include <cerrno>
@@ -98,18 +97,20 @@ void require_writable(const std::string& file) {
     throw app::usage_error(fmt::format("{}: {}", file, std::strerror(errno)));
 }
 
-void write_html_report(std::vector<trace::recording> files, const std::string& report_path) {
+void write_html_report(std::vector<trace::recording> files, const std::string& report_path,
+                       const web::annotations& notes) {
   try {
-    web::write(trace::timeline(std::move(files)), report_path);
+    web::write(trace::timeline(std::move(files)), report_path, notes);
   } catch (const std::runtime_error& error) {
     throw app::usage_error(error.what());
   }
 }
 
-void write_html_report(const std::string& text, const std::string& name, const std::string& report_path) {
+void write_html_report(const std::string& text, const std::string& name, const std::string& report_path,
+                       const web::annotations& notes) {
   std::vector<trace::recording> files;
   files.push_back(trace::read(text, name));
-  write_html_report(std::move(files), report_path);
+  write_html_report(std::move(files), report_path, notes);
 }
 
 std::string write_html_report_for(const std::string& trace) {

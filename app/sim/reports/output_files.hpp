@@ -3,6 +3,7 @@
 
 #include "actors/trace/reader.hpp"
 #include "actors/trace/recorder.hpp"
+#include "app/web/report/page.hpp"
 #include "testkit/check/history/history.hpp"
 
 #include <cstdint>
@@ -59,10 +60,12 @@ void reject_stdout(const std::string& file, std::string_view kind);
 
 /// Renders the trace in `text` as an HTML report. Throws usage_error on a write error.
 /// @param name  trace name shown in the report
-void write_html_report(const std::string& text, const std::string& name, const std::string& report_path);
+void write_html_report(const std::string& text, const std::string& name, const std::string& report_path,
+                       const web::annotations& notes = {});
 
 /// Renders the trace files of one run as one HTML report. Throws usage_error on a write error.
-void write_html_report(std::vector<trace::recording> files, const std::string& report_path);
+void write_html_report(std::vector<trace::recording> files, const std::string& report_path,
+                       const web::annotations& notes = {});
 
 /// Renders `run.jsonl` as `run.html` and returns the new path.
 std::string write_html_report_for(const std::string& trace);

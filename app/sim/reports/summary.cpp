@@ -1,6 +1,7 @@
 #include "app/sim/reports/summary.hpp"
 
 #include "app/command_line.hpp"
+#include "app/sim/reports/finding_report.hpp"
 #include "testkit/course/history_hash.hpp"
 
 #include <algorithm>
@@ -32,8 +33,8 @@ std::string describe(const course::unanswered_request& request) {
       fmt::format("{} {} of key {} to {} at {:.3f} s was never answered", request.is_put ? "put" : "get",
                   request.mid, request.key, to_string(request.replica), in_seconds(request.sent));
   if (request.killed_after)
-    text += fmt::format("; {} was killed {:.0f} us later", to_string(request.replica),
-                        std::chrono::duration<double, std::micro>(*request.killed_after).count());
+    text += fmt::format("; {} was killed {} later", to_string(request.replica),
+                        diagnosis::format_span(*request.killed_after));
   return text;
 }
 
@@ -152,6 +153,50 @@ std::string format_distributions(const std::vector<scenario_summary>& rows) {
   return text;
 }
 
+std::string format_grades(const std::vector<run_result>& results) {
+  std::string text;
+  std::map<std::pair<std::string, std::string>, const run_result*> examples; // by scenario and metric
+  for (const auto& run : results) {
+    std::string lines;
+    for (const auto& grade : run.analysis.grades)
+      if (examples.try_emplace({run.plan.scenario->name, grade.metric}, &run).first->second == &run)
+        lines += paragraph(grade.text, 4).replace(2, 1, "-");
+    if (!lines.empty())
+      text += fmt::format("{} (seed {}){}:\n{}", run.plan.scenario->name, run.plan.seed,
+                          run.verdict.passed() || !run.verdict.tiers
+                              ? ""
+                              : " has tier 3 in everything, because it failed. Apart from that",
+                          lines);
+  }
+  return text;
+}
+
+std::string format_advice(const std::vector<run_result>& results) {
+  std::string text;
+  if (results.size() != 1)
+    return text;
+  const auto& analysis = results.front().analysis;
+  for (const auto& found : analysis.findings)
+    if (!is_violation(found.broken) && std::ranges::none_of(analysis.grades, [&](const auto& grade) {
+          return grade.text.ends_with(found.summary);
+        }))
+      text += paragraph(fmt::format("{}: {}", describe(found.broken).name, found.summary), 2).substr(2);
+  return text;
+}
+
+std::string list_violations(const std::vector<run_result>& results) {
+  std::map<diagnosis::rule, std::size_t> counts;
+  for (const auto& run : results)
+    for (const auto& found : run.analysis.findings)
+      if (is_violation(found.broken))
+        counts[found.broken] += results.size() == 1 ? found.count : 1;
+  std::string text;
+  for (const auto& [broken, count] : counts)
+    text += fmt::format("{}{} ({})", text.empty() ? "" : ", ", describe(broken).name,
+                        app::pluralize(count, results.size() == 1 ? "time" : "run"));
+  return text;
+}
+
 std::string format_hash(const std::vector<run_result>& results) {
   course::history_hash combined;
   bool has_hash = false;
@@ -219,7 +264,11 @@ std::string format_problems(const std::vector<run_result>& results, bool colour,
     }
     if (listed > max_requests_shown)
       text += fmt::format("{} {} more requests were never answered\n", run, listed - max_requests_shown);
+    const bool explains_loops = result.analysis.find(diagnosis::rule::fails_while_leaderless) ||
+                                result.analysis.find(diagnosis::rule::stale_redirects);
     for (const auto& [key, error] : result.errors) {
+      if (key.second == course::replica_error::redirect_loop && explains_loops && results.size() == 1)
+        continue;
       if (brief && key.second == course::replica_error::duplicate_reply)
         duplicates += error.count;
       else if (key.second != course::replica_error::wrong_value || error.count > 1 ||

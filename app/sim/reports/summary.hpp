@@ -38,6 +38,13 @@ std::string format_distributions(const std::vector<scenario_summary>& rows);
 /// a scenario make unavoidable is only counted for a run that passed, unless `is_verbose`.
 std::string format_problems(const std::vector<run_result>& results, bool colour, bool is_verbose);
 
+/// Explains the bad tiers and missed rates of each scenario, each from the first run that has it.
+std::string format_grades(const std::vector<run_result>& results);
+/// For a single run, the advice that `format_grades` has not given.
+std::string format_advice(const std::vector<run_result>& results);
+/// The names of the rules that the runs have violated, with their counts; empty if there are none.
+std::string list_violations(const std::vector<run_result>& results);
+
 /// The totals of chaos runs with processes, their warnings, and the verdict.
 std::string format_chaos_summary(const std::vector<run_result>& results);
 

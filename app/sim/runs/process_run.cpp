@@ -9,6 +9,7 @@
 #include <algorithm>
 #include <fmt/format.h>
 #include <map>
+#include <mutex>
 
 namespace troupe::sim {
 
@@ -49,12 +50,14 @@ class process_run final : process_listener {
       : plan_(plan), settings_(settings), observer_(observer), scenario_(scenario_of(plan)),
         data_(plan.durable ? std::make_unique<scratch_directory>(settings.guard) : nullptr),
         start_{std::chrono::steady_clock::now().time_since_epoch()}, cluster_(start_cluster()),
+        adversary_(settings.make_adversary ? settings.make_adversary() : nullptr),
         simulation_(
             scenario_, plan.seed, start_,
             {.is_replayable = is_virtual(),
              .retry_cost = is_virtual() ? course_retry_cost : duration::zero(),
              .on_consumed = [this](const course::deliver& message,
-                                   std::string_view outcome) { recording_.add_message(message, outcome); }}),
+                                   std::string_view outcome) { recording_.add_message(message, outcome); },
+             .adversary = adversary_.get()}),
         latency_model_({}, scenario_.replicas, {plan.seed, process_latency_stream}), recording_(start_) {
     for (const auto id : simulation_.replicas())
       recording_.add_note("start", id, "", start_);
@@ -103,9 +106,12 @@ class process_run final : process_listener {
   /// values are unset, or all replicas would write to the same path.
   std::vector<std::string> environment_of(replica_id id) const {
     const bool traces = !is_virtual() && !settings_.replica_traces.empty();
-    return {traces ? fmt::format("TROUPE_TRACE={}.{}", settings_.replica_traces, to_string(id))
-                   : "TROUPE_TRACE",
-            data_ ? fmt::format("TROUPE_DATA={}", (data_->path() / to_string(id)).string()) : "TROUPE_DATA"};
+    auto variables = settings_.environment ? settings_.environment(id) : std::vector<std::string>();
+    variables.push_back(traces ? fmt::format("TROUPE_TRACE={}.{}", settings_.replica_traces, to_string(id))
+                               : "TROUPE_TRACE");
+    variables.push_back(data_ ? fmt::format("TROUPE_DATA={}", (data_->path() / to_string(id)).string())
+                              : "TROUPE_DATA");
+    return variables;
   }
 
   /// One iteration of the event loop. Returns false if the run is abandoned.
@@ -203,12 +209,21 @@ class process_run final : process_listener {
   }
 
   run_result result() const {
-    auto graded = make_result(plan_, scenario_, simulation_.stats(), simulation_.errors());
+    auto stats = simulation_.stats();
+    if (const auto verdict = course::grade(scenario_, stats); !stats.first_failure && !verdict.passed())
+      stats.first_failure = {course::failure_kind::failed_check, no_replica, verdict.failed_checks.front(),
+                             start_ + stats.elapsed};
+    auto analysis = analyze(recording_, scenario_, stats, settings_);
+    if (const auto forbidden = diagnosis::rule_named(scenario_.fails_on);
+        forbidden && analysis.find(*forbidden)) {
+      stats.first_failure = as_failure(*analysis.find(*forbidden), start_);
+      stats.violations.push_back(to_string(*stats.first_failure));
+      analysis.cause = forbidden;
+    }
+    auto graded = make_result(plan_, scenario_, std::move(stats), simulation_.errors());
+    graded.analysis = std::move(analysis);
     if (is_virtual())
       graded.hash = hash_.value();
-    if (auto& failure = graded.stats.first_failure; !failure && !graded.verdict.passed())
-      failure = {course::failure_kind::failed_check, no_replica, graded.verdict.failed_checks.front(),
-                 start_ + graded.stats.elapsed};
     return graded;
   }
 
@@ -219,6 +234,7 @@ class process_run final : process_listener {
   std::unique_ptr<scratch_directory> data_; ///< holds the logs; must outlive the cluster
   instant start_;
   std::unique_ptr<process_cluster> cluster_;
+  std::unique_ptr<course::adversary> adversary_;
   course::simulation simulation_;
   course::delay_model latency_model_;
   run_recording recording_;
@@ -237,12 +253,44 @@ course::failed_run process_outcome::as_failed_run() const {
   return {replay, failure, failure.at - recording.start()};
 }
 
-void process_outcome::write_trace(trace::recorder& recorder) const {
-  recording.write_trace(recorder, result.stats.first_failure, recording.start() + result.stats.elapsed);
+course::failed_run process_outcome::as_broken_rule() const {
+  auto run = as_failed_run();
+  if (const auto cause = result.analysis.cause) {
+    run.scenario.fails_on = describe(*cause).name;
+    run.failure = as_failure(*result.analysis.find(*cause), recording.start());
+    run.failed_after = run.failure.at - recording.start();
+  }
+  return run;
+}
+
+course::failure as_failure(const diagnosis::finding& found, instant start) {
+  return {.kind = course::failure_kind::broken_rule,
+          .replica = found.replica,
+          .detail = std::string(describe(found.broken).name),
+          .at = start + found.evidence.back().at.since_start,
+          .key = found.key};
+}
+
+diagnosis::analysis analyze(const run_recording& recording, const course::scenario& scenario,
+                            const course::run_stats& stats, const process_settings& settings) {
+  if (!recording.has_all_messages()) {
+    diagnosis::analysis nothing;
+    for (const auto& rule : diagnosis::all_rules())
+      nothing.unchecked[rule.id] = "the messages did not fit into memory";
+    return nothing;
+  }
+  const auto run = recording.to_transcript(scenario.replicas);
+  return diagnosis::analyze(
+      run, settings.recognizes_protocol ? diagnosis::recognize({&run}, settings.protocol) : settings.protocol,
+      scenario, stats);
 }
 
 std::optional<process_outcome> run_processes(const run_plan& plan, const process_settings& settings,
                                              run_observer& observer) {
+  static std::mutex socket_mutex; // real runs share the Unix sockets in the working directory
+  std::unique_lock lock(socket_mutex, std::defer_lock);
+  if (plan.mode == run_mode::real && plan.scenario->transport != json::transport_kind::datagram)
+    lock.lock();
   return process_run(plan, settings, observer).run();
 }
 

@@ -23,6 +23,12 @@ struct process_settings {
   std::function<bool(duration)> is_cancelled = {};
   /// Gets what has happened in a run that is abandoned.
   std::function<void(const run_plan&, const course::run_stats&, const run_recording&)> on_interrupt = {};
+  /// Further variables for a replica, as `NAME=value`.
+  std::function<std::vector<std::string>(replica_id)> environment = {};
+  /// See course::simulation_options::adversary.
+  std::function<std::unique_ptr<course::adversary>()> make_adversary = {};
+  diagnosis::protocol protocol = {};
+  bool recognizes_protocol = true; ///< whether each run completes `protocol` for itself
 };
 
 struct process_outcome {
@@ -33,11 +39,20 @@ struct process_outcome {
 
   /// Precondition: the run has failed.
   course::failed_run as_failed_run() const;
-  void write_trace(trace::recorder& recorder) const;
+  /// Like `as_failed_run`. But if a broken rule has led to the failure, that takes the failure's place.
+  course::failed_run as_broken_rule() const;
 };
 
+/// A finding as the failure of a run that has begun at `start`.
+course::failure as_failure(const diagnosis::finding& found, instant start);
+
+/// Checks Raft's rules, as `run_processes` does for its result.
+diagnosis::analysis analyze(const run_recording& recording, const course::scenario& scenario,
+                            const course::run_stats& stats, const process_settings& settings);
+
 /// Returns nullopt if the run is interrupted or cancelled. Throws needs_real_time, or std::runtime_error if
-/// the replicas cannot be started. No child process outlives the call.
+/// the replicas cannot be started. No child process outlives the call. Runs on real time that need Unix
+/// sockets wait for each other.
 std::optional<process_outcome> run_processes(const run_plan& plan, const process_settings& settings,
                                              run_observer& observer);
 

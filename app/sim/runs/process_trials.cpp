@@ -11,10 +11,12 @@ namespace troupe::sim {
 namespace {
 
 /// How long a trial runs. A stall is reported before the faults end, and most other failures by the final
-/// gets soon after. Only a search for `no_progress` has to wait the whole minute for those.
+/// gets soon after. A search for `no_progress` has to wait the whole minute for those, and rules are checked
+/// only at the end.
 duration horizon_of(const course::scenario& config, course::failure_kind kind) {
   const auto healed = config.start_wait + config.lifetime;
-  if (config.checks == course::check_set::course || kind == course::failure_kind::no_progress)
+  if (config.checks == course::check_set::course || kind == course::failure_kind::no_progress ||
+      kind == course::failure_kind::broken_rule)
     return duration::max();
   return kind == course::failure_kind::stall ? healed + std::chrono::seconds(1)
                                              : healed + std::chrono::seconds(15);
@@ -22,9 +24,9 @@ duration horizon_of(const course::scenario& config, course::failure_kind kind) {
 
 } // namespace
 
-process_trials::process_trials(run_plan plan, const process_settings& settings, std::size_t jobs,
+process_trials::process_trials(const run_result& original, const process_settings& settings, std::size_t jobs,
                                duration time_limit, std::function<void()> on_trial)
-    : plan_(std::move(plan)), settings_(settings), jobs_(jobs),
+    : plan_(original.plan), cause_(original.analysis.cause), settings_(settings), jobs_(jobs),
       deadline_(std::chrono::steady_clock::now() + time_limit), on_trial_(std::move(on_trial)) {}
 
 bool process_trials::is_out_of_time() const {
@@ -36,9 +38,10 @@ std::optional<process_outcome> process_trials::run(const course::scenario& confi
   const run_plan plan{std::make_shared<const course::scenario>(config), run_mode::virtual_processes,
                       *config.seed, plan_.durable};
   run_observer silent;
+  auto settings = settings_;
+  settings.is_cancelled = is_cancelled;
   try {
-    return run_processes(plan, {settings_.replica, settings_.guard, settings_.stop_fd, {}, is_cancelled},
-                         silent);
+    return run_processes(plan, settings, silent);
   } catch (const needs_real_time&) {
     return std::nullopt;
   }
@@ -59,7 +62,7 @@ process_trials::first_failing(const std::vector<course::scenario>& candidates, c
     });
     const std::lock_guard lock(mutex);
     if (outcome && outcome->result.stats.first_failure && outcome->result.stats.first_failure->kind == kind &&
-        index < end) {
+        outcome->result.analysis.cause == cause_ && index < end) {
       first = hit{index, outcome->as_failed_run()};
       end = index;
     }
@@ -71,34 +74,32 @@ process_trials::first_failing(const std::vector<course::scenario>& candidates, c
   return first;
 }
 
-std::string find_transport(const run_plan& plan, const process_settings& settings) {
-  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(30);
+std::optional<process_outcome> try_transport(std::string_view name, const process_settings& settings) {
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(60);
   const process_settings limited{settings.replica, settings.guard, settings.stop_fd, {}, [&](duration) {
                                    return std::chrono::steady_clock::now() >= deadline;
                                  }};
-  const auto run = [&](const course::scenario& probe) {
-    run_plan trial{std::make_shared<const course::scenario>(probe), run_mode::virtual_processes, 1,
-                   plan.durable};
-    run_observer silent;
-    try {
-      return run_processes(trial, limited, silent);
-    } catch (const needs_real_time&) {
-      trial.mode = run_mode::real;
-      return run_processes(trial, limited, silent);
-    }
-  };
-  for (const auto name : transport_names) {
-    if (name == transport_name(*plan.scenario))
-      continue;
-    course::scenario probe;
-    set_transport(probe, name);
-    probe.replicas = plan.scenario->replicas;
-    probe.requests = 3;
-    probe.lifetime = probe.end_wait = std::chrono::milliseconds(500);
-    const auto outcome = run(probe);
-    if (outcome && outcome->result.stats.valid_messages > 0)
-      return std::string(name);
+  course::scenario probe;
+  set_transport(probe, name);
+  probe.replicas = 5;
+  probe.requests = 3;
+  probe.lifetime = probe.end_wait = std::chrono::milliseconds(500);
+  run_plan trial{std::make_shared<const course::scenario>(probe), run_mode::virtual_processes, 1};
+  run_observer silent;
+  try {
+    return run_processes(trial, limited, silent);
+  } catch (const needs_real_time&) {
+    trial.mode = run_mode::real;
+    return run_processes(trial, limited, silent);
   }
+}
+
+std::string find_transport(const run_plan& plan, const process_settings& settings) {
+  for (const auto name : transport_names)
+    if (name != transport_name(*plan.scenario))
+      if (const auto outcome = try_transport(name, settings);
+          outcome && outcome->result.stats.valid_messages > 0)
+        return std::string(name);
   return {};
 }
 

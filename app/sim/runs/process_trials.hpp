@@ -11,10 +11,11 @@ namespace troupe::sim {
 
 class process_trials : public course::trial_runner {
  public:
-  /// @param plan  the trials differ from it in their scenario and seed
+  /// @param original  the trials differ from it in their scenario and seed. A failure counts only if it has
+  /// the same cause, or likewise none
   /// @param on_trial  is called after each trial, on any thread, but never on two at once
-  process_trials(run_plan plan, const process_settings& settings, std::size_t jobs, duration time_limit,
-                 std::function<void()> on_trial = {});
+  process_trials(const run_result& original, const process_settings& settings, std::size_t jobs,
+                 duration time_limit, std::function<void()> on_trial = {});
 
   std::optional<hit> first_failing(const std::vector<course::scenario>& candidates,
                                    course::failure_kind kind) override;
@@ -28,12 +29,17 @@ class process_trials : public course::trial_runner {
 
  private:
   run_plan plan_;
+  std::optional<diagnosis::rule> cause_;
   const process_settings& settings_;
   std::size_t jobs_;
   std::chrono::steady_clock::time_point deadline_;
   std::function<void()> on_trial_;
   std::atomic<std::size_t> count_ = 0;
 };
+
+/// Runs the replica for a few seconds with this transport, on real time if it needs that. Returns nullopt if
+/// that takes too long, or is interrupted.
+std::optional<process_outcome> try_transport(std::string_view name, const process_settings& settings);
 
 /// The name of another transport with which the replica starts and sends valid messages; empty if there is
 /// none. It may run the replica on real time, with Unix sockets in the working directory.

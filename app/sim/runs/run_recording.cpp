@@ -21,7 +21,8 @@ void run_recording::add(bounded_list& list, entry item) {
 }
 
 void run_recording::add_message(const course::deliver& message, std::string_view outcome, instant arrival) {
-  add(messages_, {0, message.sent, outcome, message.from, message.bytes, message.to, arrival});
+  add(messages_,
+      {0, message.sent, outcome, message.from, message.bytes, message.to, arrival, {}, message.serial});
 }
 
 void run_recording::add_note(std::string_view event, replica_id replica, std::string text, instant at) {
@@ -32,8 +33,11 @@ void run_recording::add_output(replica_id replica, output_stream stream, std::st
   add(output_, {0, at, "output", replica, std::move(line), std::nullopt, never, stream});
 }
 
-void run_recording::write_trace(trace::recorder& recorder, const std::optional<course::failure>& failure,
-                                instant end) const {
+std::vector<std::uint64_t> run_recording::write_trace(trace::recorder& recorder,
+                                                      const std::optional<course::failure>& failure,
+                                                      instant end,
+                                                      const std::vector<diagnosis::exhibit>& evidence) const {
+  std::vector<std::uint64_t> ids(evidence.size());
   std::vector<const entry*> sorted;
   for (const auto* list : {&messages_, &notes_, &output_})
     for (const auto& item : list->entries)
@@ -52,10 +56,40 @@ void run_recording::write_trace(trace::recorder& recorder, const std::optional<c
       tracer.record_message({item->from, *item->to, item->text, item->label, item->at, item->arrival});
     else
       tracer.record_note(item->label, item->from, item->text, item->at);
+    for (std::size_t i = 0; i < evidence.size(); ++i)
+      if (item->to == evidence[i].to && item->serial == evidence[i].serial)
+        ids[i] = trace::current.cause;
   }
+  const bool is_broken_rule = failure && failure->kind == course::failure_kind::broken_rule;
+  const trace::context_scope scope({.cause = is_broken_rule && !ids.empty() ? ids.back() : 0});
   if (failure)
     tracer.record_violation(failure->replica, to_string(*failure), failure->at, failure->mid);
   recorder.end(sorted.empty() ? end : std::max(end, sorted.back()->at));
+  return ids;
+}
+
+diagnosis::transcript run_recording::to_transcript(std::size_t replicas) const {
+  using enum diagnosis::process_event::kind;
+  const auto relative = [&](instant at) { return at == never ? never : instant{at - start_}; };
+  std::vector<diagnosis::message> messages;
+  for (const auto& item : messages_.entries)
+    messages.push_back(
+        {item.serial, item.from, *item.to, relative(item.at), relative(item.arrival), item.label, item.text});
+  std::vector<diagnosis::process_event> events;
+  for (const auto& note : notes_.entries)
+    for (const auto& [label, kind] :
+         {std::pair("start", start), {"crash", crash}, {"pause", pause}, {"resume", resume}})
+      if (note.label == label)
+        events.push_back({kind, note.from, relative(note.at)});
+  return {replicas, std::move(messages), std::move(events)};
+}
+
+bool run_recording::begins_like(const run_recording& other) const {
+  const auto is_same = [](const entry& a, const entry& b) {
+    return a.at == b.at && a.to == b.to && a.text == b.text;
+  };
+  return std::ranges::mismatch(other.messages_.entries, messages_.entries, is_same).in1 ==
+         other.messages_.entries.end();
 }
 
 void run_recording::write_output(std::ostream& out) const {

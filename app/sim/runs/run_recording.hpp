@@ -5,6 +5,7 @@
 #include "actors/trace/recorder.hpp"
 #include "app/sim/system/child_process.hpp"
 #include "testkit/course/simulation.hpp"
+#include "testkit/diagnosis/finding.hpp"
 
 #include <deque>
 #include <iosfwd>
@@ -27,8 +28,15 @@ class run_recording {
   void add_output(replica_id replica, output_stream stream, std::string line, instant at);
 
   /// Writes everything in the order of time, then the failure, and ends the trace.
-  void write_trace(trace::recorder& recorder, const std::optional<course::failure>& failure,
-                   instant end) const;
+  /// Returns the id of each exhibit's record. The last is the cause of a failure that is a broken rule.
+  std::vector<std::uint64_t> write_trace(trace::recorder& recorder,
+                                         const std::optional<course::failure>& failure, instant end,
+                                         const std::vector<diagnosis::exhibit>& evidence = {}) const;
+  /// The result refers to this recording.
+  diagnosis::transcript to_transcript(std::size_t replicas) const;
+  bool has_all_messages() const { return messages_.dropped == 0 && notes_.dropped == 0; }
+  /// Whether the other recording's messages are the first of this one, at the same times.
+  bool begins_like(const run_recording& other) const;
   /// Writes the output of all replicas, each line with its time and replica.
   void write_output(std::ostream& out) const;
   bool has_output() const { return !output_.entries.empty(); }
@@ -47,6 +55,7 @@ class run_recording {
     std::optional<replica_id> to{}; ///< only a message has one
     instant arrival = never;
     output_stream stream = {};
+    std::uint64_t serial = 0; ///< of a message
   };
   struct bounded_list {
     std::size_t max_bytes = 0;

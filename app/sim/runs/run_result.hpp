@@ -4,6 +4,7 @@
 #include "testkit/course/grade.hpp"
 #include "testkit/course/run_log.hpp"
 #include "testkit/course/scenario.hpp"
+#include "testkit/diagnosis/analysis.hpp"
 
 #include <cstdint>
 #include <memory>
@@ -45,6 +46,7 @@ struct run_result {
   latency_stats latency;
   course::error_map errors;
   course::verdict verdict;
+  diagnosis::analysis analysis; ///< only for processes
   /// Hash of all events, identical for identical plans. Not on real time.
   std::optional<std::uint64_t> hash;
   std::uint64_t steps = 0; ///< Raft steps of all replicas; in-process runs only

@@ -224,7 +224,7 @@ void run_tracer::record_violation(replica_id replica, std::string_view text, ins
     for (const auto& reply : found->second)
       if (cause.cause == 0 || reply.sent <= at)
         cause = reply.record;
-  const trace::context_scope scope(cause);
+  const trace::context_scope scope(cause.cause == 0 ? trace::current : cause);
   state_->recorder.record_violation(replica == no_replica ? "" : to_string(replica), text, at);
 }
 

@@ -68,12 +68,39 @@ class collector {
       if (record.type == "committed" && record.to == "router")
         on_commit(record);
     }
-    if (tables_.is_foreign) // it is not known whether an attempt took effect, so each stands alone
-      return std::move(operations_);
+    if (tables_.is_foreign)
+      return fold_retry_loops();
     return has_client_events_ ? merge_retries_by_mid() : merge_retries_by_content();
   }
 
  private:
+  /// It is not known whether an attempt at a foreign replica took effect, so each stands alone. Only a long
+  /// chain of immediate retries becomes one operation.
+  std::vector<operation> fold_retry_loops() {
+    constexpr std::size_t min_loop = 10;
+    std::vector<std::vector<operation>> chains;
+    std::multimap<std::int64_t, std::size_t> rejected; // the chains, by the time of their last rejection
+    for (auto& op : operations_) {
+      const auto [first, end] = rejected.equal_range(op.call_time);
+      const auto before = std::find_if(first, end, [&](const auto& item) {
+        return chains[item.second].back().client == op.client && is_retry(chains[item.second].back(), op);
+      });
+      const auto position = before == end ? chains.size() : rejected.extract(before).mapped();
+      chains.resize(std::max(chains.size(), position + 1));
+      if (op.outcome == outcome::failed)
+        rejected.emplace(op.return_time, position);
+      chains[position].push_back(std::move(op));
+    }
+    std::vector<operation> folded;
+    for (auto& chain : chains)
+      for (auto& op : chain)
+        if (chain.size() >= min_loop && &op != chain.data())
+          merge_retry(folded.back(), std::move(op));
+        else
+          folded.push_back(std::move(op));
+    return folded;
+  }
+
   std::vector<operation> merge_retries_by_mid() {
     std::map<std::string, std::string> earlier; // MID -> MID of the previous attempt
     for (auto& [old, next] : trace::retried_requests(timeline_))
@@ -127,8 +154,10 @@ class collector {
       after.key = before.key;
       after.value = before.value;
     }
-    after.mids.insert(after.mids.begin(), before.mids.begin(), before.mids.end());
-    after.attempts.insert(after.attempts.begin(), before.attempts.begin(), before.attempts.end());
+    before.mids.insert(before.mids.end(), after.mids.begin(), after.mids.end());
+    before.attempts.insert(before.attempts.end(), after.attempts.begin(), after.attempts.end());
+    after.mids.swap(before.mids);
+    after.attempts.swap(before.attempts);
     if (after.linearization_row < 0) {
       after.linearization_time = before.linearization_time;
       after.linearization_row = before.linearization_row;

@@ -83,16 +83,16 @@ void check_history(const trace::timeline& timeline, std::chrono::nanoseconds lim
   }
 }
 
-/// The verdict of a simulator that saw the replicas from outside. Its cause is the wrong reply, if there is
-/// one.
+/// The verdict of a simulator that saw the replicas from outside. Its cause is the message that is wrong, if
+/// there is one.
 verdict recorded_verdict(const trace::timeline& timeline, const trace::trace_record& violation) {
   verdict outcome;
   outcome.state = "violation";
   outcome.summary = violation.text;
   const auto* reply = timeline.cause_of(violation);
-  const bool has_reply = reply && reply->kind == trace::event_kind::network && trace::is_client_id(reply->to);
+  const bool has_reply = reply && reply->kind == trace::event_kind::network;
   outcome.rows.push_back(row_of(timeline, has_reply ? *reply : violation));
-  if (has_reply)
+  if (has_reply && trace::is_client_id(reply->to))
     outcome.culprits.emplace(reply->to, reply->mid);
   return outcome;
 }
@@ -136,7 +136,7 @@ void write_file(json::json_writer& out, const trace::recording& file) {
 }
 
 std::string format_header(const tables& data, const trace::timeline& timeline, const verdict& outcome,
-                          std::size_t chunks) {
+                          std::size_t chunks, const annotations& notes) {
   std::string text;
   json::json_writer out(text);
   out.object([&] {
@@ -164,12 +164,15 @@ std::string format_header(const tables& data, const trace::timeline& timeline, c
       out.member("summary", outcome.summary);
       out.member("rows", outcome.rows);
     });
-    out.member("findings", trace::explain_failure(timeline), [&](const auto& finding) {
-      const auto* record = timeline.find(finding.event);
-      out.member("text", finding.text);
+    const auto write_fact = [&](const trace::fact& fact) {
+      const auto* record = timeline.find(fact.event);
+      out.member("text", fact.text);
       out.member("row", record ? row_of(timeline, *record) : -1);
-      out.member("is_guess", finding.is_guess);
-    });
+    };
+    out.member("facts", trace::explain_failure(timeline), write_fact);
+    out.member("findings", notes.findings, write_fact);
+    out.member("source", notes.source);
+    out.member("grades", notes.grades);
   });
   return text;
 }
@@ -210,27 +213,32 @@ void write_contents(std::ostream& out, const trace::timeline& timeline) {
 
 } // namespace
 
-void write(const trace::timeline& timeline, std::ostream& out, std::chrono::nanoseconds limit) {
+void write(const trace::timeline& timeline, std::ostream& out, std::chrono::nanoseconds limit,
+           const annotations& notes) {
   const auto page = viewer();
   const auto placeholder = page.find(trace_placeholder);
   require(placeholder != page.npos, "the HTML template has no trace placeholder");
   auto data = make_tables(timeline);
-  const auto outcome = check_run(timeline, data.is_foreign, limit);
+  auto outcome = check_run(timeline, data.is_foreign, limit);
+  if (outcome.state == "ok" && (!notes.findings.empty() || notes.grades.size() > 1)) {
+    outcome.state = "unknown";
+    outcome.summary = "passed, but see the findings and the grades";
+  }
   add_rows(data, timeline);
   add_states(data, timeline);
   add_carried_values(data, timeline);
   add_operations(data, timeline, outcome.culprits, outcome.counterexample);
   out << page.substr(0, placeholder);
   const auto chunks = (timeline.records().size() + records_per_chunk - 1) / records_per_chunk;
-  write_tables(out, format_header(data, timeline, outcome, chunks), data);
+  write_tables(out, format_header(data, timeline, outcome, chunks, notes), data);
   write_contents(out, timeline);
   out << page.substr(placeholder + trace_placeholder.size());
 }
 
-void write(const trace::timeline& timeline, const std::string& path) {
+void write(const trace::timeline& timeline, const std::string& path, const annotations& notes) {
   std::ofstream file(path, std::ios::binary);
   if (file)
-    write(timeline, file);
+    write(timeline, file, default_check_time, notes);
   if (!file || !file.flush())
     throw std::runtime_error(fmt::format("{}: {}", path, std::strerror(errno)));
 }

@@ -2,6 +2,7 @@
 // Renders a trace as a self-contained HTML report. See docs/trace_viewer.md.
 
 #include "actors/trace/reader.hpp"
+#include "testkit/check/trace/explanation.hpp"
 
 #include <chrono>
 #include <iosfwd>
@@ -10,13 +11,22 @@
 
 namespace troupe::web {
 
+/// What the simulator knows about a run, beyond its trace.
+struct annotations {
+  std::vector<std::string> grades{};   ///< the counts and tiers, and then the explanation of each bad one
+  std::vector<trace::fact> findings{}; ///< broken rules, and their evidence
+  std::string source{};                ///< the source lines behind a finding
+};
+
+inline constexpr std::chrono::seconds default_check_time{10};
+
 /// Writes the report. Runs the same checks as `troupe-check trace` and highlights violations.
 /// @param limit  time limit of the linearizability check
 void write(const trace::timeline& timeline, std::ostream& out,
-           std::chrono::nanoseconds limit = std::chrono::seconds(10));
+           std::chrono::nanoseconds limit = default_check_time, const annotations& notes = {});
 
 /// Writes the report to a file. Throws std::runtime_error with a one-line message containing the path.
-void write(const trace::timeline& timeline, const std::string& path);
+void write(const trace::timeline& timeline, const std::string& path, const annotations& notes = {});
 
 /// The HTML template built from app/web/. Contains `trace_placeholder` exactly once.
 std::string_view viewer();

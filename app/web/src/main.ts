@@ -59,7 +59,7 @@ async function main(): Promise<void> {
   };
   const jumpToViolation = () => violation && showView(views[0]);
   renderHeader(trace, jumpToViolation);
-  renderFindings(trace.header.findings, (row) => {
+  renderFindings(trace.header, (row) => {
     const time = trace.begin[row];
     jumpTo({ time, row, label: "", range: withNeighbours(trace, [time, time], 10, 16) }, bestAxis);
   });

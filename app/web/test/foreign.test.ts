@@ -64,19 +64,36 @@ test("the page of a wrong value says so, and opens on the wrong reply with its b
     assert.ok(await isInSight(page, "#lanes"));
   }));
 
-test("the explanation needs no scrolling, keeps facts from guesses, and links to its events", async () => {
+test("the explanation needs no scrolling, and links to its events", async () => {
   const trace = await modelOf(lostWrite);
-  const { findings } = trace.header;
-  assert.ok(findings.some((f) => f.is_guess) && findings.some((f) => !f.is_guess));
+  const { facts } = trace.header;
+  assert.ok(facts.length > 0);
   await inspect(lostWrite, async (page) => {
-    for (const [list, isGuess] of [["#facts", false], ["#guesses", true]] as const)
-      assert.deepEqual(await page.locator(`${list} li`).allTextContents(), findings.filter((f) => f.is_guess === isGuess).map((f) => f.text));
+    assert.deepEqual(await page.locator("#facts li").allTextContents(), facts.map((f) => f.text));
     assert.ok(await isInSight(page, "#findings li"));
-    for (const [i, { row }] of findings.filter((f) => f.row >= 0).entries()) {
+    for (const [i, { row }] of facts.filter((f) => f.row >= 0).entries()) {
       await page.locator("#findings a").nth(i).click();
       await page.waitForSelector(`#details h2:text-matches("#${trace.row(row).id}$")`);
     }
   });
+});
+
+test("the page of a finding opens on its evidence, and has the source lines", () => {
+  const url = pageOfFailure("docs/examples/flaky/replica.py", "diagnose --replica ./mine --seed 1 --only long-old-log");
+  return inspect({ url }, async (page) => {
+    assert.match(await text(page, "#verdict"), /broken rule: \d+: ack-before-majority/);
+    assert.match(await text(page, "#details .content"), /"type": "ok"/);
+    assert.match((await page.textContent("#source pre"))!, /stored\[self\.majority\]/);
+    assert.match(await text(page, "#grades"), /\d+ messages, \d+ failure/);
+  });
+});
+
+test("a loop of retries is one operation, of which only the ends are drawn", async () => {
+  const run = new ForeignRun();
+  for (let i = 0; i < 500; ++i) run.call(1 + 1.1 * i, "C001", "0000", { type: "put", key: "colour", value: "NEWBLUE" }, { type: "fail", leader: "FFFF" });
+  const trace = await modelOf(run.report("loop", 600));
+  assert.deepEqual(trace.operations.all.map((op) => op.mids.length), [500]);
+  assert.equal(trace.arrows.count, 8);
 });
 
 test("the page shows who claims to lead, and who has received the value in question", () =>

@@ -64,7 +64,7 @@ export function buildTrace(rows: TestRow[]): Promise<Trace> {
   for (const name of ["call", "done", "linearization_time"]) add(`op_${name}`, [], true);
   for (const name of ["attempt_operation", "attempt_row", "attempt_step", "mid_operation", "mid_text", "carried_row", "carried_value"]) add(name, []);
   const header = JSON.stringify({
-    format: 1, files: [], replicas, names: {}, is_foreign: false, findings: [], strings, zero_ns: 0, records_per_chunk: 100, chunks: 1,
+    format: 1, files: [], replicas, names: {}, is_foreign: false, facts: [], findings: [], source: "", grades: [], strings, zero_ns: 0, records_per_chunk: 100, chunks: 1,
     columns: columns.map(([name, wide, values]) => ({ name, wide, count: values.length })),
     verdict: { state: "ok", summary: "", rows: [] },
   });

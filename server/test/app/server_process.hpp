@@ -72,7 +72,10 @@ class server_process {
   /// @param wrapper  a command that launches the server, such as `env`
   void start(const std::vector<std::string>& extra_args = {}, const std::vector<std::string>& wrapper = {}) {
     auto args = wrapper;
-    args.insert(args.end(), {program, "--port", "0", "--data", data_dir()});
+    // A node that gets its id closes its ports and opens them again. No other test may take one meanwhile.
+    client_port_ = initial_cluster.empty() ? nullptr : std::make_unique<reserved_port>();
+    args.insert(args.end(),
+                {program, "--port", client_port_ ? client_port_->text() : "0", "--data", data_dir()});
     if (!initial_cluster.empty())
       args.insert(args.end(), {"--initial-cluster", initial_cluster, "--peer-port", listed_port_->text()});
     args.insert(args.end(), extra_args.begin(), extra_args.end());
@@ -149,6 +152,7 @@ class server_process {
   std::uint16_t port_ = 0;
   std::uint16_t peer_port_ = 0;
   std::uint16_t http_port_ = 0;
+  std::unique_ptr<reserved_port> client_port_;
   std::unique_ptr<reserved_port> listed_port_ = std::make_unique<reserved_port>();
 };
 

@@ -17,13 +17,12 @@ using parts = std::initializer_list<std::string_view>;
 /// The explanation must have the expected parts in this order, and none of the others.
 void check_explanation(const scripted_run& run, parts expected, parts unexpected = {}) {
   const auto timeline = run.timeline();
-  const auto findings = trace::explain_failure(timeline);
-  const auto text = trace::format_findings(findings);
+  const auto facts = trace::explain_failure(timeline);
+  const auto text = trace::format_facts(facts);
   CAPTURE(text);
-  CHECK(findings.size() <= 7);
-  CHECK(std::ranges::is_sorted(findings, {}, &trace::finding::is_guess));
-  for (const auto& finding : findings)
-    CHECK((finding.event == 0 || timeline.find(finding.event)));
+  CHECK(facts.size() <= 7);
+  for (const auto& fact : facts)
+    CHECK((fact.event == 0 || timeline.find(fact.event)));
   std::size_t position = 0;
   for (const auto part : expected) {
     position = text.find(part, position);
@@ -76,8 +75,7 @@ TEST_CASE("explanation: a write that a minority had is lost with its leader") {
        R"(At 0.011000 s, 0000 (leader of term 1) acknowledged C001's put of "newvalue")",
        "when 3 of 4 peers had been sent the value and only 0001 had received it",
        "Then 0000 was killed at 0.012000 s; 0004 began to lead term 2",
-       R"(0004 (leader of term 2) answered C001's get with "oldvalue", and had never received "newvalue")",
-       "guess: 0000 probably acknowledges writes before a majority"});
+       R"(0004 (leader of term 2) answered C001's get with "oldvalue", and had never received "newvalue")"});
 }
 
 TEST_CASE("explanation: a deposed leader answers a get") {
@@ -88,8 +86,7 @@ TEST_CASE("explanation: a deposed leader answers a get") {
   SUBCASE("during the partition") {
     run.read_wrongly(0, "oldvalue", "not linearizable");
     check_explanation(run, {"0002 (leader of term 2) acknowledged", "0000 (leader of term 1) answered",
-                            "0002 had begun to lead term 2", "cut 0000 off from 0002, 0003 and 0004",
-                            "guess: 0000 probably answers from its own state, without confirming"});
+                            "0002 had begun to lead term 2", "cut 0000 off from 0002, 0003 and 0004"});
   }
   SUBCASE("after it") {
     run.fault("part_end");
@@ -106,8 +103,7 @@ TEST_CASE("explanation: a new leader has the value, but answers too early") {
   run.read_wrongly(1, "oldvalue");
   check_explanation(run,
                     {"all had received it", "a partition cut off 0000 and 0004",
-                     R"(although it had received "newvalue" at 0.008100 s)",
-                     "guess: 0001 had not acknowledged a write as the new leader"},
+                     R"(although it had received "newvalue" at 0.008100 s)"},
                     {"never received"});
 }
 
@@ -124,8 +120,7 @@ TEST_CASE("explanation: a replica had conflicting entries when the value reached
   run.reply(1, "Q");
   run.read_wrongly(1, "oldvalue");
   check_explanation(run, {"0001 received values of term 1 from 0000 that 0002 did not have",
-                          "Then the network healed", "although it had received",
-                          "guess: 0001 probably applied or kept those older entries"});
+                          "Then the network healed", "although it had received"});
 }
 
 TEST_CASE("explanation: a replica forgets a value") {
@@ -138,7 +133,7 @@ TEST_CASE("explanation: a replica forgets a value") {
     run.note("crash", 1);
     run.note("start", 1);
     run.read_wrongly(1, "");
-    check_explanation(run, {"0001 restarted", "again since its restart", "guess: 0001 probably lost"});
+    check_explanation(run, {"0001 restarted", "again since its restart"});
   }
 }
 
@@ -161,7 +156,7 @@ TEST_CASE("explanation: says nothing about who had a value if the replicas encod
   run.append(1, 2, {2});
   run.get(1, "G", "");
   run.fail("wrong value: x", "G");
-  check_explanation(run, {"The trace cannot show who had the value"}, {"received", "been sent", "guess"});
+  check_explanation(run, {"The trace cannot show who had the value"}, {"received", "been sent"});
 }
 
 TEST_CASE("explanation: two replicas claim one term") {
@@ -169,8 +164,7 @@ TEST_CASE("explanation: two replicas claim one term") {
   run.send(3, 2, "requestVote", R"("leader":"0003","term":1)"); // a candidate is not a leader
   run.store(1, 1, {2, 3}, "newvalue");
   run.read_wrongly(0, "oldvalue");
-  check_explanation(run,
-                    {"0000 and 0001 both claimed to lead term 1", "guess: Probably a replica votes twice"});
+  check_explanation(run, {"0000 and 0001 both claimed to lead term 1"});
 }
 
 TEST_CASE("explanation: tells the course's rule from linearizability") {
@@ -187,7 +181,7 @@ TEST_CASE("explanation: tells the course's rule from linearizability") {
     run.put(1, "retry", "newvalue");
     run.read_wrongly(0, "newvalue");
     check_explanation(run, {R"(sent to 0000; it took effect, although it was answered with "redirect")",
-                            "the history is linearizable", "guess: 0000 probably rejects"});
+                            "the history is linearizable"});
   }
   SUBCASE("two puts are acknowledged out of order") {
     run.store(0, 1, {1, 2, 3, 4}, "lastvalue");
@@ -239,7 +233,7 @@ TEST_CASE("explanation: looks behind the proxy of a Maelstrom node") {
   run.fail("not linearizable: x", "2");
   check_explanation(run, {R"(0000 (leader of term 1) acknowledged C001's write of "1000001")",
                           "0004 (leader of term 2, through 0003) answered C001's cas",
-                          "error 20 (no such key)", "never received", "guess: Probably 0004 got votes"});
+                          "error 20 (no such key)", "never received"});
 }
 
 TEST_CASE("explanation: elections never end") {
@@ -254,8 +248,7 @@ TEST_CASE("explanation: elections never end") {
   run.fail("no progress: x");
   check_explanation(run, {"From 0.007000 s", R"(1 request: 1 got "redirect")", "No replica claimed to lead",
                           "from 2 to 9", "8 vote_request messages; 0002, 0003 and 0004 sent none",
-                          "the last of 8 or more lines like this: timeout in term 9",
-                          "guess: Probably no candidate"});
+                          "the last of 8 or more lines like this: timeout in term 9"});
 }
 
 TEST_CASE("explanation: a leader replicates a value, but never answers") {
@@ -274,16 +267,13 @@ TEST_CASE("explanation: a leader replicates a value, but never answers") {
     check_explanation(run,
                       {"1 got no reply", "Only 0000 claimed to lead term 1", "5 of 5 replicas had its value",
                        "0000 kept sending old values to 0001, 0002 and 0003, but not to 0004",
-                       R"(0001 got "newvalue" 7 times)", "success=true",
-                       "guess: 0000 probably does not advance its next and match index"});
+                       R"(0001 got "newvalue" 7 times)", "success=true"});
   }
   SUBCASE("and raises an exception") {
     run.note("output", 0, "KeyError: 7");
     run.note("output", 0, "waiting");
     run.fail("no progress: x");
-    check_explanation(run,
-                      {"0000 printed: KeyError: 7", "guess: Probably the leader does not advance its commit"},
-                      {"kept sending"});
+    check_explanation(run, {"0000 printed: KeyError: 7"}, {"kept sending"});
   }
 }
 

@@ -1,4 +1,4 @@
-// Explains why requests got no answer. The guesses cite the extended Raft paper.
+// Explains why requests got no answer.
 
 #include "protocol/quote.hpp"
 #include "testkit/check/trace/narration.hpp"
@@ -39,28 +39,23 @@ class period_explainer {
   }
 
   /// @param opening  names the period
-  std::vector<finding> summary(const std::string& opening) const {
-    std::vector<finding> findings{requests(opening), leaders()};
+  std::vector<fact> summary(const std::string& opening) const {
+    std::vector<fact> facts{requests(opening), leaders()};
     if (!messages_.empty())
-      findings.push_back(traffic());
+      facts.push_back(traffic());
     if (auto line = notable_output(run_, "", from_, until_))
-      findings.push_back(std::move(*line));
-    return findings;
+      facts.push_back(std::move(*line));
+    return facts;
   }
 
-  /// Adds what became of the writes, and a guess.
-  void diagnose(std::vector<finding>& findings) const {
-    const auto* write = unanswered_write();
-    const auto holders = write ? follow(*write, findings) : 0;
-    const bool is_repeating = find_repetition(findings);
-    if (auto text = guess(write, holders, is_repeating); !text.empty())
-      findings.push_back({std::move(text), 0, true});
+  /// Adds what became of the writes.
+  void follow_writes(std::vector<fact>& facts) const {
+    if (const auto* write = unanswered_write())
+      follow(*write, facts);
+    find_repetition(facts);
   }
 
  private:
-  /// This many leaders, or this many terms without one, are more than bad luck with timeouts.
-  static constexpr std::size_t many_elections = 4;
-
   bool contains(std::int64_t time) const { return time >= from_ && time <= until_; }
   std::string at(std::int64_t time) const { return time_phrase(run_, time); }
 
@@ -68,7 +63,7 @@ class period_explainer {
     return attempt.reply != 0 && attempt.operation.return_time <= until_;
   }
 
-  finding requests(const std::string& opening) const {
+  fact requests(const std::string& opening) const {
     std::map<std::string, std::size_t> answers;
     std::size_t count = 0;
     std::uint64_t first_unanswered = 0;
@@ -98,7 +93,7 @@ class period_explainer {
     return range;
   }
 
-  finding leaders() const {
+  fact leaders() const {
     const auto range = terms();
     const auto rise = range && range->first < range->second
                           ? fmt::format(", and the terms rose from {} to {}", range->first, range->second)
@@ -118,7 +113,7 @@ class period_explainer {
         last.first->id};
   }
 
-  finding traffic() const {
+  fact traffic() const {
     std::map<std::string, std::size_t> types;
     auto silent = run_.replicas;
     for (const auto* message : messages_) {
@@ -148,8 +143,7 @@ class period_explainer {
     return run_.shows_values ? first : nullptr;
   }
 
-  /// Returns how many replicas got the value.
-  std::size_t follow(const client_attempt& write, std::vector<finding>& findings) const {
+  void follow(const client_attempt& write, std::vector<fact>& facts) const {
     const auto& request = *run_.timeline.find(write.request);
     std::set<std::string> holders{request.to};
     auto last = request.end;
@@ -159,11 +153,10 @@ class period_explainer {
     const auto fate = holders.size() == 1 ? std::string("no peer received its value")
                                           : fmt::format("{} of {} replicas had its value by {}",
                                                         holders.size(), run_.replicas.size(), at(last));
-    findings.push_back(
+    facts.push_back(
         {fmt::format("{}'s {} of {} reached {} at {}, and {}, but the client got no reply.", request.from,
                      request.type, value_phrase(write.operation.value), request.to, at(request.end), fate),
          request.id});
-    return holders.size();
   }
 
   /// A value that the leader still sent to the peer in its last second, though it had arrived long before.
@@ -186,7 +179,7 @@ class period_explainer {
   }
 
   /// Tells of a peer that is sent the same value again and again, although it replies.
-  std::optional<finding> repetition(const leadership& leader, const std::string& peer) const {
+  std::optional<fact> repetition(const leadership& leader, const std::string& peer) const {
     constexpr std::size_t min_copies = 5;
     const auto resent = resent_value(leader, peer);
     std::size_t copies = 0;
@@ -203,13 +196,13 @@ class period_explainer {
     }
     if (!reply)
       return std::nullopt;
-    return finding{fmt::format("{} got {} {} times, and its last reply was: {}", peer, value_phrase(resent),
-                               copies, message_phrase(*reply)),
-                   reply->id};
+    return fact{fmt::format("{} got {} {} times, and its last reply was: {}", peer, value_phrase(resent),
+                            copies, message_phrase(*reply)),
+                reply->id};
   }
 
-  bool find_repetition(std::vector<finding>& findings) const {
-    std::optional<finding> example;
+  void find_repetition(std::vector<fact>& facts) const {
+    std::optional<fact> example;
     std::set<std::string> stuck, others;
     for (const auto& peer : run_.replicas) {
       if (leaders_.empty() || peer == leaders_.back()->replica || run_.is_down(peer, until_))
@@ -220,33 +213,11 @@ class period_explainer {
         example = std::move(found);
     }
     if (example)
-      findings.push_back(
+      facts.push_back(
           {fmt::format("{} kept sending old values to {}{}; {}.", leaders_.back()->replica,
                        list_phrase(stuck), others.empty() ? "" : ", but not to " + list_phrase(others),
                        example->text),
            example->event});
-    return example.has_value();
-  }
-
-  std::string guess(const client_attempt* write, std::size_t holders, bool is_repeating) const {
-    const auto range = terms();
-    if (leaders_.empty() && range && range->second - range->first >= many_elections)
-      return "Probably no candidate gets a majority: check when votes are granted, and that the election "
-             "timeouts are random (Raft paper, 5.2).";
-    if (leaders_.empty())
-      return "";
-    if (is_repeating)
-      return fmt::format(
-          "{} probably does not advance its next and match index for these peers: check how it "
-          "handles their replies, and which peer it credits with each (Raft paper, 5.3).",
-          leaders_.back()->replica);
-    if (leaders_.size() >= many_elections)
-      return "Probably followers time out although they have a leader: check the heartbeat interval, and "
-             "where the election timer is reset (Raft paper, 5.2).";
-    if (write && holders >= run_.majority())
-      return "Probably the leader does not advance its commit index, or does not reply when it applies an "
-             "entry (Raft paper, 5.3).";
-    return "";
   }
 
   const observed_run& run_;
@@ -258,7 +229,7 @@ class period_explainer {
 
 } // namespace
 
-std::vector<finding> explain_stall(const observed_run& run, const trace_record& violation) {
+std::vector<fact> explain_stall(const observed_run& run, const trace_record& violation) {
   auto changes = run.partitions;
   for (const auto& [replica, notes] : run.lifecycle)
     changes.insert(changes.end(), notes.begin(), notes.end());
@@ -267,13 +238,13 @@ std::vector<finding> explain_stall(const observed_run& run, const trace_record& 
     if (change->begin < violation.begin)
       from = std::max(from, change->begin);
   const period_explainer period(run, from, violation.begin);
-  auto findings = period.summary(fmt::format("From {} to {}, with no new fault", time_phrase(run, from),
-                                             time_phrase(run, violation.begin)));
-  period.diagnose(findings);
-  return findings;
+  auto facts = period.summary(fmt::format("From {} to {}, with no new fault", time_phrase(run, from),
+                                          time_phrase(run, violation.begin)));
+  period.follow_writes(facts);
+  return facts;
 }
 
-std::vector<finding> summarize_run(const observed_run& run, const trace_record& violation) {
+std::vector<fact> summarize_run(const observed_run& run, const trace_record& violation) {
   return period_explainer(run, run.timeline.start_time(), violation.begin).summary("In the whole run");
 }
 

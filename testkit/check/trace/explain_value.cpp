@@ -1,4 +1,4 @@
-// Explains a reply that shows a wrong value. The guesses cite the extended Raft paper.
+// Explains a reply that shows a wrong value.
 
 #include "testkit/check/trace/narration.hpp"
 #include "testkit/check/trace/value_evidence.hpp"
@@ -18,7 +18,7 @@ class value_explainer : private value_evidence {
  public:
   using value_evidence::value_evidence;
 
-  std::vector<finding> tell() {
+  std::vector<fact> tell() {
     tell_source();
     tell_missed_write();
     tell_interlude();
@@ -27,16 +27,14 @@ class value_explainer : private value_evidence {
     tell_conflict();
     tell_answer();
     std::ranges::stable_sort(facts_, {}, &dated_fact::first);
-    std::vector<finding> findings;
-    for (auto& [time, fact] : facts_)
-      findings.push_back(std::move(fact));
-    if (auto text = guess(); !text.empty())
-      findings.push_back({std::move(text), 0, true});
-    return findings;
+    std::vector<fact> facts;
+    for (auto& [time, item] : facts_)
+      facts.push_back(std::move(item));
+    return facts;
   }
 
  private:
-  using dated_fact = std::pair<std::int64_t, finding>;
+  using dated_fact = std::pair<std::int64_t, fact>;
 
   // ---- phrases
 
@@ -257,76 +255,12 @@ class value_explainer : private value_evidence {
       conclude(fmt::format("By then, {}.", fmt::join(clauses, ", and ")), later ? later->first->id : 0);
   }
 
-  // ---- guesses
-
-  std::string guess() const {
-    if (source && !is_acknowledged(*source) && source->reply != 0 && !has_succeeded(source->operation))
-      return fmt::format(
-          "{} probably rejects writes that are already in a log, from where they can still commit.",
-          record(source->reply).from);
-    if (is_only_incorrect && source && source->reply == 0)
-      return "Probably the write outlived the leader that had accepted it, and no later leader replied for "
-             "it.";
-    if (is_only_incorrect)
-      return "Probably the replies do not leave in the order in which the requests are applied.";
-    if (!missed)
-      return "";
-    const auto* restarted = restart();
-    if (restarted && !receipt_since(restarted->begin) &&
-        (has_acknowledged_itself() || receipt_since(INT64_MIN)))
-      return fmt::format("{} probably lost the value when it restarted.", answerer);
-    if (rivals())
-      return "Probably a replica votes twice in a term, or a candidate counts votes that it should not "
-             "(Raft paper, 5.2).";
-    const auto* claim = run.leadership_of(answerer, answer.begin);
-    if (claim && successor())
-      return fmt::format("{} probably answers from its own state, without confirming with a majority that it "
-                         "still leads (Raft paper, 8).",
-                         answerer);
-    if (!claim && !run.leaderships.empty())
-      return fmt::format("{} probably answers from its own state, although it is not the leader.", answerer);
-    return guess_about_leader(claim);
-  }
-
-  /// For an answer from the current leader, or from replicas that have none.
-  std::string guess_about_leader(const leadership* claim) const {
-    const bool is_new = claim && claim->first->begin > missed->operation.call_time;
-    if (has_acknowledged_itself() && !is_new)
-      return fmt::format(
-          "{} probably acknowledges writes before it applies them, or has lost the value from its "
-          "own state.",
-          answerer);
-    const bool has_value = has_acknowledged_itself() || receipt_since(INT64_MIN);
-    if (has_value && is_new && !has_acknowledged_since(claim->first->begin))
-      return fmt::format(
-          "{} had not acknowledged a write as the new leader, so it probably answers before it has "
-          "committed and applied the entries of earlier terms (Raft paper, 8).",
-          answerer);
-    if (ack && run.shows_values && spread_at_ack().reached.size() + 1 < run.majority())
-      return fmt::format("{} probably acknowledges writes before a majority has stored them: check how it "
-                         "counts its peers' replies (Raft paper, 5.3).",
-                         ack->from);
-    if (!conflicting_entries().empty())
-      return fmt::format(
-          "{} probably applied or kept those older entries in place of the leader's. A follower must "
-          "replace entries that conflict, and commit only up to the last entry that a message "
-          "confirms (Raft paper, figure 2).",
-          answerer);
-    if (has_value)
-      return fmt::format("{} probably rejected, overwrote or did not apply the entry (Raft paper, 5.3).",
-                         answerer);
-    if (is_new && run.shows_values)
-      return fmt::format("Probably {} got votes although its log was not up to date (Raft paper, 5.4.1).",
-                         answerer);
-    return "";
-  }
-
   std::vector<dated_fact> facts_;
 };
 
 } // namespace
 
-std::vector<finding> explain_wrong_value(const observed_run& run, const trace_record& violation) {
+std::vector<fact> explain_wrong_value(const observed_run& run, const trace_record& violation) {
   const auto* reply = run.timeline.cause_of(violation);
   const auto* wrong = reply ? run.clients.find(reply->to, reply->mid) : nullptr;
   if (!wrong || wrong->operation.completion != history::completion::ok)

@@ -35,7 +35,7 @@ std::string without_digits(std::string line) {
 }
 
 /// For a replica that died or hung.
-std::vector<finding> explain_last_moments(const observed_run& run, const trace_record& violation) {
+std::vector<fact> explain_last_moments(const observed_run& run, const trace_record& violation) {
   const auto& replica = violation.replica;
   const trace_record* input = nullptr; // the last to arrive, which need not be the last that was sent
   const trace_record* output = nullptr;
@@ -48,39 +48,39 @@ std::vector<finding> explain_last_moments(const observed_run& run, const trace_r
         (!input || record.end >= input->end))
       input = &record;
   }
-  std::vector<finding> findings;
+  std::vector<fact> facts;
   if (output)
-    findings.push_back({fmt::format("{} sent its last message at {}, to {}: {}.", replica,
-                                    time_phrase(run, output->begin), output->to, message_phrase(*output)),
-                        output->id});
+    facts.push_back({fmt::format("{} sent its last message at {}, to {}: {}.", replica,
+                                 time_phrase(run, output->begin), output->to, message_phrase(*output)),
+                     output->id});
   if (input)
-    findings.push_back({fmt::format("The last message to {} arrived at {}, from {}: {}.", replica,
-                                    time_phrase(run, input->end), input->from, message_phrase(*input)),
-                        input->id});
+    facts.push_back({fmt::format("The last message to {} arrived at {}, from {}: {}.", replica,
+                                 time_phrase(run, input->end), input->from, message_phrase(*input)),
+                     input->id});
   else
-    findings.push_back({fmt::format("No message had reached {}.", replica)});
+    facts.push_back({fmt::format("No message had reached {}.", replica)});
   if (input && output && input->end <= output->begin)
-    std::swap(findings[0], findings[1]);
+    std::swap(facts[0], facts[1]);
   const auto since = std::min(input ? input->end : INT64_MIN, output ? output->begin : INT64_MIN);
   if (auto line = notable_output(run, replica, since, violation.begin))
-    findings.push_back(std::move(*line));
-  return findings;
+    facts.push_back(std::move(*line));
+  return facts;
 }
 
 /// For a reply that breaks the rules, often because of an earlier one.
-std::vector<finding> explain_replies(const observed_run& run, const trace_record& reply) {
+std::vector<fact> explain_replies(const observed_run& run, const trace_record& reply) {
   constexpr std::size_t max_earlier_records = 4;
-  std::vector<finding> findings;
+  std::vector<fact> facts;
   for (const auto& record : run.timeline.records()) {
     if (has_body(record) && record.mid == reply.mid && (record.from == reply.to || record.to == reply.to) &&
-        (findings.size() < max_earlier_records || &record == &reply))
-      findings.push_back({fmt::format("At {}, {} sent to {}: {}.", time_phrase(run, record.begin),
-                                      record.from, record.to, message_phrase(record)),
-                          record.id});
+        (facts.size() < max_earlier_records || &record == &reply))
+      facts.push_back({fmt::format("At {}, {} sent to {}: {}.", time_phrase(run, record.begin), record.from,
+                                   record.to, message_phrase(record)),
+                       record.id});
     if (&record == &reply)
       break;
   }
-  return findings;
+  return facts;
 }
 
 } // namespace
@@ -116,8 +116,8 @@ std::string message_phrase(const trace_record& record) {
          (members.empty() ? "" : " ") + abbreviated(members, max_quoted_bytes);
 }
 
-std::optional<finding> notable_output(const observed_run& run, const std::string& replica, std::int64_t from,
-                                      std::int64_t until) {
+std::optional<fact> notable_output(const observed_run& run, const std::string& replica, std::int64_t from,
+                                   std::int64_t until) {
   constexpr std::size_t min_repeats = 5;
   std::map<std::pair<std::string, std::string>, std::size_t> repeats; // by replica and line
   std::map<std::string, std::size_t> lines;                           // by replica
@@ -141,13 +141,13 @@ std::optional<finding> notable_output(const observed_run& run, const std::string
   if (!exception && (count < min_repeats || 2 * count < lines[line->replica]))
     return std::nullopt;
   const auto text = abbreviated(printable(line->text, line->text.npos), max_quoted_bytes);
-  return finding{fmt::format("At {}, {} printed{}: {}", time_phrase(run, line->begin), line->replica,
-                             count > 1 ? fmt::format(" the last of {} or more lines like this", count) : "",
-                             text),
-                 line->id};
+  return fact{fmt::format("At {}, {} printed{}: {}", time_phrase(run, line->begin), line->replica,
+                          count > 1 ? fmt::format(" the last of {} or more lines like this", count) : "",
+                          text),
+              line->id};
 }
 
-std::vector<finding> explain_failure(const timeline& timeline) {
+std::vector<fact> explain_failure(const timeline& timeline) {
   const auto& records = timeline.records();
   const auto violation = std::ranges::find(records, "violation", &trace_record::event);
   if (violation == records.end() || std::ranges::none_of(records, has_body))
@@ -156,6 +156,8 @@ std::vector<finding> explain_failure(const timeline& timeline) {
   const auto kind = violation->text.substr(0, violation->text.find(':'));
   if (kind == "wrong value" || kind == "not linearizable")
     return explain_wrong_value(run, *violation);
+  if (kind == "broken rule") // it has its own evidence
+    return {};
   if (kind == "no progress")
     return explain_stall(run, *violation);
   if (kind == "failed check")
@@ -163,14 +165,13 @@ std::vector<finding> explain_failure(const timeline& timeline) {
   if ((kind == "died" || kind == "hang") && !violation->replica.empty())
     return explain_last_moments(run, *violation);
   const auto* reply = timeline.cause_of(*violation);
-  return reply && has_body(*reply) ? explain_replies(run, *reply) : std::vector<finding>();
+  return reply && has_body(*reply) ? explain_replies(run, *reply) : std::vector<fact>();
 }
 
-std::string format_findings(const std::vector<finding>& findings) {
+std::string format_facts(const std::vector<fact>& facts) {
   std::string lines;
-  for (const auto& [text, event, is_guess] : findings)
-    lines += fmt::format("  {}{}{}\n", is_guess ? "A guess: " : "", text,
-                         event == 0 ? "" : fmt::format(" (#{})", event));
+  for (const auto& [text, event] : facts)
+    lines += fmt::format("  {}{}\n", text, event == 0 ? "" : fmt::format(" (#{})", event));
   return lines;
 }
 

@@ -13,11 +13,11 @@
 namespace troupe::trace {
 
 /// Tells what happened to the value that a client should have seen, and where the one that it saw came from.
-std::vector<finding> explain_wrong_value(const observed_run& run, const trace_record& violation);
+std::vector<fact> explain_wrong_value(const observed_run& run, const trace_record& violation);
 /// Tells what the replicas did after the last fault.
-std::vector<finding> explain_stall(const observed_run& run, const trace_record& violation);
+std::vector<fact> explain_stall(const observed_run& run, const trace_record& violation);
 /// Sums up the whole run, for a failure that no single event caused.
-std::vector<finding> summarize_run(const observed_run& run, const trace_record& violation);
+std::vector<fact> summarize_run(const observed_run& run, const trace_record& violation);
 
 /// The time since the start of the run: `1.234567 s`.
 std::string time_phrase(const observed_run& run, std::int64_t time);
@@ -34,7 +34,7 @@ std::string message_phrase(const trace_record& record);
 /// The last line in the period that looks like an exception, or else a line that makes up much of a replica's
 /// output.
 /// @param replica  empty for any
-std::optional<finding> notable_output(const observed_run& run, const std::string& replica, std::int64_t from,
-                                      std::int64_t until);
+std::optional<fact> notable_output(const observed_run& run, const std::string& replica, std::int64_t from,
+                                   std::int64_t until);
 
 } // namespace troupe::trace

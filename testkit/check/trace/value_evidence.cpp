@@ -223,11 +223,4 @@ std::optional<std::pair<const leadership*, const leadership*>> value_evidence::r
   return std::nullopt;
 }
 
-bool value_evidence::has_acknowledged_since(std::int64_t since) const {
-  return std::ranges::any_of(run.clients.attempts(), [&](const client_attempt& attempt) {
-    return is_write(attempt.operation) && is_acknowledged(attempt) && record(attempt.reply).begin >= since &&
-           origin_of(attempt, record(attempt.reply)).from == answerer;
-  });
-}
-
 } // namespace troupe::trace

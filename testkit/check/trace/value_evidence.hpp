@@ -54,8 +54,6 @@ class value_evidence {
   std::set<std::string> partitioned_peers() const;
   /// Two replicas' claims to the term in which the missed write was acknowledged, or to a later one.
   std::optional<std::pair<const leadership*, const leadership*>> rivals() const;
-  /// Whether the answerer has acknowledged any write since then.
-  bool has_acknowledged_since(std::int64_t since) const;
 
   // Each of these is computed from those before it.
   const observed_run& run;

@@ -61,8 +61,9 @@ export class Arrows {
   constructor(
     private readonly trace: Records,
     private readonly faults: Fault[],
+    foldedRows: Set<number>,
   ) {
-    const found = this.collect();
+    const found = this.collect().filter((f) => !foldedRows.has(f.row));
     found.sort((a, b) => a.sent - b.sent);
     this.count = found.length;
     this.rows = Int32Array.from(found, (f) => f.row);

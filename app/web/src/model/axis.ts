@@ -21,7 +21,7 @@ const marginSteps = 4;
 /** Gives one step to each event and each arrival of a message. Lines that a replica prints in a row share a step. */
 export function eventAxis(trace: Trace, [first, last]: [number, number]): Axis {
   const continuesOutput = (row: number) => row > 0 && trace.isOutput(row) && trace.isOutput(row - 1) && trace.replica(row) === trace.replica(row - 1);
-  const events = trace.begin.filter((_, row) => !continuesOutput(row));
+  const events = trace.begin.filter((_, row) => !continuesOutput(row) && !trace.operations.foldedRows.has(row));
   // The arrival at one of Troupe's replicas is an event already.
   const arrivals = trace.isForeign ? trace.arrows.arrived.filter((time) => time < trace.last) : [];
   const margins = Array.from({ length: marginSteps }, (_, i) => i / marginSteps).flatMap((part) => [first + (trace.first - first) * part, last - (last - trace.last) * part]);

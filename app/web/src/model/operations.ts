@@ -87,6 +87,9 @@ export class Operations {
   /** The operation with the wrong reply, if any. */
   readonly culprit: Operation | undefined;
 
+  /** The requests and replies in the middle of a loop of retries, which the timeline leaves out. */
+  readonly foldedRows = new Set<number>();
+
   private readonly byMid = new Map<string, Operation>();
   private readonly byRow = new Map<number, Operation>();
 
@@ -128,6 +131,8 @@ export class Operations {
       this.all[op].mids.push(mid);
       this.byMid.set(mid, this.all[op]);
     });
+    for (const op of this.all)
+      if (trace.isForeign && op.mids.length > 1) for (const { row } of op.attempts.splice(4, op.attempts.length - 8)) this.foldedRows.add(row);
     this.all.sort((a, b) => a.call - b.call);
     this.all.forEach((op, i) => (op.number = i));
     this.callTimes = Float64Array.from(this.all, (op) => op.call);

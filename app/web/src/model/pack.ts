@@ -29,14 +29,20 @@ export interface Header {
   records_per_chunk: number;
   chunks: number;
   verdict: { state: "ok" | "violation" | "unknown"; summary: string; rows: number[] };
-  findings: Finding[];
+  /** What led to the failure. */
+  facts: Sentence[];
+  /** Broken rules of Raft, and their evidence. */
+  findings: Sentence[];
+  /** The source lines behind a finding; may be empty. */
+  source: string;
+  /** The counts and tiers of the run, and then the explanation of each bad one; may be empty. */
+  grades: string[];
 }
 
-/** A sentence that explains the failure. `row` is -1 if no single event shows it. */
-export interface Finding {
+/** A sentence that explains the run. `row` is -1 if no single event shows it. */
+export interface Sentence {
   text: string;
   row: number;
-  is_guess: boolean;
 }
 
 export type Column = Int32Array | Float64Array;

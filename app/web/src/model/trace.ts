@@ -15,7 +15,7 @@ export class Trace extends Records {
   readonly operations = new Operations(this);
   readonly clients = [...this.operations.clientRows.keys()].sort((a, b) => a.localeCompare(b, "en", { numeric: true }));
   readonly faults = findFaults(this);
-  readonly arrows = new Arrows(this, this.faults);
+  readonly arrows = new Arrows(this, this.faults, this.operations.foldedRows);
   readonly output = outputOf(this);
 
   static async read(source: Source): Promise<Trace> {

@@ -37,6 +37,6 @@ export function followValue(trace: Trace, write: Operation): FollowedValue {
  * was acknowledged before the call. */
 export function writeInQuestion(trace: Trace, wrong: Operation): Operation | undefined {
   const isMissed = (op: Operation | undefined) => op !== undefined && op !== wrong && isWrite(op) && op.key === wrong.key && op.value !== wrong.result;
-  const named = trace.header.findings.filter((finding) => finding.row >= 0).map((finding) => trace.operations.findByRow(finding.row));
+  const named = trace.header.facts.concat(trace.header.findings).filter(({ row }) => row >= 0).map(({ row }) => trace.operations.findByRow(row));
   return named.find(isMissed) ?? trace.operations.completed.findLast((op) => isMissed(op) && op.outcome === Outcome.ok && op.done <= wrong.call && !op.result);
 }

@@ -104,7 +104,8 @@ export class Details {
     if (!Number.isNaN(op.linearizationTime)) fields.push(["linearized at", `${formatTime(op.linearizationTime)}${op.index > 0 ? `, entry ${op.index}` : ""}`]);
     const redirects = op.attempts.filter((a) => a.step === Step.redirected).length;
     const requests = op.attempts.filter((a) => a.step === Step.requested).length;
-    if (op.mids.length > 1 || requests > 1) fields.push(["attempts", `${Math.max(op.mids.length, requests)}, ${redirects} redirected`]);
+    if (this.trace.isForeign && op.mids.length > 1) fields.push(["attempts", `${op.mids.length}; only the first and the last two are drawn`]);
+    else if (op.mids.length > 1 || requests > 1) fields.push(["attempts", `${Math.max(op.mids.length, requests)}, ${redirects} redirected`]);
     const heading = element("h3", op.highlight > 0 ? "error" : "", op.highlight === 2 ? `Operation: ${this.trace.isForeign ? "wrong reply" : "not linearizable"}` : op.highlight === 1 ? "Operation: part of the counterexample" : "Operation");
     return [heading, definitionList(fields)];
   }

@@ -1,21 +1,26 @@
-// The explanation of a failure. Each sentence leads to the event that shows it.
+// The explanation of a run. Each sentence leads to the event that shows it.
 
-import type { Finding } from "../model/pack";
+import type { Header, Sentence } from "../model/pack";
 import { element, find } from "./dom";
 
-export function renderFindings(findings: Finding[], jumpTo: (row: number) => void): void {
-  find("#findings").hidden = findings.length === 0;
-  for (const { text, row, is_guess } of findings) {
+export function renderFindings({ facts, findings, source, grades }: Header, jumpTo: (row: number) => void): void {
+  const itemOf = ({ text, row }: Sentence) => {
     const item = element("li", "", row < 0 ? text : "");
-    if (row >= 0) {
-      const link = item.appendChild(element("a", "", text));
-      link.href = "#";
-      link.addEventListener("click", (event) => {
-        event.preventDefault();
-        jumpTo(row);
-      });
-    }
-    find(is_guess ? "#guesses ul" : "#facts").append(item);
-  }
-  find("#guesses").hidden = !findings.some((finding) => finding.is_guess);
+    if (row < 0) return item;
+    const link = item.appendChild(element("a", "", text));
+    link.href = "#";
+    link.addEventListener("click", (event) => {
+      event.preventDefault();
+      jumpTo(row);
+    });
+    return item;
+  };
+  find("#findings").hidden = facts.length + findings.length + grades.length === 0;
+  find("#facts").append(...facts.map(itemOf));
+  find("#rules").hidden = findings.length === 0;
+  find("#rules ul").append(...findings.map(itemOf));
+  find("#source").hidden = source === "";
+  find("#source pre").textContent = source;
+  find("#grades").hidden = grades.length === 0;
+  find("#grades ul").append(...grades.map((text) => element("li", "", text)));
 }

@@ -39,7 +39,7 @@ function showVerdict(trace: Trace, jumpToViolation: () => void): void {
     container.append(element("span", "", `${state === "ok" ? "✓" : "?"} ${summary}`));
     return;
   }
-  const button = element("button", "", `✕ Failed: ${summary.replace(/\b[0-9A-F]{32}\b/g, (random) => abbreviate(random))}`);
+  const button = element("button", "", `✕ ${summary.startsWith("broken rule") ? "" : "Failed: "}${summary.replace(/\b[0-9A-F]{32}\b/g, (random) => abbreviate(random))}`);
   button.title = `${summary}\n\nGo to the failure (v)`;
   button.addEventListener("click", jumpToViolation);
   container.append(button);

@@ -55,7 +55,8 @@ export function summaryOf(op: Operation, length = 9): string {
   const [key, value, expected, result] = [op.key, op.value, op.expected, op.result].map((text) => abbreviate(text, length));
   const isEmptyRead = op.kind === "get" && op.outcome === Outcome.ok;
   const reply = op.outcome === Outcome.failed || op.result.includes(" ") ? abbreviate(op.result, 24) : result || (isEmptyRead ? '""' : "");
-  return `${op.kind} ${key}${value && ` = ${value}`}${expected && ` if ${expected}`}${reply && ` → ${reply}`}`.trim();
+  const loop = op.mids.length >= 10 ? ` (${op.mids.length} attempts)` : "";
+  return `${op.kind} ${key}${value && ` = ${value}`}${expected && ` if ${expected}`}${reply && ` → ${reply}`}${loop}`.trim();
 }
 
 const isEmphasized = ({ focus }: Scene, op: Operation) => op.highlight > 0 || op === focus.operation;

@@ -1,0 +1,35 @@
+#pragma once
+// Checks one run against all rules, and explains its grades.
+
+#include "testkit/course/run_log.hpp"
+#include "testkit/diagnosis/finding.hpp"
+#include "testkit/diagnosis/protocol.hpp"
+
+namespace troupe::diagnosis {
+
+/// A bad tier or a missed rate.
+struct grade_explanation {
+  std::string metric; ///< `messages`, `failures`, `duplicates`, `latency` or `rate`
+  std::string text;   ///< the figure, its limit and its main cause, in whole sentences
+};
+
+struct analysis {
+  /// Returns null if the rule was not found broken.
+  const finding* find(rule which) const;
+
+  std::vector<finding> findings; ///< one for each broken rule, worst first
+  /// The rule that has led to the run's first failure, if the evidence connects them. Its finding is that
+  /// case.
+  std::optional<rule> cause;
+  std::map<rule, std::size_t> occasions; ///< how often each rule was put to the test
+  std::map<rule, std::string> unchecked; ///< the reason for each rule whose inputs are unknown
+  std::vector<grade_explanation> grades;
+};
+
+analysis analyze(const transcript& run, const protocol& known, const course::scenario& scenario,
+                 const course::run_stats& stats);
+
+/// How long a replica that has lost its leader usually waits before it campaigns; 0 if none did.
+duration usual_election_timeout(const transcript& run, const protocol& known);
+
+} // namespace troupe::diagnosis

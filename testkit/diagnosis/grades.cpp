@@ -1,0 +1,204 @@
+// Gives each bad tier and each missed rate of the course its main cause.
+
+#include "protocol/quote.hpp"
+#include "testkit/course/grade.hpp"
+#include "testkit/diagnosis/checks.hpp"
+#include "testkit/diagnosis/statistics.hpp"
+
+namespace troupe::diagnosis {
+
+namespace {
+
+using namespace std::chrono_literals;
+
+/// From this tier on, the course gives less than full credit.
+constexpr int first_bad_tier = 2;
+
+/// `40 x, 12 y, 3 z`, for the largest counts.
+std::string largest_of(tally<std::string> counts) {
+  constexpr int max_parts = 4;
+  std::string text;
+  for (int part = 0; part < max_parts && !counts.empty(); ++part) {
+    const auto largest = counts.extract(*most_frequent(counts));
+    text += fmt::format("{}{} {}", text.empty() ? "" : ", ", largest.mapped(), largest.key());
+  }
+  return text;
+}
+
+std::string purpose_of(const raft_message& item, bool has_news) {
+  if (item.outcome == "dead")
+    return "to dead replicas";
+  switch (item.part) {
+  case role::append:
+    return item.is_heartbeat         ? "heartbeats"
+           : item.body->puts.empty() ? "appends that show no put"
+           : has_news                ? "appends with new puts"
+                                     : "appends that repeat puts";
+  case role::append_ack:
+    return "acknowledgements";
+  case role::append_refusal:
+    return "refusals of appends";
+  case role::other:
+    return "of type " + quote(item.body->type);
+  default:
+    return "for elections";
+  }
+}
+
+/// Precondition: the run has messages.
+finding break_down_messages(const raft_run& run) {
+  tally<std::string> counts;
+  std::map<std::string, const raft_message*> examples;
+  std::vector<std::vector<bool>> was_sent(run.observed.replicas, std::vector<bool>(run.observed.puts.size()));
+  for (const auto& item : run.messages) {
+    bool has_news = false;
+    for (const auto put : item.body->puts) {
+      has_news = has_news || !was_sent[item.to.value][put];
+      was_sent[item.to.value][put] = true;
+    }
+    const auto purpose = purpose_of(item, has_news);
+    ++counts[purpose];
+    examples.emplace(purpose, &item);
+  }
+  const auto usual = *most_frequent(counts);
+  return {rule::needless_messages,
+          no_replica,
+          fmt::format("The {} messages for {} include {}.", run.messages.size(),
+                      count_of(run.observed.puts.size(), "put"), largest_of(counts)),
+          {sending(*examples[usual], fmt::format("sends the first of {} {}", counts[usual], usual))}};
+}
+
+/// What had become of a request that was never completed.
+std::string fate_of(const raft_run& run, const operation& request, instant end) {
+  const auto& last = request.attempts.back().request;
+  if (request.attempts.size() > 1 && end - last.sent < 100ms)
+    return "still being retried at the end";
+  if (!run.observed.is_running(last.to, last.sent + 100ms))
+    return "sent to a replica just before it died";
+  const auto put = request.is_put ? run.observed.put_of(request.value) : std::nullopt;
+  if (put && run.shows_values && run.first_appends[*put])
+    return run.who_may_have(*put, end).size() >= run.observed.majority()
+               ? "sent on to a majority, but not answered"
+               : "logged by a leader that did not reach a majority, and never redirected";
+  if (!run.known.has_term(role::append))
+    return "delivered, but not answered";
+  return run.leadership_of(last.to, last.sent) ? "kept or dropped by a leader"
+                                               : "kept or dropped by a replica that did not lead";
+}
+
+std::string explain_unanswered(const raft_run& run, const course::run_stats& stats) {
+  tally<std::string> fates;
+  for (const auto& request : run.observed.operations)
+    if (!request.ok())
+      ++fates[fate_of(run, request, {stats.elapsed})];
+  return fmt::format("{} got no `ok`{}{}.",
+                     count_of(stats.gets_unanswered + stats.puts_unanswered, "request"),
+                     fates.empty() ? "" : ": ", largest_of(fates));
+}
+
+std::string explain_failures(const raft_run& run, const course::run_stats& stats, const analysis& result) {
+  if (2 * stats.fails < stats.failures() || stats.fails == 0)
+    return explain_unanswered(run, stats);
+  if (const auto* loops = result.find(rule::fails_while_leaderless); loops && 2 * loops->count >= stats.fails)
+    return loops->summary;
+  tally<std::string> senders;
+  for (const auto& request : run.observed.operations)
+    for (const auto& item : request.attempts)
+      if (item.result == attempt::answer::fail)
+        ++senders[item.leader == no_replica        ? "named no leader"
+                  : item.leader == item.reply.from ? "came from a replica that claimed to lead"
+                                                   : "named another replica as the leader"];
+  return fmt::format("{} are `fail` replies: {}.", stats.fails, largest_of(senders));
+}
+
+std::string explain_duplicates(const raft_run& run) {
+  tally<std::string> senders;
+  for (const auto& request : run.observed.operations)
+    for (const auto& reply : request.duplicate_replies)
+      if (request.ok())
+        ++senders[reply.from == request.ok()->from ? "came from the replica that had already answered"
+                  : run.leadership_of(reply.from, reply.sent) ? "came from another leader"
+                                                              : "came from another replica"];
+  return largest_of(senders) + '.';
+}
+
+std::string explain_latency(const raft_run& run) {
+  std::map<std::string_view, std::vector<duration>> times;
+  for (const auto& request : run.observed.operations)
+    for (const auto& item : request.attempts)
+      if (item.result != attempt::answer::none)
+        times[item.result != attempt::answer::ok ? "rejection"
+              : request.is_put                   ? "put"
+                                                 : "get"]
+            .push_back(item.reply.sent - item.request.sent);
+  std::string text;
+  for (const auto& [kind, list] : times)
+    text += fmt::format("{}{} for {}", text.empty() ? "The median is " : ", ",
+                        format_span(percentile(list, 50)), count_of(list.size(), kind));
+  std::vector<duration> waits;
+  for (put_index put = 0; put < run.observed.puts.size(); ++put)
+    if (const auto sent = run.observed.puts[put]->attempts.back().request.sent;
+        run.first_appends[put] && run.first_appends[put]->sent >= sent)
+      waits.push_back(run.first_appends[put]->sent - sent);
+  return waits.empty() ? text + '.'
+                       : fmt::format("{}. The median put waited {} for its first append.", text,
+                                     format_span(percentile(waits, 50)));
+}
+
+std::string explain_missing_gets(const raft_run& run) {
+  auto first_ok = never;
+  for (const auto& request : run.observed.operations)
+    if (request.is_put && request.ok())
+      first_ok = std::min(first_ok, request.ok()->sent);
+  return "A client sends gets only after one of its puts has succeeded. " +
+         (first_ok == never
+              ? "None did."
+              : fmt::format("The first did {} after the first request.",
+                            format_span(first_ok - run.observed.operations.front().first_sent())));
+}
+
+void explain_rates(const raft_run& run, const course::scenario& scenario, const course::run_stats& stats,
+                   analysis& result) {
+  const auto missed = course::find_missed_rates(scenario, stats);
+  if (missed.answers)
+    result.grades.push_back({"rate", "Too few answers. " + explain_unanswered(run, stats)});
+  if (missed.generated_gets)
+    result.grades.push_back({"rate", "Too few gets. " + explain_missing_gets(run)});
+  if (missed.messages)
+    result.grades.push_back(
+        {"rate", "Too few messages. " + (run.messages.empty() ? "The replicas sent each other none."
+                                                              : break_down_messages(run).summary)});
+}
+
+} // namespace
+
+void explain_grades(const raft_run& run, const course::scenario& scenario, const course::run_stats& stats,
+                    analysis& result) {
+  if (!stats.deaths.empty() || !stats.hangs.empty()) // that explains all figures
+    return;
+  explain_rates(run, scenario, stats, result);
+  if (!scenario.benchmarks) {
+    result.unchecked[rule::needless_messages] = "the scenarios have no limit for messages";
+    return;
+  }
+  const auto explain = [&](const char* metric, double value, const course::tier_limits& limits,
+                           const std::function<std::string()>& cause) {
+    const auto unit = std::string_view(metric) == "latency" ? " s" : "";
+    if (const auto tier = course::tier_of(value, limits); tier >= first_bad_tier && value > 0)
+      result.grades.push_back(
+          {metric, fmt::format("Tier {} for {}: {:.{}f}{}, and tier 1 needs less than {}{}. {}", tier, metric,
+                               value, *unit ? 4 : 0, unit, limits[1], unit, cause())});
+  };
+  const auto& limits = *scenario.benchmarks;
+  if (!run.messages.empty())
+    explain("messages", static_cast<double>(stats.total_msgs), limits.total_msgs,
+            [&] { return result.findings.emplace_back(break_down_messages(run)).summary; });
+  explain("failures", static_cast<double>(stats.failures()), limits.failures,
+          [&] { return explain_failures(run, stats, result); });
+  explain("duplicates", static_cast<double>(stats.duplicates), limits.duplicates,
+          [&] { return explain_duplicates(run); });
+  explain("latency", stats.median_latency().value_or(0), limits.median_latency,
+          [&] { return explain_latency(run); });
+}
+
+} // namespace troupe::diagnosis

@@ -1,0 +1,220 @@
+#include "testkit/diagnosis/message_body.hpp"
+
+#include "protocol/quote.hpp"
+
+#include <algorithm>
+#include <charconv>
+#include <fmt/format.h>
+#include <rapidjson/document.h>
+
+namespace troupe::diagnosis {
+
+namespace {
+
+using json_node = rapidjson::Value;
+
+/// A deeper or larger object is data, such as a log, and not a part of the message's schema.
+constexpr int max_field_depth = 3;
+constexpr std::size_t max_nested_fields = 16;
+constexpr std::size_t max_fields = 64;
+constexpr int max_search_depth = 32;
+constexpr std::size_t max_field_bytes = 1024;
+
+/// Parses without recursion, so that deep nesting cannot overflow the stack. Python writes NaN and Infinity.
+bool parse_container(rapidjson::Document& document, std::string_view text) {
+  constexpr unsigned flags = rapidjson::kParseIterativeFlag | rapidjson::kParseNanAndInfFlag;
+  const auto first = text.find_first_not_of(" \t\r\n");
+  return first != text.npos && (text[first] == '{' || text[first] == '[') &&
+         !document.Parse<flags>(text.data(), text.size()).HasParseError();
+}
+
+std::string_view view_of(const json_node& text) { return {text.GetString(), text.GetStringLength()}; }
+
+std::optional<std::int64_t> parse_integer(std::string_view text, int base = 10) {
+  std::int64_t number = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number, base);
+  return error == std::errc() && end == text.data() + text.size() ? std::optional(number) : std::nullopt;
+}
+
+/// Some languages have only floating-point numbers, so 7.0 is "7".
+std::string number_text(const json_node& node) {
+  return node.IsInt64() ? std::to_string(node.GetInt64()) : fmt::format("{:.17g}", node.GetDouble());
+}
+
+std::size_t size_of(const json_node& list) { return list.IsArray() ? list.Size() : list.MemberCount(); }
+
+std::string text_of(const json_node& node) {
+  if (node.IsString())
+    return std::string(view_of(node).substr(0, max_field_bytes));
+  if (node.IsNumber())
+    return number_text(node);
+  if (node.IsNull() || node.IsBool())
+    return node.IsNull() ? "null" : node.GetBool() ? "true" : "false";
+  const auto size = size_of(node);
+  if (node.IsArray() && size == 2 && node[0].IsNumber() && node[1].IsNumber()) // a term and an index
+    return fmt::format("[{},{}]", number_text(node[0]), number_text(node[1]));
+  return size == 0 ? "[]" : fmt::format("[{} item{}]", size, size == 1 ? "" : "s");
+}
+
+/// Such as `[term, granted]`.
+bool is_tuple_with_flag(const json_node& node) {
+  return node.IsArray() && node.Size() <= 4 &&
+         std::any_of(node.Begin(), node.End(), [](const json_node& item) { return item.IsBool(); });
+}
+
+bool is_uuid(std::string_view text) { return text.size() == 36 && std::ranges::count(text, '-') == 4; }
+
+bool is_word_part(char letter) {
+  return (letter >= '0' && letter <= '9') || (letter >= 'A' && letter <= 'Z') ||
+         (letter >= 'a' && letter <= 'z');
+}
+
+class body_reader {
+ public:
+  body_reader(message_body& body, const client_words& words) : body_(body), words_(words) {}
+
+  void add_members(const json_node& object, const std::string& prefix, int depth) {
+    for (const auto& member : object.GetObject()) {
+      auto name = prefix + std::string(view_of(member.name));
+      if (name == "type")
+        body_.type = text_of(member.value);
+      else if (name != "src" && name != "dst")
+        add_field(std::move(name), member.value, depth);
+    }
+  }
+
+ private:
+  void add_field(std::string name, const json_node& node, int depth) {
+    if (node.IsString() && depth < max_field_depth)
+      if (rapidjson::Document decoded; parse_container(decoded, view_of(node)))
+        return add_field(std::move(name), decoded, depth);
+    if (node.IsObject() && depth < max_field_depth && size_of(node) > 0 && size_of(node) <= max_nested_fields)
+      return add_members(node, name + '.', depth + 1);
+    if (depth < max_field_depth && is_tuple_with_flag(node)) {
+      for (rapidjson::SizeType i = 0; i < node.Size(); ++i)
+        add_field(fmt::format("{}.{}", name, i), node[i], depth + 1);
+      return;
+    }
+    field item{std::move(name), text_of(node)};
+    item.number = parse_integer(item.text);
+    item.is_list = node.IsArray() || node.IsObject();
+    item.is_empty = node.IsNull() || item.text.empty() || (item.is_list && size_of(node) == 0);
+    const auto known_puts = body_.puts.size();
+    if (item.name != "MID")
+      search(node, 0);
+    item.has_put = body_.puts.size() > known_puts;
+    if (body_.fields.size() < max_fields)
+      body_.fields.push_back(std::move(item));
+  }
+
+  /// Finds the values of puts, and whatever could hide one.
+  void search(const json_node& node, int depth) {
+    if (depth == max_search_depth) {
+      note_undecoded(SIZE_MAX);
+    } else if (node.IsString()) {
+      search_text(view_of(node), depth);
+    } else if (node.IsNumber()) {
+      find_value(number_text(node));
+    } else if (node.IsObject()) {
+      for (const auto& member : node.GetObject()) {
+        find_value(view_of(member.name));
+        search(member.value, depth + 1);
+      }
+    } else if (node.IsArray()) {
+      for (const auto& item : node.GetArray())
+        search(item, depth + 1);
+      if (std::all_of(node.Begin(), node.End(), [](const json_node& item) { return item.IsNumber(); }))
+        note_undecoded(node.Size());
+    }
+  }
+
+  void search_text(std::string_view text, int depth) {
+    if (find_value(text) || words_.others.contains(text) || is_uuid(text))
+      return;
+    if (rapidjson::Document decoded; parse_container(decoded, text))
+      return search(decoded, depth + 1);
+    note_undecoded(text.size()); // even if it shows values: a fragment may end in the middle of another
+    for (auto word = text.begin(); word != text.end();) {
+      const auto end = std::find_if_not(word, text.end(), is_word_part);
+      find_value({word, end});
+      word = std::find_if(end, text.end(), is_word_part);
+    }
+  }
+
+  bool find_value(std::string_view word) {
+    const auto found = words_.values.find(word);
+    if (found != words_.values.end())
+      body_.puts.push_back(found->second);
+    return found != words_.values.end();
+  }
+
+  void note_undecoded(std::size_t bytes) { body_.undecoded_bytes = std::max(body_.undecoded_bytes, bytes); }
+
+  message_body& body_;
+  const client_words& words_;
+};
+
+std::string start_of(std::string_view text) {
+  constexpr std::size_t max_whole_bytes = 16, prefix_bytes = 8;
+  return text.size() <= max_whole_bytes ? printable(text) : printable(text.substr(0, prefix_bytes)) + "...";
+}
+
+} // namespace
+
+const field* message_body::find(std::string_view name) const {
+  const auto found = std::ranges::find(fields, name, &field::name);
+  return found == fields.end() ? nullptr : &*found;
+}
+
+std::string_view message_body::text(std::string_view name) const {
+  const auto* item = find(name);
+  return item ? item->text : std::string_view();
+}
+
+std::optional<std::int64_t> message_body::number(std::string_view name) const {
+  const auto* item = find(name);
+  return item ? item->number : std::nullopt;
+}
+
+bool message_body::carries(put_index put) const { return std::ranges::binary_search(puts, put); }
+
+message_body read_body(std::string_view bytes, const client_words& words) {
+  message_body body;
+  rapidjson::Document document;
+  if (!parse_container(document, bytes) || !document.IsObject()) {
+    body.undecoded_bytes = bytes.size();
+    return body;
+  }
+  const json_node& envelope = document;
+  const auto inner = envelope.FindMember("body");
+  const bool is_maelstrom =
+      !envelope.HasMember("dst") && inner != envelope.MemberEnd() && inner->value.IsObject();
+  body_reader(body, words).add_members(is_maelstrom ? inner->value : envelope, "", 0);
+  std::ranges::sort(body.puts);
+  body.puts.erase(std::unique(body.puts.begin(), body.puts.end()), body.puts.end());
+  return body;
+}
+
+std::string describe(const message_body& body) {
+  constexpr std::size_t max_line_bytes = 160;
+  auto text = printable(body.type);
+  for (const auto& item : body.fields) {
+    if (text.size() > max_line_bytes)
+      return text + " ...";
+    text += fmt::format(" {}={}", printable(item.name), item.text.empty() ? "\"\"" : start_of(item.text));
+  }
+  return text;
+}
+
+std::string quote_start(std::string_view text) { return '"' + start_of(text) + '"'; }
+
+std::optional<replica_id> replica_named(std::string_view text) {
+  const auto number = text.starts_with('n') ? parse_integer(text.substr(1))
+                      : text.size() == 4    ? parse_integer(text, 16)
+                                            : std::nullopt;
+  if (!number || *number < 0 || *number > no_replica.value)
+    return std::nullopt;
+  return replica_id{static_cast<std::uint16_t>(*number)};
+}
+
+} // namespace troupe::diagnosis

@@ -1,0 +1,142 @@
+#include "testkit/diagnosis/protocol.hpp"
+
+#include "actors/json/writer.hpp"
+#include "testkit/course/scenario_fields.hpp"
+
+#include <algorithm>
+#include <array>
+#include <fmt/format.h>
+
+namespace troupe::diagnosis {
+
+namespace {
+
+constexpr std::array<std::string_view, 8> role_names{
+    "vote_request", "pre_vote_request", "vote",           "vote_refusal",
+    "append",       "append_ack",       "append_refusal", "other"};
+
+std::string read_text(const course::scenario_fields& fields, std::string_view name) {
+  const auto& value = fields.at(name);
+  if (value.IsBool())
+    return value.GetBool() ? "true" : "false";
+  if (value.IsInt64())
+    return std::to_string(value.GetInt64());
+  if (!value.IsString())
+    fields.reject(name, "must be a string, an integer, true or false");
+  return {value.GetString(), value.GetStringLength()};
+}
+
+pattern read_pattern(const course::scenario_fields& fields) {
+  fields.allow_only({"type", "where", "term", "entries"});
+  pattern result{read_text(fields, "type")};
+  if (fields.has("where")) {
+    const auto where = fields.child("where");
+    for (const auto& member : fields.at("where").GetObject())
+      result.where[member.name.GetString()] = read_text(where, member.name.GetString());
+  }
+  if (fields.has("term"))
+    result.term = read_text(fields, "term");
+  if (fields.has("entries"))
+    result.entries = read_text(fields, "entries");
+  return result;
+}
+
+std::string format_pattern(const pattern& item) {
+  std::string text;
+  json::json_writer out(text);
+  out.object([&] {
+    out.member("type", item.type);
+    if (!item.where.empty())
+      out.member("where", item.where);
+    if (!item.term.empty())
+      out.member("term", item.term);
+    if (!item.entries.empty())
+      out.member("entries", item.entries);
+  });
+  return text;
+}
+
+/// Without a known field, anything but a few plain fields may be an entry.
+bool has_no_entries(const message_body& body, const std::string& entries) {
+  constexpr std::size_t max_plain_bytes = 8;
+  if (!body.puts.empty())
+    return false;
+  if (const auto* list = body.find(entries))
+    return list->is_empty;
+  return body.undecoded_bytes <= max_plain_bytes && std::ranges::none_of(body.fields, [](const field& item) {
+           return (item.is_list && !item.is_empty) || item.name.find('.') != std::string::npos;
+         });
+}
+
+} // namespace
+
+std::string_view to_string(role part) { return role_names.at(static_cast<std::size_t>(part)); }
+
+std::string flag_value(const message& item, std::string_view name) {
+  const auto* found = item.body->find(name);
+  if (!found)
+    return "(absent)";
+  const auto named = replica_named(found->text);
+  return !named               ? found->text
+         : named == item.from ? "(sender)"
+         : named == item.to   ? "(receiver)"
+                              : "(other replica)";
+}
+
+bool pattern::matches(const message& item) const {
+  return item.body->type == type && std::ranges::all_of(where, [&](const auto& flag) {
+           return flag_value(item, flag.first) == flag.second ||
+                  (flag.second == "(receiver)" && item.body->number(flag.first) == item.to.value);
+         });
+}
+
+bool protocol::has(role part) const { return patterns.contains(part) && !patterns.at(part).empty(); }
+
+bool protocol::has_term(role part) const {
+  return has(part) &&
+         std::ranges::any_of(patterns.at(part), [](const auto& item) { return !item.term.empty(); });
+}
+
+bool protocol::is_recognized() const {
+  return has_term(role::vote_request) && has(role::vote) && has_term(role::append);
+}
+
+raft_message protocol::interpret(const message& item) const {
+  for (const auto& [part, list] : patterns)
+    for (const auto& candidate : list)
+      if (candidate.matches(item))
+        return {item, part, item.body->number(candidate.term),
+                part == role::append && has_no_entries(*item.body, candidate.entries), &candidate};
+  return {item};
+}
+
+protocol parse_protocol(std::string_view text, const std::string& origin) {
+  const auto document = course::parse_json(text, origin);
+  const course::scenario_fields root(document, origin, "");
+  std::apply([&](auto... names) { root.allow_only({names...}); }, role_names);
+  protocol result;
+  for (std::size_t part = 0; part < role_names.size(); ++part) {
+    const auto name = role_names.at(part);
+    if (!root.has(name))
+      continue;
+    if (!root.at(name).IsArray())
+      root.reject(name, "must be an array of objects");
+    auto& list = result.patterns[static_cast<role>(part)];
+    for (const auto& item : root.at(name).GetArray())
+      list.push_back(read_pattern({item, origin, fmt::format("{}[{}]", name, list.size())}));
+  }
+  return result;
+}
+
+std::string format_protocol(const protocol& known) {
+  std::string text;
+  for (const auto& [part, list] : known.patterns) {
+    text += fmt::format("{}\n  \"{}\": [", text.empty() ? "" : ",", to_string(part));
+    for (const auto& item : list)
+      text += (&item == list.data() ? "" : ", ") + format_pattern(item);
+    text += ']';
+  }
+  return '{' + text + "\n}\n";
+}
+
+} // namespace troupe::diagnosis

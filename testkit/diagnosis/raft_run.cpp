@@ -1,0 +1,267 @@
+#include "testkit/diagnosis/raft_run.hpp"
+
+#include "testkit/diagnosis/statistics.hpp"
+
+namespace troupe::diagnosis {
+
+namespace {
+
+using namespace std::chrono_literals;
+
+/// Bounds the work for a replica that replies very late, or without being asked.
+constexpr std::ptrdiff_t max_possible_requests = 256;
+
+bool have_one_term(const raft_messages& requests) {
+  return !requests.empty() && std::ranges::all_of(requests, [&](const auto* item) {
+    return item->term == requests.front()->term;
+  });
+}
+
+bool can_answer(const raft_message& reply, const raft_message& request) {
+  return (reply.part == role::vote) == request.is_campaign();
+}
+
+} // namespace
+
+bool possession::includes(put_index put) const {
+  return std::ranges::all_of(appends, [&](const auto* append) { return append->body->carries(put); });
+}
+
+raft_run::raft_run(const transcript& source, const protocol& roles)
+    : observed(source), known(roles), possessions(source.replicas), first_appends(source.puts.size()),
+      arrivals_(source.replicas), terms_(source.replicas), reply_delay_(roles.reply_delay) {
+  messages.reserve(source.peer_messages.size());
+  for (const auto& item : source.peer_messages)
+    if (const auto& added = messages.emplace_back(roles.interpret(item)); added.is_delivered())
+      arrivals_[added.to.value].push_back(&added);
+  for (auto& list : arrivals_) {
+    std::ranges::stable_sort(list, {}, &message::arrival);
+    for (const auto* item : list)
+      if (item->is_campaign() || item->part == role::append)
+        requests_[{item->from, item->to}].push_back(item);
+  }
+  measure_replies();
+  const bool has_consent = acks_show_consent();
+  for (const auto& item : messages) {
+    if (item.part == role::vote_request || item.part == role::append)
+      add_request(item);
+    else if (item.part == role::vote)
+      add_vote(item);
+    else if (item.part == role::append_ack && has_consent)
+      add_ack(item);
+  }
+  count_votes();
+  share shown;
+  for (put_index put = 0; put < source.puts.size(); ++put)
+    if (source.puts[put]->ok())
+      shown.add(first_appends[put] != nullptr);
+  shows_values = shown.value() >= 0.9;
+}
+
+std::span<const raft_message> raft_run::sent_between(instant from, instant until) const {
+  const auto first = std::ranges::lower_bound(messages, from, {}, &message::sent);
+  return {first, std::ranges::upper_bound(first, messages.end(), until, {}, &message::sent)};
+}
+
+std::span<const raft_message* const> raft_run::arrived_between(replica_id replica, instant from,
+                                                               instant until) const {
+  const auto& list = arrivals_[replica.value];
+  const auto first = std::ranges::lower_bound(list, from, {}, &message::arrival);
+  return {first, std::ranges::upper_bound(first, list.end(), until, {}, &message::arrival)};
+}
+
+// ---- which request a reply answers
+
+std::span<const raft_message* const> raft_run::requests_before(const message& reply) const {
+  const auto link = requests_.find({reply.to, reply.from});
+  if (link == requests_.end())
+    return {};
+  return {link->second.begin(), std::ranges::upper_bound(link->second, reply.sent, {}, &message::arrival)};
+}
+
+const raft_message* raft_run::last_request_before(const message& reply) const {
+  const auto earlier = requests_before(reply);
+  return earlier.empty() ? nullptr : earlier.back();
+}
+
+void raft_run::measure_replies() {
+  for (const auto& reply : messages) {
+    if (reply.part != role::vote && reply.part != role::append_ack)
+      continue;
+    const auto earlier = requests_before(reply);
+    const auto oldest = earlier.rbegin() + std::min(std::ssize(earlier), max_possible_requests);
+    const auto request =
+        std::find_if(earlier.rbegin(), oldest, [&](const auto* item) { return can_answer(reply, *item); });
+    if (request == oldest)
+      continue;
+    reply_delay_ = std::max(reply_delay_, observed.time_awake(reply.from, (*request)->arrival, reply.sent));
+    pre_votes_look_real_ = pre_votes_look_real_ || (*request)->part == role::pre_vote_request;
+  }
+}
+
+/// The measured delay is from the latest request, but a slow replica may have answered an earlier one.
+duration raft_run::reply_window() const { return 4 * reply_delay_ + 2ms; }
+
+raft_messages raft_run::requests_of(const raft_message& reply, duration window) const {
+  const auto earlier = requests_before(reply);
+  const auto id = reply.body->number("in_reply_to");
+  raft_messages found;
+  for (auto item = earlier.rbegin();
+       item != earlier.rend() && observed.time_awake(reply.from, (*item)->arrival, reply.sent) <= window;
+       ++item) {
+    if (can_answer(reply, **item) && (!id || (*item)->body->number("msg_id") == id))
+      found.push_back(*item);
+    if (item - earlier.rbegin() == max_possible_requests)
+      return {};
+  }
+  return found;
+}
+
+bool raft_run::acks_show_consent() const {
+  return known.has(role::append_ack) && (known.has(role::append_refusal) ||
+                                         announces_consent(known.patterns.at(role::append_ack).front().type));
+}
+
+// ---- terms and votes
+
+void raft_run::add_request(const raft_message& request) {
+  if (request.part == role::append && !request.body->puts.empty()) {
+    possessions[request.from.value].push_back({&request, {&request}});
+    for (const auto put : request.body->puts)
+      first_appends[put] = first_appends[put] ? first_appends[put] : &request;
+  }
+  if (!request.term)
+    return;
+  claim_term(request, *request.term);
+  auto& campaign =
+      candidacies.try_emplace({*request.term, request.from}, candidacy{request.from, *request.term})
+          .first->second;
+  auto& first = request.part == role::append ? campaign.first_append : campaign.request;
+  first = first ? first : &request;
+}
+
+/// Leaves out a vote that may be a pre-vote, or whose term is in doubt.
+void raft_run::add_vote(const raft_message& grant) {
+  auto requests = requests_of(grant, reply_window());
+  const auto pre_votes =
+      std::erase_if(requests, [](const auto* item) { return item->part != role::vote_request; });
+  if (pre_votes > 0 && pre_votes_look_real_)
+    return;
+  if (grant.term && !have_one_term(requests))
+    std::erase_if(requests, [&](const auto* item) { return item->term != grant.term; });
+  if (!have_one_term(requests) || !requests.back()->term || grant.term > requests.back()->term)
+    return;
+  votes.push_back({&grant, requests.back()});
+  claim_term(grant, grant.term.value_or(*requests.back()->term));
+}
+
+void raft_run::add_ack(const raft_message& ack) {
+  auto appends = requests_of(ack, reply_window());
+  if (!have_one_term(appends) || (ack.term && appends.front()->term && ack.term != appends.front()->term))
+    return;
+  if (const auto term = appends.front()->term)
+    claim_term(ack, *term);
+  if (std::ranges::none_of(appends, [](const auto* item) { return item->body->puts.empty(); }))
+    possessions[ack.from.value].push_back({&ack, std::move(appends)});
+}
+
+void raft_run::claim_term(const raft_message& proof, std::int64_t term) {
+  auto& claims = terms_[proof.from.value];
+  if (claims.empty() || term > claims.back().term ||
+      observed.has_restarted(proof.from, claims.back().proof->sent, proof.sent))
+    claims.push_back({&proof, term});
+}
+
+void raft_run::count_votes() {
+  auto by_arrival = votes;
+  std::ranges::stable_sort(by_arrival, {}, [](const vote& item) { return item.grant->arrival; });
+  for (const auto& [grant, request] : by_arrival) {
+    auto& campaign = candidacies.at({*request->term, request->from});
+    if (!grant->is_delivered() || std::ranges::count(campaign.votes, grant->from, &message::from) > 0)
+      continue;
+    campaign.votes.push_back(grant);
+    if (campaign.votes.size() + 1 == observed.majority())
+      campaign.majority_at = grant->arrival;
+  }
+}
+
+const term_claim* raft_run::term_of(replica_id replica, instant time) const {
+  const auto& claims = terms_[replica.value];
+  const auto later =
+      std::ranges::upper_bound(claims, time, {}, [](const auto& item) { return item.proof->sent; });
+  if (later == claims.begin() || observed.has_restarted(replica, std::prev(later)->proof->sent, time))
+    return nullptr;
+  return &*std::prev(later);
+}
+
+const candidacy* raft_run::leadership_of(replica_id replica, instant time) const {
+  const auto* claim = term_of(replica, time);
+  const auto found = claim ? candidacies.find({claim->term, replica}) : candidacies.end();
+  return found != candidacies.end() && found->second.leads_from() <= time ? &found->second : nullptr;
+}
+
+std::optional<std::int64_t> raft_run::term_of(const raft_message& append) const {
+  const auto* leader = append.term ? nullptr : leadership_of(append.from, append.sent);
+  return leader ? leader->term : append.term;
+}
+
+// ---- where a put can be
+
+bool raft_run::is_new_in_term(put_index put, const raft_message& append) const {
+  const auto* leader = leadership_of(append.from, append.sent);
+  return leader && leader->term == term_of(append) && first_appends[put]->from == append.from &&
+         observed.puts[put]->first_sent() >= leader->first_message().sent;
+}
+
+/// Ids and names of operations are short. But a message of an unknown role, or one with entries of which
+/// none can be read, gets the benefit of any doubt.
+bool raft_run::may_carry(const raft_message& item, put_index put) const {
+  constexpr std::size_t max_id_bytes = 20, max_name_bytes = 6;
+  const bool is_obscure = item.part == role::other ||
+                          (item.part == role::append && !item.is_heartbeat && item.body->puts.empty());
+  return !shows_values || !first_appends[put] || item.body->carries(put) ||
+         item.body->undecoded_bytes > (is_obscure ? max_name_bytes : max_id_bytes);
+}
+
+raft_run::spread& raft_run::spread_of(put_index put) const {
+  const auto [position, is_new] = spreads_.try_emplace(put);
+  auto& result = position->second;
+  if (!is_new)
+    return result;
+  const auto& request = *observed.puts[put];
+  result.known = result.stored = std::vector(observed.replicas, never);
+  for (const auto& sent : request.attempts) {
+    auto& earliest = result.known[sent.request.to.value];
+    earliest = std::min(earliest, sent.request.arrival);
+  }
+  if (const auto* ok = request.ok())
+    result.stored[ok->from.value] = ok->sent;
+  result.next = messages.size() - sent_between(request.first_sent(), never).size();
+  return result;
+}
+
+/// A replica that has the put only from a client counts once it passes the put on, or acknowledges it.
+bool raft_run::may_have(replica_id replica, put_index put, instant time) const {
+  auto& times = spread_of(put);
+  const auto lower = [](instant& bound, instant at) { bound = std::min(bound, at); };
+  for (; times.next < messages.size() && messages[times.next].sent <= time; ++times.next) {
+    const auto& item = messages[times.next];
+    const auto known_since = times.known[item.from.value];
+    if (!item.body->carries(put) && (known_since > item.sent || !may_carry(item, put)))
+      continue;
+    lower(times.stored[item.from.value], item.sent);
+    lower(times.stored[item.to.value], item.arrival);
+    lower(times.known[item.to.value], item.arrival);
+  }
+  return times.stored[replica.value] <= time;
+}
+
+std::vector<replica_id> raft_run::who_may_have(put_index put, instant time) const {
+  std::vector<replica_id> found;
+  for (replica_id replica{0}; replica.value < observed.replicas; ++replica.value)
+    if (may_have(replica, put, time))
+      found.push_back(replica);
+  return found;
+}
+
+} // namespace troupe::diagnosis

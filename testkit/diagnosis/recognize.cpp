@@ -1,0 +1,628 @@
+// Recognizes a replica's protocol from what its messages do. The replica may have bugs, so each test asks
+// what is usual, and not what is always true. docs/design/diagnosis.md has the reasons.
+
+#include "testkit/diagnosis/protocol.hpp"
+#include "testkit/diagnosis/raft_run.hpp"
+#include "testkit/diagnosis/statistics.hpp"
+
+#include <cctype>
+#include <functional>
+
+namespace troupe::diagnosis {
+
+namespace {
+
+using namespace std::chrono_literals;
+using message_list = std::vector<const message*>;
+
+/// A replica that puts data into its types or its fields' names has no protocol that could be recognized.
+constexpr std::size_t max_types = 64;
+constexpr std::size_t max_counters = 16;
+
+// ---- names
+
+bool name_has(std::string_view name, std::initializer_list<std::string_view> parts) {
+  std::string lower(name);
+  for (auto& letter : lower)
+    letter = static_cast<char>(std::tolower(static_cast<unsigned char>(letter)));
+  return std::ranges::any_of(parts, [&](std::string_view part) { return lower.find(part) != lower.npos; });
+}
+
+/// `_no_vote_` for `noVote`, `no-vote` and `NO_VOTE`, apart from the case.
+std::string words_of(std::string_view name) {
+  std::string words = "_";
+  for (const char letter : name) {
+    const auto byte = static_cast<unsigned char>(letter);
+    if (std::isupper(byte) != 0 && std::islower(static_cast<unsigned char>(words.back())) != 0)
+      words += '_';
+    words += std::isalpha(byte) != 0 ? letter : '_';
+  }
+  return words + '_';
+}
+
+bool sounds_negative(std::string_view name) {
+  return name_has(words_of(name), {"rej",    "deny",  "denie",    "refus",    "fail",  "declin", "unsucc",
+                                   "disagr", "false", "mismatch", "conflict", "_err",  "novote", "notok",
+                                   "_nack",  "_nak_", "_nay_",    "_no_",     "_not_", "_nok_",  "_bad_"});
+}
+
+bool sounds_like_log(std::string_view name) {
+  return !name_has(name, {"append"}) &&
+         name_has(name, {"entr", "log", "prev", "last", "commit", "index", "idx"});
+}
+
+bool sounds_like_term(std::string_view name) { return name_has(name, {"term"}) && !sounds_like_log(name); }
+
+bool is_envelope(std::string_view name) {
+  return name == "leader" || name == "MID" || name == "msg_id" || name == "in_reply_to";
+}
+
+// ---- what the messages of one type have in common
+
+struct type_profile {
+  /// Whether it goes to nearly all peers at once, as the messages of leaders and candidates do.
+  bool fans_out() const { return to_many.value() >= 0.25; }
+
+  std::vector<message_list> by_run;
+  share to_many;
+  share names_itself; ///< as the leader
+  tally<std::string> put_fields;
+  std::vector<std::string> counters;                  ///< integer fields that could be a term
+  std::map<std::string, std::set<std::string>> flags; ///< the fields with few values, and these values
+};
+
+void measure_fan_out(type_profile& profile, const message_list& messages, std::size_t replicas) {
+  constexpr duration round_length = 30ms;
+  std::vector<message_list> by_sender(replicas);
+  for (const auto* item : messages)
+    by_sender[item->from.value].push_back(item);
+  for (const auto& sent : by_sender)
+    for (std::size_t first = 0, next = 0; first < sent.size(); first = next) {
+      std::set<replica_id> receivers;
+      for (; next < sent.size() && sent[next]->sent - sent[first]->sent <= round_length; ++next)
+        receivers.insert(sent[next]->to);
+      profile.to_many.total += next - first;
+      profile.to_many.hits += receivers.size() >= std::max<std::size_t>(2, replicas - 2) ? next - first : 0;
+    }
+}
+
+/// The values of a field that could be a verdict or a subtype; empty for any other field.
+std::set<std::string> values_of_flag(const message_list& messages, const std::string& name) {
+  constexpr std::size_t max_values = 4, max_bytes = 24;
+  std::set<std::string> values;
+  for (const auto* item : messages) {
+    const auto* found = item->body->find(name);
+    const auto& value = *values.insert(flag_value(*item, name)).first;
+    const bool is_count =
+        found && found->number && value == found->text && (found->number > 2 || found->number < -1);
+    if (values.size() > max_values || value.size() > max_bytes || is_count ||
+        (found && (found->is_list || found->has_put)))
+      return {};
+  }
+  const bool is_address =
+      values.size() == 1 && (values.contains("(sender)") || values.contains("(other replica)"));
+  const bool is_boolean = values.contains("true") || values.contains("false");
+  if (is_address || (!is_boolean && (sounds_like_log(name) || sounds_like_term(name))))
+    return {};
+  return values;
+}
+
+void profile_fields(type_profile& profile) {
+  message_list messages;
+  tally<std::string> integers;
+  for (const auto& run : profile.by_run)
+    messages.insert(messages.end(), run.begin(), run.end());
+  for (const auto* item : messages) {
+    profile.names_itself.add(flag_value(*item, "leader") == "(sender)");
+    for (const auto& member : item->body->fields) {
+      if (member.has_put)
+        ++profile.put_fields[member.name];
+      if (!is_envelope(member.name) && (integers.size() < max_types || integers.contains(member.name)))
+        integers[member.name] += member.number && !member.text.starts_with("00") ? 1 : 0;
+    }
+  }
+  for (const auto& [name, count] : integers) {
+    if (2 * count > messages.size() && !sounds_like_log(name) && profile.counters.size() < max_counters)
+      profile.counters.push_back(name);
+    if (auto values = values_of_flag(messages, name); !values.empty())
+      profile.flags[name] = std::move(values);
+  }
+  std::ranges::stable_sort(profile.counters, {},
+                           [](const auto& name) { return std::pair(!sounds_like_term(name), name.size()); });
+}
+
+/// The latest message that passes the test and was sent in the second before `time`, or null.
+const raft_message* last_before(const raft_run& run, instant time,
+                                const std::function<bool(const raft_message&)>& test) {
+  const auto earlier = run.sent_between(time - 1s, time);
+  const auto found = std::find_if(earlier.rbegin(), earlier.rend(), test);
+  return found == earlier.rend() ? nullptr : &*found;
+}
+
+/// A field of one type of message.
+struct typed_field {
+  std::string type;
+  std::string name;
+};
+
+/// The evidence that two fields are the terms of a request for votes, and of the appends that follow it.
+struct term_link {
+  bool is_convincing() const { return follows_request.value() >= 0.6 && (is_named || rises.value() >= 0.7); }
+  double score() const { return is_convincing() ? follows_request.value() + (is_named ? 0.5 : 0) : 0; }
+
+  typed_field request;
+  typed_field append;
+  bool is_named = false;
+  share follows_request{};      ///< of the terms in each sender's appends, those that its last request had
+  share rises{};                ///< of the same, those above all earlier ones
+  message_list last_requests{}; ///< before each victory
+  duration lead_time{0};        ///< the median time from those to the first append
+};
+
+class recognizer {
+ public:
+  recognizer(const std::vector<const transcript*>& runs, protocol given)
+      : runs_(runs), result_(std::move(given)) {
+    for (std::size_t run = 0; run < runs.size(); ++run)
+      for (const auto& item : runs[run]->peer_messages) {
+        auto& lists = types_[item.body->type].by_run;
+        lists.resize(runs.size());
+        lists[run].push_back(&item);
+      }
+  }
+
+  protocol run() {
+    if (types_.size() > max_types)
+      return result_;
+    for (auto& [type, profile] : types_) {
+      profile_fields(profile);
+      for (std::size_t run = 0; run < runs_.size(); ++run)
+        measure_fan_out(profile, profile.by_run[run], runs_[run]->replicas);
+    }
+    if (is_open(role::append))
+      find_appends();
+    if (is_open(role::vote_request))
+      result_.has(role::append) ? find_vote_requests() : find_fruitless_vote_requests();
+    find_append_terms();
+    if (is_open(role::vote))
+      find_votes();
+    if (is_open(role::append_ack))
+      find_acks();
+    for_each_run([&](const raft_run& run) { result_.reply_delay = run.reply_delay(); });
+    return result_;
+  }
+
+ private:
+  bool is_open(role part) const { return !result_.patterns.contains(part); }
+  void add(role part, pattern item) { result_.patterns[part].push_back(std::move(item)); }
+  bool has_role(const std::string& type) const {
+    return std::ranges::any_of(result_.patterns, [&](const auto& item) {
+      return std::ranges::count(item.second, type, &pattern::type) > 0;
+    });
+  }
+  const type_profile& profile_of(const message& item) const { return types_.at(item.body->type); }
+
+  /// Interprets each run with what is known so far.
+  void for_each_run(const std::function<void(const raft_run&)>& visit) const {
+    for (const auto* run : runs_)
+      visit(raft_run(*run, result_));
+  }
+
+  /// The messages that pass the test and come last before the acknowledgements of puts.
+  std::vector<raft_message> before_each_ok(const std::function<bool(const raft_message&)>& test) const {
+    std::vector<raft_message> found;
+    for_each_run([&](const raft_run& run) {
+      for (const auto& request : run.observed.operations)
+        if (request.is_put && request.ok())
+          if (const auto* item = last_before(run, request.ok()->sent, test))
+            found.push_back(*item);
+    });
+    return found;
+  }
+
+  // ---- appends: what goes to all peers while puts succeed
+
+  std::optional<std::string> main_append_type() const {
+    tally<std::string> counts;
+    for (const auto& item : before_each_ok([&](const auto& sent) { return profile_of(sent).fans_out(); }))
+      ++counts[item.body->type];
+    if (counts.empty())
+      for (const auto& [type, profile] : types_)
+        if (profile.fans_out() && !name_has(type, {"vot", "elect"}) &&
+            (name_has(type, {"append", "heart"}) || !profile.put_fields.empty()))
+          counts[type] = profile.to_many.total;
+    return most_frequent(counts);
+  }
+
+  /// The share of the type's messages whose sender has just sent one of the other type.
+  double share_following(const std::string& type, const std::string& other) const {
+    share result;
+    for (const auto* run : runs_) {
+      std::map<replica_id, instant> latest;
+      for (const auto& item : run->peer_messages)
+        if (item.body->type == other)
+          latest[item.from] = item.sent;
+        else if (item.body->type == type && !run->operations.empty() &&
+                 item.sent >= run->operations.front().first_sent())
+          result.add(latest.contains(item.from) && item.sent - latest[item.from] <= 1s);
+    }
+    return result.value();
+  }
+
+  bool is_further_append(const std::string& type, const std::string& main_type) const {
+    const auto& profile = types_.at(type);
+    if (name_has(type, {"vot", "elect"}) ||
+        profile.names_itself.value() < 0.9 * types_.at(main_type).names_itself.value())
+      return false;
+    if (profile.fans_out())
+      return name_has(type, {"append", "heart"}) || share_following(type, main_type) >= 0.6;
+    const bool has_term = !profile.counters.empty() && sounds_like_term(profile.counters.front());
+    return has_term && !profile.put_fields.empty() && share_following(type, main_type) >= 0.9;
+  }
+
+  void find_appends() {
+    const auto main_type = main_append_type();
+    for (const auto& [type, profile] : types_)
+      if (main_type && !has_role(type) && (type == main_type || is_further_append(type, *main_type)))
+        add(role::append, {.type = type, .entries = most_frequent(profile.put_fields).value_or("")});
+  }
+
+  // ---- requests for votes: what a leader has sent before it led, with the same term
+
+  term_link link(const typed_field& request, const typed_field& append) const {
+    term_link result{request, append, sounds_like_term(request.name) && sounds_like_term(append.name)};
+    std::vector<duration> lead_times;
+    for (const auto* run : runs_) {
+      std::map<replica_id, const message*> requests;
+      std::set<std::pair<std::int64_t, replica_id>> terms;
+      for (const auto& item : run->peer_messages) {
+        if (item.body->type == request.type)
+          requests[item.from] = &item;
+        const auto term = item.body->type == append.type ? item.body->number(append.name) : std::nullopt;
+        if (!term || terms.contains({*term, item.from}))
+          continue;
+        const auto* last = requests[item.from];
+        if (!terms.empty())
+          result.rises.add(*term > terms.rbegin()->first);
+        if (last || !terms.empty()) // the first leader may be fixed
+          result.follows_request.add(last && last->body->number(request.name) == term);
+        if (last && last->body->number(request.name) == term) {
+          result.last_requests.push_back(last);
+          lead_times.push_back(item.sent - last->sent);
+        }
+        terms.emplace(*term, item.from);
+      }
+    }
+    result.lead_time = percentile(lead_times, 50);
+    return result;
+  }
+
+  term_link best_link(const std::string& type, const std::vector<std::string>& names,
+                      std::span<const pattern> appends) const {
+    term_link best;
+    for (const auto& append : appends) {
+      if (!types_.contains(append.type))
+        continue;
+      for (const auto& counter :
+           append.term.empty() ? types_.at(append.type).counters : std::vector{append.term})
+        for (const auto& name : names)
+          if (auto next = link({type, name}, {append.type, counter}); next.score() > best.score())
+            best = std::move(next);
+    }
+    return best;
+  }
+
+  /// Whether `later` announces a victory. Otherwise it requests votes, and `earlier` pre-votes.
+  bool is_announcement(const term_link& later, const std::string& earlier) const {
+    const auto& type = later.request.type;
+    const bool claims_victory =
+        name_has(type, {"lead", "announc", "won", "win", "victor", "elected"}) ||
+        types_.at(type).names_itself.value() > types_.at(earlier).names_itself.value() + 0.5;
+    return later.lead_time == 0s ||
+           (claims_victory && !name_has(type, {"vot"}) && !name_has(earlier, {"pre"}));
+  }
+
+  void find_vote_requests() {
+    std::vector<term_link> links;
+    for (const auto& [type, profile] : types_)
+      if (profile.fans_out() && !has_role(type))
+        if (auto found = best_link(type, profile.counters, result_.patterns.at(role::append));
+            found.is_convincing())
+          links.push_back(std::move(found));
+    std::ranges::sort(links, {}, &term_link::lead_time);
+    if (links.size() > 1 && is_announcement(links[0], links[1].request.type))
+      links.erase(links.begin());
+    if (!links.empty())
+      add_vote_request(links[0].request, links[0].last_requests);
+  }
+
+  /// Without a leader, takes the last step that the replicas reach in turns, with ever higher numbers.
+  void find_fruitless_vote_requests() {
+    const message* latest = nullptr;
+    std::set<std::pair<std::string, flag_values>> seen;
+    for (const auto& item : runs_.front()->peer_messages)
+      if (profile_of(item).fans_out() && seen.emplace(item.body->type, flags_of(item)).second)
+        latest = &item;
+    if (!latest)
+      return;
+    for (const auto& name : profile_of(*latest).counters) {
+      share new_sender;
+      for (const message* highest = latest; const auto* item : profile_of(*latest).by_run.front())
+        if (item->body->number(name) > highest->body->number(name))
+          new_sender.add(std::exchange(highest, item)->from != item->from);
+      if (new_sender.total >= 3 && (new_sender.value() >= 0.3 || name_has(latest->body->type, {"vot"})))
+        return add_vote_request({latest->body->type, name}, {latest});
+    }
+  }
+
+  flag_values flags_of(const message& item) const {
+    flag_values values;
+    for (const auto& flag : profile_of(item).flags)
+      values[flag.first] = flag_value(item, flag.first);
+    return values;
+  }
+
+  /// Whatever else a replica usually sends to all just before, it may be a request for pre-votes.
+  void add_vote_request(const typed_field& term, const message_list& examples) {
+    tally<flag_values> variants;
+    for (const auto* item : examples)
+      ++variants[flags_of(*item)];
+    auto where = *most_frequent(variants);
+    std::erase_if(where, [&](const auto& flag) {
+      share usual;
+      for (const auto* item : examples)
+        usual.add(flag_value(*item, flag.first) == flag.second);
+      return flag.first == term.name || usual.value() < 0.75 ||
+             types_.at(term.type).flags.at(flag.first).size() == 1;
+    });
+    add(role::vote_request, {term.type, where, term.name});
+    if (!is_open(role::pre_vote_request))
+      return;
+    if (!where.empty())
+      add(role::pre_vote_request, {term.type, {}, term.name});
+    for (const auto& [type, profile] : types_)
+      if (profile.fans_out() && !has_role(type) && comes_first(type, term.type))
+        add(role::pre_vote_request, {type});
+  }
+
+  /// Whether each replica that has sent `other` has sent `type` before.
+  bool comes_first(const std::string& type, const std::string& other) const {
+    for (const auto* run : runs_) {
+      std::set<replica_id> senders;
+      for (const auto& item : run->peer_messages)
+        if (item.body->type == type)
+          senders.insert(item.from);
+        else if (item.body->type == other && !senders.contains(item.from))
+          return false;
+    }
+    return true;
+  }
+
+  void find_append_terms() {
+    if (!result_.has(role::append) || !result_.has_term(role::vote_request))
+      return;
+    const auto& request = result_.patterns.at(role::vote_request).front();
+    for (auto& append : result_.patterns.at(role::append))
+      if (append.term.empty())
+        append.term = best_link(request.type, {request.term}, {&append, 1}).append.name;
+  }
+
+  // ---- replies
+
+  /// The most frequent type and flags among the examples.
+  std::optional<pattern> usual_reply(const std::vector<raft_message>& examples) const {
+    tally<std::pair<std::string, flag_values>> variants;
+    for (const auto& item : examples)
+      ++variants[{item.body->type, flags_of(item)}];
+    const auto usual = most_frequent(variants);
+    return usual ? std::optional(pattern{usual->first, usual->second}) : std::nullopt;
+  }
+
+  /// Calls `visit` with each reply of the pattern, and the request that reached its sender last, or null.
+  void for_each_reply(const pattern& reply,
+                      const std::function<void(const message&, const raft_message*)>& visit) const {
+    for_each_run([&](const raft_run& run) {
+      for (const auto& item : run.messages)
+        if (reply.matches(item))
+          visit(item, run.last_request_before(item));
+    });
+  }
+
+  /// The share of the replies that follow a request of this role without delay.
+  double share_answering(const pattern& reply, role request_role) const {
+    share result;
+    for_each_reply(reply, [&](const message& item, const raft_message* request) {
+      result.add(request && request->part == request_role && item.sent - request->arrival <= 20ms);
+    });
+    return result.value();
+  }
+
+  /// Sets the field with the shortest name of a term, or else one that repeats the request's term.
+  void find_reply_term(pattern& reply) const {
+    const auto& counters = types_.at(reply.type).counters;
+    std::map<std::string, share> repeats;
+    for_each_reply(reply, [&](const message& item, const raft_message* request) {
+      for (const auto& name : counters)
+        if (request && request->term)
+          repeats[name].add(item.body->number(name) == request->term);
+    });
+    double best = 0.8;
+    for (const auto& name : counters)
+      if (const auto score = sounds_like_term(name) ? 2 : repeats[name].value(); score > best) {
+        best = score;
+        reply.term = name;
+      }
+    reply.where.erase(reply.term);
+  }
+
+  /// Whether a message of the pattern is sent before the first one is lost. An append's refusal is not.
+  bool occurs_without_faults(const pattern& reply) const {
+    return std::ranges::any_of(runs_, [&](const transcript* run) {
+      const auto& all = run->peer_messages;
+      return std::any_of(all.begin(), std::ranges::find(all, never, &message::arrival),
+                         [&](const message& item) { return reply.matches(item); });
+    });
+  }
+
+  /// The flag that tells consent from refusal; empty if none is known to.
+  std::string verdict_flag(const pattern& consent) const {
+    const auto& flags = types_.at(consent.type).flags;
+    tally<std::string> ranks;
+    for (const auto& [name, value] : consent.where) {
+      const bool varies = flags.contains(name) && flags.at(name).size() > 1;
+      if (value.starts_with('('))
+        continue;
+      if (sounds_positive(name) || sounds_positive(value) || sounds_negative(name))
+        ranks[name] = name_has(name, {"succ", "grant"}) ? 3 : 2;
+      else if (name_has(value, {"true"}) ? varies || consent.where.size() == 1 : value == "1" && varies)
+        ranks[name] = 1;
+    }
+    const auto best = most_frequent(ranks);
+    return best && (ranks[*best] > 1 || ranks.size() == 1) ? *best : "";
+  }
+
+  std::vector<pattern> refusals_for(const pattern& consent, role request_role) const {
+    std::vector<pattern> found;
+    if (const auto flag = verdict_flag(consent); !flag.empty()) {
+      auto values = types_.at(consent.type).flags.at(flag);
+      if (values.contains("true") || values.contains("false"))
+        values = {"true", "false"};
+      for (const auto& value : values)
+        if (value != consent.where.at(flag))
+          found.push_back({consent.type, {{flag, value}}, consent.term});
+      return found;
+    }
+    for (const auto& [type, profile] : types_)
+      if (!has_role(type) && !sounds_positive(type) && share_answering({type}, request_role) >= 0.8 &&
+          (sounds_negative(type) || (profile.put_fields.empty() && !occurs_without_faults({type}))))
+        found.push_back({type});
+    return found;
+  }
+
+  void add_refusals(role part, std::vector<pattern> refusals) {
+    if (is_open(part) && !refusals.empty())
+      result_.patterns[part] = std::move(refusals);
+  }
+
+  // ---- votes: what a winner has received from the peers that it asked
+
+  std::vector<raft_message> replies_to_winners() const {
+    std::vector<raft_message> found;
+    for_each_run([&](const raft_run& run) {
+      for (const auto& [key, campaign] : run.candidacies) {
+        if (!campaign.request || (!campaign.first_append && result_.has(role::append)))
+          continue;
+        const auto end = campaign.first_append ? campaign.first_append->sent : campaign.request->sent + 100ms;
+        std::set<std::pair<replica_id, std::string_view>> seen;
+        for (const auto& item : run.sent_between(campaign.request->sent, end))
+          if (item.to == campaign.replica && item.arrival <= end && item.part == role::other)
+            if (const auto* request = run.last_request_before(item);
+                request && request->part == role::vote_request &&
+                seen.emplace(item.from, item.body->type).second)
+              found.push_back(item);
+      }
+    });
+    return found;
+  }
+
+  /// Whether the pattern leaves no field in which a refusal could hide.
+  bool is_plain(const pattern& vote, const message& example) const {
+    const auto is_explained = [&](const field& item) {
+      const auto value = vote.where.contains(item.name) ? vote.where.at(item.name) : "";
+      return is_envelope(item.name) || item.name == vote.term ||
+             flag_value(example, item.name) == "(sender)" || value == "(receiver)" ||
+             (!value.empty() && !item.number) || sounds_like_log(item.name) ||
+             name_has(item.name, {"mid", "uuid", "seq", "time"});
+    };
+    return !verdict_flag(vote).empty() || announces_consent(vote.type) ||
+           std::ranges::all_of(example.body->fields, is_explained);
+  }
+
+  /// Adds the fields that usually name the candidate, because a refusal may differ only in them.
+  void require_candidate(pattern& vote, const std::vector<raft_message>& examples) const {
+    auto names = types_.at(vote.type).counters;
+    std::erase_if(names, [](const auto& name) { return !name_has(name, {"for", "cand", "choice"}); });
+    if (verdict_flag(vote).empty())
+      names.emplace_back("leader");
+    for (const auto& name : names) {
+      share names_candidate;
+      for (const auto& item : examples)
+        names_candidate.add(pattern{vote.type, {{name, "(receiver)"}}}.matches(item));
+      if (names_candidate.value() >= 0.6 && name != vote.term)
+        vote.where[name] = "(receiver)";
+    }
+  }
+
+  static bool sounds_like_refusal(const pattern& reply) {
+    return sounds_negative(reply.type) || std::ranges::any_of(reply.where, [](const auto& flag) {
+             return sounds_positive(flag.first) ? sounds_negative(flag.second) || flag.second == "0"
+                                                : sounds_negative(flag.first) && flag.second == "true";
+           });
+  }
+
+  void find_votes() {
+    const auto examples = replies_to_winners();
+    auto vote = usual_reply(examples);
+    if (!vote || sounds_like_refusal(*vote))
+      return;
+    const auto& example =
+        *std::ranges::find_if(examples, [&](const auto& item) { return vote->matches(item); });
+    find_reply_term(*vote);
+    require_candidate(*vote, examples);
+    add(role::vote, *vote);
+    const bool also_answers_appends = share_answering(*vote, role::append) > 0.7;
+    if (also_answers_appends || !is_plain(*vote, example))
+      result_.patterns.erase(role::vote);
+    else
+      add_refusals(role::vote_refusal, refusals_for(*vote, role::vote_request));
+  }
+
+  // ---- acknowledgements: what reaches a leader before a put succeeds
+
+  void find_acks() {
+    std::set<std::string> replies;
+    for (const auto& [type, profile] : types_) {
+      share follows_append;
+      if (!has_role(type) && !profile.fans_out() && !is_client_type(type))
+        for_each_reply({type}, [&](const message&, const raft_message* request) {
+          follows_append.add(request && request->part == role::append);
+        });
+      if (follows_append.value() >= 0.8)
+        replies.insert(type);
+    }
+    auto ack =
+        usual_reply(before_each_ok([&](const auto& item) { return replies.contains(item.body->type); }));
+    if (!ack || sounds_like_refusal(*ack))
+      return;
+    if (sounds_positive(verdict_flag(*ack))) // the other flags may only tell heartbeats from entries
+      std::erase_if(ack->where, [](const auto& flag) {
+        return flag.second == "(absent)" || (!sounds_positive(flag.first) && !sounds_negative(flag.first));
+      });
+    find_reply_term(*ack);
+    add(role::append_ack, *ack);
+    add_refusals(role::append_refusal, refusals_for(*ack, role::append));
+  }
+
+  static bool is_client_type(std::string_view type) {
+    return type == "get" || type == "put" || type == "read" || type == "write" || type == "cas";
+  }
+
+  const std::vector<const transcript*>& runs_;
+  protocol result_;
+  std::map<std::string, type_profile> types_;
+};
+
+} // namespace
+
+bool sounds_positive(std::string_view name) {
+  return !sounds_negative(name) && !name_has(name, {"token"}) &&
+         name_has(name, {"grant", "succ", "accept", "ok", "yes", "approv", "agree"});
+}
+
+bool announces_consent(std::string_view type) { return sounds_positive(type) && !type.ends_with("_ok"); }
+
+protocol recognize(const std::vector<const transcript*>& runs, protocol given) {
+  return runs.empty() ? given : recognizer(runs, std::move(given)).run();
+}
+
+} // namespace troupe::diagnosis
