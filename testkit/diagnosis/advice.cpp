@@ -222,12 +222,15 @@ check_result check_slow_repair(const raft_run& run) {
   const auto& first = *worst.steps.front();
   const auto [leader, follower] =
       first.part == role::append ? std::pair(first.from, first.to) : std::pair(first.to, first.from);
+  const auto progress = worst.entries == 0
+                            ? ""
+                            : fmt::format(", and got {} in {}", count_of(worst.entries, "missed put"),
+                                          count_of(worst.steps.size() - worst.refusals, "append"));
   finding found{rule::slow_repair,
                 leader,
-                fmt::format("{} spent {} on the log of {}, which refused {}, and was sent {} in {}.",
-                            to_string(leader), format_span(worst.length()), to_string(follower),
-                            count_of(worst.refusals, "append"), count_of(worst.entries, "missed put"),
-                            count_of(worst.steps.size() - worst.refusals, "step")),
+                fmt::format("{} spent {} on the log of {}, which refused {}{}.", to_string(leader),
+                            format_span(worst.length()), to_string(follower),
+                            count_of(worst.refusals, "append"), progress),
                 {},
                 "",
                 repairs.size()};

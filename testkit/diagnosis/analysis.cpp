@@ -78,18 +78,22 @@ class failure_link {
     const auto* leader = run_.leadership_of(answer_->from, answer_->sent);
     if (!missed || !leader || run_.observed.puts[*missed]->value == get.value)
       return;
-    if (has_successor_without(*missed, leader->term))
+    if (was_elected_without(*missed, *leader))
       lost_ = missed;
   }
 
-  /// Whether a rival or a successor of the leader that acknowledged the put was elected without it.
-  bool has_successor_without(put_index put, std::int64_t last_term) const {
+  /// Whether the reader was elected without the put, or has taken entries from a later leader that lacked it.
+  bool was_elected_without(put_index put, const candidacy& reader) const {
     const auto& ok = *run_.observed.puts[put]->ok();
     const auto* writer = run_.leadership_of(ok.from, ok.sent);
-    return writer && std::ranges::any_of(run_.candidacies, [&](const auto& item) {
-             const auto& other = item.second;
-             return &other != writer && other.leads_from() != never && other.term >= writer->term &&
-                    other.term <= last_term && !run_.may_have(other.replica, put, other.first_message().sent);
+    if (!writer || writer == &reader || writer->term > reader.term)
+      return false;
+    const auto elected = reader.first_message().sent;
+    return !run_.may_have(reader.replica, put, elected) ||
+           std::ranges::any_of(run_.possessions[reader.replica.value], [&](const possession& held) {
+             const auto& append = *held.appends.back();
+             return append.term > writer->term && held.proof->sent < elected &&
+                    !run_.may_have(append.from, put, append.sent);
            });
   }
 

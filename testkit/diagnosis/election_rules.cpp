@@ -163,7 +163,9 @@ std::optional<advantage> find_advantage(const raft_run& run, const raft_message&
   const auto may_replace = [&](const raft_message* item) {
     return item->from != append.from
                ? item->part == role::append || (item->part == role::other && !item->body->puts.empty())
-               : item->part == role::append && run.term_of(*item) != term;
+               : item->part == role::append &&
+                     (run.term_of(*item) != term ||
+                      (item->serial < append.serial && item->arrival > append.arrival));
   };
   const auto put = std::ranges::max(append.body->puts, {},
                                     [&](put_index each) { return run.first_appends[each]->serial; });
@@ -195,8 +197,8 @@ breach vote_for_stale_log(const raft_run& run, const vote& cast, const advantage
       put.key};
   if (append.from != voter)
     found.evidence.push_back(arrival(append, fmt::format("gets {} from {}", value, to_string(append.from))));
-  found.evidence.push_back(
-      sending(*ahead.held->proof, append.from == voter ? "replicates " + value : "accepts it"));
+  found.evidence.push_back(append.from == voter ? sending(append, "replicates " + value)
+                                                : decision(*ahead.held->proof, "accepts it"));
   found.evidence.push_back(arrival(*cast.request, "is asked by " + to_string(candidate)));
   found.evidence.push_back(decision(*cast.grant, "votes for it"));
   return {std::move(found), [=, &run](put_index lost) {
@@ -235,8 +237,8 @@ breach stale_term_accepted(const raft_run& run, const raft_message& append, cons
                            const term_claim& claim) {
   return {{rule::stale_term_accepted,
            ack.from,
-           fmt::format("{} was in term {}, and accepted an append of term {} from {}.", to_string(ack.from),
-                       claim.term, *append.term, to_string(append.from)),
+           fmt::format("{} had taken part in term {}, and then accepted an append of term {} from {}.",
+                       to_string(ack.from), claim.term, *append.term, to_string(append.from)),
            {sending(*claim.proof, fmt::format("takes part in term {}", claim.term)),
             arrival(append, fmt::format("gets an append of term {}", *append.term)),
             decision(ack, "accepts it")}},

@@ -22,7 +22,8 @@ constexpr auto rules = std::to_array<rule_description>({
      "its term rises.",
      "a replica that has voted is asked by another candidate of that term"},
     {rule::vote_for_stale_log, "vote-for-stale-log", "5.4.1",
-     "A replica keeps the entries that it has accepted, committed or not, and refuses a candidate whose log "
+     "A replica stores and keeps the entries that it has accepted, committed or not, and refuses a candidate "
+     "whose log "
      "is behind its own. It compares the terms of the last entries first, and then the lengths.",
      "a candidate asks a replica whose log is provably ahead"},
     {rule::stale_term_accepted, "stale-term-accepted", "5.1",
@@ -66,7 +67,8 @@ constexpr auto rules = std::to_array<rule_description>({
      ""},
     {rule::needless_messages, "needless-messages", "5.3",
      "Send a heartbeat only to a follower that has had no append for a while, repeat entries only after a "
-     "timeout, and put all waiting entries into one append.",
+     "timeout, and put all waiting entries into one append. Longer intervals save the most, above all for "
+     "peers that do not reply.",
      ""},
 });
 

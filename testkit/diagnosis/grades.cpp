@@ -122,6 +122,26 @@ std::string explain_duplicates(const raft_run& run) {
   return largest_of(senders) + '.';
 }
 
+/// A sentence after a space; empty if the appends show no puts.
+std::string explain_put_latency(const raft_run& run) {
+  std::vector<duration> waits;
+  share repeated;
+  for (put_index put = 0; put < run.observed.puts.size(); ++put) {
+    const auto& request = *run.observed.puts[put];
+    const auto* first = run.first_appends[put];
+    if (!first || !request.ok() || first->sent < request.attempts.back().request.sent)
+      continue;
+    waits.push_back(first->sent - request.attempts.back().request.sent);
+    repeated.add(std::ranges::any_of(
+        run.sent_between(first->sent + 5ms, request.ok()->sent - 1ns),
+        [&](const auto& item) { return item.part == role::append && item.body->carries(put); }));
+  }
+  return waits.empty() ? ""
+                       : fmt::format(" The median put waited {} for its first append, and {} of {} were "
+                                     "answered only after a later one.",
+                                     format_span(percentile(waits, 50)), repeated.hits, repeated.total);
+}
+
 std::string explain_latency(const raft_run& run) {
   std::map<std::string_view, std::vector<duration>> times;
   for (const auto& request : run.observed.operations)
@@ -135,14 +155,7 @@ std::string explain_latency(const raft_run& run) {
   for (const auto& [kind, list] : times)
     text += fmt::format("{}{} for {}", text.empty() ? "The median is " : ", ",
                         format_span(percentile(list, 50)), count_of(list.size(), kind));
-  std::vector<duration> waits;
-  for (put_index put = 0; put < run.observed.puts.size(); ++put)
-    if (const auto sent = run.observed.puts[put]->attempts.back().request.sent;
-        run.first_appends[put] && run.first_appends[put]->sent >= sent)
-      waits.push_back(run.first_appends[put]->sent - sent);
-  return waits.empty() ? text + '.'
-                       : fmt::format("{}. The median put waited {} for its first append.", text,
-                                     format_span(percentile(waits, 50)));
+  return text + '.' + explain_put_latency(run);
 }
 
 std::string explain_missing_gets(const raft_run& run) {

@@ -126,6 +126,17 @@ const possession* inherited(const raft_run& run, const candidacy& leader, put_in
              : nullptr;
 }
 
+/// Whether the writer's commit index has reached the reader, which then has another reason to miss the put.
+bool was_told_of_commit(const raft_run& run, const stale_answer& stale) {
+  const auto& ok = *run.observed.puts[stale.missed]->ok();
+  return stale.reader.replica == ok.from ||
+         std::ranges::any_of(
+             run.arrived_between(stale.reader.replica, ok.sent, stale.reader.first_message().sent),
+             [&](const auto* item) {
+               return item->part == role::append && item->from == ok.from && item->serial > ok.serial;
+             });
+}
+
 /// Counts the gets whose first attempt passes the test.
 std::size_t count_gets(const raft_run& run, const std::function<bool(const message&)>& test) {
   return static_cast<std::size_t>(std::ranges::count_if(run.observed.operations, [&](const operation& item) {
@@ -276,7 +287,8 @@ check_result check_read_before_commit(const raft_run& run) {
   for (const auto& stale : stale_answers(run)) {
     const auto* held =
         stale.writer.term < stale.reader.term ? inherited(run, stale.reader, stale.missed) : nullptr;
-    if (!held || may_have_committed(run, stale.reader, stale.get.ok()->sent))
+    if (!held || was_told_of_commit(run, stale) ||
+        may_have_committed(run, stale.reader, stale.get.ok()->sent))
       continue;
     auto found =
         describe_stale(run, rule::read_before_commit, stale,

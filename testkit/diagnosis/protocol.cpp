@@ -62,7 +62,7 @@ bool has_no_entries(const message_body& body, const std::string& entries) {
   if (!body.puts.empty())
     return false;
   if (const auto* list = body.find(entries))
-    return list->is_empty;
+    return list->is_empty && !list->text.empty(); // an empty value may be a no-op's
   return body.undecoded_bytes <= max_plain_bytes && std::ranges::none_of(body.fields, [](const field& item) {
            return (item.is_list && !item.is_empty) || item.name.find('.') != std::string::npos;
          });

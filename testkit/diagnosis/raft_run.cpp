@@ -155,13 +155,29 @@ void raft_run::add_vote(const raft_message& grant) {
   claim_term(grant, grant.term.value_or(*requests.back()->term));
 }
 
+/// Whether a replica that answers at once, and says when it refuses, has had no reason to ignore any of the
+/// appends around this acknowledgement. Then it does not matter that one of them was a heartbeat.
+bool raft_run::accepts_whole_burst(const raft_message& ack) const {
+  const auto window = reply_window();
+  return known.has(role::append_refusal) && reply_delay_ < 20ms &&
+         std::ranges::all_of(
+             arrived_between(ack.from, ack.sent - window, ack.sent),
+             [&](const auto* item) { return item->from == ack.to && item->part == role::append; }) &&
+         std::ranges::all_of(sent_between(ack.sent - window, ack.sent + window), [&](const auto& item) {
+           return item.from != ack.from || item.part == role::append_ack;
+         });
+}
+
 void raft_run::add_ack(const raft_message& ack) {
   auto appends = requests_of(ack, reply_window());
   if (!have_one_term(appends) || (ack.term && appends.front()->term && ack.term != appends.front()->term))
     return;
   if (const auto term = appends.front()->term)
     claim_term(ack, *term);
-  if (std::ranges::none_of(appends, [](const auto* item) { return item->body->puts.empty(); }))
+  const auto shows_nothing = [](const auto* item) { return item->body->puts.empty(); };
+  if (std::ranges::all_of(appends, shows_nothing))
+    return;
+  if (std::erase_if(appends, shows_nothing) == 0 || accepts_whole_burst(ack))
     possessions[ack.from.value].push_back({&ack, std::move(appends)});
 }
 

@@ -101,6 +101,7 @@ class raft_run {
   void measure_replies();
   void add_request(const raft_message& request);
   void add_vote(const raft_message& grant);
+  bool accepts_whole_burst(const raft_message& ack) const;
   void add_ack(const raft_message& ack);
   void claim_term(const raft_message& proof, std::int64_t term);
   void count_votes();

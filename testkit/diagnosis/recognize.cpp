@@ -527,12 +527,13 @@ class recognizer {
 
   /// Whether the pattern leaves no field in which a refusal could hide.
   bool is_plain(const pattern& vote, const message& example) const {
+    const auto& request = result_.patterns.at(role::vote_request).front();
     const auto is_explained = [&](const field& item) {
       const auto value = vote.where.contains(item.name) ? vote.where.at(item.name) : "";
       return is_envelope(item.name) || item.name == vote.term ||
              flag_value(example, item.name) == "(sender)" || value == "(receiver)" ||
-             (!value.empty() && !item.number) || sounds_like_log(item.name) ||
-             name_has(item.name, {"mid", "uuid", "seq", "time"});
+             (!value.empty() && (!item.number || request.where.contains(item.name))) ||
+             sounds_like_log(item.name) || name_has(item.name, {"mid", "uuid", "seq", "time"});
     };
     return !verdict_flag(vote).empty() || announces_consent(vote.type) ||
            std::ranges::all_of(example.body->fields, is_explained);

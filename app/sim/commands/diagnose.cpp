@@ -259,6 +259,10 @@ class diagnoser {
     return static_cast<std::size_t>(std::distance(results_.begin(), results_.find(run.position)));
   }
 
+  std::string stem_of(const example& run) const {
+    return fmt::format("{}-{}", experiments_[run.position].name, report_.seed);
+  }
+
   trace::header header_of(const example& run) const {
     return header_for(run.outcome->result.plan, run.outcome->recording.start(),
                       report_.runs[row_of(run)].replay);
@@ -282,9 +286,8 @@ class diagnoser {
       return true;
     });
     for (const auto& [kind, run] : unexplained_)
-      report_.runs[row_of(run)].failure_details = report_failure(
-          *run.outcome, header_of(run), fmt::format("{}-{}", experiments_[run.position].name, report_.seed),
-          options_, std::nullopt);
+      report_.runs[row_of(run)].failure_details =
+          report_failure(*run.outcome, header_of(run), stem_of(run), options_, std::nullopt);
     if (options_.protocol_argument.empty() && !results_.empty())
       report_.protocol_file = save_protocol(report_.protocol);
   }
@@ -294,7 +297,7 @@ class diagnoser {
     const auto& run = findings_.at(found.broken);
     if (!stop_requested(settings_.stop_fd))
       code = find_executed_lines(*run.outcome, settings_for(experiments_[run.position]), found);
-    const auto stem = fmt::format("{}-{}", describe(found.broken).name, report_.seed);
+    const auto stem = fmt::format("{}-in-{}", describe(found.broken).name, stem_of(run));
     std::tie(item.page, item.files) = write_finding_files(*run.outcome, header_of(run), stem, item.example);
   }
 

@@ -199,7 +199,10 @@ std::string process_session::shrink_first_failure() {
   if (shrinkable_.empty())
     return failures_ == 0 ? "No run failed, so there is nothing to shrink.\n"
                           : "\nNo failed run can be replayed, so there is nothing to shrink.\n";
-  const auto& [result, original] = shrinkable_.begin()->second;
+  const auto is_missed_rate = [](const auto& item) {
+    return item.second.second.failure.kind == course::failure_kind::failed_check;
+  };
+  const auto& [result, original] = std::ranges::min_element(shrinkable_, {}, is_missed_rate)->second;
   const auto& plan = result.plan;
   const auto path = (failure_directory() / (stem_of(plan) + "-small.json")).string();
   console_.line(

@@ -30,7 +30,8 @@ class process_session {
   std::string reports() const;
   /// Writes the files of --trace, --html and --history. Throws usage_error.
   void write_requested_files() const;
-  /// Shrinks the first failed run on virtual time, shows the progress, and returns the report.
+  /// Shrinks the first failed run on virtual time, shows the progress, and returns the report. Prefers one
+  /// that has not just missed a rate.
   std::string shrink_first_failure();
 
  private:

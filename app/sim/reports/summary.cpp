@@ -33,8 +33,10 @@ std::string describe(const course::unanswered_request& request) {
       fmt::format("{} {} of key {} to {} at {:.3f} s was never answered", request.is_put ? "put" : "get",
                   request.mid, request.key, to_string(request.replica), in_seconds(request.sent));
   if (request.killed_after)
-    text += fmt::format("; {} was killed {} later", to_string(request.replica),
-                        diagnosis::format_span(*request.killed_after));
+    text += fmt::format("; {} was killed {}", to_string(request.replica),
+                        *request.killed_after < kill_race_window
+                            ? "at that moment"
+                            : diagnosis::format_span(*request.killed_after) + " later");
   return text;
 }
 

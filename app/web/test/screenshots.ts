@@ -28,7 +28,7 @@ const violation = await openPage(browser, withWrongEntry(killed).url, size, "dar
 await press(violation.page, "2");
 await violation.page.screenshot({ path: join(folder, "violation.png") });
 
-const flaky = pageOfFailure("docs/examples/flaky/replica.py", "--replica ./replica.py advanced-1 --seed 9 --shrink");
+const flaky = pageOfFailure("docs/examples/flaky/replica.py", "diagnose --replica ./replica.py --seed 1 --only conflicting-follower");
 await (await openPage(browser, flaky, size)).page.screenshot({ path: join(folder, "flaky.png") });
 
 // Run a cluster for 90 seconds, during which the leader is killed and restarted.
