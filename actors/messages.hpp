@@ -139,7 +139,7 @@ struct commit_credit {
   TROUPE_FIELDS("commit_credit");
 };
 
-/// The response is `storage_stats`.
+/// Asks for the state of the log store. The response is `storage_stats`.
 struct storage_stats_request {
   TROUPE_FIELDS("storage_stats_request");
 };
@@ -188,8 +188,8 @@ struct retry_sync {
   TROUPE_FIELDS("retry_sync");
 };
 
-/// The response is `disk_space`. It is sent at once, also while the disk is full. After the first request,
-/// the log store also sends one whenever a snapshot has become durable.
+/// Asks how much room is left. The response is `disk_space`. It is sent at once, also while the disk is full.
+/// After the first request, the log store also sends one whenever a snapshot has become durable.
 struct disk_space_request {
   bool keeps_catch_up_room = false; ///< until the next request; see `disk_log::keep_catch_up_room`
   TROUPE_FIELDS("disk_space_request");

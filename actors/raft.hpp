@@ -22,7 +22,8 @@ struct raft_setup {
   raft::stored_state recovered;
   /// Optional hook, called after each step and before its effects are applied.
   step_observer after_step = nullptr;
-  /// Each message to a router on another thread costs a wakeup, so requests and outcomes are batched.
+  /// If set, requests and outcomes are batched, because each message to a router on another thread costs a
+  /// wakeup.
   bool router_on_other_thread = false;
   std::size_t commit_window_bytes = commit_queue::default_window_bytes;
 };

@@ -8,7 +8,8 @@
 
 namespace troupe::encoding {
 
-/// Only for a struct that ends its payload, frame or file: other data would be mistaken for a tag.
+/// A field that was added to a frozen encoding. Only for a struct that ends its payload, frame or file: other
+/// data would be mistaken for a tag.
 /// @tparam Tag  counts up from 1 within the struct, and is never reused
 template <std::uint8_t Tag, class T>
 struct added {

@@ -37,7 +37,7 @@ class command {
   std::size_t size() const { return size_; }
   bool empty() const { return size() == 0; }
 
-  /// Valid as long as this command or a copy of it exists.
+  /// The arguments, beginning with the command's name. Valid as long as this command or a copy of it exists.
   std::span<const std::string_view> args() const {
     return {reinterpret_cast<const std::string_view*>(cells_.get()), size_};
   }

@@ -8,8 +8,8 @@
 
 namespace troupe {
 
-/// The standard specifies the output of mt19937_64 but not of the distributions, so those are implemented
-/// here.
+/// Draws random values from a seed. The standard specifies the output of mt19937_64 but not of the
+/// distributions, so those are implemented here.
 class random_source {
  public:
   /// Streams with the same seed are independent, so draws by one component do not affect another.

@@ -14,7 +14,7 @@ raft::entry_data encode_request(const client_request& request);
 /// Returns nullopt unless `data` is exactly one request with a command that is not empty.
 std::optional<client_request> decode_request(const raft::entry_data& data);
 
-/// Also returns nullopt for Raft's own entries.
+/// Decodes the request in an entry. Returns nullopt for invalid data, and for Raft's own entries.
 std::optional<client_request> decode_request(const raft::entry& entry);
 
 } // namespace troupe

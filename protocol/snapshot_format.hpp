@@ -41,13 +41,13 @@ class snapshot_parser {
   bool accept(std::string_view literal);
   /// Fails with the given message if the number exceeds `max`.
   std::uint64_t number(std::uint64_t max = UINT64_MAX, const char* message = "number too large");
-  /// Valid until the next `feed`.
+  /// Reads a string. The result is valid until the next `feed`.
   std::string_view text();
   /// For a string that should not be buffered whole: the caller reads its length with `number`, and then
   /// calls this until it has all bytes. Returns the available bytes, at least one. Precondition: max_bytes >
   /// 0.
   std::string_view text_part(std::uint64_t max_bytes);
-  /// Only the first error is kept.
+  /// Stops the parser with this error, unless it has already stopped.
   void fail(const char* message) {
     if (!stopped())
       error_ = message;

@@ -12,7 +12,7 @@
 namespace troupe {
 
 struct state_checksum {
-  std::uint32_t version = 0; ///< command version; versions may serialize the same state differently
+  std::uint32_t version = 0; ///< cluster version; versions may serialize the same state differently
   log_index index;           ///< the applied index; 0: no checksum yet
   std::uint64_t value = 0;   ///< equal for equal states
   TROUPE_CODED_FIELDS("state_checksum", 10, version, index, value);

@@ -50,8 +50,9 @@ struct apply_context {
   const request_id& request;
 };
 
-/// Implementations must be deterministic. State and replies may depend only on the commands and their
-/// apply_context, not on clocks, randomness, addresses or the iteration order of unordered containers.
+/// Executes the commands of clients. Implementations must be deterministic. State and replies may depend only
+/// on the commands and their apply_context, not on clocks, randomness, addresses or the iteration order of
+/// unordered containers.
 class state_machine : public snapshottable {
  public:
   /// Whether the command is read-only in every state, and so can bypass the log.

@@ -7,6 +7,7 @@
 # `parts` selects what the first two include besides the replica and the simulator: `server`, `tests`, or both (default).
 # `jobs` is the number of parallel jobs: TROUPE_JOBS, or else one per core, as far as the memory allows.
 # If CI is set, warnings are errors.
+# shellcheck shell=sh
 
 base_packages="g++ cmake ninja-build libcaf-dev rapidjson-dev libcli11-dev libfmt-dev libxxhash-dev libboost-dev \
 libisal-dev libzstd-dev zlib1g-dev"
@@ -101,7 +102,7 @@ ensure_packages() {
 install_node_clients() (
   command -v node >/dev/null 2>&1 || ensure_packages nodejs
   command -v npm >/dev/null 2>&1 || ensure_packages npm
-  cd "$root/server/test/clients"
+  cd "$root/server/test/clients" || exit
   cmp -s package-lock.json node_modules/.troupe-lock || {
     npm ci --ignore-scripts --no-audit --no-fund --loglevel=error
     cp package-lock.json node_modules/.troupe-lock
@@ -124,7 +125,7 @@ keep_or_enable() {
 
 build() {
   command -v cmake >/dev/null 2>&1 || {
-    echo "Troupe needs CMake 3.22 or later. Its dependencies, by their Debian names:" $(required_packages) >&2
+    echo "Troupe needs CMake 3.22 or later. Its dependencies, by their Debian names: $(required_packages | xargs)" >&2
     return 1
   }
   preset=$1

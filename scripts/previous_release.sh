@@ -4,7 +4,7 @@
 old_release=0.4.0
 old_commit=31695d28ea178ee931914a3a452b0fecf100ffa9
 old_cluster_version=4
-new_cluster_version=$(sed -n 's/.* latest_command_version = \([0-9]*\);$/\1/p' "$root/server/store/dispatch/command_info.hpp")
+new_cluster_version=$(sed -n 's/.* latest_cluster_version = \([0-9]*\);$/\1/p' "$root/server/cluster/versions.hpp")
 : "${new_cluster_version:?cannot be read from the sources}"
 
 # extract_old_release DIRECTORY [PATH...]: fetches its commit first if this clone lacks it.

@@ -36,11 +36,11 @@ troupe_test_sources(test_units actors PRECOMPILE caf actors/disk/*.cpp actors/ru
 
 # The checkers, traces, and in-process clusters on virtual time.
 troupe_test(test_testkit
-  LIBRARIES troupe_sim_program troupe_scenarios troupe_trace_check troupe_trace_export troupe_transactions troupe_web
+  LIBRARIES troupe_sim_program troupe_drills troupe_trace_check troupe_trace_export troupe_transactions troupe_web
             troupe_test_property troupe_rapidjson ZLIB::ZLIB)
 troupe_test_sources(test_testkit checkers testkit/check/*.cpp app/trace/*_test.cpp)
 troupe_test_sources(test_testkit cluster PRECOMPILE caf
-  actors/trace/*.cpp ../app/replica/tracing.cpp app/trace/*.cpp testkit/cluster/*.cpp testkit/cluster/scenarios/*.cpp
+  actors/trace/*.cpp ../app/replica/tracing.cpp app/trace/*.cpp testkit/cluster/*.cpp testkit/cluster/drills/*.cpp
   fuzz/*_fuzz.cpp)
 
 # End-to-end tests of the programs.
@@ -76,12 +76,12 @@ foreach(example bank lost_leader own_actor_system split)
   add_test(NAME "example ${example}" COMMAND example_${example})
 endforeach()
 
-# One test per scenario file.
-file(GLOB scenarios CONFIGURE_DEPENDS scenario/*.txt)
-foreach(scenario ${scenarios})
-  get_filename_component(name ${scenario} NAME_WE)
-  add_test(NAME "scenario: ${name}" COMMAND troupe-sim scenario ${scenario})
-  set_tests_properties("scenario: ${name}" PROPERTIES TIMEOUT 60)
+# One test per drill file.
+file(GLOB drills CONFIGURE_DEPENDS drills/*.txt)
+foreach(drill ${drills})
+  get_filename_component(name ${drill} NAME_WE)
+  add_test(NAME "drill: ${name}" COMMAND troupe-sim drill ${drill})
+  set_tests_properties("drill: ${name}" PROPERTIES TIMEOUT 60)
 endforeach()
 
 # The overhead of tracing; scripts/bench runs it. The server's benchmarks are in server/test/bench.

@@ -38,8 +38,9 @@ struct batch {
   std::vector<raft::snapshot_part> received_parts;
 };
 
-/// Has three sides, each of which may run on its own thread: `apply` and `take_batch` track the logical log,
-/// `write_batch` and `remove_compacted_segment` do its file I/O, and `stage_snapshot` writes local snapshots.
+/// The log of one replica. It has three sides, each of which may run on its own thread: `apply` and
+/// `take_batch` track the logical log, `write_batch` and `remove_compacted_segment` do its file I/O, and
+/// `stage_snapshot` writes local snapshots.
 class disk_log {
  public:
   /// Opens or creates the log. Truncates a torn tail and removes obsolete files. An existing log
@@ -63,11 +64,12 @@ class disk_log {
 
   // ---- file I/O
 
-  /// The batch is durable on return. The result has data if the batch completes a received snapshot.
+  /// Writes and syncs a batch. The result has data if the batch completes a received snapshot.
   /// @throws disk_full, after which the next call must pass the same batch; any other disk_error, after which
   ///   all further writes fail
   raft::staged_snapshot write_batch(const batch& pending);
-  /// Segments are removed one at a time, because hundreds at once would delay the next batch.
+  /// Whether the oldest segment can be removed now. Segments are removed one at a time, because hundreds at
+  /// once would delay the next batch.
   bool has_compacted_segment() const {
     return !failed_ && !is_removal_postponed_ && segments_.size() > 1 &&
            segments_.front().last_entry <= keep_after_;
@@ -89,7 +91,7 @@ class disk_log {
 
   // ---- space
 
-  /// May be called on any thread, like the next one.
+  /// The room that is left for the log. This function and `keep_catch_up_room` may be called on any thread.
   actors::storage_space space() const;
   /// While this is set, entries stall two segments before the disk is full, until a snapshot waits behind
   /// them. That leaves room for the entries that were in flight, and for a small snapshot that replaces the

@@ -32,7 +32,7 @@ class file {
   virtual ~file() = default;
   /// Returns fewer bytes only at the end of the file.
   virtual std::string read(std::uint64_t offset, std::size_t bytes) const = 0;
-  /// These two need a file from `file_system::open_new`.
+  /// `write` and `sync` need a file from `file_system::open_new`.
   virtual void write(std::uint64_t offset, std::string_view bytes) = 0;
   virtual void sync() = 0;
 };
@@ -47,7 +47,7 @@ class file_system {
   virtual std::vector<std::string> list() = 0;
   virtual std::string read(const std::string& name) = 0;
 
-  /// Unlike the other operations, these three may be called on any thread.
+  /// Opens an existing file. `open`, `open_new` and `discard` may be called on any thread.
   virtual std::unique_ptr<file> open(const std::string& name) = 0;
   /// Creates or replaces an empty file.
   virtual std::unique_ptr<file> open_new(const std::string& name) = 0;
@@ -56,7 +56,7 @@ class file_system {
 
   /// Creates or replaces a file of `reserved_bytes` zeros, preallocated if the file system supports it.
   virtual void create(const std::string& name, std::size_t reserved_bytes) = 0;
-  /// The file must exist.
+  /// Writes `bytes` at `offset`. The file must exist.
   virtual void write(const std::string& name, std::size_t offset, std::string_view bytes) = 0;
   virtual void truncate(const std::string& name, std::size_t bytes) = 0;
   /// Makes the file's contents durable. Its name is durable only after sync_directory().

@@ -26,9 +26,9 @@ class log_history {
   /// For a directory that retains no files.
   explicit log_history(std::unique_ptr<file_system> files);
 
-  /// In log order.
+  /// The parts of the log that can be restored, in log order.
   const std::vector<span>& spans() const { return spans_; }
-  /// Later entries may be uncommitted.
+  /// The highest index that is known to be committed. Later entries may be uncommitted.
   log_index commit() const { return commit_; }
   /// The newest intact snapshot that precedes the entry; null if the replay has to begin with entry 1.
   /// Precondition: `range` contains the entry.

@@ -14,7 +14,7 @@
 
 namespace troupe::disk {
 
-/// Incremented whenever an older reader could misinterpret the files.
+/// The version of the on-disk format. Incremented whenever an older reader could misinterpret the files.
 inline constexpr std::uint32_t format_version = 12;
 
 /// CRC32C, as in iSCSI and ext4. Pass the checksum of the preceding bytes as `previous` to extend it.

@@ -118,8 +118,8 @@ class codec {
   /// A message to `no_replica` is a broadcast. The caller must bound its size; see `wire_bytes`.
   void encode(const peer_message& message, replica_id to, replica_id leader, std::string& out) const;
 
-  /// A redirect carries its own leader hint. A reply that is oversized or not UTF-8 is sent without its
-  /// value or reason.
+  /// Encodes a reply to a client. A redirect carries its own leader hint. A reply that is oversized or not
+  /// UTF-8 is sent without its value or reason.
   void encode(const client_reply& reply, replica_id leader, std::string& out) const;
 
   void encode_hello(replica_id leader, std::string& out) const;

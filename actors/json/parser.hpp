@@ -20,7 +20,7 @@ class codec::parser {
 
  private:
   static constexpr std::size_t pool_bytes = std::size_t{16} << 10;
-  /// Well above any transport limit and well below RapidJSON's 32-bit size limit.
+  /// The longest input: well above any transport limit, and well below RapidJSON's 32-bit size limit.
   static constexpr std::size_t max_bytes = std::size_t{16} << 20;
 
   std::vector<char> text_;

@@ -34,7 +34,8 @@ class json_writer {
   void real(double value);
   void boolean(bool value);
   void null();
-  /// Does not validate UTF-8. The output has `json_bytes` bytes. Precondition: less than 4 GiB.
+  /// Writes a JSON string. Does not validate UTF-8. The output has `json_bytes` bytes. Precondition: less
+  /// than 4 GiB.
   void string(std::string_view text);
   void key(std::string_view name) { string(name); }
 

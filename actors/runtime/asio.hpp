@@ -1,5 +1,6 @@
 #pragma once
-// Boost.Asio throws boost::system::system_error, which does not derive from std::system_error.
+// Includes Boost.Asio. Boost.Asio throws boost::system::system_error, which does not derive from
+// std::system_error.
 
 namespace boost::asio {}
 

@@ -19,8 +19,8 @@ class deadline_timers {
     armed_.push_back(deadline);
     return true;
   }
-  /// Timers can fire out of order if the process was paused while arming one, so this erases by value. A
-  /// stale element would prevent timers for all later deadlines.
+  /// Forgets the timer for `deadline`. Timers can fire out of order if the process was paused while arming
+  /// one, so this erases by value. A stale element would prevent timers for all later deadlines.
   void on_fired(instant deadline) { std::erase(armed_, deadline); }
 
  private:

@@ -41,7 +41,7 @@ class event_loop {
   void run_while(const std::function<bool()>& condition);
   /// Ends the current sleep. Thread-safe.
   void wake();
-  /// Thread-safe. Call at most once.
+  /// Makes `run` return. Thread-safe. Call at most once.
   void stop();
 
  private:
@@ -54,7 +54,8 @@ class event_loop {
   std::size_t max_events_;
   std::function<instant()> before_sleep_;
   asio::io_context io_{1};
-  /// An eventfd. `asio::post` would wake the loop while it holds a mutex that the loop needs first.
+  /// The eventfd that wakes the loop. `asio::post` would do that while it holds a mutex that the loop needs
+  /// first.
   asio::posix::stream_descriptor wake_ups_;
   std::uint64_t wake_up_count_ = 0; ///< only a buffer
   std::atomic<bool> stopped_{false};

@@ -8,12 +8,13 @@
 
 namespace troupe::actors {
 
-/// `network` faces clients. In a course replica it also faces peers, and there is no `peer_network`.
+/// The actors of a node. `network` faces clients. In a course replica it also faces peers, and there is no
+/// `peer_network`.
 enum class actor_kind : unsigned char { network, peer_network, router, raft, log_store };
 inline constexpr std::size_t actor_kind_count = 5;
 
-/// Includes messages that a terminated actor never processed. Aligned to a cache line, because different
-/// threads update the gauges.
+/// The depth of one mailbox. Includes messages that a terminated actor never processed. Aligned to a cache
+/// line, because different threads update the gauges.
 struct alignas(64) mailbox_gauge {
   std::atomic<std::size_t> depth{0};
 };

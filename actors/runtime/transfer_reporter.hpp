@@ -23,7 +23,8 @@ class transfer_reporter {
   }
 
  private:
-  /// Raft knows no names, so a follower is identified by its id, the `raft_node_id` of its INFO.
+  /// Returns one line for each transfer. Raft knows no names, so a follower is identified by its id, the
+  /// `raft_node_id` of its INFO.
   static std::vector<std::string> describe(const raft::core& core, instant now) {
     std::vector<std::string> lines;
     if (const auto& incoming = core.snapshot_in_transit())

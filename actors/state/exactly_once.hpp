@@ -40,9 +40,10 @@ class exactly_once : public snapshottable {
   state_machine& inner() const { return *inner_; }
 
   bool is_read(const command& cmd) const { return inner_->is_read(cmd); }
-  /// Returns nullopt for a duplicate whose reply was too large to cache.
+  /// Executes the command unless it is a duplicate, and returns its reply. Returns nullopt for a duplicate
+  /// whose reply was too large to cache.
   std::optional<std::string> apply(const command& cmd, const apply_context& ctx);
-  /// The state machine sees at least the log time of the last request that it has applied.
+  /// Executes a read. The state machine sees at least the log time of the last request that it has applied.
   std::string read(const command& cmd, wall_time now) { return inner_->read(cmd, std::max(now, time_)); }
 
   std::unique_ptr<snapshot_writer> take_snapshot() override;

@@ -29,8 +29,9 @@ struct router_options {
   /// See `snapshot_options`.
   std::size_t snapshot_after_bytes = snapshot_options{}.snapshot_after_bytes;
   std::size_t snapshot_chunk_bytes = snapshot_options{}.snapshot_chunk_bytes;
-  /// The retry of a write with a larger reply gets `ok` without the reply. Otherwise a few clients that swap
-  /// one large value would make every replica store it thousands of times. Must be equal on all replicas.
+  /// The largest reply that is cached. The retry of a write with a larger reply gets `ok` without the reply.
+  /// Otherwise a few clients that swap one large value would make every replica store it thousands of times.
+  /// Must be equal on all replicas.
   std::size_t max_cached_reply_bytes = 1'024;
 };
 

@@ -26,7 +26,7 @@ struct startup_work {
 class replicated_state {
  public:
   /// @param state  must outlive this object
-  /// @param version  the command version that labels checksums
+  /// @param version  the cluster version that labels checksums
   replicated_state(snapshottable& state, snapshot_options options, std::uint32_t version = 1)
       : state_(state), options_(options), version_(version) {}
 
@@ -64,7 +64,8 @@ class replicated_state {
   /// Starts a snapshot if one is due.
   void maybe_begin_snapshot();
 
-  /// Precondition: no snapshot is in progress, and `applied()` is after `last_snapshot().index`.
+  /// Starts a snapshot. Precondition: no snapshot is in progress, and `applied()` is after
+  /// `last_snapshot().index`.
   /// @param keep_bytes  how much of the log to keep for lagging followers; see `raft::compact`
   void begin_snapshot(std::optional<std::uint64_t> keep_bytes = std::nullopt);
 
@@ -98,7 +99,7 @@ class replicated_state {
            (abandoned_in_a_row_ >= max_abandoned ||
             pending_->due_offset > pending_->offset + max_overdue_parts * options_.snapshot_chunk_bytes);
   }
-  /// Precondition: can_write_part().
+  /// Serializes the next part. Precondition: can_write_part().
   write_snapshot write_part();
   /// Like `write_part`, but serializes only about `bytes`, and returns nothing until a part is complete.
   std::optional<write_snapshot> write_step(std::size_t bytes);
@@ -107,12 +108,12 @@ class replicated_state {
 
   // ---- hashing: the checksum of a snapshot that is not stored
 
-  /// Replaces any checksum in progress.
+  /// Starts to compute a checksum, and abandons any that is in progress.
   void begin_hashing();
   bool is_hashing() const { return hashing_.has_value(); }
   /// See `is_part_overdue`.
   bool is_hashing_overdue() const { return hashing_ && hashing_->offset < hashing_->due_offset; }
-  /// Precondition: is_hashing().
+  /// Hashes the next part of the state. Precondition: is_hashing().
   void hash_part(std::size_t max_bytes = SIZE_MAX);
 
   /// The most recent state checksum. Its index is 0 if there is none.

@@ -21,7 +21,8 @@
 
 namespace troupe::trace {
 
-/// Increment when a reader of the previous version could misinterpret a trace.
+/// The version of the trace format. Increment when a reader of the previous version could misinterpret a
+/// trace.
 inline constexpr int format_version = 4;
 
 /// The first line of a trace: the metadata needed to reproduce the run.
@@ -110,7 +111,8 @@ class ring_sink : public sink {
 
  private:
   void drop_oldest();
-  /// Offsets wrap at most once, which avoids a division that would dominate the cost of eviction.
+  /// Maps an offset into the buffer. Offsets wrap at most once, which avoids a division that would dominate
+  /// the cost of eviction.
   std::size_t wrapped(std::size_t at) const { return at < buffer_.size() ? at : at - buffer_.size(); }
   void copy_out(std::size_t at, void* to, std::size_t bytes) const;
 

@@ -16,7 +16,7 @@ troupe_library(troupe_sim_program PRECOMPILE caf
     commands/diagnose.cpp
     commands/process_session.cpp
     commands/runner.cpp
-    commands/scenario_command.cpp
+    commands/drill_command.cpp
     options.cpp
     program.cpp
     reports/chaos_report.cpp
@@ -33,12 +33,12 @@ troupe_library(troupe_sim_program PRECOMPILE caf
     runs/executed_lines.cpp
     runs/message_fields.cpp
     runs/process_run.cpp
-    runs/process_trials.cpp
+    runs/process_reruns.cpp
     runs/run_recording.cpp
     runs/run_result.cpp
     runs/run_tracer.cpp
     system/stop_signal.cpp
     ${CMAKE_CURRENT_BINARY_DIR}/line_tracer.cpp
   PUBLIC troupe_testkit troupe_diagnosis troupe_command_line
-  PRIVATE troupe_processes troupe_rapidjson troupe_scenarios troupe_web Threads::Threads)
+  PRIVATE troupe_processes troupe_rapidjson troupe_drills troupe_web Threads::Threads)
 troupe_program(sim)

@@ -2,8 +2,8 @@
 
 #include "app/sim/commands/chaos.hpp"
 #include "app/sim/commands/diagnose.hpp"
+#include "app/sim/commands/drill_command.hpp"
 #include "app/sim/commands/runner.hpp"
-#include "app/sim/commands/scenario_command.hpp"
 #include "app/sim/options.hpp"
 
 namespace troupe::sim {
@@ -17,7 +17,7 @@ int run_simulator(int argc, char** argv) {
     int status = all_passed;
     add_diagnose_command(app, status);
     add_chaos_command(app, status, nullptr);
-    add_scenario_command(app, status);
+    add_drill_command(app, status);
     const auto options = parse_options(app, argc, argv);
     return options ? simulate(*options) : status;
   });

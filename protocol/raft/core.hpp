@@ -124,7 +124,7 @@ struct connection_state {
   std::set<replica_id> closed; ///< the peers that have sent nothing since
   /// The leader's connection has closed, and no leader has made contact since. Suspends leader stickiness.
   bool is_leader_lost = false;
-  /// Until then, another close in this term starts no pre-vote.
+  /// Until this time, another closed connection in `flapping_term` starts no pre-vote.
   instant flapping_until;
   term_number flapping_term;
 };

@@ -27,8 +27,8 @@ class discarded_entries {
     if (!front.empty())
       batches_.push_back(std::move(front));
   }
-  /// Call once per appended entry, so that the next allocation reuses memory that is in the CPU cache. This
-  /// also bounds the backlog by the log's peak size.
+  /// Frees one entry, if any is left. Call once per appended entry, so that the next allocation reuses memory
+  /// that is in the CPU cache. This also bounds the backlog by the log's peak size.
   void free_one() {
     if (batches_.empty())
       return;

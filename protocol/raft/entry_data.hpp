@@ -21,7 +21,7 @@ class entry_data {
   explicit entry_data(std::string_view bytes)
       : entry_data(build(bytes.size(), [&](char* out) { std::copy(bytes.begin(), bytes.end(), out); })) {}
 
-  /// Avoids a copy: `fill(char*)` must write all `size` bytes.
+  /// Creates the data in place, without a copy. `fill(char*)` must write all `size` bytes.
   template <class Fill>
   static entry_data build(std::size_t size, Fill fill) {
     auto bytes = std::make_shared_for_overwrite<char[]>(size);
@@ -32,7 +32,7 @@ class entry_data {
     return data;
   }
 
-  /// Valid as long as this object or a copy of it exists.
+  /// The bytes. Valid as long as this object or a copy of it exists.
   std::string_view view() const { return {bytes_.get(), size_}; }
   std::size_t size() const { return size_; }
 

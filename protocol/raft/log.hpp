@@ -29,14 +29,15 @@ class log {
 
   /// Returns nullopt for an index before the base or after the last entry.
   std::optional<term_number> term_at(log_index index) const { return terms_.term_at(index); }
-  /// Precondition: first_cached_index() <= index <= last_index(). Uncommitted entries are always cached.
+  /// Returns a cached entry. Precondition: first_cached_index() <= index <= last_index(). Uncommitted entries
+  /// are always cached.
   const entry_ptr& at(log_index index) const;
   /// The entry's encoded size in bytes. Same precondition as at().
   std::size_t bytes_at(log_index index) const;
   /// The `memory_bytes` of the cached entries.
   std::size_t cached_bytes() const { return cached_bytes_; }
 
-  /// Precondition: the entry's index is last_index() + 1.
+  /// Appends an entry. Precondition: the entry's index is last_index() + 1.
   /// @param bytes  its encoded size, or 0 to compute it on demand
   void append(entry_ptr entry, std::size_t bytes = 0);
   /// Adds the entries up to `last`, which have this term and are only in storage. Precondition: no entry is

@@ -100,7 +100,7 @@ struct options {
   /// Seeds the randomized election timeout. Replicas should use different seeds.
   std::uint64_t seed = 1;
 
-  /// In bytes. With a rate limit, a chunk holds about 4 ms of data.
+  /// The largest snapshot chunk, in bytes. With a rate limit, a chunk holds about 4 ms of data.
   std::size_t chunk_size_limit() const {
     return std::min(
         {max_append_bytes, max_chunk_bytes, snapshot_rate == 0 ? SIZE_MAX : snapshot_rate / 256 + 1});

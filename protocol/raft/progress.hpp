@@ -114,7 +114,8 @@ struct progress {
   instant resend_at(instant now, const options& opts) const {
     return is_late(now, opts) ? retry_at(opts) : late_at(opts);
   }
-  /// After this long without a response, the follower is down or no longer follows this leader.
+  /// Whether the follower has not responded for two response timeouts, and so is down or no longer follows
+  /// this leader.
   bool is_unreachable(instant now, duration response_timeout) const {
     return now >= acked_sent_at + 2 * response_timeout;
   }
@@ -140,7 +141,7 @@ struct progress {
   std::optional<inflight> on_response(sequence_number sequence, instant now);
 
  private:
-  /// Also restarts the window.
+  /// Forgets the messages in flight, and restarts the transfer window.
   void clear_inflights();
 };
 

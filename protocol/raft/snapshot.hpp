@@ -56,7 +56,7 @@ struct staged_snapshot {
   snapshot_data_ptr data = nullptr; ///< null: the last part has not been stored
 };
 
-/// Keeps the parts separate, because growing one large string would cause pauses.
+/// Snapshot data in memory. Keeps the parts separate, because growing one large string would cause pauses.
 class memory_snapshot final : public snapshot_data {
  public:
   void append(std::string part);

@@ -9,7 +9,7 @@
 
 namespace troupe::raft {
 
-/// Implemented by each state machine, since snapshots are opaque to Raft.
+/// Parses a snapshot chunk by chunk. Implemented by each state machine, since snapshots are opaque to Raft.
 class snapshot_reader {
  public:
   virtual ~snapshot_reader() = default;

@@ -39,7 +39,8 @@ class term_index {
       runs_.push_back({last_index_ + 1, term});
     last_index_ = last;
   }
-  /// Precondition for both: `index` has a term.
+  /// `truncate_after` removes the entries after `index`, and `compact` makes `index` the base. Precondition
+  /// for both: `index` has a term.
   void truncate_after(log_index index) {
     runs_.erase(std::next(run_at(index)), runs_.end());
     last_index_ = index;

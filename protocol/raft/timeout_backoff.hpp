@@ -36,7 +36,8 @@ class timeout_backoff {
   void on_stored(duration latency, instant now);
   /// This replica has voted in a new term, for itself or for a peer.
   void on_vote(instant now);
-  /// The duration of the election is the new leader's first estimate of a quorum's latency.
+  /// This replica has won an election. The duration of the election is the new leader's first estimate of a
+  /// quorum's latency.
   void on_elected(instant now);
   void on_leader_contact() { votes_without_leader_ = 0; }
   /// Times one entry at a time from append to commit. Call after each step.

@@ -38,5 +38,5 @@ add_executable(troupe-server
   ${CMAKE_CURRENT_BINARY_DIR}/live_page.cpp)
 target_link_libraries(troupe-server
   PRIVATE troupe_server_common troupe_server_logging troupe_resources troupe_server_actors troupe_server_disk troupe_peer
-          troupe_options)
+          troupe_client_ports troupe_options)
 troupe_precompile(troupe-server caf)

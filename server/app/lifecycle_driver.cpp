@@ -23,7 +23,7 @@ using lifecycle_phase = disk::lifecycle::phase;
 disk::lifecycle_options make_lifecycle_options(const server_arguments& arguments) {
   return {.name = arguments.clients.name,
           .list = arguments.initial_cluster,
-          .version = store::latest_command_version,
+          .version = store::latest_cluster_version,
           .founding_delay = peer::tcp_transport::max_reconnect_time(peer_timeout(arguments),
                                                                     arguments.peer_tls.has_value())};
 }

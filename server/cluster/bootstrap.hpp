@@ -48,7 +48,7 @@ struct bootstrap_state {
 struct bootstrap_options {
   std::string name;
   std::vector<listed_member> list; ///< not empty, with unique names; need not contain `name`
-  std::uint32_t version = 0;       ///< the highest command version that this node supports
+  std::uint32_t version = 0;       ///< the highest cluster version that this node supports
   replica_id first_id = first_member_id;
 };
 

@@ -28,7 +28,7 @@ struct listed_member {
 struct bootstrap_request {
   directory_id directory = 0;
   std::uint64_t epoch = 0;   ///< changes when the sender restarts or accepts a set
-  std::uint32_t version = 0; ///< the highest command version that the sender supports
+  std::uint32_t version = 0; ///< the highest cluster version that the sender supports
   /// If not empty, the sender also asks to join this cluster. Both are from an earlier `cluster_exists`.
   std::string join_cluster = {};
   replica_id last_id = no_replica;

@@ -10,6 +10,8 @@
 
 #include "server/cluster/cluster_state.hpp"
 
+#include "server/cluster/versions.hpp"
+
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -76,17 +78,16 @@ member* cluster_state::find_mutable(replica_id id) {
   return const_cast<member*>(std::as_const(*this).find(id));
 }
 
-bool cluster_state::all_members_run(std::uint32_t command_version) const {
+bool cluster_state::all_members_run(std::uint32_t cluster_version) const {
   return std::all_of(members_.begin(), members_.end(),
-                     [=](const member& peer) { return peer.version == command_version; });
+                     [=](const member& peer) { return peer.version == cluster_version; });
 }
 
 /// A member's own version is not enough, because it may be downgraded until the cluster version has risen. A
 /// removed node no longer holds that version back, but can still be a voter, so Raft needs the ids.
 std::vector<replica_id> cluster_state::confirming_members() const {
-  constexpr std::uint32_t first_version = 4;
   std::vector<replica_id> ids;
-  if (version_ >= first_version)
+  if (version_ >= confirm_request_version)
     for (const auto& node : members_)
       ids.push_back(node.id);
   return ids;
@@ -117,8 +118,7 @@ admin_result cluster_state::open(const open_session& op, const std::string& sess
   node->version = op.version;
   raise_version();
   // The node keeps its name if the new one is taken, and stops when it applies this entry.
-  constexpr std::uint32_t first_version_with_unique_names = 4;
-  if (node->name != op.name && (version_ < first_version_with_unique_names || find(op.name) == nullptr)) {
+  if (node->name != op.name && (version_ < unique_names_version || find(op.name) == nullptr)) {
     node->name = op.name;
     ++membership_revision_;
   }
@@ -233,8 +233,7 @@ admin_result cluster_state::execute(const set_clock_offset& op) {
 }
 
 admin_result cluster_state::execute(const request_checksum&) const {
-  constexpr std::uint32_t first_version = 3; // older nodes cannot decode checksum messages
-  if (version_ < first_version)
+  if (version_ < checksum_request_version)
     return error("not all members support checksums: upgrade them first");
   return {.reply = ok_reply, .is_checksum_requested = true};
 }

@@ -20,7 +20,7 @@ struct member {
   /// Changes each time the node starts, which fences off writes of its earlier incarnations.
   std::string session;
   std::uint64_t last_sequence = 0; ///< of the last write applied in this session
-  std::uint32_t version = 0;       ///< the highest command version that the node supports
+  std::uint32_t version = 0;       ///< the highest cluster version that the node supports
 };
 
 /// The outcome of an administrative operation.
@@ -64,10 +64,10 @@ class cluster_state {
   wall_time time() const { return time_; }
   /// Unix time minus log time.
   std::chrono::milliseconds unix_offset() const { return unix_offset_; }
-  /// The cluster version: the highest command version that all members support. Never decreases.
+  /// The cluster version: the highest one that all members support. Never decreases.
   std::uint32_t version() const { return version_; }
   /// Whether every member last reported this version.
-  bool all_members_run(std::uint32_t command_version) const;
+  bool all_members_run(std::uint32_t cluster_version) const;
   /// The members that are certain to understand `confirm_request`; sorted.
   std::vector<replica_id> confirming_members() const;
 

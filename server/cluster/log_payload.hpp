@@ -120,7 +120,7 @@ struct open_session {
   replica_id member;
   std::string name;
   std::string replaces;
-  std::uint32_t version = 0; ///< the highest command version that the member supports
+  std::uint32_t version = 0; ///< the highest cluster version that the member supports
   TROUPE_CODED_FIELDS("open_session", 16, member, name, replaces, version);
 };
 
@@ -180,7 +180,7 @@ struct initial_member {
   replica_id id;
   std::string name;
   std::string address;
-  std::uint32_t version = 0; ///< the highest command version that the member supports
+  std::uint32_t version = 0; ///< the highest cluster version that the member supports
   TROUPE_FIELDS("initial_member", id, name, address, version);
 };
 

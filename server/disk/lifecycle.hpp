@@ -38,7 +38,7 @@ struct original_found : start_refused {
 struct lifecycle_options {
   std::string name;
   std::vector<cluster::listed_member> list; ///< `--initial-cluster`; empty for a lone node
-  std::uint32_t version = 0;                ///< the highest command version that this node supports
+  std::uint32_t version = 0;                ///< the highest cluster version that this node supports
   /// How long empty nodes wait before they found a cluster, so that unlisted members can show that one
   /// exists.
   duration founding_delay{0};

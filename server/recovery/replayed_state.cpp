@@ -106,7 +106,7 @@ void replayed_state::report(const raft::entry* entry, std::size_t offset) const 
 }
 
 store::backup_view replayed_state::take_backup() {
-  if (store_.cluster().version() > store::latest_command_version)
+  if (store_.cluster().version() > store::latest_cluster_version)
     throw disk::disk_error("this troupe-admin is older than the cluster version: upgrade it first");
   // A snapshot covers at least one entry, even that of a node that has never run.
   return store_.take_backup(std::max(applied_.index, log_index{1}), std::max(applied_.term, term_number{1}));

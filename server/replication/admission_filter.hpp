@@ -16,11 +16,12 @@ enum class admission_result {
   gap        ///< an earlier write is missing, or the session is unknown
 };
 
-/// It serves one term. Before `admit` is called, the state must have applied an entry of that term, and thus
-/// all inherited entries.
+/// Tracks the next sequence number of each session, for one term. Before `admit` is called, the state must
+/// have applied an entry of that term, and thus all inherited entries.
 class admission_filter {
  public:
-  /// A node retransmits a batch unchanged, so its first write decides for all.
+  /// Admits the entry if it is the next of its session. A node retransmits a batch unchanged, so its first
+  /// write decides for all.
   /// @param writes  the number of writes in the entry that begins with `id`
   admission_result admit(const cluster::write_id& id, const cluster::cluster_state& state,
                          std::size_t writes = 1) {

@@ -16,7 +16,8 @@ using std::chrono::milliseconds;
 constexpr auto agreement_window = 5s;
 /// Bounds both the round trip of a sample and how long it is used.
 constexpr auto max_sample_age = 2s;
-/// A slower response is too imprecise to synchronize log time after a restart.
+/// The longest round trip of a response that may synchronize log time after a restart. A slower one is too
+/// imprecise.
 constexpr auto max_synchronizing_round_trip = 250ms;
 /// How long cluster time must differ from the majority's time before the offset changes.
 constexpr auto step_delay = 3s;
@@ -26,7 +27,7 @@ constexpr auto slew_per_poll = 1ms;
 constexpr auto agreement_timeout = 1s;
 // How long a restarted leader delays clients at most, even without clock responses.
 constexpr auto startup_timeout = 3s;
-/// Keeps arithmetic on a peer's readings from overflowing.
+/// The latest time that a clock reading may have, so that arithmetic on it cannot overflow.
 constexpr milliseconds max_time = std::chrono::years(50'000);
 
 microseconds monotonic(instant time) { return floor<microseconds>(time.since_start); }
@@ -86,8 +87,8 @@ void cluster_clock::receive(replica_id from, bool from_leader, const cluster::cl
 
 // ---- wall clocks
 
-/// A peer's clock counts as equal to the local one unless the sample proves otherwise, so that network delay
-/// does not look like skew.
+/// The origins of this node's wall clock and of the recently sampled ones. A peer's clock counts as equal to
+/// the local one unless the sample proves otherwise, so that network delay does not look like skew.
 std::map<replica_id, microseconds> cluster_clock::wall_origins(const context& local) const {
   const auto own = origin_of(local.wall_clock, local.now);
   std::map<replica_id, microseconds> origins{{self_, own}};
@@ -181,7 +182,8 @@ cluster_clock::adjustment cluster_clock::adjust(const context& local) {
   return {.offset = local.offset + ceil<milliseconds>(error)};
 }
 
-/// After a restart, clocks that are ahead of the log measure downtime; clocks that are behind were reset.
+/// Corrects the time once after a restart. If the clocks are ahead of the log, the difference is downtime,
+/// and advances log time. If they are far behind, they were reset, and the offset changes instead.
 cluster_clock::adjustment cluster_clock::synchronize(microseconds error, const context& local) {
   is_synchronized_ = true;
   const auto downtime = std::max(error, 0us);

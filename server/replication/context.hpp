@@ -16,7 +16,7 @@ struct node_options {
   cluster::peer_info self;
   std::string session; ///< unique to this incarnation of the node
   std::string cluster_name;
-  std::uint32_t supported_version = 0; ///< the highest command version
+  std::uint32_t supported_version = 0; ///< the highest cluster version
   outbox::window backpressure_window{};
   duration request_timeout{0};
   duration retransmit_timeout{0};

@@ -35,7 +35,7 @@ struct effects {
   unsigned commit_credits = 0; ///< each is one `commit_credit`
   std::optional<raft::apply_progress> progress;
   std::optional<actors::transfer_leadership> transfer;
-  /// It precedes the proposals, which Raft timestamps with it.
+  /// A new origin of log time. It is sent before the proposals, because Raft timestamps them with it.
   std::optional<actors::set_log_clock> log_clock;
   actors::read_requests reads;
   std::optional<raft::renew_lease> lease_renewal;

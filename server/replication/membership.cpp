@@ -8,8 +8,9 @@ namespace troupe::replication {
 
 namespace {
 
-/// The running nodes may all have been removed, and wait for this very node to relieve them. It asks again,
-/// and a duplicate has no effect.
+/// Proposes the entry that admits a node. Even a removed node does so, without a session, because all running
+/// nodes may have been removed and be waiting for this successor. If the entry is lost, the joining node asks
+/// again, and a duplicate has no effect.
 void propose_admission(const context& node, write_forwarder& writes, cluster::operation admission) {
   if (node.applied.cluster.was_removed(node.self()))
     writes.send_without_session(std::move(admission));
@@ -50,7 +51,8 @@ void membership::on_request(const cluster::rejoin_requested& request) {
     propose_admission(context_, writes_, cluster::replace_member{id, address});
 }
 
-/// The link turns away most former members, but does not know of ids above those of the current members.
+/// Sends a `removed_notice` to a removed peer that has also left the Raft configuration. The link turns away
+/// most former members, but does not know of ids above those of the current members.
 void membership::notify_if_removed(replica_id peer) {
   const auto& configuration = context_.applied.configuration;
   if (context_.applied.cluster.was_removed(peer) && !configuration.is_voter(peer) &&

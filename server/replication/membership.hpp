@@ -8,7 +8,8 @@
 
 namespace troupe::replication {
 
-/// It keeps no request. It proposes the change and reports what is committed so far, and the node asks again.
+/// Answers requests to join without storing them: it proposes the change and reports what is committed so
+/// far, and the joining node asks again.
 class membership {
  public:
   membership(const context& node, const proposer& leader, write_forwarder& writes)

@@ -12,7 +12,8 @@ const requesters::blocked_client* as_attempt(const outbox::write& pending) {
 }
 
 void make_probe(cluster::operation& operation) {
-  if (auto* const run = std::get_if<cluster::run_command>(&operation)) // see `on_leader_lost` for the other
+  // An attempt is no longer a command if `on_leader_lost` has replaced it with an error.
+  if (auto* const run = std::get_if<cluster::run_command>(&operation))
     run->phase = cluster::blocking_phase::probe;
 }
 
@@ -99,7 +100,7 @@ std::vector<cluster::request_key> outbox::blocking_attempts() const {
   return keys;
 }
 
-/// A client sends nothing while it is in a blocking command, so an attempt is its latest write.
+/// Looks only at the client's latest write, because a client sends nothing while it is in a blocking command.
 void outbox::withdraw_attempt(cluster::request_key key) {
   if (const auto last = last_by_client_.find(key.client); last != last_by_client_.end())
     if (const auto* const attempt = as_attempt(*last->second); attempt && attempt->key == key)

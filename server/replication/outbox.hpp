@@ -13,8 +13,9 @@
 
 namespace troupe::replication {
 
-/// A write gets its sequence number when it is first forwarded, and may commit at any time after that. It is
-/// retransmitted until applied, even after its client has timed out, because a gap would block the session.
+/// The queue of this node's unapplied writes. A write gets its sequence number when it is first forwarded,
+/// and may commit at any time after that. It is retransmitted until applied, even after its client has timed
+/// out, because a gap would block the session.
 class outbox {
  public:
   struct write {

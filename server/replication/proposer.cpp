@@ -50,7 +50,8 @@ void proposer::enqueue(waiting_write write) {
   term_.waiting.push_back(std::move(write));
 }
 
-/// An entry without a sequence number is the cluster's own, and small.
+/// Screens the write, and records the verdict. An entry that has no sequence number and needs no trial passes
+/// unchecked, because it is the cluster's own, and small.
 verdict proposer::screen(waiting_write& write) {
   const bool is_own = write.origin.id.sequence == 0 && !write.is_trial;
   return term_.next = is_own ? verdict::propose : screen_(write.entry, term_.unapplied);
@@ -90,7 +91,7 @@ std::optional<proposer::rejection> proposer::on_outcome(const raft::proposal_out
   return reject(origin.from, origin.round);
 }
 
-/// A node hears of each round once, however many of its writes fail.
+/// Returns the rejection to send, or nullopt if this round of the node has already been rejected.
 std::optional<proposer::rejection> proposer::reject(replica_id from, std::uint64_t round) {
   if (std::exchange(term_.rejected_rounds[from], round) == round)
     return std::nullopt;
@@ -122,14 +123,17 @@ proposer::waiting_write proposer::take_waiting() {
   return next;
 }
 
-/// Raft may append an entry of its own meanwhile, such as a configuration. It then rejects the batch.
+/// The batch names the log position at which it was tried. Raft rejects the batch if it has appended an entry
+/// of its own meanwhile, such as a configuration.
 void proposer::run_trials(wall_time time, const trial& try_write) {
   require(is_trial_due(), "a trial must see the state at the end of the log");
   const raft::proposal_base base{context_.applied.progress.applied(), context_.soft_state.term, time};
-  // A slow script sends the effects so far, and Raft must not get a part of the batch with them.
+  // Collect the batch outside the step's effects. A slow script sends those early, and Raft must not get a
+  // part of the batch with them.
   std::vector<waiting_write> batch;
   auto unapplied = term_.unapplied;
-  // If the disks have asked for the first trial, they would ask for the next ones too.
+  // If the first write is tried only because disk space is short, the next ones would be too, so try them
+  // all.
   const bool tries_all = !term_.waiting.front().is_trial;
   auto result = trial_result::continues;
   while (result == trial_result::continues && !term_.waiting.empty() &&
@@ -147,7 +151,7 @@ void proposer::run_trials(wall_time time, const trial& try_write) {
     context_.out.proposals.base = base;
   for (auto& tried : batch)
     propose(std::move(tried));
-  propose_waiting(); // no trial of the batch depends on them
+  propose_waiting(); // the cheap writes after the batch, on which none of its trials depends
 }
 
 } // namespace troupe::replication

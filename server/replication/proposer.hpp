@@ -21,7 +21,7 @@ class proposer {
   };
   /// Executes an entry at `index`.
   using trial = std::function<trial_result(log_index index, candidate& entry, footprint unapplied)>;
-  /// The node must retransmit its writes.
+  /// Tells a node to retransmit the writes that it has forwarded in `round`.
   struct rejection {
     replica_id to;
     std::uint64_t round;
@@ -70,7 +70,7 @@ class proposer {
   struct waiting_write {
     write_origin origin;
     candidate entry;
-    bool is_trial = entry.needs_trial; ///< as it arrived
+    bool is_trial = entry.needs_trial; ///< whether it needed a trial when it arrived
   };
   struct proposed_write {
     write_origin origin;

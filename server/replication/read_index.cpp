@@ -38,7 +38,8 @@ void read_index::on_response(const cluster::read_index_response& response) {
 }
 
 void read_index::on_leader_changed() {
-  // The request names this node's term as its confirmation. Raft may have left that term before it was sent.
+  // Start the pending request anew. The request names this node's term as its confirmation. Raft may have
+  // left that term before it was sent.
   queue_.abandon_request();
   unasked_ = {};
   requests_.clear();
@@ -70,7 +71,8 @@ void read_index::ask_raft() {
   }
 }
 
-/// Raft sends its commits before it confirms a read, so `context::commit` is a valid read index.
+/// Answers the request or ends the lease renewal that Raft has confirmed. Raft sends its commits before it
+/// confirms a read, so `context::commit` is a valid read index.
 void read_index::on_ready(const raft::read_ready& ready) {
   const auto until = context_.is_up_to_date() ? ready.until : never;
   if (const auto found = requests_.extract(ready.id)) {
@@ -81,7 +83,8 @@ void read_index::on_ready(const raft::read_ready& ready) {
   lease_.end_renewal(ready.id, until);
 }
 
-/// Other nodes ask again after their timeout, or when they learn of the new leader.
+/// Forgets a request that Raft has rejected, and requeues this node's reads. Other nodes ask again after
+/// their timeout, or when they learn of the new leader.
 void read_index::on_rejected(std::uint64_t id) {
   requests_.erase(id);
   lease_.end_renewal(id, never);

@@ -14,8 +14,9 @@ namespace troupe::replication {
 /// `read-consistency lease`, reads make the router renew it. A sole voter gets one in either setting.
 class read_lease {
  public:
-  /// The lease on a clock that is 10 % slow ends before the promise on one that is 10 % fast. The promise
-  /// delays a failover, and is part of the peer protocol: no version may shorten it, or lengthen the lease.
+  /// How long the leader's lease lasts, and how long a follower promises not to vote. The lease on a clock
+  /// that is 10 % slow ends before the promise on one that is 10 % fast. The promise delays a failover, and
+  /// is part of the peer protocol: no version may shorten it, or lengthen the lease.
   static constexpr duration length = std::chrono::milliseconds(60);
   static constexpr duration promise_time = std::chrono::milliseconds(75);
   /// Leaves two thirds of a lease for the round trip that renews it.

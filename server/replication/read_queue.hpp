@@ -13,8 +13,9 @@
 
 namespace troupe::replication {
 
-/// One read_index_request covers all reads queued before it. Later reads wait for the next request, because
-/// the pending response may miss writes that committed before they arrived.
+/// Groups reads by the request for their read index. One read_index_request covers all reads queued before
+/// it. Later reads wait for the next request, because the pending response may miss writes that committed
+/// before they arrived.
 class read_queue {
  public:
   struct read {

@@ -22,7 +22,7 @@ class staleness_bound {
     return trying_since_ != never && now >= std::max(trying_since_, not_before) + max_age_;
   }
 
-  /// Until the next confirmation succeeds.
+  /// Makes `holds` false until the next confirmation succeeds.
   void revoke() { holds_until_ = {}; }
   void set_enabled(bool is_enabled) {
     is_enabled_ = is_enabled;

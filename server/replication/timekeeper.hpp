@@ -36,7 +36,8 @@ class timekeeper {
   bool prepare_to_lead();
   /// Call before proposing a write that may set a relative TTL, unless the clock is synchronized.
   void discard_downtime();
-  /// Keys have to expire even if no client writes. Call whenever the data has changed.
+  /// Sets when the leader must append an entry, so that keys expire even if no client writes. Call whenever
+  /// the data has changed.
   /// @param time  the earliest expiry time, in log time
   void set_next_expiry(wall_time time) { next_expiry_ = time; }
 

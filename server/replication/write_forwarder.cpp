@@ -33,7 +33,8 @@ bool write_forwarder::update_session() {
 void write_forwarder::forward() {
   if (!context_.has_leader() || (session_ == session_state::open && !outbox_.has_waiting()))
     return;
-  // Later writes must not postpone the retransmission of a lost one, which they all wait for.
+  // Start the timeout only if nothing is in flight. Later writes must not postpone the retransmission of a
+  // lost one, which they all wait for.
   if (!is_awaiting_leader())
     last_progress_at_ = context_.now();
   if (session_ == session_state::open)

@@ -3,7 +3,7 @@
 // actors, so that they can report the script and kill it. See docs/design/scripts.md.
 
 #include "server/cluster/messages.hpp"
-#include "server/store/acl/authorization.hpp"
+#include "server/store/execution/authorization.hpp"
 
 #include <atomic>
 #include <functional>

@@ -2,8 +2,10 @@
 troupe_library(troupe_router INSTALL
   SOURCES
     applying.cpp
+    cluster_upkeep.cpp
     core.cpp
     disk_admission.cpp
+    invariants.cpp
     long_work.cpp
     script_watchdog.cpp
     snapshot_scheduler.cpp

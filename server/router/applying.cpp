@@ -1,7 +1,7 @@
 // Brings the state machine up to date with what Raft has committed: entries and snapshots.
 
 #include "server/router/core.hpp"
-#include "server/store/limits/oom.hpp"
+#include "server/store/execution/oom.hpp"
 
 #include <fmt/format.h>
 
@@ -26,8 +26,8 @@ bool core::can_apply() const {
          !is_applying_paused();
 }
 
-/// Whether background work must come first. A replay has none of the idle time in which the run that crashed
-/// has freed its deleted data.
+/// Whether entries must wait for background work. A node that catches up first frees its deleted data,
+/// because a replay lacks the idle time in which the original run did that.
 bool core::is_applying_paused() const {
   return snapshots_.pauses_applying() || (context_.is_catching_up && state_.has_deleted_data());
 }
@@ -78,7 +78,8 @@ void core::apply_write(const raft::entry& entry, const cluster::log_payload* pay
   const auto* const own_id =
       payload && payload->id.session == context_.setup.session ? &payload->id : nullptr;
   const auto options = clients_.before_apply(own_id, entry.time);
-  // A crash report names the entry, but not for the reads around it, which a restart does not repeat.
+  // Tell the host which entry to name in a crash report. That excludes the reads around the entry, because a
+  // restart does not repeat them.
   const auto& on_applying = context_.setup.hooks.on_applying;
   if (on_applying)
     on_applying(&entry, position.offset, context_.is_catching_up);
@@ -91,14 +92,16 @@ void core::apply_write(const raft::entry& entry, const cluster::log_payload* pay
     clients_.relay().on_applied(payload->operation, applied.result.events);
   shards_.on_applied();
   clients_.after_apply(own_id, applied);
-  // A removed node may still be needed to commit its own removal, which does not require newer commands.
+  // Only a member stops on an unsupported cluster version. A removed node may still be needed to commit its
+  // own removal, which does not require newer commands.
   if (state_.is_version_unsupported() && state_.cluster().find(context_.self()) != nullptr)
     fail_on_unsupported_version();
   if (context_.is_leader() && entry.term == context_.soft_state.term)
     act_as_leader(applied);
 }
 
-/// A node that catches up pauses for each checksum that it computes, and only the last one is compared.
+/// Whether to skip the checksum at `index`, because a later one is known. A node that catches up pauses for
+/// each checksum that it computes, and only the last one is compared.
 bool core::is_checksum_obsolete(log_index index) const {
   return context_.is_catching_up &&
          index < std::max(context_.setup.startup.last_checksum, monitor_.last_peer_checksum());
@@ -164,7 +167,8 @@ void core::update_loading() {
 
 // ---- what follows from the applied state
 
-/// Called at startup, after a batch of entries, and after a snapshot.
+/// Updates all that depends on the applied state. Called at startup, after a batch of entries, and after a
+/// snapshot.
 void core::on_state_changed() {
   context_.gate.on_configuration(state_.configuration());
   if (context_.is_catching_up) {
@@ -175,7 +179,7 @@ void core::on_state_changed() {
     stop_soon("another node is using this node's identity: was the data directory copied?");
   if (max_pause() != reported_max_pause_) // before a script makes use of a longer timeout
     report_progress();
-  monitor_.on_state_changed();
+  upkeep_.on_state_changed();
   publish_members();
   try_to_lead();
   update_loading();
@@ -186,8 +190,9 @@ void core::on_state_changed() {
     clients_.relay().send(*view, effects_.to_shards);
 }
 
-/// Opening a session renames a member, unless its own cluster has the name. The state machine knows nothing
-/// of other shards, so for their names the node must stop before it asks.
+/// Stops the node if its `--name` belongs to another member. Opening a session renames a member, unless its
+/// own cluster has the name. The state machine knows nothing of other shards, so for their names the node
+/// must stop before it asks.
 void core::check_name() {
   const auto& wanted = context_.setup.self.name;
   const auto* const self = state_.cluster().find(context_.self());

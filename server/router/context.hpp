@@ -45,7 +45,7 @@ struct actor_callbacks {
 struct busy_meter {
   static constexpr duration max_time = std::chrono::milliseconds(10);
 
-  /// If so, further trials and reads wait for the next step, so that the router can empty its mailbox.
+  /// Whether further trials and reads must wait for the next step, so that the router can empty its mailbox.
   bool must_yield() const { return time >= max_time; }
 
   duration time{0}; ///< spent since a timer last fired
@@ -53,7 +53,8 @@ struct busy_meter {
   instant last_delay;
 };
 
-/// The parts that change `state` are given a reference of their own.
+/// Extends `replication::context` with the setup, the responses and read access to the state machine. The
+/// parts that change `state` are given a reference of their own.
 struct context : replication::context {
   context(node_setup node, const actors::host& node_host, actor_callbacks actor_functions,
           const state_machine& machine, response_builder& batch, effects& step_effects)

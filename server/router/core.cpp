@@ -2,20 +2,20 @@
 
 #include "protocol/overloaded.hpp"
 #include "server/store/dispatch/relative_ttl.hpp"
-#include "server/store/limits/oom.hpp"
+#include "server/store/execution/oom.hpp"
 
 namespace troupe::router {
 
 using namespace std::chrono_literals;
 
 core::core(node_setup setup, const actors::host& host, actor_callbacks actor)
-    : state_(setup.initial_members, setup.options.snapshots, setup.options.max_command_version),
+    : state_(setup.initial_members, setup.options.snapshots, setup.options.max_cluster_version),
       responses_(setup.options),
       context_(std::move(setup), host, std::move(actor), state_, responses_, effects_),
       replication_(context_, std::bind_front(&core::screen_write, this)) {
   state_.set_gauges(context_.setup.options.gauges, context_.setup.options.min_view_allowance);
   state_.set_script_host(scripts_);
-  monitor_.propose_initial_settings(); // before the first write of a client
+  upkeep_.propose_initial_settings(); // before the first write of a client
 }
 
 effects core::step(instant now, input in) {
@@ -23,6 +23,8 @@ effects core::step(instant now, input in) {
   std::visit([this](auto& message) { handle(message); }, in);
   if (!effects_.fatal_error)
     finish_step();
+  if (context_.setup.hooks.on_violation && !effects_.fatal_error)
+    check_invariants();
   return std::exchange(effects_, {});
 }
 
@@ -88,7 +90,7 @@ void core::handle(const actors::role_changed& change) {
 
 void core::try_to_lead() {
   if (replication_.try_to_lead()) {
-    monitor_.propose_node_memory();
+    upkeep_.propose_node_memory();
     shards_.set_leading(true);
   }
   responses_.set_unix_origin(replication_.time.unix_origin());
@@ -110,7 +112,8 @@ void core::handle(const actors::reads_rejected& batch) {
     replication_.reads.on_rejected(rejected.id);
 }
 
-/// What the leader must know about a write's commands before it proposes it; see `write_screen`.
+/// Checks that an entry fits on the disks; see `write_screen`. If it may set a relative TTL before the clock
+/// is synchronized, also keeps log time from jumping later.
 replication::verdict core::screen_write(replication::candidate& entry, replication::footprint unapplied) {
   const auto verdict = admission_.screen(entry, unapplied);
   const auto may_set_ttl = [](const auto& next) { return store::may_set_relative_ttl(next.operation); };
@@ -225,16 +228,19 @@ void core::handle(const tick&) {
 
 void core::do_housekeeping() {
   next_housekeeping_ = context_.now() + 1s;
+  upkeep_.update_addresses();
+  upkeep_.request_checksum_if_due();
   monitor_.check();
   if (auto mismatch = monitor_.find_checksum_mismatch())
     stop_soon(std::move(*mismatch));
   disk_.check();
-  // An empty entry keeps the waiting requests from timing out, and a node needs one for another snapshot.
+  // While writes wait for disk space, append an empty entry. It keeps them from timing out, and a node needs
+  // a new entry for another snapshot.
   if (auto& leader = replication_.leader; leader.is_waiting_for_space() && leader.may_request_timestamp())
     leader.request_timestamp();
-  monitor_.propose_initial_settings();
+  upkeep_.propose_initial_settings();
   if (replication_.leader.is_ready())
-    monitor_.propose_node_memory();
+    upkeep_.propose_node_memory();
   state_.limit_views();
   check_memory();
   snapshots_.update();
@@ -248,8 +254,9 @@ void core::do_housekeeping() {
   effects_.status = make_status();
 }
 
-/// Every node applies every write, so the peers must learn at once that this one has no memory for more data.
-/// If fragmentation is the cause, a replay would rebuild it, but loading a snapshot would not.
+/// Tells the peers at once when this node has no memory for more data, because every node applies every
+/// write. Also requests a snapshot: if fragmentation is the cause, a replay would rebuild it, but loading a
+/// snapshot would not.
 void core::check_memory() {
   const bool is_exhausted = context_.setup.options.gauges.budget->level() == store::memory_level::exhausted;
   monitor_.set_memory_exhausted(is_exhausted);
@@ -291,7 +298,8 @@ std::shared_ptr<const resp::node_status> core::make_status() {
   status->cluster.is_out_of_memory = store::exceeds_maxmemory(state_.keyspace().state());
   for (auto& member : status->cluster.members)
     member.disk = disk_.level_of(parse_replica_id(member.id).value());
-  // The store's time stands still while nothing is written.
+  // Subtract the idle time from the average TTLs, because the store's time stands still while nothing is
+  // written.
   const auto idle_ms =
       std::max<std::int64_t>(replication_.time.log_time().ms - state_.keyspace().state().shared.now.ms, 0);
   for (auto& database : status->stats.keyspace)

@@ -2,6 +2,7 @@
 // The router of a server node. server/README.md follows a SET and a GET through it.
 
 #include "server/router/clients/client_service.hpp"
+#include "server/router/cluster_upkeep.hpp"
 #include "server/router/disk_admission.hpp"
 #include "server/router/monitoring/loading_monitor.hpp"
 #include "server/router/monitoring/trace_coordinator.hpp"
@@ -79,7 +80,7 @@ class core {
   /// Gives the front end the node's status now, instead of with the periodic update.
   void on_status_changed();
   std::shared_ptr<const resp::node_status> make_status();
-  /// A moment's delay lets clients get their replies, and peers the last report.
+  /// Stops the node after a short delay, in which clients get their replies, and peers the last report.
   void stop_soon(std::string reason);
 
   // ---- applying.cpp
@@ -112,12 +113,19 @@ class core {
   /// When the long work other than trials needs its next step.
   instant next_piece_at() const;
 
+  // ---- invariants.cpp
+
+  /// Reports to `hooks::on_violation`. Call after `finish_step`.
+  void check_invariants() const;
+  void check_work_is_scheduled() const;
+
   effects effects_;
   state_machine state_;
   response_builder responses_;
   context context_;
   replication::core replication_;
-  cluster_monitor monitor_{context_, replication_.writes};
+  cluster_monitor monitor_{context_};
+  cluster_upkeep upkeep_{context_, monitor_, replication_.writes};
   disk_monitor disk_{context_, monitor_};
   disk_admission admission_{context_, disk_, monitor_};
   loading_monitor loading_{context_};

@@ -36,11 +36,15 @@ class disk_admission {
     fills_disk
   };
 
-  bool admits_any_write(replication::footprint unapplied, replication::footprint size) const;
+  void screen_growth(replication::candidate& entry, std::uint64_t unapplied_bytes) const;
+  outcome screen_log_bytes(replication::candidate& entry, std::uint64_t unapplied_bytes);
+  bool is_large(std::uint64_t bytes) const { return bytes > disk_.segment_bytes() / 2; }
+  bool admits_new_data(replication::footprint unapplied, replication::footprint size) const;
   bool admits_result(const raft::entry_data& tried, replication::footprint unapplied,
                      replication::footprint size) const;
-  outcome judge(std::uint64_t unapplied_bytes, std::uint64_t bytes);
-  outcome judge_node(const disk_room& room, std::uint64_t bytes, bool may_wait) const;
+  outcome check_log_room(std::uint64_t unapplied_bytes, std::uint64_t bytes);
+  outcome outcome_for_voters(const std::vector<disk_room>& rooms, std::uint64_t bytes, bool may_wait) const;
+  outcome outcome_for_node(const disk_room& room, std::uint64_t bytes, bool may_wait) const;
   bool will_snapshot_help(const disk_room& room, std::uint64_t bytes) const;
 
   const context& context_;

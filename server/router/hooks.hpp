@@ -12,8 +12,8 @@ namespace troupe::router {
 /// What the router needs from the process that hosts it, beyond `actors::host`. Each hook runs on the
 /// router's thread, and may be null.
 struct hooks {
-  /// With an entry just before the state machine applies each of its writes, and with null afterwards. If
-  /// the write throws, the second call is omitted, so that `host::fatal` can name it.
+  /// Called with an entry just before the state machine applies each of its writes, and with null afterwards.
+  /// If the write throws, the second call is omitted, so that `host::fatal` can name it.
   /// @param offset  the number of writes that precede it in the entry
   /// @param is_replay  the node is catching up, and so does nothing else that needs memory
   std::function<void(const raft::entry* entry, std::size_t offset, bool is_replay)> on_applying = nullptr;
@@ -29,6 +29,8 @@ struct hooks {
   std::function<void(duration length, std::map<replica_id, std::string> member_names,
                      recording_callback on_done)>
       record_trace = nullptr;
+  /// Reports a violated invariant at the end of a step. Only the simulator sets it; if null, none is checked.
+  std::function<void(const char* invariant, const char* detail)> on_violation = nullptr;
 };
 
 } // namespace troupe::router

@@ -26,7 +26,7 @@ struct options {
   std::size_t max_reply_batch_bytes = SIZE_MAX;
   /// Cluster-wide parameters from the command line. Each is proposed if the cluster has never had it.
   std::vector<cluster::setting> initial_settings = {};
-  /// Its state at startup.
+  /// The state of the forming gate at startup.
   cluster::forming_gate gate = {};
   /// How often the leader makes all nodes compare their checksums. 0: never.
   duration checksum_interval{0};
@@ -40,8 +40,8 @@ struct options {
   std::size_t min_view_allowance = 32 << 20;
   /// A stale read includes every write that was acknowledged this long ago. It is the election timeout.
   duration max_staleness = server_timeouts{}.election;
-  /// The highest command version that this node supports. Lowered to simulate an older binary.
-  std::uint32_t max_command_version = store::latest_command_version;
+  /// The highest cluster version that this node supports. Lowered to simulate an older binary.
+  std::uint32_t max_cluster_version = store::latest_cluster_version;
   /// The size of the chunks in which a slot moves. Lowered to simulate large slots with little data.
   std::size_t slot_chunk_bytes = 256 << 10;
 };

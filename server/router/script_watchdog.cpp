@@ -49,7 +49,8 @@ store::script_host::progress script_watchdog::poll(store::lua::arg_span command,
   return {elapsed, current_.is_killed};
 }
 
-/// The peer network actor has a thread of its own, and may have promised a kill since the last yield.
+/// Withdraws the published script, and returns whether it was killed. The peer network actor has a thread of
+/// its own, and may have promised a kill since the last yield.
 bool script_watchdog::end_script() {
   current_.is_killed |= current_.published != nullptr && context_.setup.script->withdraw();
   return current_.is_killed;
@@ -77,7 +78,8 @@ void script_watchdog::yield(store::lua::arg_span command) {
   current_.is_killed = is_stopping || context_.setup.script->is_killed();
 }
 
-/// The Raft configuration is used because the member list may be speculative.
+/// On the leader, sends the message to all other nodes. The Raft configuration is used because the member
+/// list may be speculative.
 void script_watchdog::notify_followers(const cluster::message& message) {
   if (!context_.is_leader())
     return;
@@ -115,7 +117,8 @@ std::size_t script_watchdog::count_receivers(std::string_view channel, bool is_s
 
 // ---- a script on the leader
 
-/// A router cannot learn during a script that it has been deposed. Its script then delays nobody else.
+/// Records that the leader runs a script. Ignores a deposed leader, whose router cannot learn of that during
+/// a script, and whose script delays no other node.
 void script_watchdog::on_leader_busy(replica_id from, const cluster::leader_busy& busy) {
   if (from != context_.soft_state.leader)
     return;

@@ -3,7 +3,7 @@
 // that the leader runs.
 
 #include "server/router/monitoring/cluster_monitor.hpp"
-#include "server/store/scripts/script_host.hpp"
+#include "server/store/lua/script_host.hpp"
 
 namespace troupe::router {
 

@@ -49,7 +49,8 @@ bool snapshot_scheduler::pauses_applying() const {
   return snapshots.is_far_behind() || is_starved();
 }
 
-/// Once a replay would be long, the snapshot in progress gets as much time as the entries that follow it.
+/// Whether the snapshot has had too little time. Once a replay would be long, the snapshot in progress gets
+/// as much time as the entries that follow it.
 bool snapshot_scheduler::is_starved() const {
   return current_ && replay_time_ - std::max(current_->replay_time, max_replay_time()) > current_->work_time;
 }
@@ -151,7 +152,8 @@ bool snapshot_scheduler::would_free_space() const {
          has_shrunk_since(last_) || (!last_.is_tight && stored.index != log_index{});
 }
 
-/// A follower whose disk is full can catch up only from a snapshot, and only if that is small enough.
+/// Whether this leader should take a snapshot for a follower. A follower whose disk is full can catch up only
+/// from a snapshot, and only if that is small enough.
 bool snapshot_scheduler::would_help_full_peer() const {
   const auto stored = context_.is_leader() && !failed_ ? disk_.full_peer_index() : std::nullopt;
   return stored && *stored < state_.applied() &&

@@ -2,6 +2,7 @@
 
 // Decides when this node takes a snapshot, and writes it in steps. See docs/design/storage.md.
 
+#include "server/replication/write_forwarder.hpp"
 #include "server/router/monitoring/disk_monitor.hpp"
 
 namespace troupe::router {
@@ -14,7 +15,7 @@ class snapshot_scheduler {
                      cluster_monitor& members, disk_monitor& disk)
       : context_(node), state_(state), writes_(writes), members_(members), disk_(disk) {}
 
-  /// BGSAVE.
+  /// Takes a snapshot without waiting for this node's turn, as BGSAVE asks.
   void request() {
     is_requested_ = true;
     update();
@@ -23,7 +24,7 @@ class snapshot_scheduler {
   /// Tells the disk monitor the size of the next snapshot. Call after applying entries.
   void update_estimate();
 
-  /// Call after applying entries. A restart would take as long to apply them again.
+  /// Adds the time that applying entries has taken. A restart would take as long to apply them again.
   void add_replay_time(duration time) { replay_time_ += time; }
   /// Whether entries must wait for the snapshot or the checksum in progress.
   bool pauses_applying() const;

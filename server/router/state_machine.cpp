@@ -9,8 +9,8 @@ namespace troupe::router {
 state_machine::state_machine(const std::vector<replica_id>& initial_members,
                              actors::snapshot_options snapshots, std::uint32_t max_version)
     : store_(initial_members, max_version),
-      progress_(store_, snapshots, store::checksum_version(max_version)), configuration_{initial_members,
-                                                                                         {}} {}
+      progress_(store_, snapshots, cluster::checksum_version(max_version)), configuration_{initial_members,
+                                                                                           {}} {}
 
 applied_entry state_machine::apply(const raft::entry& entry, const cluster::log_payload* payload,
                                    const store::output_options& options, batch_position position) {
@@ -41,7 +41,8 @@ std::optional<std::string> state_machine::load_step() {
   const auto snapshot = loading()->snapshot;
   if (auto error = progress_.load_chunk(); error || loading())
     return error;
-  // Another version may have written a snapshot from disk, and may serialize the same state differently.
+  // Keep the checksum of a stored snapshot only if all members run this version. Another version may have
+  // written a snapshot from disk, and may serialize the same state differently.
   if (!is_load_from_leader_ && !cluster().all_members_run(supported_version()))
     progress_.discard_checksum();
   configuration_ = snapshot->configuration;

@@ -21,13 +21,14 @@ struct batch_position {
   bool is_last = true;
 };
 
-/// Only the router changes it. Applying an entry calls nothing outside it.
+/// The store, with its applied index, snapshots and Raft configuration. Only the router changes it. Applying
+/// an entry calls nothing outside it.
 class state_machine {
  public:
   /// @param initial_members  sorted and not empty
-  /// @param max_version  the highest command version that this node supports
+  /// @param max_version  the highest cluster version that this node supports
   state_machine(const std::vector<replica_id>& initial_members, actors::snapshot_options snapshots = {},
-                std::uint32_t max_version = store::latest_command_version);
+                std::uint32_t max_version = store::latest_cluster_version);
 
   /// Applies one write of the next entry; see `replicated_store::apply`. `applied()` advances with the last
   /// write. Until then, the state may be read, but no snapshot may begin.
@@ -36,7 +37,7 @@ class state_machine {
   /// Call right after a write whose result has `is_checksum_requested`.
   void begin_checksum(const cluster::request_checksum& request);
 
-  /// The entries that are executed on the result follow `applied()`.
+  /// Begins a speculation, on which trials execute the entries that would follow `applied()`.
   store::replicated_store::speculation speculate() { return store::replicated_store::speculation(store_); }
   void set_script_host(store::script_host& host) { store_.set_script_host(host); }
 

@@ -43,7 +43,8 @@ struct peer_stats {
   TROUPE_FIELDS("peer_stats");
 };
 
-/// The most frequent ones come first, because the actor tries its handlers in this order.
+/// All inputs of a step. The most frequent ones come first, because the actor tries its handlers in this
+/// order.
 using input =
     std::variant<resp::request_batch, actors::committed, actors::proposal_outcomes, cluster::from_peer,
                  actors::reads_ready, next_step, tick, response_credit, actors::reads_rejected,

@@ -2,7 +2,7 @@
 
 #include "protocol/invariant.hpp"
 #include "server/store/dispatch/commands.hpp"
-#include "server/store/limits/oom.hpp"
+#include "server/store/execution/oom.hpp"
 #include "server/store/operations.hpp"
 #include "server/store/replicated_store.hpp"
 

@@ -116,7 +116,7 @@ actors::server_setup server_process::make_setup() {
   if (settings.read_consistency == store::read_consistency::lease)
     setup.router.initial_settings.push_back({std::string(store::read_consistency_setting), "lease"});
   setup.clients.busy_threshold_ms = settings.busy_threshold_ms;
-  setup.router.max_command_version = machine_.version;
+  setup.router.max_cluster_version = machine_.version;
   return setup;
 }
 
@@ -143,6 +143,10 @@ actors::server_hooks server_process::make_hooks() {
   hooks.router.on_applying = [this](const raft::entry* entry, std::size_t, bool) {
     if (entry != nullptr && node_.is_alive)
       check_no_view_before_session(*entry);
+  };
+  hooks.router.on_violation = [this](const char* invariant, const char* detail) {
+    if (node_.is_alive)
+      cluster_.add_violation(fmt::format("{}: {}, on {}", invariant, detail, machine_.name));
   };
   add_lifecycle_hooks(hooks);
   return hooks;

@@ -50,7 +50,7 @@ class redis_server final : public target {
         return 1;
       return one_of<std::uint64_t>(rng, {0, 0, 0, 1});
     case fault_kind::upgrade:
-      return settings_of(plan).version == store::latest_command_version ? 0 : 4 * plan.setup.replicas;
+      return settings_of(plan).version == store::latest_cluster_version ? 0 : 4 * plan.setup.replicas;
     case fault_kind::crash:
     case fault_kind::partition:
     case fault_kind::one_way:

@@ -32,7 +32,7 @@ struct memory_faults {
 struct server_settings {
   router::server_timeouts timeouts{};
   cluster_origin origin = cluster_origin::members;
-  std::uint32_t version = store::latest_command_version; ///< the command version that nodes support at first
+  std::uint32_t version = store::latest_cluster_version; ///< the cluster version that nodes support at first
   std::uint64_t max_memory = 0;                          ///< 0: unlimited
   std::uint64_t max_request_memory = 0;                  ///< 0: the default
   /// The memory of the first node; each further one has a megabyte more. 0: unknown, so no limit is derived.

@@ -7,7 +7,7 @@ troupe_library(troupe_store INSTALL
     replicated_settings.cpp
     replicated_store.cpp
     reply.cpp
-    acl/authorization.cpp
+    write_class.cpp
     acl/password.cpp
     acl/rules.cpp
     acl/user.cpp
@@ -26,7 +26,6 @@ troupe_library(troupe_store INSTALL
     commands/lcs.cpp
     commands/lists.cpp
     commands/pubsub.cpp
-    commands/redelivery.cpp
     commands/scan.cpp
     commands/scripting.cpp
     commands/set_operations.cpp
@@ -48,29 +47,32 @@ troupe_library(troupe_store INSTALL
     databases/item_table.cpp
     databases/keyspace_view.cpp
     databases/lazy_free.cpp
-    databases/savepoint.cpp
     databases/undo_log.cpp
+    databases/value_format.cpp
     databases/watch_table.cpp
-    dispatch/command_context.cpp
     dispatch/command_info.cpp
     dispatch/command_registry.cpp
     dispatch/commands.cpp
     dispatch/key_spec.cpp
-    dispatch/write_class.cpp
     events/event_collector.cpp
     events/keyspace_events.cpp
+    execution/authorization.cpp
+    execution/command_context.cpp
+    execution/oom.cpp
+    execution/redelivery.cpp
+    execution/retention_gauge.cpp
+    execution/savepoint.cpp
     geo/geohash.cpp
     geo/search.cpp
     geo/trigonometry.cpp
     limits/limits.cpp
     limits/memory_budget.cpp
     limits/meter.cpp
-    limits/oom.cpp
-    limits/retention_gauge.cpp
     lua/base_library.cpp
     lua/bit_library.cpp
     lua/coroutine_library.cpp
     lua/engine.cpp
+    lua/function_libraries.cpp
     lua/json_library.cpp
     lua/json_reader.cpp
     lua/json_writer.cpp
@@ -79,6 +81,7 @@ troupe_library(troupe_store INSTALL
     lua/pattern.cpp
     lua/read_only.cpp
     lua/redis_library.cpp
+    lua/script_cache.cpp
     lua/string_library.cpp
     lua/struct_library.cpp
     lua/table_library.cpp
@@ -93,8 +96,6 @@ troupe_library(troupe_store INSTALL
     rdb/stream_writer.cpp
     rdb/value_reader.cpp
     rdb/value_writer.cpp
-    scripts/function_libraries.cpp
-    scripts/script_cache.cpp
     scripts/script_effects.cpp
     scripts/script_session.cpp
     slots/ownership.cpp
@@ -104,7 +105,6 @@ troupe_library(troupe_store INSTALL
     slots/staging.cpp
     snapshots/snapshot_loader.cpp
     snapshots/snapshot_serializer.cpp
-    snapshots/value_format.cpp
     text/digest.cpp
     text/glob.cpp
     text/long_double.cpp

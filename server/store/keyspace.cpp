@@ -1,8 +1,8 @@
 #include "server/store/keyspace.hpp"
 
 #include "server/store/dispatch/commands.hpp"
-#include "server/store/limits/oom.hpp"
-#include "server/store/limits/retention_gauge.hpp"
+#include "server/store/execution/oom.hpp"
+#include "server/store/execution/retention_gauge.hpp"
 #include "server/store/operations.hpp"
 #include "server/store/snapshots/snapshot_loader.hpp"
 #include "server/store/snapshots/snapshot_serializer.hpp"

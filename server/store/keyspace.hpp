@@ -3,13 +3,13 @@
 
 #include "protocol/state_machine.hpp"
 #include "server/cluster/log_payload.hpp"
-#include "server/store/commands/redelivery.hpp"
 #include "server/store/databases/keyspace_view.hpp"
-#include "server/store/databases/savepoint.hpp"
-#include "server/store/dispatch/write_class.hpp"
+#include "server/store/execution/redelivery.hpp"
+#include "server/store/execution/savepoint.hpp"
 #include "server/store/keyspace_state.hpp"
 #include "server/store/result.hpp"
 #include "server/store/slots/slot_exporter.hpp"
+#include "server/store/write_class.hpp"
 
 #include <algorithm>
 #include <cstdint>
@@ -29,8 +29,8 @@ struct entry_stamp {
 /// Executes the commands registered in commands.hpp. Replies are RESP3; see reply.hpp.
 class keyspace final : public snapshottable {
  public:
-  /// @param max_version  the latest command set version that this node supports
-  explicit keyspace(std::uint32_t max_version = latest_command_version);
+  /// @param max_version  the latest cluster version that this node supports
+  explicit keyspace(std::uint32_t max_version = latest_cluster_version);
 
   /// Applies one operation of a log entry. Each one also reclaims a bounded amount of expired and deleted
   /// data. Precondition: all database indexes are valid, as in a decoded payload.
@@ -70,7 +70,7 @@ class keyspace final : public snapshottable {
   /// snapshot: the caller replicates it.
   void set_unix_offset(std::chrono::milliseconds offset) { state_.shared.offset = {offset.count()}; }
 
-  /// The highest command version that this node supports. Versions keep nodes consistent during an upgrade.
+  /// The highest cluster version that this node supports. Versions keep nodes consistent during an upgrade.
   std::uint32_t supported_version() const { return max_version_; }
   /// Switches to the command semantics of this version. The default is supported_version().
   void use_version(std::uint32_t version) { state_.version = std::min(version, max_version_); }

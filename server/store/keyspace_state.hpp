@@ -11,10 +11,10 @@
 #include "server/store/dispatch/command_info.hpp"
 #include "server/store/limits/meter.hpp"
 #include "server/store/lua/engine.hpp"
+#include "server/store/lua/function_libraries.hpp"
+#include "server/store/lua/script_cache.hpp"
+#include "server/store/lua/script_host.hpp"
 #include "server/store/replicated_settings.hpp"
-#include "server/store/scripts/function_libraries.hpp"
-#include "server/store/scripts/script_cache.hpp"
-#include "server/store/scripts/script_host.hpp"
 
 #include <optional>
 #include <vector>
@@ -53,7 +53,7 @@ struct keyspace_metadata {
     limits = settings->limits();
   }
 
-  std::uint32_t version = latest_command_version; ///< the active command set version
+  std::uint32_t version = latest_cluster_version; ///< the active cluster version
   script_cache scripts;
   function_libraries libraries;
   held_pops pops;
@@ -91,7 +91,7 @@ struct execution_state {
   retention_gauge* retention = nullptr;      ///< null unless an entry is being applied or tried
   log_index entry_index;                     ///< of the current write
   std::string_view entry_session;            ///< of the current write
-  bool may_hold_pop = false; ///< the current write is a single command; see commands/redelivery.hpp
+  bool may_hold_pop = false; ///< the current write is a single command; see execution/redelivery.hpp
   /// RNG seed and stream: the position and term of the current write. Arbitrary for reads.
   std::uint64_t rng_seed = 0;
   std::uint64_t rng_stream = 0;

@@ -1,6 +1,6 @@
 #include "server/store/replicated_store.hpp"
 
-#include "server/store/acl/authorization.hpp"
+#include "server/store/execution/authorization.hpp"
 #include "server/store/operations.hpp"
 #include "server/store/scripts/script_effects.hpp"
 #include "server/store/snapshots/snapshot_loader.hpp"

@@ -27,9 +27,9 @@ class replicated_store final : public snapshottable {
   class speculation;
 
   /// @param initial_members  sorted and not empty
-  /// @param max_version  the highest command version that this node supports
+  /// @param max_version  the highest cluster version that this node supports
   explicit replicated_store(const std::vector<replica_id>& initial_members,
-                            std::uint32_t max_version = latest_command_version);
+                            std::uint32_t max_version = latest_cluster_version);
   ~replicated_store() override;
 
   /// Applies one write of the next entry. Call it for each of `decode_writes(entry)` in turn, or once with

@@ -353,12 +353,12 @@ class live_test {
   }
 
   void report(const std::vector<anomaly>& anomalies) const {
-    fmt::print("{} clients in {:.0f} s, {}: {} appends and {} increments acknowledged, {} reads completed, "
+    fmt::print("{} clients in {:.0f} s{}: {} appends and {} increments acknowledged, {} reads completed, "
                "{} transactions attempted.\n{} writes indeterminate. Maximum latency: {:.2f} s.\n",
                options_.clients, std::chrono::duration<double>(duration_).count(),
-               app::pluralize(faults_, "fault"), appends_.ok.load(), increments_.ok.load(), reads_.ok.load(),
-               transactions_.attempted(), appends_.unknown + increments_.unknown,
-               std::chrono::duration<double>(max_latency_).count());
+               options_.fault.empty() ? "" : ", " + app::pluralize(faults_, "fault"), appends_.ok.load(),
+               increments_.ok.load(), reads_.ok.load(), transactions_.attempted(),
+               appends_.unknown + increments_.unknown, std::chrono::duration<double>(max_latency_).count());
     if (options_.uses_scripts)
       fmt::print("{} of the acknowledged writes were scripts.\n", scripts_ok_.load());
     if (redirects_ > 0)

@@ -82,7 +82,9 @@ TEST_CASE("diagnose accepts the corrected example") { check_innocent("correct");
 TEST_CASE("diagnose accepts pre-votes") { check_innocent("pre-votes+renamed"); }
 TEST_CASE("diagnose accepts pre-votes that differ only in a flag") { check_innocent("flagged-pre-votes"); }
 TEST_CASE("diagnose accepts pre-votes that differ only in a number") { check_innocent("numbered-phases"); }
-TEST_CASE("diagnose accepts refusals that look like consent") { check_innocent("names-its-choice+two-flags"); }
+TEST_CASE("diagnose accepts refusals that look like consent") {
+  check_innocent("names-its-choice+two-flags");
+}
 TEST_CASE("diagnose accepts late acknowledgements") { check_innocent("late-acks"); }
 TEST_CASE("diagnose accepts another index base, and a fixed first leader") {
   check_innocent("zero-based+fixed-first-leader");

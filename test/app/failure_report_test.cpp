@@ -216,13 +216,15 @@ TEST_CASE("troupe-replica passes chaos runs as a foreign process, also with rest
   const temp_directory dir;
   const std::vector<std::string> chaos{"chaos", "--replica", TROUPE_REPLICA, "--seed", "1", "--runs", "4"};
   auto durable = chaos;
-  durable.insert(durable.end(), {"--durable", "--faults", "restart,duplicate,partition"});
-  for (const auto& arguments : {chaos, durable}) {
+  durable.insert(durable.end(), {"--durable", "--faults", "crash,duplicate,partition"});
+  auto old_spelling = durable;
+  old_spelling.back() = "restart,duplicate,partition";
+  for (const auto& arguments : {chaos, durable, old_spelling}) {
     const auto result = simulator(dir, arguments).finish();
     CAPTURE(result.out);
     CHECK(result.status == 0);
     CHECK(contains(result.out, "4 runs from seed 1: 0 failed"));
-    CHECK(contains(result.out, " restart") == (arguments == durable));
+    CHECK(contains(result.out, " restart") == (arguments != chaos));
   }
 }
 

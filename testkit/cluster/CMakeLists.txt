@@ -42,16 +42,16 @@ troupe_library(troupe_testkit INSTALL PRECOMPILE caf
   PUBLIC troupe_course troupe_history troupe_actors troupe_raft_invariants)
 target_compile_definitions(troupe_testkit PRIVATE TROUPE_VERSION="${PROJECT_VERSION}")
 
-# Parser and runner for the scenario language, which controls a cluster message by message.
-troupe_library(troupe_scenarios PRECOMPILE caf
+# Parser and runner for the drill language, which controls a cluster message by message.
+troupe_library(troupe_drills PRECOMPILE caf
   SOURCES
-    scenarios/deliveries.cpp
-    scenarios/expectations.cpp
-    scenarios/parse_expectation.cpp
-    scenarios/parse_setup.cpp
-    scenarios/parser.cpp
-    scenarios/runner.cpp
-    scenarios/message_filter.cpp
-    scenarios/initial_state.cpp
-    scenarios/token_stream.cpp
+    drills/deliveries.cpp
+    drills/expectations.cpp
+    drills/parse_expectation.cpp
+    drills/parse_setup.cpp
+    drills/parser.cpp
+    drills/runner.cpp
+    drills/message_filter.cpp
+    drills/initial_state.cpp
+    drills/token_stream.cpp
   PUBLIC troupe_testkit)

@@ -14,7 +14,7 @@ namespace {
 
 /// Distinct from the streams in chaos/schedule.cpp.
 constexpr std::uint64_t command_rng_stream = 208;
-constexpr std::size_t max_shrink_trials = 500;
+constexpr std::size_t max_shrink_reruns = 500;
 constexpr std::size_t max_report_line_bytes = 200;
 
 /// The course replica's schedule for this seed, with another state machine and other commands.
@@ -50,18 +50,18 @@ chaos_failure make_failure(const chaos::schedule& plan, const chaos::run_result&
   return {plan.seed, keep, violation, std::move(report)};
 }
 
-/// Keeps the result of the last trial that failed, because a state machine that is not deterministic might
+/// Keeps the result of the last rerun that failed, because a state machine that is not deterministic might
 /// pass if it ran once more.
 chaos_failure shrink_failure(const chaos::schedule& plan, chaos::run_result failed) {
   const auto invariant = failed.violated_invariant();
-  const auto trial = [&](const chaos::schedule& smaller) {
+  const auto rerun = [&](const chaos::schedule& smaller) {
     auto result = chaos::run_schedule(smaller);
     auto violated = result.violated_invariant();
     if (violated == invariant)
       failed = std::move(result);
     return violated;
   };
-  const auto shrunk = chaos::shrink(plan, invariant, trial, max_shrink_trials);
+  const auto shrunk = chaos::shrink(plan, invariant, rerun, max_shrink_reruns);
   return make_failure(shrunk.schedule, failed);
 }
 

@@ -18,7 +18,7 @@ struct call_name {
   const char* text;
 };
 
-/// These limits keep all arithmetic on clocks within 64 bits.
+/// The limits on virtual time, delays and clock errors. They keep all arithmetic on clocks within 64 bits.
 inline constexpr duration max_virtual_time = std::chrono::days(365);
 inline constexpr duration max_delay = std::chrono::days(1); ///< of a timeout, a link or a disk
 inline constexpr std::chrono::days max_clock_error{50 * 365};

@@ -65,7 +65,8 @@ struct virtual_cluster_options {
   bool checks_raft = true;
 };
 
-/// Unstable. "Throws" means `usage_error`, and the general rules of `test_cluster` apply.
+/// Simulates the machines of a cluster. Unstable. "Throws" means `usage_error`, and the general rules of
+/// `test_cluster` apply.
 class virtual_cluster {
  public:
   using message_hook = std::function<void(replica_id from, replica_id to, const peer_message&)>;
@@ -163,7 +164,7 @@ class virtual_cluster {
   /// Zeroes the last batch of the log; otherwise like `flip_bit`. Also throws unless `shut_down` has stopped
   /// the node, which could not detect the damage otherwise.
   void zero_log_tail(replica_id id);
-  /// Like the previous two, but return false if the log does not allow the damage.
+  /// Like `flip_bit` and `zero_log_tail`, but return false if the log does not allow the damage.
   bool try_flip_bit(replica_id id, std::uint64_t selector, call_name call = "try_flip_bit");
   bool try_zero_log_tail(replica_id id, call_name call = "try_zero_log_tail");
   /// Returns a copy of the node's directory at this instant.
@@ -287,7 +288,7 @@ class virtual_cluster {
   bool has_lost_storage(replica_id member) const { return lost_storage_.contains(member); }
   /// Replaces the disk by one with a log for `node.member`, or by an empty one if that is `no_replica`.
   void create_disk(virtual_node& node);
-  /// Valid until the process ends.
+  /// Returns the storage for the node's new process. It is valid until that process ends.
   actors::storage& open_log(virtual_node& node, const std::string& cluster_name = {});
   actors::host make_host(virtual_node& node);
   /// The Raft options of a new incarnation.

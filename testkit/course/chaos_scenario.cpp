@@ -99,7 +99,7 @@ class generator {
       return add_periods(
           [this] { return event{leader_or_other(event_type::pause_leader, event_type::pause_non_leader)}; },
           event_type::resume);
-    case chaos_fault::restart:
+    case chaos_fault::crash:
       return add_periods(
           [this] { return event{leader_or_other(event_type::crash_leader, event_type::crash_non_leader)}; },
           event_type::restart);

@@ -10,14 +10,15 @@
 
 namespace troupe::course {
 
-enum class chaos_fault { loss, delay, reorder, partition, pause, kill, restart, duplicate };
+/// A replica stays down after a `kill`, and restarts after a `crash`.
+enum class chaos_fault { loss, delay, reorder, partition, pause, kill, crash, duplicate };
 
 /// Command-line names, indexed by `chaos_fault`.
 inline constexpr std::array<std::string_view, 8> chaos_fault_names{"loss",  "delay", "reorder", "partition",
-                                                                   "pause", "kill",  "restart", "duplicate"};
+                                                                   "pause", "kill",  "crash",   "duplicate"};
 
 struct chaos_settings {
-  /// Each scenario has a random subset. Restarts and duplicates are left out, because a replica for the
+  /// Each scenario has a random subset. Crashes and duplicates are left out, because a replica for the
   /// course needs neither a disk nor a way to recognize a repeated request.
   std::set<chaos_fault> faults{chaos_fault::loss,      chaos_fault::delay, chaos_fault::reorder,
                                chaos_fault::partition, chaos_fault::pause, chaos_fault::kill};

@@ -130,15 +130,15 @@ std::vector<scenario> with_seeds(const std::vector<scenario>& candidates, std::s
 
 class shrinker {
  public:
-  shrinker(failed_run run, trial_runner& trials, const std::function<void(const failed_run&)>& on_smaller)
-      : trials_(trials), on_smaller_(on_smaller), last_seed_(*run.scenario.seed) {
+  shrinker(failed_run run, rerun_runner& reruns, const std::function<void(const failed_run&)>& on_smaller)
+      : reruns_(reruns), on_smaller_(on_smaller), last_seed_(*run.scenario.seed) {
     adopt(std::move(run));
   }
 
-  /// Takes large steps first, because they also make all later trials cheaper. Smaller steps and more seeds
+  /// Takes large steps first, because they also make all later reruns cheaper. Smaller steps and more seeds
   /// come only when those fail.
   failed_run run() {
-    for (std::size_t parts = 4; !trials_.is_out_of_time();) {
+    for (std::size_t parts = 4; !reruns_.is_out_of_time();) {
       const auto before = improvements_;
       take_large_steps();
       remove_faults();
@@ -163,7 +163,7 @@ class shrinker {
 
   /// Adopts the first candidate that fails, and returns its position.
   std::optional<std::size_t> try_each(const std::vector<scenario>& candidates, std::size_t seeds) {
-    auto hit = trials_.first_failing(with_seeds(candidates, seeds, last_seed_), best_.failure.kind);
+    auto hit = reruns_.first_failing(with_seeds(candidates, seeds, last_seed_), best_.failure.kind);
     if (!hit)
       return std::nullopt;
     adopt(std::move(hit->run));
@@ -244,7 +244,7 @@ class shrinker {
       try_step(with_shorter_gaps(best_.scenario, longest), seeds_);
   }
 
-  trial_runner& trials_;
+  rerun_runner& reruns_;
   const std::function<void(const failed_run&)>& on_smaller_;
   failed_run best_;
   std::uint64_t last_seed_;
@@ -254,11 +254,11 @@ class shrinker {
 
 /// Runs `simpler`, which lacks `feature`, and says what follows from the result.
 std::string try_without(std::string_view feature, const scenario& simpler, const failed_run& run,
-                        trial_runner& trials) {
+                        rerun_runner& reruns) {
   auto last_seed = *simpler.seed;
-  if (trials.first_failing(with_seeds({simpler}, experiment_seeds, last_seed), run.failure.kind))
+  if (reruns.first_failing(with_seeds({simpler}, experiment_seeds, last_seed), run.failure.kind))
     return fmt::format("It does not need {}: it also fails without.", feature);
-  return trials.is_out_of_time() ? fmt::format("It may need {}.", feature)
+  return reruns.is_out_of_time() ? fmt::format("It may need {}.", feature)
                                  : fmt::format("It probably needs {}: it did not fail in {} runs without.",
                                                feature, experiment_seeds);
 }
@@ -270,24 +270,24 @@ std::size_t count_faults(const scenario& config) {
          (config.drops > 0 ? 1 : 0);
 }
 
-std::optional<failed_run> shrink(failed_run original, trial_runner& trials,
+std::optional<failed_run> shrink(failed_run original, rerun_runner& reruns,
                                  const std::function<void(const failed_run&)>& on_smaller) {
   if (original.failure.kind == failure_kind::failed_check && original.scenario.checks == check_set::course) {
     // A rate means nothing for a few requests. But a cluster that has stalled for good stays so.
     auto config = with_linearizability_checks(original.scenario, *original.scenario.seed);
     for (auto& request : *config.workload)
       request.value.clear();
-    auto hit = trials.first_failing({config}, failure_kind::no_progress);
+    auto hit = reruns.first_failing({config}, failure_kind::no_progress);
     if (!hit) // a stall before the first fault ends a run early, as a failure of its own kind
-      hit = trials.first_failing({config}, failure_kind::stall);
+      hit = reruns.first_failing({config}, failure_kind::stall);
     if (!hit)
       return std::nullopt;
     original = std::move(hit->run);
   }
-  return shrinker(std::move(original), trials, on_smaller).run();
+  return shrinker(std::move(original), reruns, on_smaller).run();
 }
 
-std::vector<std::string> find_preconditions(const failed_run& whole_run, trial_runner& trials) {
+std::vector<std::string> find_preconditions(const failed_run& whole_run, rerun_runner& reruns) {
   const auto run = truncated(whole_run);
   const auto own_keys = without_shared_keys(run.scenario);
   std::set<std::string_view> faults;
@@ -295,11 +295,11 @@ std::vector<std::string> find_preconditions(const failed_run& whole_run, trial_r
     faults.insert(fault_beyond_course(item));
   faults.erase("");
   return {is_same(own_keys, run.scenario) ? "It does not need shared keys: each key has one client."
-                                          : try_without("shared keys", own_keys, run, trials),
+                                          : try_without("shared keys", own_keys, run, reruns),
           faults.empty()
               ? "It needs no fault that the course lacks."
               : try_without(fmt::format("a fault that the course lacks ({})", fmt::join(faults, ", ")),
-                            with_course_faults_only(run.scenario), run, trials)};
+                            with_course_faults_only(run.scenario), run, reruns)};
 }
 
 } // namespace troupe::course

@@ -22,9 +22,9 @@ struct failed_run {
 };
 
 /// Runs scenarios, in parallel if it likes.
-class trial_runner {
+class rerun_runner {
  public:
-  virtual ~trial_runner() = default;
+  virtual ~rerun_runner() = default;
   struct hit {
     std::size_t index = 0;
     failed_run run;
@@ -42,11 +42,11 @@ std::size_t count_faults(const scenario& config);
 /// that is better than the last, beginning with `original` without what came after its failure. Returns the
 /// best. Returns nullopt if the run has only missed one of the course's rates, and the cluster recovers after
 /// it.
-std::optional<failed_run> shrink(failed_run original, trial_runner& trials,
+std::optional<failed_run> shrink(failed_run original, rerun_runner& reruns,
                                  const std::function<void(const failed_run&)>& on_smaller);
 
 /// Tries the run without shared keys, and without the faults that the course lacks. Returns one sentence for
 /// each of the two. Precondition: the run checks linearizability.
-std::vector<std::string> find_preconditions(const failed_run& run, trial_runner& trials);
+std::vector<std::string> find_preconditions(const failed_run& run, rerun_runner& reruns);
 
 } // namespace troupe::course

@@ -42,7 +42,7 @@ struct chaos_options {
   bool durable = false;
   bool server = false;
   std::size_t shards = 0; ///< 0: a cluster without shards
-  std::size_t shrink_trials = 2'000;
+  std::size_t shrink_reruns = 2'000;
   bool verbose = false;
   sim::options processes; ///< what `add_replica_options` fills in
 };
@@ -108,8 +108,8 @@ void add_chaos_options(CLI::App& app, chaos_options& options) {
          "throttle, transfer, slow-disk, "
          "membership, with --durable disk-error and small-disk, and for servers also stall, reconnect, "
          "clock-jump, startup-clock, slow-fsync, corruption, rollback, upgrade, unmount, copy. With "
-         "--replica: loss, delay, reorder, partition, pause and kill, which are the default, and restart and "
-         "duplicate")
+         "--replica: loss, delay, reorder, partition, pause and kill (for good), which are the default, "
+         "and crash (with a restart) and duplicate")
       ->delimiter(',');
   if (!options.server)
     add_replica_options(app, options.processes);
@@ -129,8 +129,9 @@ void add_chaos_options(CLI::App& app, chaos_options& options) {
       ->capture_default_str();
   app.add_flag("--shrink", options.shrink,
                "Shrink the first failed run to a minimal set of faults and requests");
-  app.add_option("--shrink-trials", options.shrink_trials, "Maximum number of runs for --shrink")
+  app.add_option("--shrink-reruns", options.shrink_reruns, "Maximum number of runs for --shrink")
       ->capture_default_str();
+  app.add_option("--shrink-trials", options.shrink_reruns)->group(""); // the spelling of 0.4.0
   app.add_option("--keep", options.keep,
                  "Run only these schedule items, as printed by --shrink: f0,f3-7,r12 or none");
   app.add_option("--history", options.history,
@@ -379,10 +380,10 @@ class chaos_session {
         [this](const testkit::chaos::schedule& schedule) {
           return runner_(schedule, nullptr, nullptr).violated_invariant();
         },
-        options_.shrink_trials);
+        options_.shrink_reruns);
     const auto& schedule = result.schedule;
-    std::string text = fmt::format("seed {} shrunk in {} trials{}; faults: {}, requests: {}\n", seed,
-                                   result.trials, result.is_minimal ? "" : " (may not be minimal)",
+    std::string text = fmt::format("seed {} shrunk in {} reruns{}; faults: {}, requests: {}\n", seed,
+                                   result.reruns, result.is_minimal ? "" : " (may not be minimal)",
                                    schedule.faults.size(), schedule.requests.size());
     for (const auto& fault : schedule.faults)
       text += fmt::format("  {}\n", testkit::chaos::describe(fault));
@@ -428,7 +429,7 @@ class chaos_session {
 int run_with_processes(const CLI::App& command, const chaos_options& given) {
   constexpr std::size_t max_runs = 100'000;
   constexpr double max_seconds = 600;
-  for (const auto* name : {"--keep", "--shrink-trials"})
+  for (const auto* name : {"--keep", "--shrink-reruns", "--shrink-trials"})
     if (command.count(name) > 0)
       throw usage_error(fmt::format("{} cannot be combined with --replica", name));
   if (!given.trace.empty() && given.runs != 1)

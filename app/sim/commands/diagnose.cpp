@@ -6,7 +6,7 @@
 #include "app/sim/reports/failure_report.hpp"
 #include "app/sim/reports/output_files.hpp"
 #include "app/sim/reports/terminal.hpp"
-#include "app/sim/runs/process_trials.hpp"
+#include "app/sim/runs/process_reruns.hpp"
 #include "app/sim/system/parallel.hpp"
 #include "app/sim/system/stop_signal.hpp"
 #include "testkit/diagnosis/provoker.hpp"

@@ -4,7 +4,7 @@
 #include "app/sim/reports/failure_report.hpp"
 #include "app/sim/reports/output_files.hpp"
 #include "app/sim/reports/run_printers.hpp"
-#include "app/sim/runs/process_trials.hpp"
+#include "app/sim/runs/process_reruns.hpp"
 
 #include <filesystem>
 #include <fmt/format.h>
@@ -166,8 +166,8 @@ std::string process_session::advice(const process_outcome& outcome, const option
     return kind == course::failure_kind::hang || kind == course::failure_kind::broken_rule
                ? text
                : text + "  The course's simulator fails such a run too.\n";
-  process_trials trials(outcome.result, settings_, 1, experiment_time);
-  for (const auto& sentence : course::find_preconditions(outcome.as_failed_run(), trials))
+  process_reruns reruns(outcome.result, settings_, 1, experiment_time);
+  for (const auto& sentence : course::find_preconditions(outcome.as_failed_run(), reruns))
     text += fmt::format("  {}\n", sentence);
   return text;
 }
@@ -210,22 +210,22 @@ std::string process_session::shrink_first_failure() {
                   plan.scenario->name, plan.seed, in_seconds(options_.shrink_time), path));
   const auto begin = std::chrono::steady_clock::now();
   std::string size;
-  std::optional<process_trials> trials;
+  std::optional<process_reruns> reruns;
   const auto progress = [&] {
     return fmt::format("{:5.0f} s, {:>3} runs: {}", in_seconds(std::chrono::steady_clock::now() - begin),
-                       trials->count(), size);
+                       reruns->count(), size);
   };
   auto next_line = begin;
   const auto print_progress = [&] {
     console_.line(progress());
     next_line = std::chrono::steady_clock::now() + quiet_time;
   };
-  trials.emplace(result, settings_, options_.jobs, options_.shrink_time, [&] {
+  reruns.emplace(result, settings_, options_.jobs, options_.shrink_time, [&] {
     console_.show(progress());
     if (!console_.is_interactive() && std::chrono::steady_clock::now() >= next_line)
       print_progress();
   });
-  const auto best = course::shrink(original, *trials, [&](const course::failed_run& run) {
+  const auto best = course::shrink(original, *reruns, [&](const course::failed_run& run) {
     save_scenario(run.scenario, path);
     if (std::exchange(size, size_of(run.scenario)) != size_of(run.scenario))
       print_progress();
@@ -234,11 +234,11 @@ std::string process_session::shrink_first_failure() {
   if (!best)
     return fmt::format(
         "The run has missed one of the course's rates, which cannot be shrunk to a few requests. {}\n",
-        trials->is_out_of_time() ? "There was no time to look for a stall; see --shrink-time."
+        reruns->is_out_of_time() ? "There was no time to look for a stall; see --shrink-time."
                                  : "A stall could be, but a second run showed none.");
   return fmt::format("\nShrunk from {} to {} in {}{}:\n{}", size_of(original.scenario),
-                     size_of(best->scenario), app::pluralize(trials->count(), "run"),
-                     trials->is_out_of_time() ? " (stopped early; see --shrink-time)" : "",
+                     size_of(best->scenario), app::pluralize(reruns->count(), "run"),
+                     reruns->is_out_of_time() ? " (stopped early; see --shrink-time)" : "",
                      report_shrunk(*best, result, path));
 }
 
@@ -249,7 +249,7 @@ std::string process_session::report_shrunk(const course::failed_run& best, const
   opts.chaos.reset();
   opts.trace = opts.html = "";
   const auto config = load_scenario(path, opts.transport);
-  const auto outcome = process_trials(original, settings_, 1, experiment_time).run(config);
+  const auto outcome = process_reruns(original, settings_, 1, experiment_time).run(config);
   if (!outcome)
     return fmt::format("  replay: {}\n", command_for(opts, run_mode::virtual_processes, path));
   const auto& failure = outcome->result.stats.first_failure;

@@ -3,6 +3,7 @@
 
 #include "protocol/types.hpp"
 #include "server/cluster/shards/slot_table.hpp"
+#include "server/cluster/versions.hpp"
 
 #include <compare>
 #include <memory>
@@ -84,10 +85,6 @@ struct cancelled_move {
   bool operator==(const cancelled_move&) const = default;
   TROUPE_FIELDS("cancelled_move", id, reason);
 };
-
-/// From this cluster version on, a shard keeps a `recovery_record`, and a complete copy whose source has
-/// left.
-inline constexpr std::uint32_t shard_recovery_version = 4;
 
 /// A move that has ended after its release, but before its target has confirmed it: one of the two was lost.
 struct unconfirmed_release {

@@ -249,25 +249,34 @@ connection* client_list::find_victim(IsSpared is_spared) const {
   return victim;
 }
 
-/// The client that has the turn is spared, or no large request might ever be completed. Requests in flight
-/// count only up to half of the limit: they are bounded by `backpressure`, and no eviction frees them.
+/// Disconnects clients, in the order of `find_victim`, until their memory is within `limit` or a further
+/// eviction is not worthwhile.
 void client_list::evict_above(std::size_t limit) {
+  // Spare the client whose turn it is to send a large request, or no such request might ever be completed.
   const auto is_spared = [limit](const connection& client) {
     return client.session.no_evict ||
            (client.input.turn == turn_state::reading && client.own_memory() <= limit);
   };
-  const auto excess_in_flight = [&] { return in_flight_bytes() - std::min(in_flight_bytes(), limit / 2); };
-  for (bool is_first = true; memory() - excess_in_flight() > limit; is_first = false) {
+  // Requests in flight count only up to half of the limit: `backpressure` bounds them, and no eviction frees
+  // them.
+  const auto counted_memory = [&] {
+    return memory() - in_flight_bytes() + std::min(in_flight_bytes(), limit / 2);
+  };
+  // After the first victim, small clients that have logged in stay, because spared clients may hold the
+  // excess. Receivers of a shared message do not stay, because it is freed only when they have all gone.
+  const auto is_worth_evicting = [&](const connection& client) {
+    return is_evicted_first(client) || client.output.shared_bytes() > 0 ||
+           evictable_bytes(client) >= large_request_bytes;
+  };
+  for (std::size_t evicted = 0; counted_memory() > limit; ++evicted) {
     auto* const victim = find_victim(is_spared);
-    // Spared clients may hold the excess, and that must not cost all small clients their connections. But a
-    // shared message is freed only when all its receivers have gone.
-    if (victim == nullptr || !(is_first || is_evicted_first(*victim) || victim->output.shared_bytes() > 0 ||
-                               evictable_bytes(*victim) >= large_request_bytes))
+    if (victim == nullptr || (evicted > 0 && !is_worth_evicting(*victim)))
       return;
     disconnect(*victim, client_limit::client_memory);
   }
 }
 
+/// Disconnects at most one client when the memory budget is critical.
 /// The node would not survive, so CLIENT NO-EVICT does not count. Small clients stay, unless they are many.
 void client_list::evict_for_budget() {
   constexpr std::size_t max_small_clients_bytes = 8 * mebibyte;

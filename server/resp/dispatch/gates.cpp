@@ -7,7 +7,7 @@
 #include "server/resp/topology/slot_router.hpp"
 #include "server/store/commands/blocking.hpp"
 #include "server/store/dispatch/commands.hpp"
-#include "server/store/limits/oom.hpp"
+#include "server/store/execution/oom.hpp"
 
 #include <fmt/format.h>
 

@@ -3,8 +3,8 @@
 #include "protocol/invariant.hpp"
 #include "server/resp/dispatch/client_access.hpp"
 #include "server/resp/topology/slot_router.hpp"
-#include "server/store/acl/authorization.hpp"
 #include "server/store/commands/blocking.hpp"
+#include "server/store/execution/authorization.hpp"
 
 namespace troupe::resp {
 

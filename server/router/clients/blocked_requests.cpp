@@ -170,7 +170,7 @@ void blocked_requests::handle_timeouts(instant now) {
     finish(*deadlines_.begin()->second, end_reason::timeout);
 }
 
-/// The store itself refuses the requests that have an attempt in flight.
+/// Redirects only the queued requests. The store itself refuses the requests that have an attempt in flight.
 void blocked_requests::on_shard_changed(instant now) {
   const auto before = std::exchange(shard_, keyspace_.state().shard);
   if (deadlines_.empty() || !shard_ || !resp::has_lost_slots(before.get(), shard_.get()))
@@ -243,7 +243,8 @@ void blocked_requests::serve(cluster::database_index database, const std::string
   }
 }
 
-/// A pop takes from one key, and XREADGROUP from all of its keys.
+/// Starts another attempt, and claims the elements that it may take. A pop takes from one key, and XREADGROUP
+/// from all of its keys.
 void blocked_requests::retry(waiter& request, const std::string& key, blocking_phase phase) {
   request.claims = request.group ? request.keys : std::vector{key};
   for (const auto& claimed_key : request.claims)
@@ -261,7 +262,7 @@ void blocked_requests::leave_queues(const waiter& request) {
   }
 }
 
-/// Whatever the result of a retry was, the next request may now retry.
+/// Releases the request's claims and marks those keys as ready, so that the next request may retry.
 void blocked_requests::finish_retry(waiter& request) {
   for (const auto& key : std::exchange(request.claims, {})) {
     keys_[request.database].at(key).queues.at(request.awaited()).claimed -= request.count;

@@ -48,7 +48,7 @@ class blocked_requests {
   /// Ends a request instead of executing the attempt that `take_attempts` has returned for it.
   void abandon_attempt(cluster::request_key key);
   void cancel(cluster::request_key key);
-  /// CLIENT PAUSE holds back retries.
+  /// Sets the mode of CLIENT PAUSE, which holds back the retries of the commands that it covers.
   void set_pause(resp::pause_mode mode);
   void handle_timeouts(instant now);
   instant next_deadline() const { return deadlines_.empty() ? never : deadlines_.begin()->first.first; }

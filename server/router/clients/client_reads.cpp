@@ -15,7 +15,8 @@ constexpr std::string_view too_stale_error =
 
 void client_service::start_read(pending_request request, instant arrived_at) {
   const bool may_be_stale = replication::accepts_stale_reply(request.from);
-  // A read that overtook an earlier one of its client could see an older state than that one.
+  // Serve the read at once only if its client has none queued. A read that overtook an earlier one of its
+  // client could see an older state than that one.
   if (!reads_.has_read_of(request.from) &&
       ((may_be_stale && try_stale_read(request)) || try_lease_read(request)))
     return;
@@ -108,13 +109,15 @@ bool client_service::try_stale_read(const pending_request& request) {
   if (!can_read() || !state_.keyspace().state().settings->allows_stale_reads())
     return false;
   if (!staleness_.holds(context_.boot_time())) {
-    // A slow script or disk delays the confirmation, although the leader is there.
+    // Refuse the read only if the confirmation is overdue. A slow script or disk can delay it although the
+    // leader is reachable, so that time does not count.
     if (!staleness_.is_overdue(context_.now() - context_.timeout_extension, context_.busy.last_delay))
       return false;
     complete(request.from, store::result::error(too_stale_error));
     return true;
   }
-  // Only a read index shows whether a write that has timed out is committed.
+  // Fall back to a linearizable read if a key must expire first, or if a write has timed out: only a read
+  // index shows whether that write is committed.
   const auto time = replication_.time.log_time();
   if (outbox_.has_timed_out_write() || needs_expiry(request, time))
     return false;

@@ -24,8 +24,9 @@ std::string_view no_effect_error(const context& node) {
   return node.is_forming() ? forming_error : cluster_down_error;
 }
 
-/// Reads that still wait when their client's next write is applied are served at once, however large their
-/// replies. Backpressure acts only between entries, so a batch has room for only one such write.
+/// The batch weight of a write that follows an unserved read of its client. Reads that still wait when their
+/// client's next write is applied are served at once, however large their replies. Backpressure acts only
+/// between entries, so a batch has room for only one such write.
 constexpr std::size_t weight_after_read = cluster::max_batch_writes / 2 + 1;
 
 /// Whether the client's latest request is a read that has not been served.
@@ -67,11 +68,12 @@ void client_service::start_write(pending_request request) {
     kind.batch_weight = std::max(kind.batch_weight, weight_after_read);
   if (const auto level = disk_.cluster_level(); level > kind.tolerated)
     return complete(request.from, store::result::error(no_space_error(level)));
-  // `maxmemory` can be too high for a node, and it does not count the allocator's gaps.
+  // Refuse to add data while a member is out of memory. `maxmemory` can be too high for a node, and it does
+  // not count the allocator's gaps.
   if (const auto error = members_.exhausted_memory_error();
       error && kind.tolerated == cluster::disk_level::ok && store::max_growth(request.operation) > 0)
     return complete(request.from, store::result::error(*error));
-  if (state_.keyspace().state().version < store::redelivery_version &&
+  if (state_.keyspace().state().version < cluster::redelivery_version &&
       store::enables_redelivery(request.operation))
     return complete(request.from, store::result::error(old_members_error));
   outbox_.add(std::move(request), context_.now(), kind);
@@ -116,7 +118,8 @@ void client_service::start_barrier() {
 }
 
 void client_service::start_export(const resp::export_request& request) {
-  // No view may be opened before this node has caught up. An empty write ends only after that.
+  // While this node catches up, it may open no view. The export then waits for an empty write, which ends
+  // only afterwards, instead of a read barrier.
   if (exports_.add(request))
     start({replication::requesters::data_export{request.key}, 0,
            context_.is_catching_up ? cluster::operation(cluster::by_node(cluster::change_settings{}))
@@ -145,8 +148,9 @@ void client_service::abandon_departed() {
       abandon(key);
 }
 
-/// After a pause or a long step, the entries that wake a blocked client can be applied before the client
-/// network actor has read the end of its input. So the router looks at the socket itself.
+/// Whether the client has closed its connection. After a pause or a long step, the entries that wake a
+/// blocked client can be applied before the client network actor has read the end of its input. So the router
+/// looks at the socket itself.
 bool client_service::has_left(cluster::request_key key) const {
   const auto& has_client_left = context_.setup.hooks.has_client_left;
   return has_client_left && has_client_left(key.client);
@@ -183,7 +187,8 @@ void client_service::serve_waiting() {
   retry_blocked();
 }
 
-/// An attempt that ends at once, such as a probe under the lease, can make the next command ready.
+/// Starts attempts until none is left. An attempt that ends at once, such as a probe under the lease, can
+/// make the next command ready.
 void client_service::retry_blocked() {
   while (blocked_.has_attempts())
     for (auto& attempt : blocked_.take_attempts()) {
@@ -236,7 +241,8 @@ void client_service::check_shard() {
   blocked_.on_shard_changed(context_.now());
 }
 
-/// Users from before this node's restart or join may have had no password, and must not be reported.
+/// Passes the ACL users to the front end, once the log is replayed. Users from before this node's restart or
+/// join may have had no password, and must not be reported.
 void client_service::publish_users() {
   if (!has_replayed_users_)
     has_replayed_users_ =
@@ -270,7 +276,8 @@ void client_service::after_snapshot_load() {
   blocked_.signal_all_keys_ready();
   pops_.after_snapshot_load();
   const auto* const member = state_.cluster().find_by_session(context_.setup.session);
-  // The snapshot contains these writes, but not their replies.
+  // Fail the forwarded writes that the snapshot covers with TIMEOUT, because it does not contain their
+  // replies.
   while (member != nullptr && outbox_.has_in_flight() && outbox_.front().sequence <= member->last_sequence) {
     for (const auto& earlier : take_reads_before_next_write())
       complete(earlier.from, store::result::error(timeout_error));
@@ -311,7 +318,8 @@ void client_service::on_tick() {
   serve_waiting();
 }
 
-/// A node that has been removed keeps voting until a `removed_notice` arrives, but serves no client.
+/// Fails all requests on a removed node, and the waiting data writes while the cluster is forming. A node
+/// that has been removed keeps voting until a `removed_notice` arrives, but serves no client.
 void client_service::fail_if_unavailable() {
   if (state_.cluster().was_removed(context_.self()))
     fail_pending(never);

@@ -18,8 +18,9 @@ namespace troupe::router {
 /// Clients stay connected across leader changes, and their commands execute exactly once and in order.
 class client_service {
  public:
-  /// Called exactly once, at the latest after the request timeout if nothing commits. That may be during
-  /// `start_internal`, or while an entry is applied, so it must not start a request.
+  /// Receives the reply to an internal request. Called exactly once, at the latest after the request timeout
+  /// if nothing commits. That may be during `start_internal`, or while an entry is applied, so it must not
+  /// start a request.
   using reply_handler = std::function<void(cluster::typed_reply)>;
 
   client_service(const context& node, state_machine& state, replication::core& replicator,
@@ -27,7 +28,8 @@ class client_service {
 
   // ---- requests
 
-  /// Returns whether it has removed expired keys, which CLIENT PAUSE had kept.
+  /// Adopts the front end's settings. Returns whether it has removed expired keys, which CLIENT PAUSE had
+  /// kept.
   bool configure(const resp::router_settings& settings);
   void submit(cluster::store_request request);
   /// Begins a read or a write for another part of the router.
@@ -47,7 +49,7 @@ class client_service {
   /// Serves the queued reads that may be served, and retries the blocked commands whose keys are ready. Call
   /// when a read index has arrived or entries have been applied.
   void serve_waiting();
-  /// Only the second part of that. Call after a batch of requests.
+  /// Retries the blocked commands whose keys are ready. Call after a batch of requests.
   void retry_blocked();
 
   // ---- applying the log
@@ -65,12 +67,15 @@ class client_service {
 
   void on_tick();
   instant next_deadline();
+  /// When `on_tick` next looks for requests that have timed out, or `never`.
+  instant next_timeout_check() const { return next_timeout_check_; }
 
   data_exports& exports() { return exports_; }
   const data_exports& exports() const { return exports_; }
   pop_returner& pops() { return pops_; }
   publication_relay& relay() { return relay_; }
   const withheld_replies& withheld() const { return withheld_; }
+  const blocked_requests& blocked() const { return blocked_; }
   /// Latency of writes, from arrival until they are applied here.
   const histogram& write_latency() const { return write_latency_; }
   /// For how long the oldest forwarded write has waited to be applied; 0 if there is none.

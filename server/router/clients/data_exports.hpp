@@ -12,7 +12,7 @@ namespace troupe::router {
 /// linearizable. It produces one chunk for each `continue_export`.
 class data_exports {
  public:
-  /// Each view can keep old data alive, up to its allowance.
+  /// The most exports at a time. Each view can keep old data alive, up to its allowance.
   static constexpr std::size_t max_count = 2;
   /// How long a client may leave its output unread; `repl-timeout` in Redis.
   static constexpr duration stall_timeout = std::chrono::seconds(60);
@@ -30,7 +30,8 @@ class data_exports {
   /// Does a few milliseconds of work.
   void step();
   void check_timeouts();
-  /// The views would keep the old data in memory, beside that of the snapshot.
+  /// Aborts the exports that have a view, which would keep the old data in memory beside that of the
+  /// snapshot.
   void on_snapshot_load();
 
  private:

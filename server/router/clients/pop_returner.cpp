@@ -28,7 +28,8 @@ void pop_returner::on_events(const std::vector<store::event>& events) const {
                       lost->count, store::rdb::quote_key(lost->key), lost->database));
 }
 
-/// A member that reports, but receives no entries, cannot deliver anything either.
+/// Resets the member's silence only if it advances or is up to date. One that reports, but receives no
+/// entries, cannot deliver a pop either.
 void pop_returner::on_report(replica_id from, log_index applied) {
   if (auto& peer = peers_[from]; applied > peer.applied || applied >= context_.state.applied())
     peer = {applied};
@@ -44,7 +45,8 @@ std::set<std::string_view> pop_returner::count_silence() {
   return sessions;
 }
 
-/// It asks again for as long as a pop is held, because a write can time out.
+/// Proposes to return the unanswered pops and, on the leader, those of silent members. Each call proposes
+/// them again while they are held, because a write can time out.
 void pop_returner::check() {
   const auto silent = count_silence();
   if (context_.state.loading() || !context_.has_leader() || context_.is_catching_up)

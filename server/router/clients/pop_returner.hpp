@@ -12,7 +12,8 @@ namespace troupe::router {
 
 class pop_returner {
  public:
-  /// Counting checks instead of time means that this node's own pause makes no peer look silent.
+  /// A member is silent after this many checks without progress. Counting checks instead of time means that
+  /// this node's own pause makes no peer look silent.
   static constexpr unsigned max_silent_checks = 10;
 
   pop_returner(const context& node, replication::write_forwarder& writes) : context_(node), writes_(writes) {}
@@ -20,7 +21,8 @@ class pop_returner {
   /// Call when this node applies a pop of its own session.
   /// @param has_reply  false if the client has already been told of a timeout
   void on_held(cluster::pop_id id, bool has_reply);
-  /// A snapshot has the pops of the entries that it replaces, but not their replies.
+  /// Marks the new pops of this session as unanswered. A snapshot has the pops of the entries that it
+  /// replaces, but not their replies.
   void after_snapshot_load();
   /// Warns of the elements that could not be returned.
   void on_events(const std::vector<store::event>& events) const;

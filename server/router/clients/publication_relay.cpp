@@ -10,16 +10,17 @@ namespace troupe::router {
 
 namespace {
 
-/// A larger message would delay the statuses on the same connection.
+/// The size at which a batch of publications is split. A larger message would delay the statuses on the same
+/// connection.
 constexpr std::size_t max_forwarded_bytes = 256 << 10;
 
-/// Includes what a write in the outbox takes besides its text.
+/// The memory that a relayed message takes, including its overhead in the outbox.
 std::size_t relayed_bytes(const cluster::relay_publication& message) {
   constexpr std::size_t overhead = 512;
   return overhead + message.origin.size() + message.channel.size() + message.message.size();
 }
 
-/// A script can publish more than a log entry takes.
+/// Whether the message fits into a log entry. One that a script has published may not.
 bool fits_entry(const cluster::relay_publication& message) {
   return message.origin.size() <= resp::max_name_bytes &&
          message.channel.size() + message.message.size() <= resp::max_command_bytes;

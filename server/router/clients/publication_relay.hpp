@@ -15,9 +15,9 @@ namespace troupe::router {
 /// receiving nodes, or a repeated message, can put any sequence into the log.
 class publication_relay {
  public:
-  /// Of received messages that are not in the log yet. Beyond it they are dropped.
+  /// The limit on received messages that are not in the log yet. Further ones are dropped.
   static constexpr std::size_t max_pending_bytes = 32 << 20;
-  /// Beyond it, the origin that has been silent for longest is forgotten.
+  /// The most origins that are tracked. Beyond that, the one that has been silent for longest is forgotten.
   static constexpr std::size_t max_origins = 4'096;
 
   explicit publication_relay(std::string session) : session_(std::move(session)) {}
@@ -26,7 +26,7 @@ class publication_relay {
 
   /// Call with the events of each write of this node's own clients.
   void on_client_write(const std::vector<store::event>& events);
-  /// Appends those messages to `out`.
+  /// Appends the unsent publications to `out`, once for each other shard.
   void send(const resp::shard_view& view, std::vector<cluster::to_shard>& out);
 
   // ---- at the other shards

@@ -41,8 +41,9 @@ void response_builder::add_result(cluster::request_key key, store::result&& resu
   add(resp::store_reply{key, std::move(result.reply), std::move(result.outcome)}, bytes);
 }
 
-/// `has_room` does not hold back the reads that must be served before a write of their client. A few
-/// kilobytes of those can produce gigabytes of replies.
+/// Counts a large reply against the limits of the batch, or returns false if it exceeds them. `has_room` does
+/// not hold back the reads that must be served before a write of their client. A few kilobytes of those can
+/// produce gigabytes of replies.
 bool response_builder::admit_reply(std::uint64_t client, std::size_t bytes) {
   constexpr std::size_t max_small_reply_bytes = 16 << 10;
   if (bytes <= max_small_reply_bytes)

@@ -20,7 +20,8 @@ class response_builder {
   bool has_room() const { return window_.has_credit() && !window_.would_use_half(bytes_); }
   void return_credit() { window_.return_credit(); }
 
-  /// The reply to a write is never dropped, because it may hold data that the write has removed.
+  /// Decides whether a reply over the limits may be dropped. The reply to a write is never dropped, because
+  /// it may hold data that the write has removed.
   enum class reply_kind : unsigned char { read, write };
 
   /// Adds the notifications and publications of `result`, and then its reply.
@@ -57,7 +58,8 @@ class response_builder {
   void set_unix_origin(std::chrono::microseconds origin) { current_.unix_origin = origin; }
   void set_out_of_memory(bool is_out_of_memory) { current_.is_out_of_memory = is_out_of_memory; }
 
-  /// Without responses, a batch is due only if the clock or the verdict on `maxmemory` has changed.
+  /// Whether the caller should `take` a batch. Without responses, a batch is due only if the clock or the
+  /// verdict on `maxmemory` has changed.
   bool is_due() const {
     const bool has_changed =
         abs(current_.unix_origin - reported_.unix_origin) > std::chrono::milliseconds(1) ||

@@ -9,7 +9,8 @@
 
 namespace troupe::router {
 
-/// It keeps no command, because nothing is resubmitted. A connection's limit on pending commands bounds it.
+/// Holds redirections until their slot is no longer paused. It keeps no command, because nothing is
+/// resubmitted. Each connection's limit on pending commands bounds its size.
 class withheld_replies {
  public:
   withheld_replies(const store::keyspace& keyspace, response_builder& responses)

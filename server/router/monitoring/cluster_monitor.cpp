@@ -21,8 +21,7 @@ std::int64_t unix_seconds(const actors::host& host) { return host.wall_clock().m
 
 } // namespace
 
-cluster_monitor::cluster_monitor(const context& node, replication::write_forwarder& writes)
-    : context_(node), writes_(writes) {
+cluster_monitor::cluster_monitor(const context& node) : context_(node) {
   const auto& advertised = node.setup.advertised;
   local_report_.memory_limit = node.setup.options.memory_limit;
   local_report_.client_host = advertised.clients.host;
@@ -105,7 +104,8 @@ cluster::reception_map cluster_monitor::reception() const {
   return heard;
 }
 
-/// Built from the reports, because the members are unknown until the data is loaded.
+/// The addresses and conditions of all nodes, beginning with this one. Built from the reports, because the
+/// members are unknown until the data is loaded.
 std::vector<resp::node_endpoint> cluster_monitor::endpoints() const {
   const auto endpoint = [this](replica_id id, std::string_view address,
                                const cluster::status_report& report) {
@@ -157,7 +157,8 @@ resp::node_stats cluster_monitor::node_stats() const {
   stats.lazy_free_objects = keyspace.state().shared.lazy_free.size();
   const auto& counters = keyspace.state().shared.counters;
   stats.counters = {counters.hits, counters.misses, counters.expired_keys, counters.expired_fields};
-  // This node's writes follow its proposal of `--maxmemory` in the log.
+  // Until the cluster has a `maxmemory`, report that of the command line: this node's writes follow its
+  // proposal of that value in the log.
   const auto& settings = *keyspace.state().settings;
   stats.maxmemory = settings.limits().maxmemory;
   for (const auto& [name, value] : context_.setup.options.initial_settings)
@@ -235,8 +236,6 @@ std::int64_t cluster_monitor::local_lag() const {
 // ---- reports
 
 void cluster_monitor::check() {
-  update_addresses();
-  request_checksum_if_due();
   std::erase_if(peers_, [&](const auto& peer) { return context_.state.cluster().was_removed(peer.first); });
   local_report_.applied = context_.state.applied();
   local_report_.memory = context_.state.keyspace().used_bytes();
@@ -298,7 +297,8 @@ cluster::status_report cluster_monitor::current_report() const {
 }
 
 void cluster_monitor::detect_stalls() {
-  // A follower whose disk hangs still applies what the others commit.
+  // Progress counts only what is both applied and stored, because a follower whose disk hangs still applies
+  // what the others commit.
   const auto progress = [](const cluster::status_report& status) {
     return std::min(status.applied, status.stored);
   };
@@ -312,7 +312,8 @@ void cluster_monitor::detect_stalls() {
   std::erase_if(stalls_, [&](const auto& stall) { return !reachable.contains(stall.first); });
   for (const auto& [id, index] : reachable)
     stalls_[id].observe(index, highest);
-  // If the disks of a majority hang, nothing is applied anywhere, so no member lags.
+  // Also check that the leader applies what it has stored. If the disks of a majority hang, nothing is
+  // applied anywhere, so no member lags.
   const auto leader = context_.soft_state.leader;
   if (context_.is_leader())
     commit_stall_.observe(local_report_.applied, local_report_.stored);
@@ -391,21 +392,6 @@ void cluster_monitor::update(const client_stats& stats) {
   local_report_.latency_p99 = stats.latency_p99;
 }
 
-/// The periodic comparison needs new entries since the last one.
-void cluster_monitor::request_checksum_if_due() {
-  const auto& state = context_.state;
-  const auto interval = context_.setup.options.checksum_interval;
-  const auto index = state.last_checksum().index;
-  // Followers keep the time too, so that frequent elections do not postpone the comparison forever.
-  if (std::exchange(timed_checksum_, index) != index || state.is_hashing())
-    checksum_at_ = context_.now();
-  if (interval == duration::zero() || context_.now() < checksum_at_ + interval || !context_.is_leader() ||
-      state.cluster().members().size() < 2 || state.applied() == index)
-    return;
-  checksum_at_ = context_.now();
-  writes_.add_own(cluster::by_node(cluster::request_checksum{.takes_snapshot = false}));
-}
-
 std::optional<std::string> cluster_monitor::find_checksum_mismatch() const {
   const auto& local_checksum = context_.state.last_checksum();
   const auto& members = context_.state.cluster().members();
@@ -420,75 +406,16 @@ std::optional<std::string> cluster_monitor::find_checksum_mismatch() const {
                      local_checksum.index.value);
 }
 
-/// If a member advertises no host, nodes may observe different addresses for it. So only the leader updates
-/// followers, and only the first reachable follower updates the leader.
-void cluster_monitor::update_addresses() {
-  const auto leader = context_.soft_state.leader;
-  const auto& members = context_.state.cluster().members();
-  const auto observed_address = [this](replica_id id) {
-    const auto peer = peers_.find(id);
-    return peer != peers_.end() && is_reachable(peer->second) ? peer->second.address : std::string();
-  };
-  // A leader that advertises no host does not know its own address.
-  const auto first = std::find_if(members.begin(), members.end(), [&](const auto& node) {
-    return node.id != leader && (node.id == context_.self() || !observed_address(node.id).empty());
-  });
-  const bool updates_leader = first != members.end() && first->id == context_.self();
-  for (const auto& node : members)
-    if (node.id == leader ? updates_leader : context_.is_leader())
-      if (auto address = observed_address(node.id); !address.empty() && address != node.address)
-        writes_.add_own(cluster::update_address{node.id, std::move(address)});
+std::string cluster_monitor::observed_address(replica_id id) const {
+  return is_reachable(id) ? peers_.at(id).address : std::string();
 }
 
-// ---- settings
-
-void cluster_monitor::propose_initial_settings() {
-  if (are_initial_settings_settled_)
-    return;
-  auto wanted = context_.setup.options.initial_settings;
-  is_redelivery_postponed_ =
-      context_.state.cluster().version() < store::redelivery_version &&
-      std::erase_if(wanted, [](const auto& setting) { return store::enables_redelivery(setting); }) > 0;
-  const auto& values = context_.state.keyspace().state().settings->values();
-  if (!std::ranges::all_of(wanted, [&](const auto& setting) { return values.contains(setting.name); }))
-    return writes_.add_own(cluster::by_node(cluster::change_settings{wanted, true}));
-  if (!context_.has_session()) // this node may be replaying older values
-    return;
-  if (is_redelivery_postponed_) {
-    if (!std::exchange(has_warned_of_postponement_, true))
-      context_.host.log(actors::log_level::warning,
-                        "--redeliver-pops takes effect once all members support it");
-    return;
-  }
-  are_initial_settings_settled_ = true;
-  for (const auto& [name, value] : wanted)
-    if (values.at(name) != value)
-      context_.host.log(actors::log_level::warning,
-                        fmt::format("ignoring --{0} {1}: the cluster uses {2}; change it with CONFIG SET {0}",
-                                    name, value, values.at(name)));
-}
-
-void cluster_monitor::on_state_changed() {
-  if (is_redelivery_postponed_ && context_.state.cluster().version() >= store::redelivery_version)
-    propose_initial_settings();
-}
-
-/// An absent member keeps its last report. If this node has none, the member may be the smallest, so the
-/// setting can only fall.
-void cluster_monitor::propose_node_memory() {
-  const auto current = context_.state.keyspace().state().settings->node_memory();
-  auto smallest = UINT64_MAX;
-  for (const auto& node : context_.state.cluster().members()) {
-    const auto peer = peers_.find(node.id);
-    const auto bytes = node.id == context_.self() ? local_report_.memory_limit
-                       : peer != peers_.end()     ? peer->second.report.memory_limit
-                                                  : current;
-    if (bytes > 0)
-      smallest = std::min(smallest, bytes);
-  }
-  if (smallest <= INT64_MAX && smallest != current)
-    writes_.add_own(cluster::by_node(
-        cluster::change_settings{{{std::string(store::node_memory_setting), std::to_string(smallest)}}}));
+std::optional<std::uint64_t> cluster_monitor::memory_limit_of(replica_id id) const {
+  if (id == context_.self())
+    return local_report_.memory_limit;
+  if (const auto peer = peers_.find(id); peer != peers_.end())
+    return peer->second.report.memory_limit;
+  return std::nullopt;
 }
 
 } // namespace troupe::router

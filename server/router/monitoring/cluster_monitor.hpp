@@ -3,7 +3,6 @@
 
 #include "server/cluster/link_monitor.hpp"
 #include "server/cluster/stall_detector.hpp"
-#include "server/replication/write_forwarder.hpp"
 #include "server/router/context.hpp"
 
 #include <map>
@@ -12,16 +11,17 @@ namespace troupe::router {
 
 class cluster_monitor {
  public:
-  cluster_monitor(const context& node, replication::write_forwarder& writes);
+  explicit cluster_monitor(const context& node);
 
-  /// The caller fills in the write and apply latencies.
+  /// Returns the node's status, and records its memory peak and readiness. The caller fills in the write and
+  /// apply latencies.
   resp::node_status status();
   /// Like `status`, but records nothing, such as a memory peak. A script may call it on speculative
   /// state.
   resp::node_status current_status() const;
   /// The `members` of the status.
   std::vector<resp::cluster_status::member> members() const;
-  /// Reports to all peers, and checks their addresses. Call once per second.
+  /// Reports to all peers, and looks for stalls and broken links. Call once per second.
   void check();
   /// Why this node must stop, if a majority agrees on another checksum than its own.
   std::optional<std::string> find_checksum_mismatch() const;
@@ -35,7 +35,12 @@ class cluster_monitor {
   /// The highest index for which a peer has reported a checksum; 0 if there is none.
   log_index last_peer_checksum() const;
   bool is_reachable(replica_id id) const;
-  /// False only if the leader does not hear the member either. This node may have just started.
+  /// The peer address from which a peer reports; empty if it is unreachable.
+  std::string observed_address(replica_id id) const;
+  /// The memory limit in a member's last report, if there is a report.
+  std::optional<std::uint64_t> memory_limit_of(replica_id id) const;
+  /// Whether the member may be running. False only if the leader does not hear it either, because this node
+  /// may have just started.
   bool may_be_running(replica_id id) const;
   bool is_peer_snapshotting() const;
   void on_leader_changed();
@@ -50,23 +55,12 @@ class cluster_monitor {
   void set_heard_shards(std::vector<std::string> names) {
     local_report_.heard_shards.value = std::move(names);
   }
-  /// Keeps the peer's last report.
+  /// Marks the peer as unreachable, but keeps its last report.
   void mark_unreachable(replica_id id);
   void update(peer_stats stats) { traffic_ = std::move(stats.traffic); }
   void update(const actors::storage_stats& stats);
   void update(const actors::disk_space& space);
   void update(const client_stats& stats);
-
-  // ---- the cluster-wide settings that no client sets
-
-  /// Proposes those of the command line until the cluster has them all, and then warns of those that differ.
-  /// Call before the first write of a client, and then periodically.
-  void propose_initial_settings();
-  /// Proposes `--redeliver-pops` as soon as all members support it.
-  void on_state_changed();
-  /// Makes `node-memory` the memory of the smallest member. Call on a leader when it becomes ready, and then
-  /// periodically.
-  void propose_node_memory();
 
  private:
   struct peer_status {
@@ -88,8 +82,6 @@ class cluster_monitor {
   /// The last report, with the current term, applied index and heard peers.
   cluster::status_report current_report() const;
   void introduce_to(replica_id peer);
-  void update_addresses();
-  void request_checksum_if_due();
   void detect_stalls();
   std::vector<replica_id> heard_peers() const;
   cluster::reception_map reception() const;
@@ -97,7 +89,6 @@ class cluster_monitor {
   std::int64_t local_lag() const;
 
   const context& context_;
-  replication::write_forwarder& writes_;
   std::map<replica_id, peer_status> peers_;
   std::map<replica_id, cluster::traffic_stats> traffic_;
   std::map<replica_id, state_checksum> checksums_;       ///< the latest from each peer
@@ -105,13 +96,8 @@ class cluster_monitor {
   cluster::stall_detector commit_stall_; ///< compares what the leader has applied with what it has stored
   cluster::link_monitor links_;
   bool has_been_ready_ = false;
-  bool are_initial_settings_settled_ = false;
-  bool is_redelivery_postponed_ = false;
-  bool has_warned_of_postponement_ = false;
   cluster::status_report local_report_;
   replica_id last_leader_ = no_replica; ///< the current leader, or else the previous one
-  log_index timed_checksum_;            ///< the checksum that `checksum_at_` refers to
-  instant checksum_at_ = context_.now();
   histogram sync_latency_;
   std::uint64_t peak_memory_ = 0;
   resp::save_stats saves_;

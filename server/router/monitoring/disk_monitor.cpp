@@ -8,7 +8,7 @@ using cluster::disk_level;
 
 namespace {
 
-/// A disk without a limit stays far from an overflow.
+/// Converts a size for signed arithmetic. Caps it, so that the size of an unlimited disk cannot overflow.
 std::int64_t signed_bytes(std::uint64_t bytes) {
   return static_cast<std::int64_t>(std::min(bytes, std::uint64_t{1} << 60U));
 }
@@ -92,9 +92,10 @@ void disk_monitor::on_applied(std::uint64_t payload_bytes, std::uint64_t entries
     measure();
 }
 
-/// A node whose snapshot does not fit can only go on until its disk is full. While the others are a majority
-/// without it, it stops a little earlier, so that it can catch up once data has been deleted.
-/// If they elect no leader, they may need it after all.
+/// Asks the log store to measure the disk, and tells it whether to keep room for catching up. A node whose
+/// snapshot does not fit can only go on until its disk is full. While the others are a majority without it,
+/// it stops a little earlier, so that it can catch up once data has been deleted. If they elect no leader,
+/// they may need it after all.
 void disk_monitor::measure() {
   constexpr int max_checks_without_leader = 5;
   requested_at_bytes_ = logged_bytes_;
@@ -113,7 +114,8 @@ void disk_monitor::check() {
   measure();
 }
 
-/// An attempt blocks writes until the successor has caught up, so that must not lag.
+/// Transfers leadership if this leader has no room for its snapshot. The transferee must have room and must
+/// not lag, because a transfer blocks writes until it has caught up.
 void disk_monitor::hand_over_if_short() {
   if (!context_.is_leader() || !has_lost_room(context_.self()))
     return;
@@ -129,9 +131,10 @@ std::uint64_t disk_monitor::local_available() const {
 
 // ---- as reported
 
-/// The used part of the active segment survives a snapshot. A node of release 0.3.0 expects its data to
-/// compress as before. If it were judged more strictly, writes would stop before it takes the snapshot that
-/// frees its log.
+/// Computes a node's room from its report. One segment is subtracted from the room after a snapshot, because
+/// the used part of the active segment survives. A node of release 0.3.0, which reports no capacity, expects
+/// its data to compress as before, and so does this function. Otherwise writes would stop before that node
+/// takes the snapshot that frees its log.
 disk_room disk_monitor::reported_room(const measurement& known) const {
   const auto compressed_bytes =
       std::min(next_snapshot_bytes_ / 2, context_.state.snapshots().last_snapshot().stored_bytes);
@@ -198,6 +201,7 @@ bool disk_monitor::keeps_room(replica_id node) const {
   return found == measurements_.end() || reported_room(found->second).least() >= marks().snapshot;
 }
 
+/// Whether the node lacks room for its snapshot, and either is full or has lacked it in two checks in a row.
 /// One reading can be too low, while the file system frees the blocks of an old snapshot.
 bool disk_monitor::has_lost_room(replica_id node) const {
   const auto checks = short_checks_.find(node);

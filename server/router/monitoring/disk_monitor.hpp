@@ -30,7 +30,8 @@ struct disk_room {
   std::int64_t snapshot_bytes = 0; ///< what has been set aside for that snapshot
 
   std::int64_t least() const { return std::min(now, after_snapshot.value_or(now)); }
-  /// The data counts twice, because the next snapshot stays on the disk while the one after it is written.
+  /// The room that is left after these entries. Their growth counts twice in `after_snapshot`, because the
+  /// next snapshot stays on the disk while the one after it is written.
   disk_room after(replication::footprint entries) const;
 };
 
@@ -49,12 +50,14 @@ class disk_monitor {
  public:
   disk_monitor(const context& node, const cluster_monitor& members) : context_(node), members_(members) {}
 
-  /// Returns whether the peers should learn of it before the next periodic report.
+  /// Records a measurement of this node's disk. Returns whether the peers should learn of it before the next
+  /// periodic report.
   bool on_local_space(const actors::disk_space& space);
   void on_peer_space(replica_id peer, const cluster::status_report& report);
   /// Call after applying entries.
   void on_applied(std::uint64_t payload_bytes, std::uint64_t entries);
-  /// All nodes hold the same data, so this node's bound serves for all. A FLUSHALL then counts at once.
+  /// Sets the bound on the size of the next snapshot. All nodes hold the same data, so this node's bound
+  /// serves for all. A FLUSHALL then counts at once.
   void set_next_snapshot_bytes(std::uint64_t bytes);
 
   /// Measures the disk again, and hands over leadership if its snapshot does not fit. Call once per second.
@@ -87,7 +90,7 @@ class disk_monitor {
 
   /// Whether no reachable node would be `low` after these entries.
   bool is_ample(replication::footprint entries) const;
-  /// Of the reachable voters, after these entries.
+  /// The rooms of the reachable voters after these entries.
   std::vector<disk_room> voter_rooms(replication::footprint entries) const;
   /// The least value that a majority of the voters has or undercuts. Unreachable voters cannot be part of
   /// that majority. If too few have reported, it is the highest of their values.

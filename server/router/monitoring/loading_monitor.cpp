@@ -39,8 +39,9 @@ void loading_monitor::add_work(duration time) {
   last_work_at_ = context_.now();
 }
 
-/// Raft sends the entries in portions, so the replay may continue although all that have arrived are applied.
-/// Without a quorum it does not, and clients must then learn that the cluster is down.
+/// Whether the replay has taken long enough to be reported. It survives a short rest, because Raft sends the
+/// entries in portions. A longer rest ends it: there may be no quorum, and clients must then learn that the
+/// cluster is down.
 bool loading_monitor::is_replay_slow() {
   if (!context_.is_catching_up ||
       (context_.is_up_to_date() && context_.now() >= last_work_at_ + slow_replay_time))

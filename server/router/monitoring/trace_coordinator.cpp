@@ -10,7 +10,8 @@ namespace troupe::router {
 
 namespace {
 
-/// Generous, because a trace can be hundreds of megabytes and is written at low priority.
+/// How long the nodes may take to write their traces. Generous, because a trace can be hundreds of megabytes
+/// and is written at low priority.
 constexpr auto trace_write_timeout = std::chrono::minutes(1);
 
 } // namespace

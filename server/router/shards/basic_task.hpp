@@ -8,9 +8,9 @@ namespace troupe::router::shard_tasks {
 using cluster::typed_reply;
 using maybe_reply = std::optional<typed_reply>;
 
-/// Long enough for the next status of another shard.
+/// How long a command waits for the next status of another shard.
 inline constexpr duration status_wait_timeout = std::chrono::seconds(1);
-/// Long enough for an election, or for the end of the previous move.
+/// How long a command waits for an election, or for the end of the previous move.
 inline constexpr duration shard_wait_timeout = std::chrono::seconds(3);
 inline constexpr duration retransmit_interval = std::chrono::milliseconds(500);
 

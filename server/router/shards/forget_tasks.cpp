@@ -12,11 +12,14 @@ namespace troupe::router::shard_tasks {
 
 namespace {
 
-/// Outlasts an election, and a restart of all nodes of a shard.
+/// How long a shard must be silent before FORGET FORCE probes it. This outlasts an election, and a restart of
+/// all its nodes.
 constexpr duration min_lost_silence = std::chrono::seconds(10);
-/// The last status of a shard that has just been stopped may still be on its way.
+/// A status that arrives this soon after FORGET FORCE does not prove that its shard runs: it may have been on
+/// its way when the shard was stopped.
 constexpr duration last_status_delay = std::chrono::milliseconds(250);
-/// Long enough for an old connection to a dead host to time out, and then for a new one.
+/// How long FORGET FORCE probes: enough for an old connection to a dead host to time out, and then for a new
+/// one.
 constexpr duration probe_timeout = std::chrono::seconds(10);
 
 /// Asks another shard to leave, and waits until this one has recorded that.
@@ -48,7 +51,8 @@ class forget_task final : public basic_task {
   }
 
  private:
-  /// A request that would be refused is not sent, because a late copy of it could succeed.
+  /// Why the shard cannot be asked to leave now, if it cannot. A request that would be refused is not sent,
+  /// because a late copy of it could succeed.
   std::optional<blocker> find_blocker() const {
     if (!context().monitor.is_reachable(shard_))
       return blocker{fmt::format("ERR Shard {} is unreachable. If it is lost for good, add FORCE", shard_),
@@ -85,9 +89,10 @@ class leave_task final : public basic_task {
   }
 };
 
-/// FORGET FORCE cannot be undone, and silence alone proves little: a shard sends no status during a slow
-/// script, an election or a pause, and this node may be the one that is cut off. So after a long silence, no
-/// other node may hear the shard, and an attempt to connect must fail for each of its nodes.
+/// Removes a lost shard. FORGET FORCE cannot be undone, and silence alone proves little: a shard sends no
+/// status during a slow script, an election or a pause, and this node may be the one that is cut off. So
+/// after a long silence, no other node may hear the shard, and an attempt to connect must fail for each of
+/// its nodes.
 class forced_forget_task final : public basic_task {
  public:
   forced_forget_task(const shard_task_context& task_context, std::string shard)
@@ -122,7 +127,8 @@ class forced_forget_task final : public basic_task {
                     shard_, reason));
   }
 
-  /// The link reports a failure only for a contact without a node name. Any message will do.
+  /// Tries to reach each node of the shard, and proposes its removal once all are known to be stopped. Any
+  /// message will do as a probe, but it must name no node, or the link would not report the failure.
   maybe_reply probe() {
     const auto& monitor = context().monitor;
     probe_deadline_ = probe_deadline_.value_or(now() + probe_timeout + context().node.timeout_extension);

@@ -9,9 +9,11 @@ namespace troupe::router {
 
 namespace {
 
-/// Under a high write rate no round is small, so the slot is frozen after this many.
+/// The most rounds of copying before the slot is frozen. Under a high write rate, no round would be small
+/// enough.
 constexpr unsigned max_copy_rounds = 3;
-/// Each stream makes progress, so without this limit a slot could stay frozen for ever.
+/// A move is cancelled if it needs more streams than this. Each stream makes progress, so without this limit
+/// a slot could stay frozen for ever.
 constexpr unsigned max_streams = 8;
 constexpr duration chunk_resend_timeout = std::chrono::milliseconds(250);
 
@@ -44,7 +46,8 @@ void move_source::advance() {
       proposal_.propose(cluster::cancel_move{outgoing->id, std::move(reason)});
     return;
   }
-  // Writes that keep dropping the views stop only when the slot is frozen.
+  // After too many rounds, freeze the slot before copying it again. Writes that keep dropping the views stop
+  // only when the slot is frozen.
   if (!can_continue && outgoing->phase == cluster::move_phase::copying && move_->rounds >= max_copy_rounds) {
     move_->stream.reset();
     return freeze();
@@ -85,7 +88,7 @@ std::string move_source::reason_to_cancel() const {
 
 bool move_source::is_target_too_old() const {
   const auto* const status = monitor_.status_of(move_->move.target);
-  return status != nullptr && status->version.value < store::piecewise_staging_version && move_->stream &&
+  return status != nullptr && status->version.value < cluster::piecewise_staging_version && move_->stream &&
          move_->stream->exporter->largest_value_bytes() >
              max_whole_value_chunks * context_.setup.options.slot_chunk_bytes;
 }
@@ -131,10 +134,12 @@ void move_source::end_round() {
   const bool is_frozen = move_->move.phase == cluster::move_phase::frozen;
   const bool is_complete = stream.exporter->is_round_complete();
   if (!is_frozen) {
-    // The pause must not include the time that the target needs to catch up.
+    // Freeze the slot only when the target has acknowledged the whole round, so that clients do not wait
+    // while it catches up.
     if (!is_complete || !stream.unacknowledged.empty())
       return;
-    // A large value that keeps changing is in every round, so a further one would not shorten the pause.
+    // Freeze the slot if the round was small, was the last one allowed, or has not halved. A large value that
+    // keeps changing is in every round, so a further one would not shorten the pause.
     if (stream.round_bytes <= context_.setup.options.slot_chunk_bytes || move_->rounds >= max_copy_rounds ||
         stream.round_bytes > stream.previous_round_bytes / 2)
       return freeze();
@@ -171,7 +176,8 @@ void move_source::send_chunks() {
   }
 }
 
-/// The time that chunk 0 is under way is added to every TTL, so each copy of it gets the current time.
+/// Sends the chunk with the current log time, also in a retransmission, because the time that chunk 0 is
+/// under way is added to every TTL.
 void move_source::send(cluster::import_chunk& chunk, const cluster::shard_contact& to) {
   chunk.source_time = time_.log_time();
   move_->last_sent_at = context_.now();

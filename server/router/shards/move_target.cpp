@@ -9,7 +9,8 @@ namespace troupe::router {
 
 namespace {
 
-/// A source that can be reached has cancelled long before.
+/// A target discards an incomplete copy after this long without progress. A reachable source has cancelled
+/// the move long before.
 constexpr duration import_stall_timeout = 3 * move_stall_timeout;
 
 /// Whether the same chunk would fail again, unlike after a timeout or a failed guard.
@@ -19,8 +20,9 @@ bool is_lasting_failure(const cluster::typed_reply& reply) {
          (failure->is_out_of_memory() || failure->code == "NOSPACE" || failure->code == "ERR");
 }
 
-/// All TTLs of a stream are converted with the difference between the two shards' clocks at its first chunk.
-/// That changes if this shard restarts with a clock that is ahead.
+/// Whether this shard's log time has jumped ahead of the source's during the stream. All TTLs of a stream are
+/// converted with the difference between the two shards' clocks at its first chunk. That changes if this
+/// shard restarts with a clock that is ahead.
 bool has_clock_jumped(const context& node, const cluster::shard_state& state,
                       const cluster::import_chunk& chunk) {
   constexpr duration max_chunk_delay = std::chrono::seconds(10);
@@ -81,7 +83,8 @@ void move_target::advance() {
     propose_chunks(source, arriving);
 }
 
-/// A status from before the move began says nothing about it.
+/// Whether the source reports that the move is over. A status from before the move began says nothing about
+/// it.
 bool move_target::has_ended_at_source(const std::string& source, cluster::move_id id) const {
   const auto* const status = monitor_.status_of(source);
   return status != nullptr && status->applied >= id &&
@@ -89,7 +92,8 @@ bool move_target::has_ended_at_source(const std::string& source, cluster::move_i
 }
 
 bool move_target::is_released(const cluster::incoming_move& incoming) const {
-  // A shard that was restored from the target has its copy, but must not acquire the slot beside it.
+  // The release must name this shard. A shard that was restored from the target has its copy, but must not
+  // acquire the slot beside it.
   const cluster::outgoing_move released{incoming.id, incoming.slot, monitor_.state()->name,
                                         cluster::move_phase::released};
   if (const auto* const source = monitor_.status_of(incoming.source);
@@ -104,7 +108,8 @@ bool move_target::is_released(const cluster::incoming_move& incoming) const {
 bool move_target::is_outdated(const cluster::incoming_move& incoming) const {
   const auto& own = *monitor_.state();
   if (has_ended_at_source(incoming.source, incoming.id)) {
-    // The move may instead have ended because the source has given this shard up.
+    // A complete copy is outdated only if the source has cancelled the move. The move may instead have ended
+    // because the source has given this shard up.
     const auto& source = monitor_.status_of(incoming.source)->state;
     const auto& owner = source.table.find(incoming.slot).owner;
     // The source knows a restored shard, although it has given up its predecessor. A third owner of the slot
@@ -148,7 +153,8 @@ void move_target::on_chunk_applied(const std::string& source, cluster::move_id i
 }
 
 std::string move_target::reason_to_refuse() const {
-  // A source of release 0.3.0 does not check this. The factor allows for the overhead of the pieces.
+  // Refuse a value that is too large to decode whole, because a source of release 0.3.0 does not check that.
+  // The factor allows for the overhead of the pieces.
   if (store::kept_piece_bytes(context_.state.keyspace().state()) >
       2 * max_whole_value_chunks * context_.setup.options.slot_chunk_bytes)
     return "a key is too large for its cluster version; upgrade all its nodes first";

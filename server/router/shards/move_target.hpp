@@ -12,7 +12,7 @@ class move_target {
   move_target(const context& node, const shard_monitor& monitor, shard_proposer& proposer)
       : context_(node), monitor_(monitor), proposer_(proposer) {}
 
-  /// Ignores a sender that is not in the directory.
+  /// Queues a chunk for `advance`, or refuses its move. Ignores a sender that is not in the directory.
   void on_chunk(const cluster::shard_contact& from, cluster::import_chunk chunk);
   void on_tick();
   /// Call only on the leader of a shard.

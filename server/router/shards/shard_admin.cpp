@@ -6,7 +6,7 @@ namespace troupe::router {
 
 namespace {
 
-/// Each is examined after every change of a shard.
+/// The most CLUSTER commands that may wait. Each is examined after every change of a shard.
 constexpr std::size_t max_shard_commands = 1'024;
 constexpr std::size_t max_shard_answers = 64;
 
@@ -25,7 +25,7 @@ void shard_admin::submit(resp::shard_request request) {
     return context_.responses.add_error(request.key,
                                         "ERR Too many CLUSTER commands are waiting on this node");
   auto& added = commands_[++last_id_] = {std::move(request), context_.now()};
-  // SETSLOT NODE follows every move, and only waits.
+  // SETSLOT NODE skips the read barrier, because it follows every move, and only waits.
   if (std::holds_alternative<resp::shard_commands::await_owner>(added.request.command))
     added.barrier = cluster::typed_reply::ok();
   else
@@ -48,13 +48,15 @@ std::optional<cluster::typed_reply> shard_admin::advance(std::uint64_t id, pendi
   if (pending.barrier && pending.barrier->has_failed())
     return pending.barrier;
   if (monitor_.state() == nullptr || !pending.barrier) {
-    // The barrier has a timeout of its own, but not while this node is still applying old entries.
+    // Time the command out here. The barrier has a timeout of its own, but not while this node is still
+    // applying old entries.
     if (context_.now() < pending.arrived_at + context_.request_timeout() + std::chrono::seconds(1))
       return std::nullopt;
     return cluster::typed_reply::error(
         "CLUSTERDOWN This node has not caught up with a running shard. This command has had no effect.");
   }
-  // FORGET FORCE waits for long, and cannot be undone. An operator who interrupts it has changed their mind.
+  // Stop FORGET FORCE if its client has left. It waits for long and cannot be undone, so an operator must be
+  // able to interrupt it.
   const auto* const forget = std::get_if<resp::shard_commands::forget>(&pending.request.command);
   if (const auto& has_left = context_.setup.hooks.has_client_left;
       forget != nullptr && forget->is_forced && has_left && has_left(pending.request.key.client))

@@ -9,9 +9,9 @@
 
 namespace troupe::router {
 
-/// Its parts compare the applied state with what the other shards report, and propose what follows. They run
-/// in a step of their own: after each event that concerns them, and four times per second. Only lost messages
-/// and failures wait for that timer.
+/// Drives the parts in this folder. Its parts compare the applied state with what the other shards report,
+/// and propose what follows. They run in a step of their own: after each event that concerns them, and four
+/// times per second. Only lost messages and failures wait for that timer.
 class shard_coordinator {
  public:
   shard_coordinator(const context& node, state_machine& state, cluster_monitor& members,

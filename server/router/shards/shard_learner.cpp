@@ -17,7 +17,8 @@ std::string_view shard_learner::mismatch() const {
          "copy its data to new shards with troupe-admin import";
 }
 
-/// A cluster cannot stop being a shard, so one node with the wrong option must not make it one.
+/// Whether a majority of the members runs with `--topology sharded`. A cluster cannot stop being a shard, so
+/// one node with the wrong option must not make it one.
 bool shard_learner::is_majority_sharded() const {
   const auto members = members_.members();
   const auto sharded = std::ranges::count_if(members, [](const auto& member) {

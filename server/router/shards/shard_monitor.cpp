@@ -15,7 +15,8 @@ namespace {
 constexpr duration shard_status_interval = std::chrono::milliseconds(500);
 /// After this long without a status, clients are sent to the other nodes of a shard.
 constexpr duration shard_leader_timeout = std::chrono::milliseconds(1'500);
-/// After this long it has elected no other leader either, so none of its nodes can serve.
+/// After this long without a status, all nodes of a shard count as offline, because it has elected no other
+/// leader either.
 constexpr duration shard_timeout = std::chrono::seconds(5);
 /// Bounds the statuses of shards that are not in the directory.
 constexpr std::size_t max_newcomers = 64;
@@ -330,7 +331,7 @@ void shard_monitor::send_statuses() {
   if (!before) // a new leader must name itself
     update_nodes();
   update_own_status();
-  // Only its source needs to hear of each chunk.
+  // If only the incoming move has changed, tell only its source. No other shard needs to hear of each chunk.
   if (before && applied_->incoming) {
     auto without_progress = *applied_;
     without_progress.incoming = before->incoming;

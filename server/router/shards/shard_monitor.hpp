@@ -33,18 +33,19 @@ class shard_monitor {
     require(own_status_ != nullptr, "a cluster has no status as a shard before its slots are enabled");
     return *own_status_;
   }
-  /// By name. They include shards that have met this one, but are not in its directory yet.
+  /// The newest reports, by shard name. They include shards that have met this one, but are not in its
+  /// directory yet.
   const std::map<std::string, report, std::less<>>& reports() const { return reports_; }
   /// Null unless the shard is in the directory, and has reported.
   const cluster::shard_status* status_of(std::string_view shard) const;
-  /// The node that has sent that status.
+  /// The leader that the shard's newest status names.
   std::optional<cluster::shard_contact> leader_of(std::string_view shard) const;
   bool is_reachable(std::string_view shard) const;
   /// For how long no status of the shard has arrived, but at most since this node has started.
   duration time_unheard(std::string_view shard) const;
   /// The shards whose statuses have reached this node in the last few seconds.
   std::vector<std::string> heard_shards() const;
-  /// Whether the same holds for another node of this shard, or for a node of a third.
+  /// Whether another node of this shard, or a node of a third, has recently had a status of the shard.
   bool is_heard_elsewhere(const std::string& shard) const;
   /// When a move to this shard has stalled, unless it makes further progress. Without the extension for high
   /// latency.

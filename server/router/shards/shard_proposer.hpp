@@ -5,10 +5,12 @@
 
 namespace troupe::router {
 
-/// The requests take the path of a client's, so any node may make them.
+/// Submits changes and read barriers to this shard's log. They take the path of a client's requests, so any
+/// node may submit them.
 class shard_proposer {
  public:
-  /// It only records the reply, or sends a message. What follows from that is left to the coordinator.
+  /// A handler may only record the reply, or send a message. What follows from that is left to the
+  /// coordinator.
   using reply_handler = client_service::reply_handler;
 
   /// @param has_work  set after each reply, so that the coordinator runs

@@ -17,7 +17,7 @@ blocker unreachable_shard(std::string_view shard) {
   return {fmt::format("ERR Shard {} is unreachable", shard), shard_wait_timeout};
 }
 
-/// The other shard commits `add_shard` first, and then this one.
+/// Runs CLUSTER MEET. The other shard commits `add_shard` first, and then this one.
 class meet_task final : public basic_task {
  public:
   meet_task(const shard_task_context& task_context, std::string address, std::uint64_t id)
@@ -91,7 +91,7 @@ class move_task final : public basic_task {
     return state().outgoing && state().outgoing->slot == slot_ && state().outgoing->target == target_;
   }
 
-  /// A slot that has never moved has epoch 1.
+  /// Whether an earlier move has brought the slot to the target. A slot that has never moved has epoch 1.
   bool has_already_moved() const {
     return target_ != state().name && state().table.find(slot_).owner == target_ && epoch_ > 1 &&
            !is_acquiring();
@@ -109,7 +109,8 @@ class move_task final : public basic_task {
     const auto result = cluster::apply_change(state(), cluster::start_move{slot_, target_},
                                               context().node.state.keyspace().state().version);
     if (const auto* const refused = std::get_if<cluster::refusal>(&result)) {
-      // After a MEET, this shard may not have heard of all slots yet.
+      // Wait if the refusal may pass: another move may end, and after a MEET this shard may not have heard of
+      // all slots yet.
       const bool is_owner = state().table.find(slot_).owner == state().name;
       const bool may_change = is_owner ? state().outgoing || !state().is_serving : is_acquiring();
       return blocker{refused->message, may_change ? shard_wait_timeout : duration::zero()};
@@ -167,7 +168,8 @@ class move_task final : public basic_task {
         slot_, state().name, target_));
   }
 
-  /// The slot may have moved on before this node has learned of the end.
+  /// The reply once the move has ended. A later epoch at another owner is a success too, because the slot may
+  /// have moved on before this node has learned of the end.
   typed_reply outcome() const {
     const auto& current = state().table.find(slot_);
     if (current.owner == target_ || (!current.owner.empty() && current.epoch > epoch_ + 1))
@@ -247,7 +249,8 @@ void propose_meeting(const shard_monitor& monitor, shard_proposer& proposer,
     return on_reply(cluster::typed_reply::error("ERR The other node has sent the status of another shard"));
   auto other = knowledge_in(monitor.with_addresses(sender, from));
   const auto& own = monitor.own_status();
-  // The other side checks its own nodes against this side's directory.
+  // Refuse if the other side already uses the name of one of this shard's nodes. The other side checks its
+  // own nodes against this side's directory.
   auto entries = other.sender.has_left ? std::vector<cluster::shard_entry>() : other.directory;
   entries.push_back(other.sender);
   for (const auto& entry : entries) {

@@ -1,7 +1,7 @@
 #include "server/sim/shards/handover_checker.hpp"
 
 #include "protocol/invariant.hpp"
-#include "server/store/snapshots/value_format.hpp"
+#include "server/store/databases/value_format.hpp"
 
 namespace troupe::testkit {
 

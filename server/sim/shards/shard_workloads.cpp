@@ -431,7 +431,7 @@ task check_healthy_shards(shard_context& context, random_source rng) {
     for (const auto moving = move_between(self, source, target); !moving.is_done();)
       co_await shards.sleep(subtask_poll_interval);
     const bool needs_upgrade =
-        shards.handovers().data(target).version < store::piecewise_staging_version &&
+        shards.handovers().data(target).version < cluster::piecewise_staging_version &&
         shards.handovers().state(source).last_cancelled.reason.ends_with("upgrade all its nodes first");
     if (shards.handovers().completed_moves() > moves || needs_upgrade)
       break;

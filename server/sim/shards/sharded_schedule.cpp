@@ -30,7 +30,7 @@ class shard_target final : public target {
     server_target().choose_setup(rng, plan);
     auto& settings = std::any_cast<server_settings&>(plan.settings);
     // Only `upgrade` faults raise it, so an old shard may stay old, or have nodes of both versions.
-    settings.version = rng.bernoulli(0.4) ? first_sharded_version : store::latest_command_version;
+    settings.version = rng.bernoulli(0.4) ? first_sharded_version : store::latest_cluster_version;
     if (settings.origin == cluster_origin::growth) // a shard always has `--initial-cluster`
       settings.origin = cluster_origin::founding;
     settings.max_memory = rng.bernoulli(0.1) ? 2'000 + rng.below(10'000) : 0;
@@ -127,7 +127,7 @@ void choose_shards_and_faults(schedule& plan, sharded_settings& all, schedule_op
   for (std::size_t shard = 0; shard < options.shards; ++shard) {
     all.shards.push_back(any_shard.generate(rng.below(UINT64_MAX), options));
     if (all.lost_shard) // older versions discard the last copy
-      std::any_cast<server_settings&>(all.shards.back().settings).version = store::latest_command_version;
+      std::any_cast<server_settings&>(all.shards.back().settings).version = store::latest_cluster_version;
     const auto share = shard == all.lost_shard ? 0.0 : one_of(rng, {0.0, 0.2, 0.5, 1.0});
     for (auto& spec : std::exchange(all.shards.back().faults, {}))
       if (rng.bernoulli(share))

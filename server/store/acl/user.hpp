@@ -2,7 +2,7 @@
 // An ACL user, and what it may do. See https://valkey.io/topics/acl/.
 
 #include "server/cluster/access.hpp"
-#include "server/store/dispatch/command_error.hpp"
+#include "server/store/command_error.hpp"
 #include "server/store/dispatch/command_info.hpp"
 
 #include <memory>

@@ -1,7 +1,7 @@
 #pragma once
 // Argument parsing shared by several data types.
 
-#include "server/store/dispatch/command_context.hpp"
+#include "server/store/execution/command_context.hpp"
 #include "server/store/precondition.hpp"
 
 #include <utility>

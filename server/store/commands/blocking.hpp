@@ -2,7 +2,7 @@
 // Support for blocking commands such as BLPOP. The keyspace never blocks: it reports `would_block` if there
 // is no data, and the router retries when a key may be ready.
 
-#include "server/store/dispatch/command_context.hpp"
+#include "server/store/execution/command_context.hpp"
 #include "server/store/keyspace_state.hpp"
 
 #include <chrono>

@@ -186,17 +186,17 @@ void restore(command_context& ctx) {
   if (ctx.size() == 4 && !has_policy("FLUSH") && !has_policy("APPEND") && !has_policy("REPLACE"))
     throw command_error{"ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE."};
   auto codes = decode_codes(ctx, ctx[2]);
-  auto trial = has_policy("FLUSH") ? function_libraries() : ctx.state().libraries;
+  auto restored = has_policy("FLUSH") ? function_libraries() : ctx.state().libraries;
   std::vector<command> removals;
   if (has_policy("FLUSH"))
     removals.push_back({"FUNCTION", "FLUSH"});
   if (has_policy("REPLACE"))
     for (const auto& code : codes)
-      if (const auto name = shebang(code).name; trial.erase(name))
+      if (const auto name = shebang(code).name; restored.erase(name))
         removals.push_back({"FUNCTION", "DELETE", name});
   std::vector<cluster::register_library> additions;
   for (auto& code : codes)
-    additions.push_back(load_into(ctx, trial, std::move(code)));
+    additions.push_back(load_into(ctx, restored, std::move(code)));
   auto& request = *ctx.state().running_request;
   for (auto& removal : removals)
     request.add(cluster::replay_command{0, std::move(removal)});

@@ -6,8 +6,8 @@
 
 #include "server/store/commands/hyperloglogs.hpp"
 
-#include "server/store/dispatch/command_context.hpp"
 #include "server/store/dispatch/commands.hpp"
+#include "server/store/execution/command_context.hpp"
 #include "server/store/text/portable_numbers.hpp"
 
 #include <algorithm>

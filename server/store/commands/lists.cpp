@@ -2,9 +2,9 @@
 
 #include "server/store/commands/arguments.hpp"
 #include "server/store/commands/blocking.hpp"
-#include "server/store/commands/redelivery.hpp"
 #include "server/store/commands/sampling.hpp"
 #include "server/store/dispatch/commands.hpp"
+#include "server/store/execution/redelivery.hpp"
 #include "server/store/text/numbers.hpp"
 
 namespace troupe::store::lists {

@@ -1,7 +1,7 @@
 // PUBLISH goes through the log, so all nodes deliver messages to their subscribers in the same order.
 
-#include "server/store/dispatch/command_context.hpp"
 #include "server/store/dispatch/commands.hpp"
+#include "server/store/execution/command_context.hpp"
 #include "server/store/keyspace_state.hpp"
 
 namespace troupe::store::pubsub {

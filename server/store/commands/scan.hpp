@@ -1,7 +1,7 @@
 #pragma once
 // Cursor iteration shared by SCAN, HSCAN, SSCAN and ZSCAN.
 
-#include "server/store/dispatch/command_context.hpp"
+#include "server/store/execution/command_context.hpp"
 
 namespace troupe::store {
 

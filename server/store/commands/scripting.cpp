@@ -1,7 +1,7 @@
 // Scripting commands: EVAL, EVALSHA and SCRIPT.
 
-#include "server/store/dispatch/command_context.hpp"
 #include "server/store/dispatch/commands.hpp"
+#include "server/store/execution/command_context.hpp"
 #include "server/store/keyspace_state.hpp"
 #include "server/store/scripts/script_session.hpp"
 #include "server/store/text/digest.hpp"

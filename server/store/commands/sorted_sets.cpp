@@ -2,11 +2,11 @@
 
 #include "server/store/commands/arguments.hpp"
 #include "server/store/commands/blocking.hpp"
-#include "server/store/commands/redelivery.hpp"
 #include "server/store/commands/sampling.hpp"
 #include "server/store/commands/scan.hpp"
 #include "server/store/commands/zset_range.hpp"
 #include "server/store/dispatch/commands.hpp"
+#include "server/store/execution/redelivery.hpp"
 
 #include <cmath>
 #include <deque>

@@ -1,12 +1,9 @@
 #pragma once
 // Declarations shared by the string, bitmap and LCS commands.
 
-#include "server/store/dispatch/command_context.hpp"
+#include "server/store/execution/command_context.hpp"
 
 namespace troupe::store {
-
-/// The Redis default for `proto-max-bulk-len`.
-inline constexpr std::size_t max_string_bytes = std::size_t{512} << 20;
 
 /// Throws `command_error` if `bytes` exceeds `max_string_bytes`.
 void check_string_size(std::size_t bytes);

@@ -1,8 +1,8 @@
 // The ACL subcommands that change users. The client's node has replaced each password with its hash.
 
-#include "server/store/acl/authorization.hpp"
 #include "server/store/acl/rules.hpp"
 #include "server/store/dispatch/commands.hpp"
+#include "server/store/execution/authorization.hpp"
 #include "server/store/keyspace_state.hpp"
 
 namespace troupe::store::user_commands {

@@ -2,7 +2,7 @@
 // The key index of a database.
 
 #include "server/store/databases/item.hpp"
-#include "server/store/slots/slot_order.hpp"
+#include "server/store/databases/slot_order.hpp"
 
 namespace troupe::store {
 

@@ -2,6 +2,7 @@
 // One row of the command table. Store commands run in the replicated state machine. Local commands concern
 // the connection or the node, and run in the Redis protocol layer. Both use this type.
 
+#include "server/cluster/versions.hpp"
 #include "server/store/dispatch/command_flags.hpp"
 #include "server/store/dispatch/key_spec.hpp"
 
@@ -20,17 +21,9 @@ using arg_span = std::span<const std::string_view>;
 
 class command_context;
 
-/// The latest command set version. Release 0.3.0 has version 3, and 0.4.0 has 4. Increment it for the first
-/// change after a release that adds a command or a peer message, or changes what a write does.
-inline constexpr std::uint32_t latest_command_version = 4;
+using cluster::latest_cluster_version;
 
-/// Nodes compare their checksums only if this value is equal. Version 4 serializes the state exactly as
-/// version 3 does, so the comparison continues during that upgrade.
-constexpr std::uint32_t checksum_version(std::uint32_t command_version) {
-  return command_version == 4 ? 3 : command_version;
-}
-
-/// Row option: the command set version that introduced the command. The default is 1.
+/// Row option: the cluster version that introduced the command. The default is 1.
 enum class since : std::uint32_t {};
 
 /// Row option: a blocking command, and the TYPE of value that it waits for.
@@ -98,7 +91,7 @@ struct command_info {
   store_handler_type handler;       ///< null for a local command
   local_handler_type local_handler; ///< null for a store command
   command_flag flags;
-  /// The command is rejected as unknown until all nodes support this command set version.
+  /// The command is rejected as unknown until all nodes support this cluster version.
   std::uint32_t version = 1;
   acl extra_categories = acl::none; ///< those that the flags and the group do not imply
   /// For a blocking command such as BLPOP, the TYPE of value that it waits for; otherwise empty. The keyspace

@@ -1,6 +1,6 @@
 #include "server/store/limits/meter.hpp"
 
-#include "server/store/dispatch/command_error.hpp"
+#include "server/store/command_error.hpp"
 
 #include <algorithm>
 #include <utility>

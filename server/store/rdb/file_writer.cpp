@@ -1,6 +1,6 @@
 #include "server/store/rdb/file_writer.hpp"
 
-#include "server/store/dispatch/command_context.hpp"
+#include "server/store/execution/command_context.hpp"
 #include "server/store/keyspace_state.hpp"
 #include "server/store/rdb/bytes.hpp"
 

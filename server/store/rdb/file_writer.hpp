@@ -3,8 +3,8 @@
 
 #include "server/store/databases/item_table.hpp"
 #include "server/store/databases/keyspace_view.hpp"
+#include "server/store/lua/function_libraries.hpp"
 #include "server/store/rdb/value_writer.hpp"
-#include "server/store/scripts/function_libraries.hpp"
 
 #include <vector>
 

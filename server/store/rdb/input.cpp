@@ -1,7 +1,7 @@
 #include "server/store/rdb/input.hpp"
 
-#include "server/store/commands/strings.hpp"
 #include "server/store/rdb/bytes.hpp"
+#include "server/store/types/byte_string.hpp"
 
 #include <liblzf/lzf.h>
 

@@ -2,8 +2,8 @@
 
 #include "protocol/overloaded.hpp"
 #include "server/cluster/log_payload.hpp"
-#include "server/store/acl/authorization.hpp"
-#include "server/store/databases/savepoint.hpp"
+#include "server/store/execution/authorization.hpp"
+#include "server/store/execution/savepoint.hpp"
 #include "server/store/keyspace_state.hpp"
 
 #include <algorithm>

@@ -2,9 +2,9 @@
 // Records the effects of scripts on the leader, and applies them on every node. See
 // docs/design/scripts.md.
 
-#include "server/store/dispatch/command_context.hpp"
+#include "server/store/execution/command_context.hpp"
 #include "server/store/keyspace_state.hpp"
-#include "server/store/scripts/script_host.hpp"
+#include "server/store/lua/script_host.hpp"
 #include "server/store/slots/ownership.hpp"
 
 namespace troupe::store {

@@ -1,7 +1,7 @@
 #pragma once
 // Connects the Lua engine to the keyspace.
 
-#include "server/store/limits/oom.hpp"
+#include "server/store/execution/oom.hpp"
 #include "server/store/scripts/script_effects.hpp"
 
 namespace troupe::store {

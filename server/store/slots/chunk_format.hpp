@@ -10,14 +10,11 @@
 
 #include "protocol/snapshot_format.hpp"
 #include "protocol/types.hpp"
+#include "server/cluster/versions.hpp"
 
 namespace troupe::store {
 
 inline constexpr std::size_t max_chunk_bytes = 256 << 10;
-
-/// From this command version on, a target builds a value as its pieces arrive. Before, it keeps them all and
-/// decodes them in one entry. The chunks are the same.
-inline constexpr std::uint32_t piecewise_staging_version = 4;
 
 /// The type in the record of a key that has gone since the previous round.
 inline constexpr std::string_view removed_key_type = "none";

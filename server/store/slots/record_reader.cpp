@@ -1,8 +1,8 @@
 #include "server/store/slots/record_reader.hpp"
 
-#include "server/store/dispatch/command_error.hpp"
+#include "server/store/command_error.hpp"
+#include "server/store/databases/value_format.hpp"
 #include "server/store/slots/chunk_format.hpp"
-#include "server/store/snapshots/value_format.hpp"
 
 #include <fmt/format.h>
 

@@ -1,8 +1,8 @@
 #include "server/store/slots/shard_operations.hpp"
 
 #include "server/cluster/shards/handover.hpp"
-#include "server/store/dispatch/command_error.hpp"
-#include "server/store/limits/oom.hpp"
+#include "server/store/command_error.hpp"
+#include "server/store/execution/oom.hpp"
 #include "server/store/slots/staging.hpp"
 
 #include <fmt/format.h>

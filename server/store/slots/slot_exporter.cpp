@@ -2,10 +2,10 @@
 
 #include "protocol/stable_hasher.hpp"
 #include "server/store/acl/rules.hpp"
-#include "server/store/commands/redelivery.hpp"
 #include "server/store/databases/keyspace_view.hpp"
+#include "server/store/databases/value_format.hpp"
+#include "server/store/execution/redelivery.hpp"
 #include "server/store/keyspace_state.hpp"
-#include "server/store/snapshots/value_format.hpp"
 
 #include <algorithm>
 #include <tuple>

@@ -1,6 +1,6 @@
 #include "server/store/slots/staging.hpp"
 
-#include "server/store/dispatch/command_error.hpp"
+#include "server/store/command_error.hpp"
 #include "server/store/slots/chunk_format.hpp"
 #include "server/store/slots/record_reader.hpp"
 
@@ -24,7 +24,7 @@ class chunk_stager {
 
   /// If the version rises during a record, that record ends as it began.
   void add_piece(std::string_view piece, bool ends_record) {
-    if (state_.version >= piecewise_staging_version && !open_.find(kept_pieces_key))
+    if (state_.version >= cluster::piecewise_staging_version && !open_.find(kept_pieces_key))
       decode_piece(piece, ends_record);
     else if (ends_record)
       decode_kept_pieces(piece);
@@ -105,7 +105,7 @@ class chunk_stager {
 
 void stage_chunk(keyspace_data& state, const cluster::incoming_move& move, std::string_view data) {
   // `maxmemory` is checked after the chunk, whose keys can take many times its size.
-  if (state.version >= piecewise_staging_version && data.size() > max_chunk_bytes)
+  if (state.version >= cluster::piecewise_staging_version && data.size() > max_chunk_bytes)
     reject_chunk(fmt::format("it has {} bytes, more than {}", data.size(), max_chunk_bytes));
   staging::chunk_stager stager(state, move);
   snapshot_parser in;

@@ -3,8 +3,8 @@
 
 #include "protocol/raft/snapshot_reader.hpp"
 #include "protocol/snapshot_format.hpp"
+#include "server/store/databases/value_format.hpp"
 #include "server/store/keyspace_state.hpp"
-#include "server/store/snapshots/value_format.hpp"
 
 namespace troupe::store {
 

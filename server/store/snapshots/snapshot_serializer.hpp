@@ -3,8 +3,8 @@
 
 #include "protocol/state_machine.hpp"
 #include "server/store/databases/keyspace_view.hpp"
+#include "server/store/databases/value_format.hpp"
 #include "server/store/keyspace_state.hpp"
-#include "server/store/snapshots/value_format.hpp"
 
 namespace troupe::store {
 

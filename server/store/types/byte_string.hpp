@@ -14,6 +14,9 @@
 
 namespace troupe::store {
 
+/// The Redis default for `proto-max-bulk-len`.
+inline constexpr std::size_t max_string_bytes = std::size_t{512} << 20;
+
 /// A mutable byte string, shorter than 4 GiB. It stores up to 23 bytes inline, and up to `page_bytes` in one
 /// buffer, which grows by size class instead of doubling. A longer string is a tree of pages, each of which
 /// is such a short string. It is therefore read in pieces, and no change reallocates more than a page.

@@ -1,9 +1,9 @@
 #pragma once
 // A 16-byte string for keys and elements, of which a keyspace holds millions.
 
-#include "server/store/databases/prefetch.hpp"
 #include "server/store/precondition.hpp"
 #include "server/store/types/allocation.hpp"
+#include "server/store/types/prefetch.hpp"
 
 #include <algorithm>
 #include <compare>

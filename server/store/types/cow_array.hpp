@@ -1,8 +1,8 @@
 #pragma once
 // A small copy-on-write array, used for tree nodes.
 
-#include "server/store/databases/prefetch.hpp"
 #include "server/store/types/allocation.hpp"
+#include "server/store/types/prefetch.hpp"
 
 #include <algorithm>
 #include <cstddef>

@@ -28,7 +28,7 @@ measure() {
     awk -F'"' -v row="$row" 'NR == 2 { print row "," $4 }' >>"$work_dir/all"
 }
 
-for round in $(seq "$rounds"); do
+for _ in $(seq "$rounds"); do
   for name in redis troupe cluster; do
     start $name
     fill 1000 "SET rate:%012d 0"

@@ -1,6 +1,6 @@
 # The servers that several benchmarks compare. The caller sets `server` to the path of troupe-server,
 # and may set `work_parent` to a directory for their data.
-# shellcheck source=scripts/nodes.sh
+# shellcheck shell=bash source=scripts/nodes.sh
 . "$(dirname "$0")/../../../scripts/nodes.sh"
 script_name=scripts/bench
 bin=$(dirname "$server") # also holds load_generator and delay_proxy

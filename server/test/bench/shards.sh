@@ -62,6 +62,7 @@ for n in $(seq $((port + 3)) $((port + 11))); do await has_info "node$n" shard_s
 for system in group shards; do load $system set 16 256 100 0 "$keys" >/dev/null; done
 await_snapshots
 printf '%-28s %10s %10s %6s\n' "memory per node, MB" "1 group" "3 shards" ratio
+# shellcheck disable=SC2016  # awk expands them
 row='{ printf "%-28s %10.1f %10.1f %6.2f\n", name, $1, $2, $2 / $1 }'
 echo "$(resident_mb group) $(resident_mb shards)" | awk -v name=resident "$row"
 echo "$(info node$port used_memory) $(info node$((port + 3)) used_memory)" | awk '{ print $1 / 2^20, $2 / 2^20 }' |

@@ -2,7 +2,7 @@
 // bytes, and loading or verifying it in chunks must give the same result. Also stages the bytes as the
 // chunk of a slot, and as one record, which must leave a state that a snapshot can hold.
 
-#include "server/store/dispatch/command_error.hpp"
+#include "server/store/command_error.hpp"
 #include "server/store/keyspace.hpp"
 #include "server/store/slots/staging.hpp"
 #include "server/store/snapshots/snapshot_loader.hpp"

@@ -1,7 +1,7 @@
 // Reads arbitrary bytes as a dump file and as the body of a DUMP payload. An accepted value must be one that
 // a snapshot can hold, and must survive DUMP and RESTORE in every dialect.
 
-#include "server/store/dispatch/command_context.hpp"
+#include "server/store/execution/command_context.hpp"
 #include "server/store/rdb/bytes.hpp"
 #include "server/store/rdb/codes.hpp"
 #include "server/store/rdb/file_reader.hpp"

@@ -124,11 +124,11 @@ TEST_CASE_FIXTURE(three_blocked_clients, "one client retries per element, in FIF
 }
 
 TEST_CASE("only as many clients retry as it takes to consume the elements") {
-  struct scenario {
+  struct example {
     std::string blocking, write;
     std::ptrdiff_t retries;
   };
-  for (const auto& next : std::vector<scenario>{
+  for (const auto& next : std::vector<example>{
            {"BLPOP p q 0", "RPUSH q a b c", 3},
            {"BLMOVE q r LEFT LEFT 0", "RPUSH q a b c", 3},
            {"BZPOPMIN q 0", "ZADD q 1 a 2 b 3 c", 3},

@@ -79,7 +79,7 @@ class restarted_node {
  private:
   void add_session(replica_id member, std::string session, std::string replaces) {
     add(cluster::open_session{member, "n" + to_string(member), std::move(replaces),
-                              store::latest_command_version},
+                              store::latest_cluster_version},
         std::move(session));
   }
   void on_applying(const raft::entry* entry, std::size_t, bool) {

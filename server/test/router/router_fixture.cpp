@@ -23,7 +23,7 @@ router::node_setup make_node_setup(replica_id id, const router_setup& setup,
   auto options = setup.options;
   options.gauges = {store::counted_heap::bytes};
   if (id == both_routers.back())
-    options.max_command_version = setup.remote_version;
+    options.max_cluster_version = setup.remote_version;
   return {.self = router_identity(id),
           .session = "session " + to_string(id),
           .initial_members = both_routers,

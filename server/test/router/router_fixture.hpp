@@ -11,8 +11,8 @@ namespace troupe::test {
 struct router_setup {
   resp::topology topology = resp::topology::standalone;
   router::options options = {};
-  /// The highest command version of the remote node, and thus of the cluster.
-  std::uint32_t remote_version = store::latest_command_version;
+  /// The highest cluster version of the remote node, and thus of the cluster.
+  std::uint32_t remote_version = store::latest_cluster_version;
   /// The nodes never get each other's status reports.
   bool loses_reports = false;
 };

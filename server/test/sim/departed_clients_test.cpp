@@ -23,17 +23,17 @@ struct queue_cluster : server_fixture {
 TEST_SUITE_BEGIN("server: departed clients");
 
 TEST_CASE("a blocking command takes nothing for a client whose end of input is still unread") {
-  struct scenario {
+  struct example {
     std::string blocking, push, count;
   };
-  const scenario scenarios[] = {
+  const example examples[] = {
       {"BRPOP jobs 0", "RPUSH jobs a", "LLEN jobs"},
       {"BLMOVE jobs taken LEFT LEFT 0\r\nPING", "RPUSH jobs a", "LLEN jobs"},
       {"BZPOPMIN jobs 0", "ZADD jobs 1 a", "ZCARD jobs"},
       {"XREADGROUP GROUP g c BLOCK 0 STREAMS x >", "XADD x * f v",
        R"(EVAL "return 1 - redis.call('xpending', 'x', 'g')[1]" 0)"},
   };
-  for (const auto& next : scenarios)
+  for (const auto& next : examples)
     for (const bool has_blocked : {true, false}) {
       CAPTURE(next.blocking);
       CAPTURE(has_blocked);

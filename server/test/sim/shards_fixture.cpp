@@ -28,7 +28,7 @@ bool advances_past(move_stage stage, const cluster::shard_message& message) {
 shards_fixture::shards_fixture(const shards_fixture_options& options) : sharded_cluster(1) {
   for (std::size_t index = 0; index < options.shards; ++index)
     start_shard(options.replicas,
-                {.version = index == target ? options.target_version : store::latest_command_version,
+                {.version = index == target ? options.target_version : store::latest_cluster_version,
                  .wall_clock_offset = index == target ? options.target_clock_offset : 0ms});
   if (options.owners == 0)
     return;

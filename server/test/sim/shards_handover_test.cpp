@@ -321,7 +321,7 @@ TEST_CASE("shards: a large value moves to an old shard only after its upgrade") 
   SUBCASE("the source is of release 0.3.0") { // it is told a version that makes it send the value
     shards.network().set_filter([&](const packet& sent) {
       return !replace_status(shards, sent, [](cluster::shard_status& status) {
-        status.version.value = store::latest_command_version;
+        status.version.value = store::latest_cluster_version;
       });
     });
     shards.run_for(1s);
@@ -330,7 +330,7 @@ TEST_CASE("shards: a large value moves to an old shard only after its upgrade") 
   }
   for (const auto id : shards.shard(1).ids()) {
     shards.shard(1).shut_down(id);
-    shards.shard(1).set_version(id, store::latest_command_version);
+    shards.shard(1).set_version(id, store::latest_cluster_version);
     shards.shard(1).start(id);
     shards.run_for(3s);
   }

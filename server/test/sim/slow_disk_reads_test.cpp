@@ -17,7 +17,7 @@ constexpr std::uint32_t version_of_0_3_0 = 3;
 class slow_disk_fixture : public server_fixture {
  public:
   explicit slow_disk_fixture(std::size_t size = 3, const std::string& mode = "quorum",
-                             std::uint32_t version = store::latest_command_version)
+                             std::uint32_t version = store::latest_cluster_version)
       : server_fixture(options_for(size, version)) {
     run_for(3s);
     REQUIRE(put("k", "v"));
@@ -128,8 +128,8 @@ TEST_CASE("a leader steps down if its followers' disks hang, although they confi
 
 TEST_CASE("reads wait for disks until the last node is upgraded, so that any node can go back") {
   slow_disk_fixture cluster(3, "quorum", version_of_0_3_0);
-  cluster.restart_as(store::latest_command_version, node_a);
-  cluster.restart_as(store::latest_command_version, node_b);
+  cluster.restart_as(store::latest_cluster_version, node_a);
+  cluster.restart_as(store::latest_cluster_version, node_b);
   cluster.transfer_leadership(cluster.elect(), node_a);
   cluster.run_for(2s);
   REQUIRE(cluster.elect() == node_a);
@@ -139,18 +139,18 @@ TEST_CASE("reads wait for disks until the last node is upgraded, so that any nod
   CHECK(cluster.last_checksum(node_a).is_comparable(cluster.last_checksum(node_c)));
 
   cluster.restart_as(version_of_0_3_0, node_b);
-  cluster.restart_as(store::latest_command_version, node_c);
+  cluster.restart_as(store::latest_cluster_version, node_c);
   CHECK(cluster.leader_read_ms_during_sync() > 350);
   CHECK(cluster.call(node_c, "INFO raft").find("raft_cluster_version:3\r") != std::string::npos);
-  cluster.restart_as(store::latest_command_version, node_b);
+  cluster.restart_as(store::latest_cluster_version, node_b);
   CHECK(cluster.leader_read_ms_during_sync() == 2);
   CHECK(cluster.call(node_c, "INFO raft").find("raft_cluster_version:4\r") != std::string::npos);
 }
 
 TEST_CASE("an older node that was removed is not asked to confirm while it is still a voter") {
   slow_disk_fixture cluster(3, "quorum", version_of_0_3_0);
-  cluster.restart_as(store::latest_command_version, node_a);
-  cluster.restart_as(store::latest_command_version, node_b);
+  cluster.restart_as(store::latest_cluster_version, node_a);
+  cluster.restart_as(store::latest_cluster_version, node_b);
   cluster.transfer_leadership(cluster.elect(), node_a);
   cluster.run_for(2s);
   // The leader cannot do without the vote of the older node, which does not know that.
@@ -159,7 +159,7 @@ TEST_CASE("an older node that was removed is not asked to confirm while it is st
   REQUIRE(cluster.call(node_c, "TROUPE REMOVE " + cluster.name_of(node_c)) == "+OK\r\n");
   cluster.crash(node_b);
   cluster.run_for(3s);
-  REQUIRE(cluster.state(node_a).cluster().version() == store::latest_command_version);
+  REQUIRE(cluster.state(node_a).cluster().version() == store::latest_cluster_version);
   REQUIRE(cluster.core(node_a).active_configuration().is_voter(node_c));
   CHECK(cluster.read_ms(node_a) == 2);
 }

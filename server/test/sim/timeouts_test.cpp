@@ -165,9 +165,9 @@ TEST_CASE("checksums of different program versions are not compared") {
     cluster.run_for(100ms);
   };
   run_checksum();
-  CHECK(cluster.last_checksum(upgraded).version == store::checksum_version(store::latest_command_version));
+  CHECK(cluster.last_checksum(upgraded).version == cluster::checksum_version(store::latest_cluster_version));
   cluster.crash(upgraded);
-  cluster.set_version(upgraded, store::latest_command_version + 1);
+  cluster.set_version(upgraded, store::latest_cluster_version + 1);
   cluster.start(upgraded);
   CHECK(cluster.last_checksum(upgraded).index == log_index{}); // the old version wrote its snapshot
   run_checksum();

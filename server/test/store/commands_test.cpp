@@ -58,7 +58,7 @@ TEST_CASE("only commands that can count from now may set a relative TTL") {
   CHECK_FALSE(may_set({"LPUSH", "k", "EX"}));
 }
 
-TEST_CASE("released command set versions gain no new commands") {
+TEST_CASE("released cluster versions gain no new commands") {
   std::map<std::uint32_t, std::size_t> commands;
   for (const auto* const info : store::all_commands())
     ++commands[info->version];

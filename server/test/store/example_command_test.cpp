@@ -1,7 +1,7 @@
 // The example of CONTRIBUTING.md: a new command, `REVERSE key`. The server does not have it.
 
-#include "server/store/dispatch/command_context.hpp"
 #include "server/store/dispatch/commands.hpp"
+#include "server/store/execution/command_context.hpp"
 #include "server/store/keyspace_state.hpp"
 #include "server/test/store/keyspace_fixture.hpp"
 
@@ -33,7 +33,7 @@ constexpr command_info reverse_entry{"REVERSE",
                                      "string",
                                      "key",
                                      "Reverses a string.",
-                                     since(latest_command_version)};
+                                     since(latest_cluster_version)};
 
 // Once the entry is in a table, `keyspace_fixture::check_transcript` runs the command; see commands_test.cpp.
 // This one is not, so the test calls the handler itself.

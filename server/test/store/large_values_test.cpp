@@ -1,6 +1,6 @@
 // Commands that take shortcuts on large values give the results of simple models.
 
-#include "server/store/databases/savepoint.hpp"
+#include "server/store/execution/savepoint.hpp"
 #include "server/store/geo/search.hpp"
 #include "server/test/store/keyspace_fixture.hpp"
 

@@ -1,6 +1,6 @@
 // Memory accounting, and the verdicts that follow from it. undo_test.cpp has the property test.
 
-#include "server/store/limits/oom.hpp"
+#include "server/store/execution/oom.hpp"
 #include "server/test/store/keyspace_fixture.hpp"
 
 #include <doctest/doctest.h>
@@ -31,7 +31,7 @@ struct limited_store : keyspace_fixture {
 
 TEST_SUITE_BEGIN("maxmemory");
 
-TEST_CASE("accounting is the same on every platform and in every release of a command version") {
+TEST_CASE("accounting is the same on every platform and in every release of a cluster version") {
   const std::string name(100, 'n');
   const std::pair<std::string, std::size_t> steps[] = {
       {"SET s v", 88},

@@ -80,7 +80,7 @@ TEST_CASE_FIXTURE(held_fixture, "held pops: other keys, other commands and older
         R"x(EVAL "return redis.call('lpop', 'jobs')" 0)x"})
     CHECK(pop(line) == 0);
   CHECK(run(multi({"LPOP jobs"})) == R"(["c"])");
-  state.use_version(store::redelivery_version - 1);
+  state.use_version(cluster::redelivery_version - 1);
   CHECK(pop("LPOP jobs") == 0);
   CHECK(held_count() == 0);
 }

@@ -1,4 +1,4 @@
-// Sessions, command versions and snapshots of a server's whole state.
+// Sessions, cluster versions and snapshots of a server's whole state.
 
 #include "server/store/replicated_store.hpp"
 #include "test/support/snapshot_chunks.hpp"
@@ -108,8 +108,8 @@ TEST_CASE("batches: the writes of an entry draw different random numbers") {
 
 TEST_CASE("batches: a trial sees every write of the batch before it") {
   applied_log log;
-  log.write({"s", 0}, open_session{{1}, "alpha", "", store::latest_command_version});
-  log.write({"t", 0}, open_session{{2}, "beta", "", store::latest_command_version});
+  log.write({"s", 0}, open_session{{1}, "alpha", "", store::latest_cluster_version});
+  log.write({"t", 0}, open_session{{2}, "beta", "", store::latest_cluster_version});
   store::replicated_store::speculation ahead(log.state);
   const auto batch = batch_of(1, {incr, incr, incr});
   CHECK(ahead.execute({{3}, {1}, log.now}, batch) == batch);

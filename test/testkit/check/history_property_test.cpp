@@ -182,7 +182,7 @@ TEST_CASE("histories of a correct store are linearizable") {
 TEST_CASE("the linearizability verdict matches brute force") {
   check_property("matches brute force", [] {
     // These histories shrink poorly, so generate many small ones.
-    for (int trial = 0; trial < 50; ++trial) {
+    for (int repetition = 0; repetition < 50; ++repetition) {
       auto history = correct_history(6);
       for (int changes = random_below(4); changes > 0; --changes)
         mutate(history);
@@ -194,7 +194,7 @@ TEST_CASE("the linearizability verdict matches brute force") {
 
 TEST_CASE("counterexamples are non-linearizable and minimal") {
   check_property("non-linearizable and minimal", [] {
-    for (int trial = 0; trial < 50; ++trial) {
+    for (int repetition = 0; repetition < 50; ++repetition) {
       auto history = correct_history(6);
       for (int changes = 1 + random_below(3); changes > 0; --changes)
         mutate(history);
@@ -208,7 +208,7 @@ TEST_CASE("counterexamples are non-linearizable and minimal") {
 
 TEST_CASE("the search matches brute force when some operations are optional") {
   check_property("matches brute force", [] {
-    for (int trial = 0; trial < 50; ++trial) {
+    for (int repetition = 0; repetition < 50; ++repetition) {
       auto history = correct_history(7, 2);
       for (int changes = random_below(4); changes > 0; --changes)
         mutate(history);

@@ -200,7 +200,7 @@ TEST_CASE("histories of a serial store are strictly serializable") {
 
 TEST_CASE("the list-append verdict matches brute force") {
   check_property("matches brute force", [] {
-    for (int trial = 0; trial < 50; ++trial) {
+    for (int repetition = 0; repetition < 50; ++repetition) {
       history_generator generator(1 + random_below(2));
       generator.run(1 + random_below(5), 3);
       auto history = generator.take();

@@ -151,21 +151,21 @@ TEST_CASE("chaos: a failing schedule shrinks to a minimal one") {
   const auto full = testkit::chaos::generate_schedule(3);
   std::size_t runs = 0;
   // Fails if fault 4 is combined with request 3 or 17.
-  const testkit::chaos::trial_fn trial = [&](const testkit::chaos::schedule& plan) -> std::string {
+  const testkit::chaos::rerun_fn rerun = [&](const testkit::chaos::schedule& plan) -> std::string {
     ++runs;
     const auto has = [](const auto& items, std::size_t number) {
       return std::any_of(items.begin(), items.end(), [&](const auto& item) { return item.number == number; });
     };
     return has(plan.faults, 4) && (has(plan.requests, 3) || has(plan.requests, 17)) ? "an invariant" : "";
   };
-  const auto shrunk = testkit::chaos::shrink(full, "an invariant", trial, 10'000);
+  const auto shrunk = testkit::chaos::shrink(full, "an invariant", rerun, 10'000);
   CHECK(shrunk.is_minimal);
-  CHECK(shrunk.trials == runs);
+  CHECK(shrunk.reruns == runs);
   CHECK(testkit::chaos::selection_of(shrunk.schedule) == "f4,r3");
-  const auto stopped = testkit::chaos::shrink(full, "an invariant", trial, 3);
+  const auto stopped = testkit::chaos::shrink(full, "an invariant", rerun, 3);
   CHECK_FALSE(stopped.is_minimal);
-  CHECK(stopped.trials == 3);
-  CHECK(trial(stopped.schedule) == "an invariant");
+  CHECK(stopped.reruns == 3);
+  CHECK(rerun(stopped.schedule) == "an invariant");
 }
 
 TEST_CASE("chaos: a request that never completes is a liveness violation") {

@@ -14,8 +14,8 @@ using namespace std::chrono_literals;
 namespace {
 
 /// A scenario fails if `fails` says so.
-struct scripted_trials : trial_runner {
-  explicit scripted_trials(std::function<bool(const scenario&)> predicate) : fails(std::move(predicate)) {}
+struct scripted_reruns : rerun_runner {
+  explicit scripted_reruns(std::function<bool(const scenario&)> predicate) : fails(std::move(predicate)) {}
 
   static failed_run failure_of(const scenario& config) {
     return {config,
@@ -55,7 +55,7 @@ failed_run large_failure() {
     auto config = generate_chaos({}, {}, seed);
     config.seed = seed;
     if (has_stale_read(config) && has_event(config, event_type::pause_leader) && count_faults(config) > 6)
-      return scripted_trials::failure_of(config);
+      return scripted_reruns::failure_of(config);
   }
 }
 
@@ -64,41 +64,41 @@ void ignore(const failed_run&) {}
 } // namespace
 
 TEST_CASE("shrinking keeps only the requests and faults that a failure needs") {
-  scripted_trials trials(has_stale_read);
-  const auto best = shrink(large_failure(), trials, ignore);
+  scripted_reruns reruns(has_stale_read);
+  const auto best = shrink(large_failure(), reruns, ignore);
   REQUIRE(best);
   CHECK(best->scenario.workload->size() == 2);
   CHECK(best->scenario.events.size() == 1);
   CHECK(has_stale_read(best->scenario));
-  CHECK_FALSE(trials.is_out_of_time());
+  CHECK_FALSE(reruns.is_out_of_time());
   CHECK_NOTHROW(parse_scenario(format_scenario(best->scenario), "", ""));
 }
 
 TEST_CASE("shrinking tries other seeds when every change hides the failure") {
   const auto original = large_failure();
-  scripted_trials trials([&](const scenario& config) {
+  scripted_reruns reruns([&](const scenario& config) {
     return has_stale_read(config) && config.seed != original.scenario.seed && *config.seed % 3 == 0;
   });
-  CHECK(shrink(original, trials, ignore)->scenario.workload->size() <= 4);
+  CHECK(shrink(original, reruns, ignore)->scenario.workload->size() <= 4);
 }
 
 TEST_CASE("shrinking that runs out of time has reported its best result") {
-  scripted_trials trials(has_stale_read);
-  trials.limit = 8;
+  scripted_reruns reruns(has_stale_read);
+  reruns.limit = 8;
   std::vector<std::size_t> sizes;
-  const auto best = shrink(large_failure(), trials,
+  const auto best = shrink(large_failure(), reruns,
                            [&](const failed_run& run) { sizes.push_back(run.scenario.events.size()); });
-  CHECK(trials.count == 8);
+  CHECK(reruns.count == 8);
   CHECK(sizes.back() < sizes.front());
   CHECK(sizes.back() == best->scenario.events.size());
 }
 
 TEST_CASE("a report says whether a failure needs shared keys, or a fault that the course lacks") {
-  scripted_trials stale_reads(has_stale_read);
+  scripted_reruns stale_reads(has_stale_read);
   const auto shared = find_preconditions(large_failure(), stale_reads);
   CHECK(shared.at(0).starts_with("It probably needs shared keys"));
   CHECK(shared.at(1).starts_with("It does not need a fault that the course lacks"));
-  scripted_trials pauses([](const scenario& config) { return has_event(config, event_type::pause_leader); });
+  scripted_reruns pauses([](const scenario& config) { return has_event(config, event_type::pause_leader); });
   const auto paused = find_preconditions(large_failure(), pauses);
   CHECK(paused.at(0).starts_with("It does not need shared keys"));
   CHECK(paused.at(1).starts_with("It probably needs a fault that the course lacks"));

@@ -57,7 +57,7 @@ class cluster_driver {
   virtual void verify(run_result& result) = 0;
 };
 
-/// The schedule must outlive the driver.
+/// Creates the driver of a run. The schedule must outlive the driver.
 using driver_factory = std::unique_ptr<cluster_driver>(const schedule&, trace::recorder*, note_logger);
 driver_factory make_replica_driver;
 

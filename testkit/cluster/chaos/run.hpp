@@ -14,7 +14,7 @@ namespace troupe::testkit::chaos {
 /// Receives one line for each event of a run.
 using event_logger = std::function<void(instant, const std::string&)>;
 
-/// With shards, the counts are sums over all of them.
+/// The outcome of a chaos run. With shards, the counts are sums over all of them.
 struct run_result {
   /// The first invariant violations; empty if the run passed.
   std::vector<std::string> violations;

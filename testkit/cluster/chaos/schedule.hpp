@@ -35,7 +35,7 @@ enum class fault_kind {
   slow_fsync,    ///< high storage latency on all nodes, which outlasts the fault phase
   corruption,    ///< the log or the snapshot is damaged
   rollback,      ///< a follower restarts from an older copy of its directory
-  upgrade,       ///< a node restarts with the latest command version
+  upgrade,       ///< a node restarts with the latest cluster version
   unmount,       ///< a majority runs with empty directories for a while, and then gets its own back
   copy,          ///< further servers start from copies of running members' directories
 };
@@ -117,7 +117,7 @@ struct schedule_options {
   std::size_t shards = 0; ///< for servers: at least 2, or 0 for a cluster without shards
 };
 
-/// Deterministic for a given seed and options.
+/// Generates the faults and requests of a run. Deterministic for a given seed and options.
 schedule generate_schedule(std::uint64_t seed, const schedule_options& options = {});
 
 /// One-line descriptions.

@@ -8,8 +8,8 @@ namespace {
 
 class shrinker {
  public:
-  shrinker(schedule plan, const std::string& invariant, const trial_fn& trial, std::size_t max_trials)
-      : best_(std::move(plan)), invariant_(invariant), trial_(trial), max_trials_(max_trials) {}
+  shrinker(schedule plan, const std::string& invariant, const rerun_fn& rerun, std::size_t max_reruns)
+      : best_(std::move(plan)), invariant_(invariant), rerun_(rerun), max_reruns_(max_reruns) {}
 
   shrink_result run() {
     // Iterate to a fixed point: removing a fault can make requests unnecessary, and vice versa.
@@ -18,11 +18,11 @@ class shrinker {
       smaller = reduce(best_.faults);
       smaller = reduce(best_.requests) || smaller;
     }
-    return {std::move(best_), trials_, !exhausted()};
+    return {std::move(best_), reruns_, !exhausted()};
   }
 
  private:
-  bool exhausted() const { return trials_ >= max_trials_; }
+  bool exhausted() const { return reruns_ >= max_reruns_; }
 
   /// Tries to remove ever smaller chunks, down to single items. Works backwards, because later items cannot
   /// affect earlier events. `items` refers to a member of `best_`.
@@ -45,22 +45,22 @@ class shrinker {
   }
 
   bool fails() {
-    ++trials_;
-    return trial_(best_) == invariant_;
+    ++reruns_;
+    return rerun_(best_) == invariant_;
   }
 
   schedule best_;
   const std::string& invariant_;
-  const trial_fn& trial_;
-  std::size_t max_trials_;
-  std::size_t trials_ = 0;
+  const rerun_fn& rerun_;
+  std::size_t max_reruns_;
+  std::size_t reruns_ = 0;
 };
 
 } // namespace
 
-shrink_result shrink(schedule plan, const std::string& invariant, const trial_fn& trial,
-                     std::size_t max_trials) {
-  return shrinker(std::move(plan), invariant, trial, max_trials).run();
+shrink_result shrink(schedule plan, const std::string& invariant, const rerun_fn& rerun,
+                     std::size_t max_reruns) {
+  return shrinker(std::move(plan), invariant, rerun, max_reruns).run();
 }
 
 } // namespace troupe::testkit::chaos

@@ -7,17 +7,17 @@
 namespace troupe::testkit::chaos {
 
 /// Runs a schedule and returns the name of the violated invariant, or "" if it passes.
-using trial_fn = std::function<std::string(const schedule&)>;
+using rerun_fn = std::function<std::string(const schedule&)>;
 
 struct shrink_result {
   chaos::schedule schedule;
-  std::size_t trials = 0;
-  bool is_minimal = false; ///< removing any one item hides the failure; false if `max_trials` was reached
+  std::size_t reruns = 0;
+  bool is_minimal = false; ///< removing any one item hides the failure; false if `max_reruns` was reached
 };
 
 /// Removes faults and requests as long as the same invariant is violated (delta debugging: Zeller and
 /// Hildebrandt 2002). Precondition: running `plan` violates `invariant`.
-shrink_result shrink(schedule plan, const std::string& invariant, const trial_fn& trial,
-                     std::size_t max_trials);
+shrink_result shrink(schedule plan, const std::string& invariant, const rerun_fn& rerun,
+                     std::size_t max_reruns);
 
 } // namespace troupe::testkit::chaos

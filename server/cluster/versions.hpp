@@ -1,0 +1,35 @@
+#pragma once
+// The version gates: the cluster version from which each change takes effect. A new command is gated by
+// `since` in its row of the command table instead. See docs/internals/formats.md#the-cluster-version.
+
+#include <cstdint>
+
+namespace troupe::cluster {
+
+/// The latest cluster version. Release 0.3.0 has version 3, and 0.4.0 has 4. Increment it for the first
+/// change after a release that adds a command or a peer message, or changes what a write does.
+inline constexpr std::uint32_t latest_cluster_version = 4;
+
+/// `request_checksum` is accepted. Older nodes cannot decode checksum messages.
+inline constexpr std::uint32_t checksum_request_version = 3;
+/// The leader may send `confirm_request` to the members.
+inline constexpr std::uint32_t confirm_request_version = 4;
+/// A member that opens a session cannot take the name of another member.
+inline constexpr std::uint32_t unique_names_version = 4;
+/// `redeliver-pops` can be turned on, and pops are then held.
+inline constexpr std::uint32_t redelivery_version = 4;
+/// A lexicographic range no longer depends on the shape of the sorted set's tree; see `zset_range::rank_of`.
+inline constexpr std::uint32_t lex_range_version = 4;
+/// A shard keeps a `recovery_record`, and a complete copy whose source has left.
+inline constexpr std::uint32_t shard_recovery_version = 4;
+/// The target of a slot move builds a value as its pieces arrive. Before, it keeps them all and decodes them
+/// in one entry. The chunks are the same.
+inline constexpr std::uint32_t piecewise_staging_version = 4;
+
+/// Nodes compare their checksums only if this value is equal. Version 4 serializes the state exactly as
+/// version 3 does, so the comparison continues during that upgrade.
+constexpr std::uint32_t checksum_version(std::uint32_t cluster_version) {
+  return cluster_version == 4 ? 3 : cluster_version;
+}
+
+} // namespace troupe::cluster

@@ -1,0 +1,139 @@
+#include "server/store/execution/redelivery.hpp"
+
+#include "server/store/types/collections.hpp"
+
+#include <algorithm>
+#include <array>
+
+namespace troupe::store {
+
+namespace redelivery {
+namespace {
+
+/// A key that takes too long to match is held: repeating an element is the lesser harm.
+bool matches_any(std::string_view patterns, std::string_view key) {
+  while (!patterns.empty())
+    if (const auto pattern = take_until(patterns, ' ');
+        !pattern.empty() && glob_matcher().matches(pattern, key).value_or(true))
+      return true;
+  return false;
+}
+
+/// The rank of the n-th element from an end.
+std::size_t rank_from(pop_end end, std::size_t n, std::size_t size) {
+  return end == pop_end::front ? n : size - 1 - n;
+}
+
+value copy_elements(const value& source, pop_end end, std::size_t count, meter& usage) {
+  if (const auto* const elements = source.as<list>()) {
+    list copy;
+    for (std::size_t n = 0; n < count; ++n, usage.poll())
+      copy.insert(n, elements->at(rank_from(end, n, elements->size())));
+    return copy;
+  }
+  const auto& members = existing(source.as<sorted_set>());
+  sorted_set copy;
+  for (std::size_t n = 0; n < count; ++n, usage.poll()) {
+    const auto [score, member] = members.at(rank_from(end, n, members.size()));
+    copy.put(member, score);
+  }
+  return copy;
+}
+
+void put_back(const held_pop& pop, value& target) {
+  if (const auto* const popped = pop.elements.as<list>()) {
+    auto& elements = existing(target.as<list>());
+    for (auto n = popped->size(); n > 0; --n)
+      elements.insert(pop.end == pop_end::front ? 0 : elements.size(), popped->at(n - 1));
+    return;
+  }
+  auto& members = existing(target.as<sorted_set>());
+  existing(pop.elements.as<sorted_set>()).for_each([&](const scored_member& popped) {
+    if (!members.contains(popped.member)) // otherwise it has been added again, and that score is newer
+      members.put(popped.member, popped.score);
+  });
+}
+
+/// The command that keyspace notifications name.
+std::string_view pushing_command(const held_pop& pop) {
+  return !pop.elements.as<list>() ? "ZADD" : pop.end == pop_end::front ? "LPUSH" : "RPUSH";
+}
+
+/// Returns false if the key now has another type.
+bool return_elements(keyspace_data& state, const held_pop& pop) {
+  auto& db = state.databases[pop.database];
+  const auto type = type_name(pop.elements);
+  const auto* const stored = db.find(pop.key);
+  if (stored && type_name(stored->value) != type)
+    return false;
+  if (!stored && pop.expires_at <= state.shared.now) // the elements would have expired with their key
+    return true;
+  const std::array<std::string_view, 2> args{pushing_command(pop), pop.key};
+  state.shared.current_args = args;
+  if (stored) {
+    auto& data = db.begin_write(pop.key);
+    put_back(pop, data.value);
+    db.end_write(pop.key, data);
+  } else {
+    auto created = make_value(type).value();
+    put_back(pop, created);
+    db.put(pop.key, std::move(created), pop.expires_at);
+  }
+  state.shared.current_args = {};
+  return true;
+}
+
+} // namespace
+} // namespace redelivery
+
+bool enables_redelivery(const cluster::setting& change) {
+  return change.name == redeliver_pops_setting && !change.value.empty();
+}
+
+bool enables_redelivery(const cluster::operation& op) {
+  std::span<const cluster::setting> changes;
+  if (const auto* const change = std::get_if<cluster::change_settings>(&op))
+    changes = change->settings;
+  else if (const auto* const transaction = std::get_if<cluster::run_transaction>(&op))
+    changes = transaction->settings;
+  return std::ranges::any_of(changes, [](const auto& change) { return enables_redelivery(change); });
+}
+
+void hold_pop(command_context& ctx, std::string_view key, pop_end end, std::size_t count) {
+  auto& state = ctx.state();
+  if (!state.may_hold_pop || state.version < cluster::redelivery_version ||
+      !redelivery::matches_any(state.settings->redelivered_keys(), key))
+    return;
+  const auto* const stored = ctx.db().find(key);
+  count = stored ? std::min(count, element_count(stored->value)) : 0;
+  if (count == 0)
+    return;
+  auto elements = redelivery::copy_elements(stored->value, end, count, ctx.meter());
+  // The TTL of a key that lives on may change, so the pop knows it only if it takes the last element.
+  const auto expires_at = count == element_count(stored->value) ? stored->expires_at : max_wall_time;
+  const cluster::pop_id id = ++state.shared.last_version;
+  state.pops.add(id, {std::string(state.entry_session), ctx.db_index(), std::string(key), expires_at, end,
+                      std::move(elements)});
+  ctx.out.set_outcome(cluster::outcomes::pop_held{id});
+}
+
+void settle(keyspace_data& state, const cluster::settle_pops& op) {
+  for (const auto id : op.confirmed)
+    state.pops.take(id);
+  auto latest_first = op.returned; // which restores the order of a list
+  std::ranges::sort(latest_first, std::greater());
+  for (const auto id : latest_first)
+    if (const auto pop = state.pops.take(id); pop && !redelivery::return_elements(state, *pop))
+      state.shared.events.report_discarded(pop->database, pop->key, element_count(pop->elements));
+}
+
+provisional_return::provisional_return(keyspace_data& state) {
+  if (state.pops.empty())
+    return;
+  before_.emplace(state);
+  const auto held = std::exchange(state.pops, {});
+  for (auto rank = held.all().size(); rank > 0; --rank)
+    redelivery::return_elements(state, *held.all().at(rank - 1).value);
+}
+
+} // namespace troupe::store

@@ -1,0 +1,33 @@
+#pragma once
+// The store's part of `redeliver-pops`: it holds what a pop removes, until a log entry confirms the delivery
+// or returns the elements. See docs/design/clients.md.
+
+#include "server/cluster/log_payload.hpp"
+#include "server/cluster/versions.hpp"
+#include "server/store/execution/command_context.hpp"
+#include "server/store/execution/savepoint.hpp"
+
+namespace troupe::store {
+
+/// Whether the operation would turn `redeliver-pops` on. Older nodes store any setting, so it is the client's
+/// node that refuses this before `redelivery_version`.
+bool enables_redelivery(const cluster::operation& op);
+bool enables_redelivery(const cluster::setting& change);
+
+/// Call just before popping up to `count` elements of a list or a sorted set. If the key matches, and the
+/// command is in no script or transaction, this holds a copy of them, and the outcome becomes `pop_held`.
+void hold_pop(command_context& ctx, std::string_view key, pop_end end, std::size_t count);
+
+/// Skips the pops that are no longer held.
+void settle(keyspace_data& state, const cluster::settle_pops& op);
+
+/// While it exists, all held elements are back in their keys. A view that is opened meanwhile keeps them.
+class provisional_return {
+ public:
+  explicit provisional_return(keyspace_data& state);
+
+ private:
+  std::optional<savepoint> before_; ///< empty if nothing is held
+};
+
+} // namespace troupe::store

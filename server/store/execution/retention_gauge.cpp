@@ -1,0 +1,99 @@
+#include "server/store/execution/retention_gauge.hpp"
+
+#include "protocol/overloaded.hpp"
+#include "server/store/databases/keyspace_view.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace troupe::store {
+
+namespace {
+
+/// What an operation has allocated for its caller.
+std::size_t output_bytes(const result& outcome) {
+  const auto text_bytes = [](const std::string& text) {
+    return text.capacity() > std::string().capacity() ? allocation_size(text.capacity() + 1) : 0;
+  };
+  const overloaded event_bytes{
+      [&](const key_ready& ready) { return text_bytes(ready.key); },
+      [&](const key_modified& modified) { return text_bytes(modified.key); },
+      [&](const notification& sent) { return text_bytes(sent.key) + text_bytes(sent.name); },
+      [&](const publication& sent) { return text_bytes(sent.channel) + text_bytes(sent.message); },
+      [](const command_executed& executed) { return allocation_size(executed.command.total_bytes()); },
+      [](const auto&) { return std::size_t{0}; },
+  };
+  auto sum = text_bytes(outcome.reply) + allocation_size(outcome.events.capacity() * sizeof(event));
+  for (const auto& next : outcome.events)
+    sum += std::visit(event_bytes, next);
+  if (const auto* const watched = std::get_if<cluster::outcomes::key_versions>(&outcome.outcome))
+    sum += allocation_size(watched->versions.capacity() * sizeof(std::uint64_t));
+  if (const auto* const executed = std::get_if<cluster::outcomes::transaction_executed>(&outcome.outcome)) {
+    constexpr std::size_t map_node_bytes = 80;
+    sum += executed->failures.size() * map_node_bytes;
+  }
+  return sum;
+}
+
+void drop_views_now(db_context& shared) {
+  for (auto* const view : shared.views)
+    if (!view->is_dropped()) {
+      view->drop();
+      shared.lazy_free.drain(SIZE_MAX);
+    }
+}
+
+} // namespace
+
+retention_gauge::retention_gauge(keyspace_state& state, const reply& out)
+    : state_(state), out_(out), is_needed_(!state.shared.views.empty() || state.shared.undo.is_active()),
+      before_(is_needed_ ? unexplained_bytes() : 0) {
+  state.retention = this;
+}
+
+void retention_gauge::before_write(const database& db, arg_span args) {
+  // Each argument can copy a node of a tree, or, like a quarter of an operation of BITFIELD, a page.
+  constexpr std::uint64_t bytes_per_argument = 4 << 10;
+  const auto by_arguments = args.size() * bytes_per_argument;
+  const auto* const stored = args.size() > 1 ? db.find(args[1]) : nullptr;
+  const auto* const text = stored != nullptr ? stored->value.as<byte_string>() : nullptr;
+  const auto page_copies = std::min<std::uint64_t>(by_arguments, text != nullptr ? text->size() : 0);
+  const auto retained = unexplained_bytes() - before_ - static_cast<std::int64_t>(out_.bytes().capacity());
+  if (state_.shared.undo.is_active()) {
+    // A trial copies whole what a view shares, but otherwise keeps only patches; see undo_log.hpp. Background
+    // work is optional, so it must not be the reason why the meter refuses a write.
+    if (std::cmp_greater(retained + static_cast<std::int64_t>(page_copies),
+                         state_.limits.memory_bytes / 4 * 3))
+      drop_views_now(state_.shared);
+    return;
+  }
+  charge_views(retained);
+  // A command with very many arguments has had a trial, which copied the same nodes within its limit.
+  const auto node_copies = std::min(by_arguments, state_.limits.memory_bytes);
+  keyspace_view::make_room(state_.shared, std::max(node_copies, page_copies));
+}
+
+std::size_t retention_gauge::finish(const result& outcome) {
+  if (!is_needed_)
+    return 0;
+  const auto bytes = unexplained_bytes() - before_ - static_cast<std::int64_t>(output_bytes(outcome));
+  if (!state_.shared.undo.is_active()) { // otherwise the copies are the savepoint's, and end with it
+    charge_views(bytes);
+    keyspace_view::make_room(state_.shared, 0);
+  }
+  return static_cast<std::size_t>(std::max<std::int64_t>(bytes, 0));
+}
+
+std::int64_t retention_gauge::unexplained_bytes() const {
+  const auto data_bytes =
+      state_.allocated_bytes() + state_.scripts.used_bytes() + state_.libraries.used_bytes();
+  return state_.shared.gauges.heap_bytes() - static_cast<std::int64_t>(data_bytes);
+}
+
+void retention_gauge::charge_views(std::int64_t total) {
+  const auto bytes = total - std::exchange(charged_, total);
+  for (auto* const view : state_.shared.views)
+    view->add_retained(bytes);
+}
+
+} // namespace troupe::store

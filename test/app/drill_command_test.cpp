@@ -1,0 +1,102 @@
+// End-to-end tests of `troupe-sim drill`.
+
+#include "test/app/sim_support.hpp"
+
+#include <algorithm>
+#include <doctest/doctest.h>
+
+namespace troupe::test::drill_command_test {
+
+namespace {
+
+process_result run_drill_command(const temp_directory& dir, std::vector<std::string> arguments) {
+  arguments.insert(arguments.begin(), "drill");
+  return simulator(dir, arguments).finish();
+}
+
+/// Expects exit status 2 and a one-line error.
+void expect_rejected(const temp_directory& dir, const std::vector<std::string>& arguments,
+                     const std::string& expected_error) {
+  CAPTURE(expected_error);
+  const auto result = run_drill_command(dir, arguments);
+  CHECK(result.status == 2);
+  CHECK(result.out.empty());
+  CHECK(result.err.find(expected_error) != result.err.npos);
+  CHECK(std::count(result.err.begin(), result.err.end(), '\n') == 1);
+}
+
+const std::string good = "# All is well\nstart 3 replicas\nelect 1\ndeliver all\nexpect commit 1: 1\n";
+const std::string bad = "# All is not well\nstart 3 replicas\nelect 1\nexpect commit 1: 1\n";
+
+} // namespace
+
+TEST_CASE("troupe-sim drill: prints one line per passing drill") {
+  const temp_directory dir;
+  const auto result = run_drill_command(dir, {dir.write("good.txt", good), dir.write("too.txt", good)});
+  CHECK(result.status == 0);
+  CHECK(result.out == "ok      good: All is well\nok      too: All is well\n");
+  CHECK(result.err.empty());
+}
+
+TEST_CASE("troupe-sim drill: the old spelling of the subcommand still works") {
+  const temp_directory dir;
+  const auto result = simulator(dir, {"scenario", dir.write("good.txt", good)}).finish();
+  CHECK(result.status == 0);
+  CHECK(result.out == "ok      good: All is well\n");
+}
+
+TEST_CASE("troupe-sim drill: continues after a failed drill") {
+  const temp_directory dir;
+  const auto path = dir.write("bad.txt", bad);
+  const auto result = run_drill_command(dir, {path, dir.write("good.txt", good)});
+  CHECK(result.status == 1);
+  CHECK(result.out.find("FAILED  bad: All is not well\n" + path +
+                        ":4: expect commit 1: 1\n  expected: commit of 1: 1\n  actual:   commit of 1: 0\n") ==
+        0);
+  CHECK(result.out.find("ok      good: All is well\n") != result.out.npos);
+}
+
+TEST_CASE("troupe-sim drill: --verbose prints statements, messages and role changes") {
+  const temp_directory dir;
+  const auto result = run_drill_command(dir, {"--verbose", dir.write("good.txt", good)});
+  CHECK(result.status == 0);
+  CHECK(result.out.find("3: elect 1\n") != result.out.npos);
+  CHECK(result.out.find("1 -> 2  append_request term 1 sequence 1 ") != result.out.npos);
+  CHECK(result.out.find("1: term 1: became leader\n") != result.out.npos);
+  CHECK(result.out.find("3: term 1: the leader is 1\n") != result.out.npos); // the drill's numbering
+  CHECK(result.out.find("good.txt:\n") == result.out.npos);
+}
+
+TEST_CASE("troupe-sim drill: labels the output of multiple files and reads standard input") {
+  const temp_directory dir;
+  const auto first = dir.write("good.txt", good);
+  const auto second = dir.write("too.txt", good);
+  const auto result = run_drill_command(dir, {"--verbose", first, second});
+  CHECK(result.status == 0);
+  CHECK(result.out.starts_with(first + ":\n3: elect 1\n"));
+  CHECK(result.out.find("\n" + second + ":\n3: elect 1\n") != result.out.npos);
+  const auto from_stdin = troupe::test::run_process(dir, {TROUPE_SIM, "drill", "-"}, {.in = "good.txt"});
+  CHECK(from_stdin.status == 0);
+  CHECK(from_stdin.out == "ok      -: All is well\n");
+}
+
+TEST_CASE("troupe-sim drill: rejects bad input before running any drill") {
+  const temp_directory dir;
+  const auto valid = dir.write("good.txt", good);
+  const auto typo = dir.write("typo.txt", "start 3 replicas\nelekt 1\n");
+  expect_rejected(dir, {valid, typo}, typo + ":2: unknown statement \"elekt\"");
+  const auto empty = dir.write("empty.txt", "");
+  expect_rejected(dir, {empty}, empty + ":1: missing");
+  const auto binary = dir.write("binary.txt", std::string("\x7f"
+                                                          "ELF\x02\0\0",
+                                                          7));
+  expect_rejected(dir, {binary}, binary + ":1: invalid byte 0x7f in column 1");
+  expect_rejected(dir, {dir / "nothing.txt"}, "nothing.txt: No such file or directory");
+  expect_rejected(dir, {dir.path()}, "is a directory");
+  expect_rejected(dir, {}, "file");
+  expect_rejected(dir, {"--loud", valid}, "--loud");
+  const auto large = dir.write("large.txt", std::string((1 << 20) + 1, '\n'));
+  expect_rejected(dir, {large}, "file exceeds 1048576 bytes");
+}
+
+} // namespace troupe::test::drill_command_test

@@ -1,0 +1,189 @@
+// Drill statements that control message delivery, and the recording of client replies.
+
+#include "testkit/cluster/drills/runner.hpp"
+
+#include <algorithm>
+
+namespace troupe::testkit::drills {
+
+namespace {
+
+/// More than any drill needs. An endless message exchange is a bug in the replicas.
+constexpr std::size_t max_deliveries = 100'000;
+
+} // namespace
+
+void runner::on_message(replica_id from, replica_id to, std::string_view bytes, delivery_status status) {
+  std::string error;
+  const auto envelope = json::parse_envelope(bytes, error);
+  if (!envelope)
+    return;
+  if (is_client(to))
+    return on_reply(from, to, *envelope);
+  if (is_client(from))
+    return log_event(
+        fmt::format("client -> {}  {} {}", format_id(to), envelope->type, envelope->mid.value_or("")));
+  auto message = try_decode(to, bytes);
+  if (!message) // called from an actor, so must not throw; a statement that needs the message fails later
+    return;
+  sent_.push_back({from, to, std::move(*message)});
+  log_event(fmt::format("{} -> {}  {}{}", format_id(from), format_id(to), describe(sent_.back().message),
+                        status == delivery_status::partitioned ? "  (lost: the link is cut)" : ""));
+}
+
+/// Returns `ok`, `ok VALUE`, or the value that a failed compare-and-swap found.
+std::string runner::describe_ok(const json::envelope& reply) const {
+  const auto* request = cluster_.find_request(reply.mid.value_or(""));
+  if (!request)
+    return "ok";
+  const auto& sent = request->command;
+  const auto value = reply.value.value_or("");
+  if (sent[0] == "CAS" && value != sent[2])
+    return fmt::format("mismatch, found {}", value);
+  return sent[0] == "GET" ? "ok " + value : "ok";
+}
+
+void runner::on_reply(replica_id from, replica_id, const json::envelope& reply) {
+  std::string text;
+  switch (reply.kind) {
+  case json::message_kind::ok:
+    text = describe_ok(reply);
+    break;
+  case json::message_kind::redirect:
+    text = fmt::format("redirect to {}", number_of(reply.leader));
+    break;
+  case json::message_kind::fail:
+    text = "fail";
+    break;
+  case json::message_kind::hello:
+  case json::message_kind::other:
+    text = reply.type;
+    break;
+  }
+  log_event(fmt::format("{} -> client  {} {}", format_id(from), reply.mid.value_or(""), text));
+  replies_[reply.mid.value_or("")].push_back(std::move(text));
+}
+
+std::optional<peer_message> runner::try_decode(replica_id to, std::string_view bytes) {
+  auto decoded = codecs_[to.value].decode(bytes);
+  auto* from_peer = std::get_if<json::from_peer>(&decoded);
+  return from_peer ? std::optional(std::move(from_peer->message)) : std::nullopt;
+}
+
+peer_message runner::decode(replica_id to, std::string_view bytes) {
+  auto message = try_decode(to, bytes);
+  if (!message)
+    fail("a valid peer message", fmt::format("malformed message to {}: {}", format_id(to), bytes));
+  return std::move(*message);
+}
+
+/// In-flight messages on a cut link stay queued until it heals.
+bool runner::is_reachable(const held_message& message) {
+  return !cluster_.network().is_cut(message.from, message.to);
+}
+
+std::vector<std::uint64_t> runner::find(const message_filter& filter, bool reachable_only) {
+  std::vector<std::uint64_t> found;
+  for (const auto& message : cluster_.network().held_view()) {
+    const auto [cached, is_new] = decoded_.try_emplace(message.number);
+    if (is_new)
+      cached->second = decode(message.to, message.bytes);
+    if (filter.matches(message.from, message.to, cached->second) &&
+        (!reachable_only || is_reachable(message)))
+      found.push_back(message.number);
+  }
+  if (filter.pick == pick_mode::oldest && !found.empty())
+    found.erase(found.begin() + 1, found.end());
+  if (filter.pick == pick_mode::newest && !found.empty())
+    found.erase(found.begin(), found.end() - 1);
+  return found;
+}
+
+std::vector<std::uint64_t> runner::find_required(const message_filter& filter, bool reachable_only) {
+  auto found = find(filter, reachable_only);
+  // Naming a type asserts that such a message exists. Otherwise the drill would silently test something
+  // else.
+  if (found.empty() && !filter.types.empty())
+    fail("at least one matching message in flight", describe_in_flight());
+  return found;
+}
+
+runner::held_message runner::take(std::uint64_t number) {
+  decoded_.erase(number);
+  return cluster_.network().take(number);
+}
+
+const runner::held_message& runner::peek(std::uint64_t number) {
+  const auto& held = cluster_.network().held_view();
+  return *std::find_if(held.begin(), held.end(),
+                       [&](const auto& message) { return message.number == number; });
+}
+
+std::string runner::describe_in_flight() {
+  std::string text;
+  for (const auto& held : cluster_.network().held_view()) {
+    const auto message = try_decode(held.to, held.bytes);
+    text += fmt::format("{}{} -> {} {}", text.empty() ? "" : "; ", format_id(held.from), format_id(held.to),
+                        message ? message_types()[message->index()] : "(malformed)");
+  }
+  return text.empty() ? "no messages in flight" : text;
+}
+
+void runner::deliver_message(const held_message& message) {
+  log_event(fmt::format("{} <- {}  {}{}", format_id(message.to), format_id(message.from),
+                        describe(decode(message.to, message.bytes)),
+                        cluster_.running(message.to) ? "" : "  (lost: replica is down)"));
+  cluster_.deliver(message.to, message.bytes, cluster_.now());
+  run_until_idle();
+}
+
+/// Does not deliver messages that are sent in response.
+void runner::deliver_in_flight(const message_filter& filter, bool backwards) {
+  auto found = find(filter, true);
+  if (backwards)
+    std::reverse(found.begin(), found.end());
+  for (auto number : found)
+    deliver_message(take(number));
+}
+
+void runner::deliver_until_quiescent(const message_filter& filter, bool backwards) {
+  for (std::size_t i = 0; i < max_deliveries; ++i) {
+    const auto found = find(filter, true);
+    if (found.empty())
+      return;
+    deliver_message(take(backwards ? found.back() : found.front()));
+    if (filter.pick != pick_mode::all)
+      return;
+  }
+  fail(fmt::format("quiescence within {} messages", max_deliveries), describe_in_flight());
+}
+
+void runner::execute(const deliver& step) {
+  find_required(step.messages, true);
+  step.in_flight_only ? deliver_in_flight(step.messages, step.backwards)
+                      : deliver_until_quiescent(step.messages, step.backwards);
+}
+
+void runner::execute(const drop& step) {
+  for (auto number : find_required(step.messages, false))
+    take(number);
+}
+
+void runner::execute(const duplicate& step) {
+  for (auto number : find_required(step.messages, true))
+    deliver_message(held_message(peek(number)));
+}
+
+void runner::execute(const keep& step) {
+  for (auto number : find_required(step.messages, false))
+    kept_[step.name].push_back(peek(number));
+}
+
+void runner::execute(const replay& step) {
+  for (const auto& message : kept_[step.name])
+    deliver_message(message);
+}
+
+void runner::execute(const reset_counters&) { sent_.clear(); }
+
+} // namespace troupe::testkit::drills

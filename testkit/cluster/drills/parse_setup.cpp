@@ -1,0 +1,262 @@
+// Parses and validates the setup lines between `start` and the first statement.
+
+#include "testkit/cluster/drills/parser.hpp"
+
+#include <algorithm>
+#include <array>
+#include <set>
+#include <type_traits>
+
+namespace troupe::testkit::drills {
+
+namespace {
+
+constexpr std::size_t max_entries = 10'000;
+constexpr std::uint64_t max_term = 1'000'000'000;
+constexpr std::uint64_t max_bytes = 1 << 30;
+
+/// Parses `1 2: VALUE`. `parse_value` returns a setter, which is applied to each listed replica's log.
+template <class ParseValue>
+void update_logs(reader& in, setup& config, ParseValue parse_value) {
+  const auto ids = in.replicas();
+  in.require(":");
+  const auto setter = parse_value();
+  for (auto id : ids) {
+    setter(config.logs[id.value]);
+    config.logs[id.value].line = in.where().line;
+  }
+}
+
+void read_log(reader& in, setup& config) {
+  update_logs(in, config, [&] {
+    std::vector<std::uint64_t> terms;
+    while (!in.done()) {
+      terms.push_back(in.number("an entry's term", 1, max_term));
+      if (terms.size() > 1 && terms.back() < terms[terms.size() - 2])
+        in.throw_error(fmt::format("log terms must not decrease, but {} follows {}", terms.back(),
+                                   terms[terms.size() - 2]));
+      if (terms.size() > max_entries)
+        in.throw_error(fmt::format("a log of more than {} entries", max_entries));
+    }
+    return [terms](initial_log& log) { log.terms = terms; };
+  });
+}
+
+void read_term(reader& in, setup& config) {
+  update_logs(in, config, [&] {
+    return [term = in.number("a term", 0, max_term)](initial_log& log) { log.term = term; };
+  });
+}
+
+void read_vote(reader& in, setup& config) {
+  update_logs(in, config,
+              [&] { return [candidate = in.replica()](initial_log& log) { log.voted_for = candidate; }; });
+}
+
+void read_commit(reader& in, setup& config) {
+  update_logs(in, config, [&] {
+    return [index = in.number("an index", 0, max_entries)](initial_log& log) { log.commit = index; };
+  });
+}
+
+void read_snapshot(reader& in, setup& config) {
+  update_logs(in, config, [&] {
+    return [index = in.number("an index", 0, max_entries)](initial_log& log) { log.snapshot = index; };
+  });
+}
+
+/// `entry 3 of term 2: client A puts x=1`
+void read_entry(reader& in, setup& config) {
+  initial_entry entry;
+  entry.line = in.where().line;
+  entry.index = in.number("an entry's index", 1, max_entries);
+  in.require("of");
+  in.require("term");
+  entry.term = in.number("an entry's term", 1, max_term);
+  in.require(":");
+  in.require("client");
+  entry.client = in.word("a client name");
+  entry.write = read_command(in);
+  if (entry.write[0] == "GET")
+    in.throw_error("a log entry cannot be a read-only command");
+  config.entries.push_back(std::move(entry));
+}
+
+bool read_yes_or_no(reader& in) {
+  if (in.accept("yes"))
+    return true;
+  in.require("no");
+  return false;
+}
+
+void read_option(reader& in, setup& config) {
+  static constexpr std::array names{"election_timeout",
+                                    "heartbeat",
+                                    "lease",
+                                    "retry",
+                                    "commit_notice",
+                                    "startup_delay",
+                                    "leader_contact_timeout",
+                                    "snapshot_after",
+                                    "one_entry_per_append"};
+  const std::string_view name = names[in.one_of(names, "option")];
+  if (name == "election_timeout") {
+    config.raft.election_timeout_min = in.time("the minimum election timeout");
+    in.require("..");
+    config.raft.election_timeout_max = in.time("the maximum election timeout");
+  } else if (name == "heartbeat") {
+    config.raft.heartbeat_interval = in.time("the heartbeat interval");
+    // By default, nothing is retransmitted before the next heartbeat.
+    config.raft.retry_min = config.raft.heartbeat_interval;
+  } else if (name == "lease") {
+    config.raft.lease = in.time("the lease");
+  } else if (name == "retry") {
+    config.raft.retry_min = in.time("the minimum retry interval");
+  } else if (name == "commit_notice") {
+    config.raft.commit_notice_delay = in.time("the commit notice delay");
+  } else if (name == "startup_delay") {
+    config.raft.startup_delay = in.time("the startup election delay");
+  } else if (name == "leader_contact_timeout") {
+    config.router.leader_contact_timeout = in.time("the leader contact timeout");
+  } else if (name == "snapshot_after") {
+    config.router.snapshot_after_bytes = in.number("a size in bytes", 0, max_bytes);
+  } else if (name == "one_entry_per_append") {
+    config.one_entry_per_append = read_yes_or_no(in);
+  }
+}
+
+/// Log Matching: logs that share an entry must be identical up to it. Returns the first index that violates
+/// this, or 0.
+std::size_t find_mismatch(const std::vector<std::uint64_t>& a, const std::vector<std::uint64_t>& b) {
+  std::size_t different = 0;
+  for (std::size_t i = 0; i < std::min(a.size(), b.size()); ++i) {
+    if (a[i] != b[i] && different == 0)
+      different = i + 1;
+    if (a[i] == b[i] && different != 0)
+      return different;
+  }
+  return 0;
+}
+
+struct setup_line {
+  std::string_view keyword;
+  void (*read)(reader&, setup&);
+};
+
+constexpr std::array setup_lines{
+    setup_line{"commit", read_commit},
+    setup_line{"entry", read_entry},
+    setup_line{"learners", [](reader& in, setup& config) { config.learners = in.replicas(); }},
+    setup_line{"log", read_log},
+    setup_line{"seed", [](reader& in, setup& config) { config.seed = in.number("a seed", 0, UINT64_MAX); }},
+    setup_line{"set", read_option},
+    setup_line{"snapshot", read_snapshot},
+    setup_line{"term", read_term},
+    setup_line{"vote", read_vote},
+    setup_line{"voters", [](reader& in, setup& config) { config.voters = in.replicas(); }},
+};
+
+// ---- validation
+
+void check_log(const setup& config, std::size_t number, const std::string& file_name) {
+  const auto& log = config.logs[number - 1];
+  const source_position where{file_name, log.line};
+  const auto last_term = log.terms.empty() ? 0 : log.terms.back();
+  if (log.term.value_or(last_term) < last_term)
+    throw_error(where, fmt::format("the log of {} ends in term {}, beyond its current term {}", number,
+                                   last_term, *log.term));
+  if (log.voted_for != no_replica && log.term.value_or(last_term) == 0)
+    throw_error(where, fmt::format("{} has voted in term 0, in which there is no election", number));
+  if (log.committed() > log.terms.size())
+    throw_error(where, fmt::format("the log of {} has {} entries, of which {} cannot be committed", number,
+                                   log.terms.size(), log.committed()));
+  // Committed entries must be on a majority, or a leader could be elected without them (section 5.4.3).
+  const auto voters = members_of(config).voters;
+  for (std::size_t i = 0; i < log.committed(); ++i) {
+    const auto holders = std::count_if(voters.begin(), voters.end(), [&](replica_id voter) {
+      const auto& terms = config.logs[voter.value].terms;
+      return terms.size() > i && terms[i] == log.terms[i];
+    });
+    if (static_cast<std::size_t>(holders) <= voters.size() / 2)
+      throw_error(where, fmt::format("entry {} of {} cannot be committed: {} of {} voters hold it", i + 1,
+                                     number, holders, voters.size()));
+  }
+}
+
+void check_members(const setup& config, const source_position& where) {
+  const auto members = members_of(config);
+  if (members.voters.empty())
+    throw_error(where, "at least one voter is required");
+  for (auto id : members.learners)
+    if (members.is_voter(id))
+      throw_error(where, fmt::format("{} is both a voter and a learner", number_of(id)));
+}
+
+void check_entries(const setup& config, const std::string& file_name) {
+  std::set<std::pair<std::uint64_t, std::uint64_t>> known;
+  for (const auto& entry : config.entries) {
+    const bool exists = std::any_of(config.logs.begin(), config.logs.end(), [&entry](const initial_log& log) {
+      return log.terms.size() >= entry.index && log.terms[entry.index - 1] == entry.term;
+    });
+    if (!exists)
+      throw_error({file_name, entry.line},
+                  fmt::format("no log has an entry {} of term {}", entry.index, entry.term));
+    if (!known.emplace(entry.index, entry.term).second)
+      throw_error({file_name, entry.line},
+                  fmt::format("entry {} of term {} is defined twice", entry.index, entry.term));
+  }
+}
+
+} // namespace
+
+raft::options default_raft_options() {
+  raft::options options;
+  options.lease = duration::zero();
+  options.commit_notice_delay = duration::zero();
+  options.retry_min = options.heartbeat_interval;
+  return options;
+}
+
+raft::configuration members_of(const setup& config) {
+  raft::configuration members{config.voters.value_or(std::vector<replica_id>{}), config.learners};
+  for (std::size_t i = 0; !config.voters && i < config.replicas; ++i)
+    if (const replica_id id{static_cast<std::uint16_t>(i)}; !members.is_learner(id))
+      members.voters.push_back(id);
+  return members;
+}
+
+std::string setup_keywords() {
+  std::string all;
+  for (const auto& line : setup_lines)
+    all += fmt::format("{}{}", all.empty() ? "" : ", ", line.keyword);
+  return all;
+}
+
+bool read_setup_line(const std::string& keyword, reader& in, setup& config) {
+  const auto found = std::find_if(setup_lines.begin(), setup_lines.end(),
+                                  [&](const setup_line& line) { return line.keyword == keyword; });
+  if (found == setup_lines.end())
+    return false;
+  found->read(in, config);
+  return true;
+}
+
+void check_setup(const setup& config, const std::string& file_name, std::size_t start_line) {
+  const source_position start{file_name, start_line};
+  if (const auto error = raft::validate_options(config.raft))
+    throw_error(start, fmt::format("invalid options: {}", *error));
+  check_members(config, start);
+  for (std::size_t i = 0; i < config.logs.size(); ++i)
+    for (std::size_t j = 0; j < i; ++j)
+      if (const auto index = find_mismatch(config.logs[j].terms, config.logs[i].terms))
+        throw_error(
+            {file_name, std::max(config.logs[i].line, config.logs[j].line)},
+            fmt::format("log matching is violated by the logs of {} and {}: they differ at index {} but "
+                        "share a later entry",
+                        j + 1, i + 1, index));
+  for (std::size_t number = 1; number <= config.logs.size(); ++number)
+    check_log(config, number, file_name);
+  check_entries(config, file_name);
+}
+
+} // namespace troupe::testkit::drills

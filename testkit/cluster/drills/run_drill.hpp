@@ -1,0 +1,31 @@
+#pragma once
+// Runs a drill against the production actors on virtual time.
+
+#include "testkit/cluster/drills/parsed_drill.hpp"
+
+#include <functional>
+#include <optional>
+#include <string>
+
+namespace troupe::testkit::drills {
+
+/// A failed statement or expectation.
+struct failure {
+  std::size_t line = 0;
+  std::string statement; ///< source text
+  std::string expected;
+  std::string actual;
+  std::string state; ///< one line per replica, then the in-flight messages
+};
+
+/// Formats a multi-line report that begins with `FILE:LINE: statement`.
+std::string describe(const failure& error, const std::string& file_name);
+
+/// Receives one line per event: statements, messages and role changes.
+using event_logger = std::function<void(const std::string&)>;
+
+/// Runs the statements, then checks the Raft invariants and the linearizability of all replies. Returns the
+/// first failure, or nullopt.
+std::optional<failure> run_drill(const parsed_drill& parsed, const event_logger& logger = nullptr);
+
+} // namespace troupe::testkit::drills

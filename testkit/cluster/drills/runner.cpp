@@ -1,0 +1,269 @@
+#include "testkit/cluster/drills/runner.hpp"
+
+#include <algorithm>
+#include <cctype>
+
+namespace troupe::testkit::drills {
+
+namespace {
+
+/// A candidate may lose two rounds while it learns of higher terms.
+constexpr int max_campaigns = 3;
+/// The client id used by `propose`.
+constexpr replica_id anonymous_client{first_client.value + 0x1000};
+/// Drill clients neither retry nor follow redirects.
+constexpr retry_policy single_attempt{.retry_after = duration::zero(), .max_attempts = 1};
+
+} // namespace
+
+std::string format_id(replica_id id) { return is_client(id) ? "client" : std::to_string(number_of(id)); }
+
+std::string renumber_ids(const std::string& text, std::size_t replicas) {
+  const auto is_in_word = [&](std::size_t position) {
+    return position < text.size() && std::isalnum(static_cast<unsigned char>(text[position])) != 0;
+  };
+  std::string out;
+  for (std::size_t position = 0; position < text.size();) {
+    auto end = position;
+    while (is_in_word(end))
+      ++end;
+    const auto word = text.substr(position, std::max<std::size_t>(end - position, 1));
+    const auto id = parse_replica_id(word); // other numbers have no leading zeros
+    out += id && id->value < replicas ? std::to_string(number_of(*id)) : word;
+    position += word.size();
+  }
+  return out;
+}
+
+runner::runner(const parsed_drill& parsed, event_logger logger)
+    : drill_(parsed), logger_(std::move(logger)), cluster_(make_cluster_setup(parsed.setup, clients_)) {
+  for (auto self : cluster_.ids()) {
+    std::vector<std::string> peers;
+    for (auto id : cluster_.ids())
+      if (id != self)
+        peers.push_back(to_string(id));
+    codecs_.emplace_back(json::directory(to_string(self), peers), json::limits{});
+  }
+  cluster_.network().hold(true, false);
+  cluster_.on_delivery_status([this](replica_id from, replica_id to, std::string_view bytes,
+                                     delivery_status status) { on_message(from, to, bytes, status); });
+  cluster_.on_log([this](replica_id id, actors::log_level, const std::string& text) {
+    this->log_event(fmt::format("{}: {}", format_id(id), renumber_ids(text, cluster_.ids().size())));
+  });
+  cluster_.on_rejection([this](replica_id id, const std::string& reason) {
+    rejections_[id] = renumber_ids(reason, cluster_.ids().size());
+  });
+  for (const auto& entry : parsed.setup.entries)
+    last_request_[entry.client] =
+        cluster_.register_request(entry.write, clients_.id_of(entry.client), single_attempt);
+}
+
+void runner::log_event(const std::string& text) const {
+  if (logger_)
+    logger_(fmt::format("{:12.6f} s  {}", in_seconds(cluster_.now().since_start), text));
+}
+
+std::optional<failure> runner::run_drill() {
+  for (const auto& stmt : drill_.statements) {
+    if (logger_)
+      logger_(fmt::format("{}: {}", stmt.line, stmt.text));
+    if (!stmt.text.starts_with("expect"))
+      rejections_.clear();
+    try {
+      std::visit([this](const auto& step) { execute(step); }, stmt.action);
+    } catch (mismatch& error) {
+      return make_failure(stmt, std::move(error));
+    } catch (const usage_error& error) {
+      return make_failure(stmt, {"a valid statement", error.what()});
+    }
+    if (auto error = find_violation(stmt))
+      return error;
+  }
+  return verify_final_state();
+}
+
+void runner::require_running(replica_id id) const {
+  if (!cluster_.running(id))
+    fail(fmt::format("replica {} is running", number_of(id)), "it is down");
+}
+
+// ---- elections
+
+/// Advances the replica's clock to its election timeout. A candidate's next deadline may be only a
+/// retransmission, so its clock advances by a full timeout.
+void runner::fire_election_timeout(replica_id id) {
+  require_running(id);
+  const auto& core = cluster_.core(id);
+  const auto local_now = cluster_.clock(id).to_local(cluster_.now());
+  if (core.role() == raft::role_kind::leader)
+    fail(fmt::format("replica {} is not the leader", number_of(id)), "it is the leader");
+  auto jump = std::max(core.next_deadline() - local_now, duration::zero());
+  if (core.role() != raft::role_kind::follower)
+    jump = std::max(jump, core.settings().election_timeout_max);
+  cluster_.advance_clock(id, jump);
+  run_until_idle();
+}
+
+/// Advances the replica's clock past leader stickiness, but not to its election timeout.
+void runner::expire_stickiness(replica_id id) {
+  if (!cluster_.running(id) || cluster_.core(id).role() == raft::role_kind::leader)
+    return;
+  const auto& core = cluster_.core(id);
+  const auto sticky_until = core.last_leader_contact() + core.settings().election_timeout_min;
+  const auto local_now = cluster_.clock(id).to_local(cluster_.now());
+  if (sticky_until > local_now)
+    cluster_.advance_clock(id, sticky_until - local_now);
+  run_until_idle();
+}
+
+void runner::execute(const fire_timeout& step) {
+  for (auto id : step.replicas)
+    fire_election_timeout(id);
+}
+
+void runner::execute(const campaign& step) {
+  for (auto id : cluster_.ids())
+    if (id != step.replica)
+      expire_stickiness(id);
+  fire_election_timeout(step.replica);
+}
+
+void runner::execute(const elect& step) {
+  message_filter requests;
+  for (std::size_t i = 0; i < message_types().size(); ++i)
+    if (message_types()[i].find("vote") != std::string_view::npos)
+      requests.types.push_back(i);
+  auto votes = requests;
+  requests.from = votes.to = {step.replica};
+  requests.to = votes.from = step.voters;
+  const auto is_leader = [&] {
+    return cluster_.running(step.replica) && cluster_.core(step.replica).role() == raft::role_kind::leader;
+  };
+  for (int i = 0; i < max_campaigns && !is_leader(); ++i) {
+    execute(campaign{step.replica});
+    // One round trip for the pre-vote and one for the vote.
+    for (int round = 0; round < 2; ++round) {
+      deliver_until_quiescent(requests, false);
+      deliver_until_quiescent(votes, false);
+    }
+  }
+  require_running(step.replica);
+  if (!is_leader())
+    fail(fmt::format("replica {} is the leader", number_of(step.replica)),
+         fmt::format("it is {} in term {}", value_of(property::role, step.replica),
+                     value_of(property::term, step.replica)));
+}
+
+// ---- processes, links and time
+
+void runner::execute(const change_process& step) {
+  for (auto id : step.replicas)
+    switch (step.what) {
+    case process_change::crash:
+      require_running(id);
+      cluster_.crash(id);
+      log_event(fmt::format("{}: crashed", format_id(id)));
+      break;
+    case process_change::restart:
+      if (cluster_.running(id))
+        fail(fmt::format("replica {} is down", number_of(id)), "it is running");
+      cluster_.start(id);
+      break;
+    case process_change::pause:
+      require_running(id);
+      cluster_.pause(id);
+      break;
+    case process_change::resume:
+      cluster_.resume(id);
+      break;
+    case process_change::wipe:
+      if (cluster_.running(id))
+        fail(fmt::format("replica {} is down", number_of(id)), "it is running");
+      cluster_.wipe(id);
+      break;
+    }
+  run_until_idle();
+}
+
+void runner::execute(const cut& step) {
+  for (auto from : step.from)
+    for (auto to : step.to) {
+      cluster_.network().cut_one_way(from, to);
+      if (step.both_ways)
+        cluster_.network().cut_one_way(to, from);
+    }
+}
+
+void runner::execute(const heal&) { cluster_.heal(); }
+
+void runner::execute(const transfer& step) {
+  require_running(step.from);
+  cluster_.try_transfer_leadership(step.from, step.to);
+  run_until_idle();
+}
+
+void runner::execute(const change_members& step) {
+  require_running(step.at);
+  cluster_.try_reconfigure(
+      step.at, with_role(cluster_.core(step.at).active_configuration(), step.replicas, step.role));
+  run_until_idle();
+}
+
+void runner::execute(const slow_storage& step) {
+  for (auto id : step.replicas)
+    cluster_.set_storage_latency(id, step.time);
+  run_until_idle();
+}
+
+void runner::execute(const fail_storage& step) {
+  for (auto id : step.replicas) {
+    require_running(id);
+    cluster_.fail_write(id, 1);
+  }
+}
+
+void runner::execute(const wait& step) { cluster_.run_for(step.time); }
+
+void runner::execute(const run& step) {
+  auto& network = cluster_.network();
+  network.hold(false);
+  for (auto number : find({}, true)) {
+    const auto message = take(number);
+    cluster_.deliver(message.to, message.bytes, cluster_.now() + link_delay);
+  }
+  cluster_.run_for(step.time);
+  network.hold(true, false);
+  // Let scheduled deliveries complete. Responses to them are held.
+  cluster_.run_for(link_delay);
+}
+
+void runner::execute(const advance& step) {
+  for (auto id : step.replicas)
+    cluster_.advance_clock(id, step.time);
+  run_until_idle();
+}
+
+// ---- clients
+
+void runner::execute(const send_request& step) {
+  last_request_[step.client] =
+      cluster_.submit(step.command, clients_.id_of(step.client), step.at, single_attempt);
+  run_until_idle();
+}
+
+void runner::execute(const retry_request& step) {
+  cluster_.resend(last_request_.at(step.client), step.at);
+  run_until_idle();
+}
+
+void runner::execute(const propose& step) {
+  require_running(step.at);
+  for (std::uint64_t i = 0; i < step.count; ++i) {
+    const auto request_no = cluster_.requests().size();
+    cluster_.submit({"SET", "proposal", std::to_string(request_no)}, anonymous_client, step.at,
+                    single_attempt);
+    run_until_idle();
+  }
+}
+
+} // namespace troupe::testkit::drills

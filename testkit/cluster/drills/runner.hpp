@@ -1,0 +1,116 @@
+#pragma once
+// Executes drill statements on a networked_cluster.
+
+#include "actors/json/codec.hpp"
+#include "testkit/cluster/drills/initial_state.hpp"
+#include "testkit/cluster/drills/run_drill.hpp"
+
+#include <map>
+
+namespace troupe::testkit::drills {
+
+/// Replaces replica ids in `text` with a drill's replica numbers: `0000` becomes `1`.
+std::string renumber_ids(const std::string& text, std::size_t replicas);
+/// A replica's number, or `client`.
+std::string format_id(replica_id id);
+
+class runner {
+ public:
+  runner(const parsed_drill& parsed, event_logger logger);
+  std::optional<failure> run_drill();
+
+ private:
+  struct mismatch {
+    std::string expected;
+    std::string actual;
+  };
+  struct sent_message {
+    replica_id from;
+    replica_id to;
+    peer_message message;
+  };
+  using held_message = virtual_network::held_message;
+
+  // runner.cpp
+  void execute(const fire_timeout& step);
+  void execute(const campaign& step);
+  void execute(const elect& step);
+  void execute(const change_process& step);
+  void execute(const cut& step);
+  void execute(const heal& step);
+  void execute(const transfer& step);
+  void execute(const change_members& step);
+  void execute(const slow_storage& step);
+  void execute(const fail_storage& step);
+  void execute(const wait& step);
+  void execute(const run& step);
+  void execute(const advance& step);
+  void execute(const send_request& step);
+  void execute(const retry_request& step);
+  void execute(const propose& step);
+
+  // deliveries.cpp
+  void execute(const deliver& step);
+  void execute(const drop& step);
+  void execute(const duplicate& step);
+  void execute(const keep& step);
+  void execute(const replay& step);
+  void execute(const reset_counters& step);
+
+  // expectations.cpp
+  void execute(const expect_leader& step);
+  void execute(const expect_any_leader& step);
+  void execute(const expect_property& step);
+  void execute(const expect_value& step);
+  void execute(const expect_reply& step);
+  void execute(const expect_reply_count& step);
+  void execute(const expect_rejection& step);
+  void execute(const expect_messages& step);
+  void execute(const expect_violation& step);
+  std::optional<failure> verify_final_state();
+
+  [[noreturn]] void fail(std::string expected, std::string actual) const;
+  failure make_failure(const statement& stmt, mismatch error);
+  void require_running(replica_id id) const;
+  std::string value_of(property prop, replica_id id) const;
+  std::string describe_state();
+  std::optional<failure> find_violation(const statement& after);
+  bool expects_violation_after(const statement& stmt) const;
+  std::optional<failure> find_unexpected(const std::vector<std::string>& violations, const statement& stmt);
+
+  void log_event(const std::string& text) const;
+  void run_until_idle() { cluster_.run_until(cluster_.now()); }
+  void fire_election_timeout(replica_id id);
+  void expire_stickiness(replica_id id);
+  void on_message(replica_id from, replica_id to, std::string_view bytes, delivery_status status);
+  std::string describe_ok(const json::envelope& reply) const;
+  void on_reply(replica_id from, replica_id to, const json::envelope& reply);
+  std::optional<peer_message> try_decode(replica_id to, std::string_view bytes);
+  peer_message decode(replica_id to, std::string_view bytes);
+  bool is_reachable(const held_message& message);
+  /// Returns the numbers of the matching in-flight messages, in send order.
+  std::vector<std::uint64_t> find(const message_filter& filter, bool reachable_only);
+  /// Like `find`, but fails if the filter names a type and nothing matches.
+  std::vector<std::uint64_t> find_required(const message_filter& filter, bool reachable_only);
+  held_message take(std::uint64_t number);
+  const held_message& peek(std::uint64_t number);
+  std::string describe_in_flight();
+  void deliver_message(const held_message& message);
+  void deliver_in_flight(const message_filter& filter, bool backwards);
+  void deliver_until_quiescent(const message_filter& filter, bool backwards);
+
+  const parsed_drill& drill_;
+  event_logger logger_;
+  client_names clients_;
+  std::vector<json::codec> codecs_;               ///< one for each replica
+  std::map<std::uint64_t, peer_message> decoded_; ///< cache of decoded in-flight messages, by number
+  std::vector<sent_message> sent_;                ///< since the last `reset counters`
+  std::map<std::string, std::vector<held_message>> kept_;
+  std::map<std::string, request_number> last_request_;      ///< by client
+  std::map<std::string, std::vector<std::string>> replies_; ///< by MID
+  std::map<replica_id, std::string> rejections_;            ///< from the last statement other than `expect`
+  std::vector<std::string> expected_violations_;
+  networked_cluster cluster_; ///< destroyed first, because its hooks use the members above
+};
+
+} // namespace troupe::testkit::drills
