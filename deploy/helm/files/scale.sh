@@ -1,5 +1,6 @@
 # Removes the members of GROUP whose ordinal is REPLICAS or more. PHASE is `pre` before Helm deletes their pods, and
 # `post` afterwards. It can be repeated at any point.
+# shellcheck shell=sh
 set -eu
 REDISCLI_AUTH=$(head -n 1 /run/troupe/password/password)
 export REDISCLI_AUTH
@@ -61,10 +62,10 @@ answers() { cli "$1" info server 2>/dev/null | tr -d '\r' | grep -qxF "node_name
 # Takes the pods out of the Service while they still serve.
 drain() {
   for pod; do
+    drained="$drained $pod" # before the request, so that a signal during it undoes it too
     until answers "$pod" && cli "$pod" config set draining yes >/dev/null; do
       wait_or_fail "$pod is running, but this Job cannot reach it"
     done
-    drained="$drained $pod"
   done
   sleep "$DRAIN_SECONDS"
   deadline=$(($(date +%s) + patience_seconds))
@@ -99,7 +100,7 @@ remove() {
 # An upgrade that deletes no pod must go ahead, because it may be what repairs the cluster.
 may_skip_without_quorum() {
   if [ "$PHASE" = pre ]; then
-    ! has_leaving_pod
+    ! has_leaving_pod || return 1
   elif [ -n "$members" ]; then
     [ -z "$leaving" ]
   else

@@ -1,6 +1,7 @@
 # Makes the groups in STAYING the shards of one cluster, and moves all slots off the other groups. PHASE is `pre` before
 # Helm deletes pods, and `post` after it has created them. Each round looks at all shards and then takes one step, so the
 # script can be repeated at any point.
+# shellcheck shell=sh
 set -euf
 REDISCLI_AUTH=$(head -n 1 /run/troupe/password/password)
 export REDISCLI_AUTH

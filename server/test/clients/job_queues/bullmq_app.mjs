@@ -1,4 +1,4 @@
-// BullMQ. See job_queues.py.
+// BullMQ. See test_job_queues.py.
 import { openSync, writeSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { Queue, Worker } from "bullmq";

@@ -1,4 +1,4 @@
-"""Celery with late acknowledgements, as in the recipe. See job_queues.py."""
+"""Celery with late acknowledgements, as in the recipe. See test_job_queues.py."""
 import contextlib
 import functools
 import os

@@ -1,4 +1,4 @@
-"""What the applications of Celery and RQ share. See job_queues.py."""
+"""What the applications of Celery and RQ share. See test_job_queues.py."""
 import os
 import sys
 import time

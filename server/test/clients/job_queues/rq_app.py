@@ -1,4 +1,4 @@
-"""RQ, with the worker that does not fork for each job. See job_queues.py."""
+"""RQ, with the worker that does not fork for each job. See test_job_queues.py."""
 import sys
 
 from redis import Redis

@@ -1,4 +1,4 @@
-# Sidekiq with its default settings. See job_queues.py. With the argument `scheduled`, the producer uses `perform_in`.
+# Sidekiq with its default settings. See test_job_queues.py. With the argument `scheduled`, the producer uses `perform_in`.
 require "sidekiq"
 require "sidekiq/fetch"
 require "sidekiq/scheduled"

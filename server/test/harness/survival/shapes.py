@@ -1,4 +1,4 @@
-"""The shapes of the data, each with a model of what it must contain. See survival.py.
+"""The shapes of the data, each with a model of what it must contain.
 
 A shape is a sequence of numbered parts. A part has a stamp of eight digits, which is all that a touch changes, and
 incompressible bytes. A part of a single key has about 4 KB, so that touching all parts copies every page or leaf.
@@ -6,7 +6,7 @@ incompressible bytes. A part of a single key has about 4 KB, so that touching al
 import functools
 import random
 
-from cluster import command, require
+from client import command
 
 # All keys are in one slot, so that one transaction can touch them in a shard too.
 KEY, LEDGER, SCRATCH = "{t}value", "{t}ledger", "{t}scratch"
@@ -78,11 +78,11 @@ class Shape:
 
     def check(self, call):
         length = call(self.length, *[self.key] * self.is_one_key)
-        require(length == self.expected_length(), f"{self.length} is {length}, not {self.expected_length()}")
+        assert length == self.expected_length(), f"{self.length} is {length}, not {self.expected_length()}"
         for position in range(0, len(self.numbers), self.batch):
             numbers, stamps = (items[position:position + self.batch] for items in (self.numbers, self.stamps))
-            require(self.read(call, position, numbers) == flatten(map(self.expect, numbers, stamps)),
-                    f"one of the parts {position} to {position + len(numbers) - 1} is wrong")
+            assert self.read(call, position, numbers) == flatten(map(self.expect, numbers, stamps)), \
+                f"one of the parts {position} to {position + len(numbers) - 1} is wrong"
 
 
 class String(Shape):

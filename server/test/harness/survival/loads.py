@@ -1,17 +1,16 @@
-"""The hostile clients. See survival.py."""
+"""The hostile clients."""
 import collections
 import contextlib
 import functools
 import itertools
 import math
 import re
-import socket
 import threading
 import time
 
-import shapes
-from cluster import Connection, Refusal, bulks, command
-from shapes import LEDGER, SCRATCH
+from client import Refusal, bulks, command
+from survival import shapes
+from survival.shapes import LEDGER, SCRATCH
 
 
 class Load:
@@ -20,7 +19,7 @@ class Load:
     When a disturbance begins, each client sends `burst` requests without a pause. Then its pauses grow, so that a
     disturbance that yields to requests still ends soon.
     """
-    clients, burst = 3, 2
+    clients, burst, timeout = 3, 2, None
 
     def __init__(self, data, turn):
         self.data, self.cluster, self.turn = data, data.cluster, turn
@@ -61,7 +60,7 @@ class Load:
             thread.join()
 
     def node_for(self, client):
-        running = [node for node in self.cluster.nodes if not node.is_paused]
+        running = [node for node in self.data.owners if not node.is_paused]
         return running[(self.turn + client) % len(running)]
 
     def run(self, client):
@@ -85,7 +84,7 @@ class Load:
 
     def attempt(self, client):
         try:
-            with Connection(self.node_for(client)) as connection:
+            with self.node_for(client).connect(self.timeout) as connection:
                 return self.request(connection) or "ok"
         except ConnectionRefusedError:
             return "down"
@@ -100,7 +99,7 @@ class Load:
     def write_steadily(self):
         while not self.is_stopping:
             stamp = next(self.data.stamps)
-            with contextlib.suppress(OSError, Refusal), Connection(self.node_for(stamp)) as connection:
+            with contextlib.suppress(OSError, Refusal), self.node_for(stamp).connect() as connection:
                 self.data.write(connection, f"write {stamp}")
             time.sleep(0.03)
 
@@ -172,12 +171,12 @@ class Grow(Load):
 
 class Reconnect(Load):
     """Clients overwrite a large value, and reconnect without waiting for the reply."""
-    clients = 30
+    clients, timeout = 30, 0.5
 
     def __init__(self, *arguments):
         super().__init__(*arguments)
-        self.size = min(4 << 20, self.cluster.maxmemory // 25)
-        self.burst = 3 * self.cluster.settings.node_bytes // 2 // (self.clients * self.size)
+        self.size = min(4 << 20, self.data.maxmemory // 25)
+        self.burst = 3 * self.data.node_bytes // 2 // (self.clients * self.size)
         self.set = command("SET", SCRATCH, shapes.data(0, self.size))
 
     def node_for(self, client):
@@ -188,10 +187,9 @@ class Reconnect(Load):
         return self.results["abandoned"] > 0 and self.node_for(0).call("STRLEN", SCRATCH) == self.size
 
     def request(self, connection):
-        connection.socket.settimeout(0.5)
         try:
-            connection.socket.sendall(self.set)
-        except socket.timeout:
+            connection.send([self.set])
+        except TimeoutError:
             return "held back"
         return "abandoned"
 

@@ -1,0 +1,73 @@
+"""The options and fixtures of the tests. README.md describes the harness."""
+import contextlib
+import os
+import pathlib
+import random
+import shutil
+import signal
+import tempfile
+
+import pytest
+
+from cluster import Cluster
+
+os.environ.setdefault("TROUPE_SEED", str(random.randrange(10**9)))  # parallel workers inherit it
+
+
+def pytest_addoption(parser):
+    group = parser.getgroup("troupe", "the size of Troupe's tests; the scripts' --help explains them")
+    for name, default in {"seconds": 60.0, "interval": 0.6, "faults": 0, "runs": 1, "slots": 0, "maxmemory": "100mb",
+                          "node-size": 400, "combinations": "sample", "kills": 50, "pauses": 10, "rate": 100.0,
+                          "queues": "sidekiq celery"}.items():
+        group.addoption(f"--{name}", type=type(default), default=default)
+    group.addoption("--without-redelivery", action="store_true")
+
+
+def pytest_configure():
+    for number in (signal.SIGHUP, signal.SIGTERM):
+        with contextlib.suppress(ValueError):  # a parallel worker may not run on the main thread
+            signal.signal(number, signal.default_int_handler)
+
+
+def pytest_generate_tests(metafunc):
+    if "run" in metafunc.fixturenames:
+        metafunc.parametrize("run", range(metafunc.config.option.runs))
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_runtest_makereport(item, call):
+    """Fails a test in which a process has exited by itself, and says how to investigate a failure."""
+    report = (yield).get_result()
+    cluster = getattr(item, "cluster", None)
+    if not cluster or call.when == "teardown":
+        return
+    if (failure := cluster.first_failure()) and report.passed:
+        report.outcome, report.longrepr = "failed", failure
+    if report.failed:
+        cluster.abort("the test has failed")
+        report.sections.append(("cluster", f"{cluster.failure}\nLogs are in {cluster.directory}. "
+                                           f"TROUPE_SEED={os.environ['TROUPE_SEED']} repeats the random choices."))
+
+
+@pytest.fixture(scope="session")
+def new_cluster():
+    """Makes a context with an empty cluster, whose directory remains only after a failure."""
+    @contextlib.contextmanager
+    def context(name):
+        directory = pathlib.Path(tempfile.mkdtemp(prefix="troupe-test-")).resolve()
+        with Cluster(directory, seed=f"{os.environ['TROUPE_SEED']} {name}") as cluster:
+            yield cluster
+        if not cluster.failure:
+            shutil.rmtree(directory)
+    return context
+
+
+@pytest.fixture
+def cluster(request, new_cluster):
+    with new_cluster(request.node.name) as request.node.cluster:
+        yield request.node.cluster
+
+
+@pytest.fixture(scope="session")
+def options(pytestconfig):
+    return pytestconfig.option

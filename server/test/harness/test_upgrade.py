@@ -1,0 +1,233 @@
+"""Rolling upgrades from the previous release. scripts/upgrade builds it, and describes it in the environment."""
+import contextlib
+import os
+import pathlib
+import time
+
+import pytest
+
+from workloads import LongStrings, Writer, any_tag_of, owns_tag
+
+
+class Upgrade:
+    """The steps of an upgrade. A release is "old" or "new"."""
+
+    def __init__(self, cluster):
+        self.cluster = cluster
+        self.programs = {"old": pathlib.Path(os.environ["TROUPE_OLD_BIN"]).resolve(), "new": cluster.programs}
+        self.old_version, self.new_version = os.environ["TROUPE_CLUSTER_VERSIONS"].split()
+        self.strings = self.writer = self.checker = None
+
+    def describe(self, node):
+        return f"{node} ({'old' if node.programs == self.programs['old'] else 'new'})"
+
+    def start_old_group(self, name, *arguments):
+        group = self.cluster.add_group(name, *arguments)
+        for node in group:
+            node.programs = self.programs["old"]
+        return self.cluster.start(group)
+
+    def launch(self, release, node, may_exit=False):
+        node.programs = self.programs[release]
+        return node.start(may_exit)
+
+    def start_as(self, release, node):
+        """Waits until the node's group can spare another one."""
+        self.launch(release, node)
+        self.cluster.await_group(node.group)
+        node.await_info("raft_health", "healthy")
+
+    @contextlib.contextmanager
+    def leading(self, node):
+        """Makes the node the leader, and requires that it leads throughout the block."""
+        self.cluster.make_leader(node)
+        term = node.info("raft_term")
+        yield
+        assert (node.info("raft_leader"), node.info("raft_term")) == (node.name, term), f"{self.describe(node)} did not stay the leader"
+
+    @contextlib.contextmanager
+    def under_load(self, *groups):
+        """Afterwards, requires all acknowledged writes, and equal data."""
+        self.strings, self.writer = LongStrings(self.cluster, groups), Writer(self.cluster)
+        with self.cluster.checked_load(self.cluster.nodes, "--clients=6", "--think-time=20") as self.checker:
+            self.writer.await_progress(groups[0][0])
+            yield
+            self.writer.stop()
+        self.writer.check()
+        for group in groups:
+            self.compare(group[0])
+            self.compare_exports(group)
+        self.cluster.say(f"all nodes have equal data, with all {len(self.writer.acknowledged)} acknowledged writes of all types")
+
+    def compare(self, node):
+        """Compares the node's group. The load pauses, because it would change used_memory."""
+        self.strings.compare(node.group)
+        with self.writer.lock:
+            self.checker.pause()
+            self.cluster.wait("equal used_memory", lambda: len({int(member.info("used_memory")) for member in node.group}) == 1)
+            self.checker.resume()
+        self.cluster.compare_checksums(node)
+
+    def compare_exports(self, group):
+        """The old release compares them key by key."""
+        for node in group:
+            node.call("CONFIG", "SET", "rdb-dialect", "valkey")  # the default cannot express the TTLs of fields
+            self.cluster.run("redis-cli", "-p", node.port, "--rdb", f"{node.data}.rdb")
+            self.cluster.run(self.programs["old"] / "troupe-admin", "compare", f"{group[0].data}.rdb", f"{node.data}.rdb")
+
+    def exercise(self, node):
+        self.writer.await_progress(node)
+        self.strings.write(node)
+        self.compare(node)
+
+    def lead(self, node):
+        with self.leading(node):
+            self.exercise(node)
+        self.cluster.say(f"{self.describe(node)} has led under load")
+
+    def restart_as(self, release, node):
+        node.stop()
+        self.start_as(release, node)
+        self.exercise(node)
+        self.cluster.say(f"{node} has restarted as {release}")
+
+    def drop_log(self, leader):
+        """A leader keeps about 16 MB of log, and more until a follower has timed out."""
+        segment, key, value = leader.files("log")[-1], f"ballast{{{any_tag_of(leader)}}}", self.cluster.random.randbytes(1 << 20)
+
+        def has_dropped():
+            for _ in range(20):
+                leader.call("SET", key, value)
+            leader.call("BGSAVE", "SCHEDULE")
+            time.sleep(1.5)
+            return not segment.exists()
+        self.cluster.wait(f"{leader} to drop its log", has_dropped)
+
+    def send_snapshot(self, leader, release, node):
+        """While the node is down, the leader drops the entries that it needs."""
+        with self.leading(leader):
+            node.stop()
+            received = node.snapshots_received()
+            self.writer.await_progress(leader)
+            self.strings.write(leader)
+            self.drop_log(leader)
+            self.start_as(release, node)
+            self.writer.await_progress(node)
+            assert node.snapshots_received() > received
+            self.compare(node)
+        self.cluster.say(f"{self.describe(leader)} has sent a snapshot to {self.describe(node)}")
+
+    def exchange_slots(self, one, other):
+        """Each leader moves a slot to the other. The slots are under load, and have the long strings."""
+        tags = dict(self.strings.tags)
+        for source, target in (one, other), (other, one):
+            tag = tags[source.group[0]]
+            with self.leading(one), self.leading(other):
+                source.call("CLUSTER", "SETSLOT", source.call("CLUSTER", "KEYSLOT", tag), "MIGRATING", target.call("CLUSTER", "MYID"))
+                self.cluster.wait("the slot to arrive", lambda: owns_tag(target, tag))
+                self.writer.await_progress(target)
+                self.strings.tags[target.group[0]] = tag
+                self.compare(target)
+                self.strings.write(target)
+            self.cluster.say(f"{self.describe(source)} has moved a slot to {self.describe(target)}")
+
+    def go_back(self, node):
+        """The old release leads with the node's directory, and the new one then takes over again."""
+        assert node.info("raft_cluster_version") == self.old_version
+        node.stop()
+        self.start_as("old", node)
+        with self.leading(node):
+            self.writer.await_progress(node)
+        self.compare(node)
+        node.stop()
+        self.start_as("new", node)
+        self.cluster.say(f"{node} has gone back, led under load, and returned")
+
+    def go_back_too_late(self, node):
+        node.await_info("raft_cluster_version", self.new_version)
+        node.stop()
+        assert self.launch("old", node, may_exit=True).await_exit() == 70
+        assert f"supports version {self.old_version}, but the cluster uses version {self.new_version}" in node.describe_exit()
+        self.start_as("new", node)
+        assert not list(node.data.glob("damaged-*"))
+        self.cluster.say(f"{node} has been refused as old, and has restarted as new")
+
+    def begin(self, first, second, third):
+        """Upgrades the third node of a group."""
+        self.send_snapshot(first, "new", third)
+        self.lead(first)
+        self.lead(third)
+        self.send_snapshot(third, "old", second)
+
+    def finish(self, first, second, third):
+        """The last old node leads two new ones, and has to hand over."""
+        self.restart_as("new", second)
+        self.go_back(third)
+        self.lead(first)
+        self.restart_as("new", first)
+        (self.go_back if self.new_version == self.old_version else self.go_back_too_late)(third)
+
+
+@pytest.fixture
+def upgrade(cluster):
+    return Upgrade(cluster)
+
+
+def write_all_files(upgrade, node, peer):
+    """The stopped node rejoins as after damage, and restarts with other addresses while the peer is away."""
+    (node.data / "identity").unlink()
+    upgrade.launch("new", node)
+    upgrade.cluster.wait("the damage to be found", lambda: list(node.data.glob("damaged-*")))
+    upgrade.cluster.await_group(node.group)
+    node.await_info("raft_health", "healthy")
+    node.stop()
+    peer.stop()
+    with pytest.MonkeyPatch.context() as patch:
+        for member in node.group:
+            patch.setattr(member, "peer_address", member.peer_address.replace("127.0.0.1", "localhost"))
+        node.start()
+    upgrade.cluster.wait("the old address to be recorded", (node.data / "abandoned-addresses").exists)
+    upgrade.start_as("old", peer)
+
+
+def test_the_old_release_runs_on_the_files_of_the_new(cluster, upgrade):
+    first, second, node = upgrade.start_old_group("a")
+    [restored] = cluster.add_group("restored", numbers=[1])
+    first.call("SET", "key", "old")
+    node.stop()
+    write_all_files(upgrade, node, second)
+    with upgrade.leading(node):  # what the old release does not know must be refused, or harmless to it
+        node.call(*"ACL SETUSER user on >secret ~* +@all -msetex +restore-asking -migrate -@bloom".split())
+        node.call("CONFIG", "SET", "redeliver-pops", "*")
+        cluster.admin("backup", node.address, restored.data)  # the cluster records its time
+    users = node.call("ACL", "LIST")
+    node.call("SAVE")
+    node.stop()
+    for pattern in "clean-shutdown", "history", "peers", "users", "snapshot-*":
+        assert list(node.data.glob(pattern)), pattern
+    upgrade.start_as("old", node)
+    with upgrade.leading(node):
+        cluster.compare_checksums(node)
+    for old in node, upgrade.launch("old", restored):
+        cluster.wait(f"the key on {old}", lambda: old.call("GET", "key") == b"old")
+        assert old.call("ACL", "LIST") == users
+
+
+def test_a_group_is_upgraded_under_load(upgrade):
+    group = upgrade.start_old_group("a")
+    with upgrade.under_load(group):
+        upgrade.begin(*group)
+        upgrade.finish(*group)
+
+
+def test_shards_are_upgraded_under_load(cluster, upgrade):
+    a, b = (upgrade.start_old_group(name, "--topology=sharded") for name in "ab")
+    cluster.join_shards([a, b])
+    with upgrade.under_load(a, b):
+        upgrade.begin(*a)
+        upgrade.exchange_slots(a[2], b[0])  # a new leader, and a shard that is entirely old
+        upgrade.begin(*b)
+        upgrade.finish(*a)
+        upgrade.exchange_slots(a[0], b[0])  # a shard that is entirely new, and an old leader with a new follower
+        upgrade.finish(*b)
+        upgrade.exchange_slots(a[0], b[0])  # both are entirely new
