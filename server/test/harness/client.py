@@ -28,7 +28,7 @@ class Connection(contextlib.AbstractContextManager):
     def __init__(self, host, port, timeout, password=None):
         no_greeting = {"lib_name": None, "lib_version": None} if redis.VERSION >= (5,) else {}
         self.link = redis.Connection(host=host, port=port, password=password, socket_timeout=timeout, parser_class=Parser,
-                                     socket_read_size=1 << 18, **no_greeting)
+                                     socket_connect_timeout=max(timeout, 10), socket_read_size=1 << 18, **no_greeting)
         self.is_closed = False
         with self.closing_on_error(ConnectionRefusedError):
             self.link.connect()

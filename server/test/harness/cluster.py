@@ -27,7 +27,7 @@ class Cluster(contextlib.ExitStack):
         self.processes, self.threads = [], []
         self.password = None
         self.wait_seconds = self.reply_seconds = 60
-        self.failure, self.is_closed = None, False
+        self.failure, self.is_reported, self.is_closed = None, False, False
         self.began = time.monotonic()
 
     def __exit__(self, *error):
@@ -100,7 +100,7 @@ class Cluster(contextlib.ExitStack):
             with contextlib.suppress(OSError), contextlib.ExitStack() as claim:
                 claim.enter_context(socket.socket(socket.AF_UNIX)).bind(f"\0troupe-test-port-{port}")
                 for number in (port, port + 10000):
-                    socket.create_server(("127.0.0.1", number)).close()
+                    socket.create_server(("", number)).close()
                 self.enter_context(claim.pop_all())
                 return port
         raise AssertionError("no port is free")
@@ -164,7 +164,9 @@ class Cluster(contextlib.ExitStack):
         return self.run(self.programs / "troupe-admin", *arguments, check=check)
 
     def leader(self, group):
-        return self.wait("a leader", lambda: next((node for node in group if node.info("raft_leader") == node.name), None))
+        def leads(node):
+            return node.is_running() and not node.is_paused and node.info("raft_leader") == node.name
+        return self.wait("a leader", lambda: next(filter(leads, group), None))
 
     def make_leader(self, node):
         def leads():
@@ -185,6 +187,8 @@ class Cluster(contextlib.ExitStack):
 
     def compare_checksums(self, node):
         """Makes the members of the node's group take a snapshot, and requires equal checksums."""
+        for member in node.group:  # one that catches up from a snapshot would miss the request
+            self.wait(f"{member} to catch up", lambda: member.call("DBSIZE") >= 0)
         applied = node.number("raft_applied_index")
         self.wait("TROUPE CHECKSUM", lambda: node.call("TROUPE", "CHECKSUM"))
 

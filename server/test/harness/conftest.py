@@ -23,10 +23,22 @@ def pytest_addoption(parser):
     group.addoption("--without-redelivery", action="store_true")
 
 
-def pytest_configure():
-    for number in (signal.SIGHUP, signal.SIGTERM):
+def on_signals(handler):
+    for number in (signal.SIGHUP, signal.SIGINT, signal.SIGTERM):
         with contextlib.suppress(ValueError):  # a parallel worker may not run on the main thread
-            signal.signal(number, signal.default_int_handler)
+            signal.signal(number, handler)
+
+
+def interrupt_once(*_):
+    """Unwinds the stack, which ends the nodes and removes their control groups. Ignores further signals."""
+    on_signals(lambda *_: None)
+    raise KeyboardInterrupt
+
+
+def pytest_configure(config):
+    on_signals(interrupt_once)
+    if config.option.runs < 1 or not 0 <= config.option.slots <= 8192:
+        raise pytest.UsageError("expected at least one run or cluster, and 0 to 8192 slots")
 
 
 def pytest_generate_tests(metafunc):
@@ -45,6 +57,7 @@ def pytest_runtest_makereport(item, call):
         report.outcome, report.longrepr = "failed", failure
     if report.failed:
         cluster.abort("the test has failed")
+        cluster.is_reported = True
         report.sections.append(("cluster", f"{cluster.failure}\nLogs are in {cluster.directory}. "
                                            f"TROUPE_SEED={os.environ['TROUPE_SEED']} repeats the random choices."))
 
@@ -57,6 +70,7 @@ def new_cluster():
         directory = pathlib.Path(tempfile.mkdtemp(prefix="troupe-test-")).resolve()
         with Cluster(directory, seed=f"{os.environ['TROUPE_SEED']} {name}") as cluster:
             yield cluster
+        assert cluster.is_reported or not cluster.failure, f"{cluster.failure}\nLogs are in {directory}."
         if not cluster.failure:
             shutil.rmtree(directory)
     return context

@@ -27,7 +27,8 @@ class Process:
 
     def start(self, may_exit=False, **options):
         """Does not wait for the program to respond. The options are those of subprocess.Popen."""
-        assert not self.is_running() and not self.cluster.failure, self.cluster.failure or f"{self} is running"
+        assert not self.cluster.failure, self.cluster.failure
+        assert not self.is_running() and not self.cluster.is_closed
         started = concurrent.futures.Future()
         threading.Thread(target=self.watch, args=[started, may_exit, options], daemon=True).start()
         return started.result()
@@ -47,7 +48,10 @@ class Process:
         with contextlib.suppress(ProcessLookupError):
             os.killpg(child.pid, signal.SIGKILL)  # its own children
         if child is self.child and not self.may_exit:
-            self.cluster.abort(f"{self} has exited by itself, with {self.describe_exit()}")
+            self.report_exit()
+
+    def report_exit(self):
+        self.cluster.abort(f"{self} has exited by itself, with {self.describe_exit()}")
 
     def describe_exit(self):
         status = self.child.returncode
@@ -67,10 +71,11 @@ class Process:
 
     def kill(self):
         """Returns once its ports and its directory are free."""
-        if self.is_running():
-            self.may_exit = True
+        if self.child:
+            was_expected, self.may_exit = self.may_exit, True
             self.child.kill()
-            self.child.wait()
+            if self.child.wait() != -signal.SIGKILL and not was_expected:
+                self.report_exit()
 
     def stop(self):
         """Sends SIGTERM, and requires a clean exit."""

@@ -13,11 +13,14 @@ def await_writes(cluster):
 
 def compact_logs(cluster):
     """Once every node has dropped the start of its log, only a snapshot can bring an empty node up to date."""
+    value = cluster.random.randbytes(1 << 18)
+
+    def write_ballast():
+        with cluster.nodes[0].connect() as connection:
+            return connection.call("SELECT", 1) and connection.call("SET", "ballast", value)
     await_writes(cluster)
-    with cluster.nodes[0].connect() as connection:
-        connection.call("SELECT", 1)
-        for _ in range(280):  # a snapshot is due after 64 MB
-            connection.call("SET", "ballast", cluster.random.randbytes(1 << 18))
+    for _ in range(280):  # a snapshot is due after 64 MB
+        cluster.wait("a write", write_ballast)
     for node in cluster.nodes:
         cluster.wait("BGSAVE", lambda: node.call("BGSAVE", "SCHEDULE"))
         cluster.wait(f"{node} to compact its log", lambda: node.files("snapshot") and not (node.data / f"log-{1:016x}").exists())
@@ -40,7 +43,7 @@ def check_replicas(cluster, nemesis):
 
 def test_no_write_is_lost_under_faults(cluster, options, run):
     group = cluster.add_group("a", "--retention-size=32MB")
-    nemesis = Nemesis(Machines(cluster), "kill kill pause partition drop-in drop-out loss delay disk-full move wipe bgsave")
+    nemesis = Nemesis(Machines(cluster), "crash crash pause partition drop-in drop-out loss delay disk-full move wipe bgsave")
     cluster.start(group)
     compact_logs(cluster)
     if options.faults:
@@ -59,7 +62,7 @@ def test_a_cluster_at_its_limits_recovers_without_a_restart(cluster, options):
     group = cluster.add_group("a", *[f"--maxmemory={megabytes}mb"] * is_set)
     for node in group:
         node.wrapper = ["prlimit", f"--data={(megabytes * 3 // 2 + 300) << 20}"]
-    nemesis = Nemesis(Machines(cluster, volume="200m"), "bgsave bgsave bgsave kill kill wipe")
+    nemesis = Nemesis(Machines(cluster, volume="200m"), "bgsave bgsave bgsave crash crash wipe")
     cluster.start(group)
     compact_logs(cluster)
     with cluster.checked_load(group, "--clients=4", "--think-time=10", "--ballast=8", "--hostile-clients=2",

@@ -16,6 +16,13 @@ def await_commands(server, count):
     server.cluster.wait("the load", lambda: server.number("total_commands_processed") > wanted)
 
 
+def forgive(cluster):
+    """Ends a cluster whose failure was planted."""
+    cluster.is_closed = True
+    cluster.first_failure()
+    cluster.failure = None
+
+
 def test_a_lost_write_is_noticed(cluster):
     [node, *_] = group = cluster.start(cluster.add_group("a"))
     writer = Writer(cluster)
@@ -57,9 +64,13 @@ def test_unequal_checksums_are_noticed(cluster):
     first, _, third = cluster.start(cluster.add_group("a"))
     first.call("SET", "key", "the right value")
     cluster.compare_checksums(first)
+    third.pause()
     replace_in_memory(third, b"the right value", b"the wrong value")
-    with pytest.raises(AssertionError, match="the checksums differ"):
+    third.resume()
+    # A node that differs from the majority exits, which may be noticed first.
+    with pytest.raises(AssertionError, match="(?s)the checksums differ|a3 has exited by itself.*checksum"):
         cluster.compare_checksums(first)
+    forgive(cluster)
 
 
 def test_a_node_that_exits_is_noticed(cluster):
@@ -67,7 +78,7 @@ def test_a_node_that_exits_is_noticed(cluster):
     node.child.kill()
     with pytest.raises(AssertionError, match="a1 has exited by itself, with SIGKILL"):
         cluster.wait("nothing", lambda: False)
-    cluster.failure = None
+    forgive(cluster)
 
 
 def test_a_connection_does_not_reconnect(cluster):

@@ -31,7 +31,7 @@ class Release:
     def __init__(self, cluster):
         self.cluster, self.pods = cluster, cluster.directory / "pods"
         self.password_file = cluster.directory / "password/password"
-        cluster.password = "secret"
+        cluster.password, cluster.wait_seconds = "secret", 300
         for path, text in (self.pods / "redis-cli", REDIS_CLI), (self.pods / "getent", GETENT), (self.password_file, "secret\n"):
             path.parent.mkdir(exist_ok=True)
             path.write_text(text)
@@ -84,7 +84,8 @@ def start_uneven_shards(release, slots):
     """Two shards with keys, of which the second has the highest slots."""
     first, second = release.start_shards(2)
     for (node, *_), bounds in (first, (0, SLOTS - slots - 1)), (second, (SLOTS - slots, SLOTS - 1)):
-        release.cluster.wait("its slots", lambda: node.call("CLUSTER", "ADDSLOTSRANGE", *bounds))
+        release.cluster.wait("its shard", lambda: node.info("shard_name"))
+        node.call("CLUSTER", "ADDSLOTSRANGE", *bounds)
     succeeds(release.reshard("post", 2, 2, rebalance="false"))
     store(first[0], KEYS)
     assert first[0].call("DBSIZE") > 0 and second[0].call("DBSIZE") > 0
@@ -115,7 +116,7 @@ def test_no_member_is_removed_while_one_that_stays_is_down(cluster, release):
 
 def test_a_job_that_is_stopped_undoes_its_draining(cluster, release):
     group = release.start_group("db", 5)
-    job = release.scale(3, drain_seconds=3)
+    job = release.scale(3, drain_seconds=5)
     cluster.wait("draining", lambda: group[3].call("CONFIG", "GET", "draining")[1] == b"yes")
     job.child.terminate()
     assert job.await_exit() == 143

@@ -37,7 +37,14 @@ class Resharder:
         self.ids = {name: cluster.wait("an id", lambda: group[0].info("shard_name") and group[0].call("CLUSTER", "MYID"))
                     for name, group in self.shards.items()}
         self.busy_slots = {0, SLOTS - 1, *(shards[0][0].call("CLUSTER", "KEYSLOT", tag) for tag in LOAD_TAGS)}
-        self.is_rebalancing = False
+        self.is_rebalancing, self.error = False, None
+
+    def run(self):
+        """Keeps an error for later, so that the load still gets its verdict."""
+        try:
+            self.grow_and_shrink()
+        except AssertionError as error:
+            self.error = error
 
     def grow_and_shrink(self):
         self.cluster.wait("c to join", self.has_met_c, 180)
@@ -92,17 +99,18 @@ class Resharder:
 
 def test_no_write_is_lost_while_slots_move_under_faults(cluster, options):
     a, b, c = shards = [cluster.add_group(name, "--topology=sharded") for name in "abc"]
-    nemesis = Nemesis(Machines(cluster), "kill kill kill kill-shard partition partition split split drop-in pause move bgsave",
+    nemesis = Nemesis(Machines(cluster), "crash crash crash crash-shard partition partition split split drop-in pause move bgsave",
                       aims_at_leaders=True)
     cluster.start(*shards)
     cluster.join_shards([a, b])
     run_on_ballast(cluster, FILL)
     resharder = Resharder(cluster, shards, options)
     with cluster.checked_load(cluster.nodes, "--clients=9", "--think-time=10"):
-        thread = cluster.in_background(resharder.grow_and_shrink)
+        thread = cluster.in_background(resharder.run)
         while thread.is_alive():
             nemesis.strike(1.2)
             thread.join(8 if resharder.is_rebalancing else 0)  # redis-cli starts over after each fault
+    assert not resharder.error
     for group in shards:
         cluster.await_group(group)
         cluster.compare_checksums(group[0])

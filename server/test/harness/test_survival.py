@@ -93,8 +93,12 @@ def disturb(data, combination):
         assert reason or load.has_overlapped, "no request has ended during the disturbance"
         load.await_work()
         cluster.wait("an acknowledged write", lambda: data.acknowledged)
-    except BaseException as error:
+    except Exception as error:
         cluster.abort(cluster.first_failure() or repr(error))  # or else the clients could wait for a long time
+        raise
+    except KeyboardInterrupt:
+        cluster.is_closed = True
+        cluster.kill_all()
         raise
     finally:
         load.stop()
@@ -113,6 +117,7 @@ def disturb(data, combination):
 
 
 def test_nodes_survive(data, combination):
+    print(f"scripts/survival --node-size {data.node_bytes // 10**6} {'/'.join(combination)}")
     remark = disturb(data, combination)
     data.cluster.compare_checksums(data.owners[0])
     peaks = {node: node.take_peak() for node in data.cluster.nodes}

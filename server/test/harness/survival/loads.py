@@ -65,7 +65,7 @@ class Load:
 
     def run(self, client):
         began, rounds = None, 0
-        while not self.cluster.failure:
+        while not self.cluster.failure and not self.cluster.is_closed:
             if began != self.began:
                 began, rounds = self.began, 0
             if rounds >= self.burst:
