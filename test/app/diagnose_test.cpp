@@ -78,6 +78,20 @@ TEST_CASE("diagnose finds that logs are compared by length") {
   check_planted("compares-lengths", "long-old-log", "vote-for-stale-log");
 }
 
+TEST_CASE("diagnose does not take refusals for votes, even if most leaders are elected with them") {
+  check_planted("counts-refusals", "rival-candidates", "leader-without-majority");
+}
+
+TEST_CASE("a run with few elections, of which one is slow, does not take pre-votes for votes") {
+  const temp_directory dir;
+  for (const auto* seed : {"355", "433"}) {
+    const auto result =
+        simulator(dir, {"chaos", "--replica", TROUPE_REPLICA, "--seed", seed, "--runs", "1"}).finish();
+    CHECK(result.status == 0);
+    CHECK_FALSE(contains(result.out, "broken rules"));
+  }
+}
+
 TEST_CASE("diagnose accepts the corrected example") { check_innocent("correct"); }
 TEST_CASE("diagnose accepts pre-votes") { check_innocent("pre-votes+renamed"); }
 TEST_CASE("diagnose accepts pre-votes that differ only in a flag") { check_innocent("flagged-pre-votes"); }

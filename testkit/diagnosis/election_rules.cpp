@@ -106,6 +106,10 @@ breach leader_without_majority(const raft_run& run, const candidacy& leader,
   }
   auto deed = sending(append, "acts as the leader");
   (found.evidence.empty() ? deed : found.evidence.back()).shows_code = true;
+  if (leader.term > 0 && has_led(run, leader.replica, leader.term - 1)) {
+    found.summary += " It had led the term before.";
+    deed.shows_code = found.evidence.empty() || append.sent - found.evidence.back().at > 1ms;
+  }
   if (has_asked)
     found.evidence.push_back(sending(*leader.request, "campaigns"));
   found.evidence.push_back(std::move(deed));

@@ -15,7 +15,8 @@ constexpr auto rules = std::to_array<rule_description>({
      "a put is acknowledged"},
     {rule::leader_without_majority, "leader-without-majority", "5.2",
      "A replica leads a term only with the votes of a majority in that same term. A vote from an earlier "
-     "term does not count, and a leader that adopts a higher term becomes a follower.",
+     "term does not count, and a leader that adopts a higher term becomes a follower, and sends no more "
+     "appends, not even retries or heartbeats from a timer.",
      "a replica begins to lead"},
     {rule::double_vote, "double-vote", "5.2",
      "A replica has one vote in each term, and a candidate uses it for itself. It forgets its vote only when "
@@ -24,7 +25,8 @@ constexpr auto rules = std::to_array<rule_description>({
     {rule::vote_for_stale_log, "vote-for-stale-log", "5.4.1",
      "A replica stores and keeps the entries that it has accepted, committed or not, and refuses a candidate "
      "whose log "
-     "is behind its own. It compares the terms of the last entries first, and then the lengths.",
+     "is behind its own. It compares the terms of the last entries first, and then the lengths. That works "
+     "only if a conflicting entry was deleted with all that follow it.",
      "a candidate asks a replica whose log is provably ahead"},
     {rule::stale_term_accepted, "stale-term-accepted", "5.1",
      "A replica rejects a message whose term is below its own, before it changes anything. Its term never "

@@ -46,6 +46,8 @@ bool sounds_negative(std::string_view name) {
                                    "_nack",  "_nak_", "_nay_",    "_no_",     "_not_", "_nok_",  "_bad_"});
 }
 
+bool sounds_like_pre_vote(std::string_view name) { return name_has(words_of(name), {"_pre_", "prevot"}); }
+
 bool sounds_like_log(std::string_view name) {
   return !name_has(name, {"append"}) &&
          name_has(name, {"entr", "log", "prev", "last", "commit", "index", "idx"});
@@ -318,22 +320,34 @@ class recognizer {
     const bool claims_victory =
         name_has(type, {"lead", "announc", "won", "win", "victor", "elected"}) ||
         types_.at(type).names_itself.value() > types_.at(earlier).names_itself.value() + 0.5;
-    return later.lead_time == 0s ||
+    return (later.is_convincing() && later.lead_time == 0s) ||
            (claims_victory && !name_has(type, {"vot"}) && !name_has(earlier, {"pre"}));
   }
 
+  /// When a message of the type was first sent: the run, and its serial there.
+  std::pair<std::ptrdiff_t, std::uint64_t> debut_of(const std::string& type) const {
+    const auto& lists = types_.at(type).by_run;
+    const auto first = std::ranges::find_if(lists, [](const auto& list) { return !list.empty(); });
+    return {first - lists.begin(), first->front()->serial};
+  }
+
+  /// Takes the last round before a replica leads. If that has no term, an earlier round must not stand in.
   void find_vote_requests() {
-    std::vector<term_link> links;
-    for (const auto& [type, profile] : types_)
-      if (profile.fans_out() && !has_role(type))
-        if (auto found = best_link(type, profile.counters, result_.patterns.at(role::append));
-            found.is_convincing())
-          links.push_back(std::move(found));
-    std::ranges::sort(links, {}, &term_link::lead_time);
-    if (links.size() > 1 && is_announcement(links[0], links[1].request.type))
-      links.erase(links.begin());
-    if (!links.empty())
-      add_vote_request(links[0].request, links[0].last_requests);
+    const auto& appends = result_.patterns.at(role::append);
+    std::vector<term_link> rounds;
+    for (const auto& [type, profile] : types_) {
+      if (!profile.fans_out() || has_role(type))
+        continue;
+      auto found = best_link(type, profile.counters, appends);
+      found.request.type = type;
+      if (found.is_convincing() || comes_first(type, appends.front().type))
+        rounds.push_back(std::move(found));
+    }
+    std::ranges::sort(rounds, {}, [&](const term_link& round) { return debut_of(round.request.type); });
+    while (rounds.size() > 1 && is_announcement(rounds.back(), rounds[rounds.size() - 2].request.type))
+      rounds.pop_back();
+    if (!rounds.empty() && rounds.back().is_convincing() && !sounds_like_pre_vote(rounds.back().request.type))
+      add_vote_request(rounds.back().request, rounds.back().last_requests);
   }
 
   /// Without a leader, takes the last step that the replicas reach in turns, with ever higher numbers.
@@ -554,17 +568,34 @@ class recognizer {
     }
   }
 
-  static bool sounds_like_refusal(const pattern& reply) {
-    return sounds_negative(reply.type) || std::ranges::any_of(reply.where, [](const auto& flag) {
-             return sounds_positive(flag.first) ? sounds_negative(flag.second) || flag.second == "0"
-                                                : sounds_negative(flag.first) && flag.second == "true";
-           });
+  /// A flag of any name that says no counts, unless it marks pre-votes, or another one says yes.
+  bool sounds_like_refusal(const pattern& reply) const {
+    const auto marks_pre_votes = [&](const std::string& name) {
+      return sounds_like_pre_vote(name) ||
+             (result_.has(role::vote_request) &&
+              result_.patterns.at(role::vote_request).front().where.contains(name));
+    };
+    bool says_no = false;
+    bool says_yes = announces_consent(reply.type);
+    for (const auto& [name, value] : reply.where) {
+      const bool is_verdict =
+          sounds_positive(name) || words_of(name) == "_vote_" || words_of(name) == "_voted_";
+      if (sounds_negative(name) ? value == "true" : is_verdict && (sounds_negative(value) || value == "0"))
+        return true;
+      says_no = says_no || (sounds_negative(value) && !sounds_negative(name) && !marks_pre_votes(name));
+      says_yes = says_yes || name_has(value, {"true"}) || sounds_positive(value);
+    }
+    return sounds_negative(reply.type) || (says_no && !says_yes);
   }
 
   void find_votes() {
-    const auto examples = replies_to_winners();
+    auto examples = replies_to_winners();
+    // A faulty candidate may win with refusals.
+    std::erase_if(examples, [&](const auto& item) {
+      return sounds_like_refusal({item.body->type, flags_of(item)});
+    });
     auto vote = usual_reply(examples);
-    if (!vote || sounds_like_refusal(*vote))
+    if (!vote)
       return;
     const auto& example =
         *std::ranges::find_if(examples, [&](const auto& item) { return vote->matches(item); });

@@ -38,6 +38,8 @@ BUGS = {
                       'self.role, self.leader, self.voted_for = "follower", message["src"], None'),
                      ('self.log.append({"term": self.term, "request": None})', "")],
     "counts-old-votes": [('if message["term"] == self.term:', 'if message["term"] == self.term or message["type"] == "vote":')],
+    "counts-refusals": [(MAY_VOTE, 'if self.term > 1: self.send(message["src"], "vote", term=self.term, success=False)\n        el' + MAY_VOTE),
+                        ('"vote", term=self.term)', '"vote", term=self.term, success=True)')],
     "compares-lengths": [('message["last_entry"] >= self.last_entry()', 'message["last_entry"][1] >= self.last_entry()[1]')],
 }
 
