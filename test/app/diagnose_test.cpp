@@ -180,10 +180,10 @@ TEST_CASE("an interrupted diagnosis prints what it has") {
 
 TEST_CASE("a run that passes mentions a broken rule, and still passes") {
   const temp_directory dir;
-  const auto result = simulate(dir, {"--replica", link_replica(dir, "variant.py", "leader-without-majority"),
-                                     "simple-1", "--seed", "1"});
+  const auto result = simulate(dir, {"--replica", link_replica(dir, "variant.py", "ack-before-majority"),
+                                     "advanced-3", "--seed", "1"});
   CHECK(result.status == 0);
-  CHECK_MESSAGE(contains(result.out, "broken rules of Raft: leader-without-majority"), result.out);
+  CHECK_MESSAGE(contains(result.out, "broken rules of Raft: ack-before-majority"), result.out);
 }
 
 TEST_CASE("a bad tier and a missed rate get their causes") {

@@ -264,7 +264,12 @@ TEST_CASE("trace: the report of a real run covers all processes and leaves no te
         2);
   REQUIRE(run_process(dir, {TROUPE_TRACE, "html", "t", "t.0000", "t.0001", "t.0002", "-o", "later.html"})
               .status == 0);
-  CHECK(file_contents(dir / "both.html") == file_contents(dir / "later.html"));
+  // Only the simulator knows the grades, which are in the block before the records.
+  const auto records_of = [&](const char* name) {
+    const auto page = file_contents(dir / name);
+    return page.substr(page.find(R"(id="contents-0")"));
+  };
+  CHECK((records_of("both.html") == records_of("later.html")));
 }
 
 TEST_CASE("trace: a chaos run can write an HTML report") {

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """The tutorial's replica without its bug, but with the changes that the name of a link to this file lists.
 
 `double-vote+renamed` plants one bug, and gives all messages and fields meaningless names. `correct` changes nothing.

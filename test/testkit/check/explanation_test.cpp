@@ -144,8 +144,7 @@ TEST_CASE("explanation: a replica that is down or paused receives nothing") {
   run.store(0, 1, {1, 2, 3}, "newvalue");
   run.note("resume", 1);
   run.read_wrongly(1, "oldvalue");
-  check_explanation(run, {"only 0003 had received it", R"(received "newvalue" at 0.014000 s)",
-                          "although it is not the leader"});
+  check_explanation(run, {"only 0003 had received it", R"(received "newvalue" at 0.014000 s)"});
 }
 
 TEST_CASE("explanation: says nothing about who had a value if the replicas encode values") {

@@ -8,6 +8,7 @@
 #include <cstring>
 #include <dirent.h>
 #include <fcntl.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <utility>
 
@@ -193,10 +194,25 @@ long prepare(location& file, int directory, const char* path, intent purpose, la
   return error;
 }
 
+/// The course's simulator has a Unix socket for the replica in the working directory. Ours has no file, so
+/// one appears when the replica looks for it.
+[[gnu::noinline]] void create_if_transport(const char* path) {
+  const std::string_view name = path + (std::string_view(path).starts_with("./") ? 2 : 0);
+  if ((shared->socket_type != SOCK_STREAM && shared->socket_type != SOCK_SEQPACKET) ||
+      name != shared->replica_name.data())
+    return;
+  if (location file; file.resolve(AT_FDCWD, name, keep) == 0 && !file.is_claimed()) {
+    file.claim();
+    kernel(SYS_mknodat, AT_FDCWD, file.actual(), S_IFSOCK | S_IRWXU, 0);
+  }
+}
+
 /// Calls `execute` with the path under which the kernel finds the replica's version of a file.
 template <class Execute>
 long with_file(int directory, const char* path, intent purpose, last_link link, Execute execute) {
   const bool means_descriptor = !path || !*path;
+  if (!means_descriptor && directory == AT_FDCWD && purpose == intent::read)
+    create_if_transport(path);
   if (purpose == intent::read && (means_descriptor || (!is_overlay_used() && !is_always_claimed(path))))
     return execute(path);
   location file;
