@@ -188,8 +188,8 @@ struct retry_sync {
   TROUPE_FIELDS("retry_sync");
 };
 
-/// Asks how much room is left. The response is `disk_space`. It is sent at once, also while the disk is full.
-/// After the first request, the log store also sends one whenever a snapshot has become durable.
+/// Asks how much space is left. The response is `disk_space`. It is sent at once, also while the disk is
+/// full. After the first request, the log store also sends one whenever a snapshot has become durable.
 struct disk_space_request {
   bool keeps_catch_up_room = false; ///< until the next request; see `disk_log::keep_catch_up_room`
   TROUPE_FIELDS("disk_space_request");
@@ -215,7 +215,7 @@ struct snapshot_written {
   TROUPE_FIELDS("snapshot_written", error);
 };
 
-/// The room that is left for the log and its snapshots, in bytes.
+/// The space that is left for the log and its snapshots, in bytes.
 struct disk_space {
   /// The free space, the history, an unpublished local snapshot, compacted segments, and the unused part of
   /// the current segment. It is 0 while a write waits for space, and UINT64_MAX if there is no limit.

@@ -22,8 +22,8 @@ struct raft_setup {
   raft::stored_state recovered;
   /// Optional hook, called after each step and before its effects are applied.
   step_observer after_step = nullptr;
-  /// If set, requests and outcomes are batched, because each message to a router on another thread costs a
-  /// wakeup.
+  /// If set, outcomes are batched, because each message to the router costs a wakeup, and proposals do not
+  /// wait for the router's or the network's mailbox.
   bool router_on_other_thread = false;
   std::size_t commit_window_bytes = commit_queue::default_window_bytes;
 };

@@ -91,7 +91,7 @@ class disk_log {
 
   // ---- space
 
-  /// The room that is left for the log. This function and `keep_catch_up_room` may be called on any thread.
+  /// The space that is left for the log. This function and `keep_catch_up_room` may be called on any thread.
   actors::storage_space space() const;
   /// While this is set, entries stall two segments before the disk is full, until a snapshot waits behind
   /// them. That leaves room for the entries that were in flight, and for a small snapshot that replaces the

@@ -1,5 +1,5 @@
 #pragma once
-// Includes Boost.Asio. Boost.Asio throws boost::system::system_error, which does not derive from
+// The alias `asio` for Boost.Asio, which throws boost::system::system_error. That does not derive from
 // std::system_error.
 
 namespace boost::asio {}

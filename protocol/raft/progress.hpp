@@ -114,8 +114,8 @@ struct progress {
   instant resend_at(instant now, const options& opts) const {
     return is_late(now, opts) ? retry_at(opts) : late_at(opts);
   }
-  /// Whether the follower has not responded for two response timeouts, and so is down or no longer follows
-  /// this leader.
+  /// Whether the follower has acknowledged nothing that was sent within two response timeouts, and so is down
+  /// or no longer follows this leader.
   bool is_unreachable(instant now, duration response_timeout) const {
     return now >= acked_sent_at + 2 * response_timeout;
   }

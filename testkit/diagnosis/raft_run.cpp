@@ -274,8 +274,8 @@ bool raft_run::may_have(replica_id replica, put_index put, instant time) const {
 
 std::vector<replica_id> raft_run::who_may_have(put_index put, instant time) const {
   std::vector<replica_id> found;
-  for (replica_id replica{0}; replica.value < observed.replicas; ++replica.value)
-    if (may_have(replica, put, time))
+  for (std::size_t i = 0; i < observed.replicas; ++i)
+    if (const replica_id replica{static_cast<std::uint16_t>(i)}; may_have(replica, put, time))
       found.push_back(replica);
   return found;
 }

@@ -59,7 +59,7 @@ class transcript {
   /// @param messages  in any order; their bytes must outlive the transcript
   /// @param events  in the order of time
   transcript(std::size_t replica_count, std::vector<message> messages, std::vector<process_event> events);
-  transcript(transcript&&) = default;
+  transcript(transcript&&) noexcept = default; ///< a copy would refer to the original's operations
 
   std::size_t majority() const { return replicas / 2 + 1; }
   /// Whether the replica is neither dead nor paused at that time.
