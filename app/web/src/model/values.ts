@@ -36,6 +36,7 @@ export function followValue(trace: Trace, write: Operation): FollowedValue {
 /** The write that a wrong reply should have seen: one that the explanation names, or else the last one to its key that
  * was acknowledged before the call. */
 export function writeInQuestion(trace: Trace, wrong: Operation): Operation | undefined {
+  if (isWrite(wrong) && trace.header.verdict.summary.startsWith("broken rule")) return wrong;
   const isMissed = (op: Operation | undefined) => op !== undefined && op !== wrong && isWrite(op) && op.key === wrong.key && op.value !== wrong.result;
   const named = trace.header.facts.concat(trace.header.findings).filter(({ row }) => row >= 0).map(({ row }) => trace.operations.findByRow(row));
   return named.find(isMissed) ?? trace.operations.completed.findLast((op) => isMissed(op) && op.outcome === Outcome.ok && op.done <= wrong.call && !op.result);
