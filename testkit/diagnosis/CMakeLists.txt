@@ -8,11 +8,13 @@ troupe_library(troupe_diagnosis
     grades.cpp
     log_rules.cpp
     message_body.cpp
+    name_hints.cpp
     protocol.cpp
     provocations.cpp
     provoker.cpp
     raft_run.cpp
     recognize.cpp
     transcript.cpp
+    type_profile.cpp
   PUBLIC troupe_course
   PRIVATE troupe_rapidjson)

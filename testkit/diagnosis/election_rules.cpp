@@ -1,6 +1,7 @@
 // The rules about terms and votes. Section numbers refer to the extended Raft paper.
 
 #include "testkit/diagnosis/checks.hpp"
+#include "testkit/diagnosis/name_hints.hpp"
 
 #include <algorithm>
 
@@ -257,13 +258,13 @@ breach stale_term_accepted(const raft_run& run, const raft_message& append, cons
 /// The request with which a winner has begun its next campaign, if nothing can have deposed it before.
 const raft_message* needless_campaign(const raft_run& run, const candidacy& winner) {
   // A replica may give up on late votes, and its timer may expire just as they arrive.
-  const duration patience = 50ms + run.reply_window();
+  const duration margin = 50ms + run.reply_window();
   const auto later = run.sent_between(winner.majority_at, never);
   const auto next = std::ranges::find_if(later, [&](const raft_message& item) {
     return item.from == winner.replica && (item.part != role::vote_request || item.term != winner.term);
   });
-  if (next == later.end() || !next->is_campaign() || winner.majority_at - winner.request->sent > patience ||
-      run.observed.time_awake(winner.replica, winner.majority_at, next->sent) < patience)
+  if (next == later.end() || !next->is_campaign() || winner.majority_at - winner.request->sent > margin ||
+      run.observed.time_awake(winner.replica, winner.majority_at, next->sent) < margin)
     return nullptr;
   const auto is_harmless = [&](const raft_message* item) {
     return item->part == role::vote ? !item->term || item->term == winner.term

@@ -66,11 +66,6 @@ struct protocol {
 /// replicas' behaviour confirms it.
 protocol recognize(const std::vector<const transcript*>& runs, protocol given = {});
 
-/// Whether a type's or a field's name suggests consent, as `vote_granted` and `append_ok` do.
-bool sounds_positive(std::string_view name);
-/// Whether a type's name alone shows consent. In Maelstrom, the name of any reply may end in `_ok`.
-bool announces_consent(std::string_view type);
-
 /// Reads a protocol file; see docs/reference/rules.md. `origin` prefixes error messages. Throws
 /// std::runtime_error.
 protocol parse_protocol(std::string_view text, const std::string& origin);

@@ -82,7 +82,7 @@ void provoker::request(replica_id to, history::operation_kind kind, int key) {
 duration provoker::max_length() const {
   duration total = 1s;
   for (const auto& item : steps_)
-    total += item.patience;
+    total += item.timeout;
   return total;
 }
 
@@ -129,7 +129,7 @@ void provoker::advance(instant now) {
       return apply_policy();
     }
     const auto& next = steps_[begun_ - 1];
-    deadline_ = now + next.patience;
+    deadline_ = now + next.timeout;
     if (next.begin)
       next.begin();
   }

@@ -62,7 +62,7 @@ class provoker final : public course::adversary {
   struct step {
     std::function<void()> begin;
     std::function<bool()> is_done = {};
-    duration patience{0};
+    duration timeout{0};
   };
   struct held_message {
     raft_message meaning;

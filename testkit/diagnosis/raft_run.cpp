@@ -1,5 +1,6 @@
 #include "testkit/diagnosis/raft_run.hpp"
 
+#include "testkit/diagnosis/name_hints.hpp"
 #include "testkit/diagnosis/statistics.hpp"
 
 namespace troupe::diagnosis {

@@ -1,11 +1,10 @@
 // Recognizes a replica's protocol from what its messages do. The replica may have bugs, so each test asks
 // what is usual, and not what is always true. docs/design/diagnosis.md has the reasons.
 
-#include "testkit/diagnosis/protocol.hpp"
+#include "testkit/diagnosis/name_hints.hpp"
 #include "testkit/diagnosis/raft_run.hpp"
-#include "testkit/diagnosis/statistics.hpp"
+#include "testkit/diagnosis/type_profile.hpp"
 
-#include <cctype>
 #include <functional>
 
 namespace troupe::diagnosis {
@@ -13,125 +12,9 @@ namespace troupe::diagnosis {
 namespace {
 
 using namespace std::chrono_literals;
-using message_list = std::vector<const message*>;
 
-/// A replica that puts data into its types or its fields' names has no protocol that could be recognized.
+/// A replica that puts data into its types has no protocol that could be recognized.
 constexpr std::size_t max_types = 64;
-constexpr std::size_t max_counters = 16;
-
-// ---- names
-
-bool name_has(std::string_view name, std::initializer_list<std::string_view> parts) {
-  std::string lower(name);
-  for (auto& letter : lower)
-    letter = static_cast<char>(std::tolower(static_cast<unsigned char>(letter)));
-  return std::ranges::any_of(parts, [&](std::string_view part) { return lower.find(part) != lower.npos; });
-}
-
-/// `_no_vote_` for `noVote`, `no-vote` and `NO_VOTE`, apart from the case.
-std::string words_of(std::string_view name) {
-  std::string words = "_";
-  for (const char letter : name) {
-    const auto byte = static_cast<unsigned char>(letter);
-    if (std::isupper(byte) != 0 && std::islower(static_cast<unsigned char>(words.back())) != 0)
-      words += '_';
-    words += std::isalpha(byte) != 0 ? letter : '_';
-  }
-  return words + '_';
-}
-
-bool sounds_negative(std::string_view name) {
-  return name_has(words_of(name), {"rej",    "deny",  "denie",    "refus",    "fail",  "declin", "unsucc",
-                                   "disagr", "false", "mismatch", "conflict", "_err",  "novote", "notok",
-                                   "_nack",  "_nak_", "_nay_",    "_no_",     "_not_", "_nok_",  "_bad_"});
-}
-
-bool sounds_like_pre_vote(std::string_view name) { return name_has(words_of(name), {"_pre_", "prevot"}); }
-
-bool sounds_like_log(std::string_view name) {
-  return !name_has(name, {"append"}) &&
-         name_has(name, {"entr", "log", "prev", "last", "commit", "index", "idx"});
-}
-
-bool sounds_like_term(std::string_view name) { return name_has(name, {"term"}) && !sounds_like_log(name); }
-
-bool is_envelope(std::string_view name) {
-  return name == "leader" || name == "MID" || name == "msg_id" || name == "in_reply_to";
-}
-
-// ---- what the messages of one type have in common
-
-struct type_profile {
-  /// Whether it goes to nearly all peers at once, as the messages of leaders and candidates do.
-  bool fans_out() const { return to_many.value() >= 0.25; }
-
-  std::vector<message_list> by_run;
-  share to_many;
-  share names_itself; ///< as the leader
-  tally<std::string> put_fields;
-  std::vector<std::string> counters;                  ///< integer fields that could be a term
-  std::map<std::string, std::set<std::string>> flags; ///< the fields with few values, and these values
-};
-
-void measure_fan_out(type_profile& profile, const message_list& messages, std::size_t replicas) {
-  constexpr duration round_length = 30ms;
-  std::vector<message_list> by_sender(replicas);
-  for (const auto* item : messages)
-    by_sender[item->from.value].push_back(item);
-  for (const auto& sent : by_sender)
-    for (std::size_t first = 0, next = 0; first < sent.size(); first = next) {
-      std::set<replica_id> receivers;
-      for (; next < sent.size() && sent[next]->sent - sent[first]->sent <= round_length; ++next)
-        receivers.insert(sent[next]->to);
-      profile.to_many.total += next - first;
-      profile.to_many.hits += receivers.size() >= std::max<std::size_t>(2, replicas - 2) ? next - first : 0;
-    }
-}
-
-/// The values of a field that could be a verdict or a subtype; empty for any other field.
-std::set<std::string> values_of_flag(const message_list& messages, const std::string& name) {
-  constexpr std::size_t max_values = 4, max_bytes = 24;
-  std::set<std::string> values;
-  for (const auto* item : messages) {
-    const auto* found = item->body->find(name);
-    const auto& value = *values.insert(flag_value(*item, name)).first;
-    const bool is_count =
-        found && found->number && value == found->text && (found->number > 2 || found->number < -1);
-    if (values.size() > max_values || value.size() > max_bytes || is_count ||
-        (found && (found->is_list || found->has_put)))
-      return {};
-  }
-  const bool is_address =
-      values.size() == 1 && (values.contains("(sender)") || values.contains("(other replica)"));
-  const bool is_boolean = values.contains("true") || values.contains("false");
-  if (is_address || (!is_boolean && (sounds_like_log(name) || sounds_like_term(name))))
-    return {};
-  return values;
-}
-
-void profile_fields(type_profile& profile) {
-  message_list messages;
-  tally<std::string> integers;
-  for (const auto& run : profile.by_run)
-    messages.insert(messages.end(), run.begin(), run.end());
-  for (const auto* item : messages) {
-    profile.names_itself.add(flag_value(*item, "leader") == "(sender)");
-    for (const auto& member : item->body->fields) {
-      if (member.has_put)
-        ++profile.put_fields[member.name];
-      if (!is_envelope(member.name) && (integers.size() < max_types || integers.contains(member.name)))
-        integers[member.name] += member.number && !member.text.starts_with("00") ? 1 : 0;
-    }
-  }
-  for (const auto& [name, count] : integers) {
-    if (2 * count > messages.size() && !sounds_like_log(name) && profile.counters.size() < max_counters)
-      profile.counters.push_back(name);
-    if (auto values = values_of_flag(messages, name); !values.empty())
-      profile.flags[name] = std::move(values);
-  }
-  std::ranges::stable_sort(profile.counters, {},
-                           [](const auto& name) { return std::pair(!sounds_like_term(name), name.size()); });
-}
 
 /// The latest message that passes the test and was sent in the second before `time`, or null.
 const raft_message* last_before(const raft_run& run, instant time,
@@ -645,13 +528,6 @@ class recognizer {
 };
 
 } // namespace
-
-bool sounds_positive(std::string_view name) {
-  return !sounds_negative(name) && !name_has(name, {"token"}) &&
-         name_has(name, {"grant", "succ", "accept", "ok", "yes", "approv", "agree"});
-}
-
-bool announces_consent(std::string_view type) { return sounds_positive(type) && !type.ends_with("_ok"); }
 
 protocol recognize(const std::vector<const transcript*>& runs, protocol given) {
   return runs.empty() ? given : recognizer(runs, std::move(given)).run();

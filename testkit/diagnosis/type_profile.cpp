@@ -1,0 +1,77 @@
+#include "testkit/diagnosis/type_profile.hpp"
+
+#include "testkit/diagnosis/name_hints.hpp"
+
+namespace troupe::diagnosis {
+
+namespace {
+
+using namespace std::chrono_literals;
+
+/// These bound the work for a replica that puts data into the names of its fields.
+constexpr std::size_t max_field_names = 64;
+constexpr std::size_t max_counters = 16;
+
+/// The values of a field that could be a verdict or a subtype; empty for any other field.
+std::set<std::string> values_of_flag(const message_list& messages, const std::string& name) {
+  constexpr std::size_t max_values = 4, max_bytes = 24;
+  std::set<std::string> values;
+  for (const auto* item : messages) {
+    const auto* found = item->body->find(name);
+    const auto& value = *values.insert(flag_value(*item, name)).first;
+    const bool is_count =
+        found && found->number && value == found->text && (found->number > 2 || found->number < -1);
+    if (values.size() > max_values || value.size() > max_bytes || is_count ||
+        (found && (found->is_list || found->has_put)))
+      return {};
+  }
+  const bool is_address =
+      values.size() == 1 && (values.contains("(sender)") || values.contains("(other replica)"));
+  const bool is_boolean = values.contains("true") || values.contains("false");
+  if (is_address || (!is_boolean && (sounds_like_log(name) || sounds_like_term(name))))
+    return {};
+  return values;
+}
+
+} // namespace
+
+void measure_fan_out(type_profile& profile, const message_list& messages, std::size_t replicas) {
+  constexpr duration round_length = 30ms;
+  std::vector<message_list> by_sender(replicas);
+  for (const auto* item : messages)
+    by_sender[item->from.value].push_back(item);
+  for (const auto& sent : by_sender)
+    for (std::size_t first = 0, next = 0; first < sent.size(); first = next) {
+      std::set<replica_id> receivers;
+      for (; next < sent.size() && sent[next]->sent - sent[first]->sent <= round_length; ++next)
+        receivers.insert(sent[next]->to);
+      profile.to_many.total += next - first;
+      profile.to_many.hits += receivers.size() >= std::max<std::size_t>(2, replicas - 2) ? next - first : 0;
+    }
+}
+
+void profile_fields(type_profile& profile) {
+  message_list messages;
+  tally<std::string> integers;
+  for (const auto& run : profile.by_run)
+    messages.insert(messages.end(), run.begin(), run.end());
+  for (const auto* item : messages) {
+    profile.names_itself.add(flag_value(*item, "leader") == "(sender)");
+    for (const auto& member : item->body->fields) {
+      if (member.has_put)
+        ++profile.put_fields[member.name];
+      if (!is_envelope(member.name) && (integers.size() < max_field_names || integers.contains(member.name)))
+        integers[member.name] += member.number && !member.text.starts_with("00") ? 1 : 0;
+    }
+  }
+  for (const auto& [name, count] : integers) {
+    if (2 * count > messages.size() && !sounds_like_log(name) && profile.counters.size() < max_counters)
+      profile.counters.push_back(name);
+    if (auto values = values_of_flag(messages, name); !values.empty())
+      profile.flags[name] = std::move(values);
+  }
+  std::ranges::stable_sort(profile.counters, {},
+                           [](const auto& name) { return std::pair(!sounds_like_term(name), name.size()); });
+}
+
+} // namespace troupe::diagnosis

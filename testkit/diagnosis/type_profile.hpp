@@ -1,0 +1,28 @@
+#pragma once
+// What the messages of one type have in common. Private to this folder.
+
+#include "testkit/diagnosis/protocol.hpp"
+#include "testkit/diagnosis/statistics.hpp"
+
+namespace troupe::diagnosis {
+
+using message_list = std::vector<const message*>;
+
+struct type_profile {
+  /// Whether it goes to nearly all peers at once, as the messages of leaders and candidates do.
+  bool fans_out() const { return to_many.value() >= 0.25; }
+
+  std::vector<message_list> by_run;
+  share to_many;
+  share names_itself; ///< as the leader
+  tally<std::string> put_fields;
+  std::vector<std::string> counters;                  ///< integer fields that could be a term
+  std::map<std::string, std::set<std::string>> flags; ///< the fields with few values, and these values
+};
+
+/// Adds the messages of one run to `to_many`.
+void measure_fan_out(type_profile& profile, const message_list& messages, std::size_t replicas);
+/// Fills in the members that describe fields, from `by_run`.
+void profile_fields(type_profile& profile);
+
+} // namespace troupe::diagnosis
