@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 #include <functional>
+#include <utility>
 
 namespace troupe::diagnosis {
 

@@ -7,6 +7,7 @@
 
 #include <functional>
 #include <span>
+#include <utility>
 
 namespace troupe::diagnosis {
 

@@ -6,6 +6,7 @@
 #include "testkit/diagnosis/type_profile.hpp"
 
 #include <functional>
+#include <utility>
 
 namespace troupe::diagnosis {
 
