@@ -6,9 +6,9 @@
 
 namespace troupe::cluster {
 
-/// The latest cluster version. Release 0.3.0 has version 3, and 0.4.0 has 4. Increment it for the first
+/// The latest cluster version. Release 0.4.0 has version 4, and 0.5.0 has 5. Increment it for the first
 /// change after a release that adds a command or a peer message, or changes what a write does.
-inline constexpr std::uint32_t latest_cluster_version = 4;
+inline constexpr std::uint32_t latest_cluster_version = 5;
 
 /// `request_checksum` is accepted. Older nodes cannot decode checksum messages.
 inline constexpr std::uint32_t checksum_request_version = 3;
