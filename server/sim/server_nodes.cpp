@@ -59,6 +59,8 @@ void server_nodes::inject(const fault& spec, const std::vector<replica_id>& targ
     return cluster_.reset_peer_connection(*cluster_.leader(), target);
   if (spec.kind == fault_kind::reconnect)
     return cluster_.reset_peer_connections(target);
+  if (spec.kind == fault_kind::silence)
+    return log_(fmt::format("f{} is skipped", spec.number));
   if (spec.kind == fault_kind::copy)
     return copies_.push_back(run_copies(cluster_, targets, {spec.bit, 0}, log_));
   const bool has_peers = cluster_.ids().size() >= 3;

@@ -107,7 +107,7 @@ void add_chaos_options(CLI::App& app, chaos_options& options) {
          "Inject only these faults: crash, pause, partition, one-way, loss, duplicate, delay, "
          "throttle, transfer, slow-disk, "
          "membership, with --durable disk-error and small-disk, and for servers also stall, reconnect, "
-         "clock-jump, startup-clock, slow-fsync, corruption, rollback, upgrade, unmount, copy. With "
+         "clock-jump, startup-clock, slow-fsync, corruption, rollback, upgrade, unmount, copy, silence. With "
          "--replica: loss, delay, reorder, partition, pause and kill (for good), which are the default, "
          "and crash (with a restart) and duplicate")
       ->delimiter(',');

@@ -20,6 +20,7 @@ constexpr std::uint64_t snapshot_rng_stream = 205;
 constexpr std::uint64_t membership_rng_stream = 206;
 constexpr std::uint64_t space_rng_stream = 207;
 constexpr std::uint64_t copy_rng_stream = 270;
+constexpr std::uint64_t silence_rng_stream = 271;
 
 // ---- faults
 
@@ -62,6 +63,11 @@ void set_server_fault_parameters(random_source& rng, fault& spec, const schedule
   case fault_kind::rollback:
   case fault_kind::unmount:
     spec.targets_leader = false;
+    break;
+  case fault_kind::silence:
+    spec.targets = random_subset(rng, replicas, rng.bernoulli(0.3) ? replicas : 1);
+    spec.inbound = rng.bernoulli(0.5);
+    spec.length = duration(0);
     break;
   case fault_kind::copy:
     spec.targets = random_subset(rng, replicas, replicas);
@@ -193,7 +199,7 @@ std::vector<fault> random_faults(random_source& rng, random_source& membership_r
   for (std::size_t i = 0; i < fault_kind_count; ++i)
     if (const auto kind = static_cast<fault_kind>(i);
         kind != fault_kind::membership && kind != fault_kind::small_disk && kind != fault_kind::copy &&
-        (kind != fault_kind::disk_error || plan.setup.durable) &&
+        kind != fault_kind::silence && (kind != fault_kind::disk_error || plan.setup.durable) &&
         (plan.target->is_server() || !is_server_only(kind)))
       add_faults_of_kind(rng, kind, plan, options, all);
   if (auto spec = random_persistent_fault(rng, plan);
@@ -204,6 +210,8 @@ std::vector<fault> random_faults(random_source& rng, random_source& membership_r
     add_faults_of_kind(space_rng, fault_kind::small_disk, plan, options, all);
   if (random_source copy_rng(plan.seed, copy_rng_stream); plan.target->is_server())
     add_faults_of_kind(copy_rng, fault_kind::copy, plan, options, all);
+  if (random_source silence_rng(plan.seed, silence_rng_stream); plan.target->is_server())
+    add_faults_of_kind(silence_rng, fault_kind::silence, plan, options, all);
   std::stable_sort(all.begin(), all.end(), [](const fault& a, const fault& b) { return a.at < b.at; });
   for (std::size_t i = 0; i < all.size(); ++i)
     all[i].number = i;

@@ -38,8 +38,9 @@ enum class fault_kind {
   upgrade,       ///< a node restarts with the latest cluster version
   unmount,       ///< a majority runs with empty directories for a while, and then gets its own back
   copy,          ///< further servers start from copies of running members' directories
+  silence,       ///< open peer connections accept bytes and discard them; new ones work
 };
-inline constexpr std::size_t fault_kind_count = 23;
+inline constexpr std::size_t fault_kind_count = 24;
 constexpr bool is_server_only(fault_kind kind) { return kind > fault_kind::membership; }
 
 /// Returns the name used by `--faults`: the enumerator with hyphens, such as `one-way`.
@@ -66,7 +67,7 @@ struct fault {
   bool targets_leader = false;
   /// Crash and pause: the number of actor messages to process first. Disk error: which operation fails.
   std::size_t steps = 0;
-  bool inbound = false;                    ///< one_way: drop messages to the targets instead of from them
+  bool inbound = false;                    ///< one_way and silence: to the targets instead of from them
   link_scope scope = link_scope::replicas; ///< for loss, duplicate, delay and throttle
   double probability = 0;                  ///< for loss, duplicate and delay
   duration latency{0};           ///< for delay, slow_disk and slow_fsync; for startup_clock, the downtime

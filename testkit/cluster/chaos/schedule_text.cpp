@@ -18,7 +18,7 @@ constexpr std::array<std::string_view, fault_kind_count> kind_names{
     "crash",      "pause",    "partition", "one-way",    "loss",          "duplicate",
     "delay",      "throttle", "transfer",  "slow-disk",  "disk-error",    "small-disk",
     "membership", "stall",    "reconnect", "clock-jump", "startup-clock", "slow-fsync",
-    "corruption", "rollback", "upgrade",   "unmount",    "copy"};
+    "corruption", "rollback", "upgrade",   "unmount",    "copy",          "silence"};
 
 std::string join_ids(const std::vector<replica_id>& ids) {
   std::string text;
@@ -74,6 +74,8 @@ std::string describe_server_fault(const fault& spec, const std::string& targets)
     return "start a majority with empty directories, once no other fault is active";
   case fault_kind::copy:
     return "start copies of " + targets;
+  case fault_kind::silence:
+    return fmt::format("silence the open connections {} {}", spec.inbound ? "to" : "from", targets);
   default:
     return "upgrade " + targets;
   }
