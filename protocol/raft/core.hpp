@@ -4,7 +4,7 @@
 // storage only to catch up a lagging follower, through `entry_source` and `snapshot_data`.
 //
 //   election.cpp    elections and PreVote (sections 5.2 and 5.4.1, thesis 9.6)
-//   failover.cpp    early elections after a closed connection, and stalled leaders
+//   failover.cpp    early elections after a closed connection, slow links, and stalled leaders
 //   follower.cpp    receiving AppendEntries (section 5.3)
 //   leader.cpp      replication, commit and CheckQuorum (sections 5.3 and 5.4.2, thesis 6.2)
 //   read_index.cpp  ReadIndex and lease reads (section 8, thesis 6.4)
@@ -40,6 +40,8 @@ struct follower {
   replica_id leader = no_replica;
   /// The highest index known to match the current leader's log.
   log_index verified;
+  /// Prolongs leader stickiness while a large message from the leader is arriving. No lease relies on it.
+  instant receiving_until = {};
 };
 
 /// The votes of one campaign. Requests without a response are retried with exponential backoff (section 5.1).
@@ -221,6 +223,7 @@ class core {
 
   // failover.cpp
   void handle(connection_closed& in);
+  void handle(link_progress& in);
   void handle(apply_progress& in);
   bool record_leader_disconnect();
   void yield_to_pre_candidate(replica_id from, const pre_vote_request& request);

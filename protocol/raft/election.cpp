@@ -11,6 +11,8 @@ namespace troupe::raft {
 bool core::in_leader_lease() const {
   if (now_ < promised_until_)
     return true;
+  if (const auto* state = std::get_if<follower>(&role_); state && now_ < state->receiving_until)
+    return !connections_.is_leader_lost;
   return role() == role_kind::leader || (now_ < leader_lease_until_ && !connections_.is_leader_lost);
 }
 

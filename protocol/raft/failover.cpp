@@ -1,5 +1,5 @@
 // Replaces a leader that has crashed or stalled, in the cases that the election timeout detects late or
-// never. See docs/design/raft.md.
+// never, and keeps one whose links are merely slow. See docs/design/raft.md and links.md.
 
 #include "protocol/raft/core.hpp"
 
@@ -51,6 +51,24 @@ void core::yield_to_pre_candidate(replica_id from, const pre_vote_request& reque
     return;
   if (role() == role_kind::pre_candidate)
     role_ = follower{};
+  restart_election_timer();
+}
+
+// ---- slow links
+
+/// Only a complete message or a response renews the time limit, so a trickle cannot keep a leader in office.
+void core::handle(link_progress& in) {
+  const auto limit = link_progress::max_election_timeouts * options_.election_timeout_min;
+  if (in.kind == progress_kind::reported) {
+    auto* const peer = find_progress(in.peer);
+    if (peer && now_ < std::max(peer->acked_sent_at, peer->matched_at) + limit)
+      peer->reported_at = now_;
+    return;
+  }
+  auto* const state = std::get_if<follower>(&role_);
+  if (!state || state->leader != in.peer || now_ >= last_leader_contact() + limit)
+    return;
+  state->receiving_until = now_ + options_.election_timeout_min;
   restart_election_timer();
 }
 

@@ -281,6 +281,8 @@ void core::on_message(replica_id from, append_accepted& message) {
     return;
   if (message.match > log_.last_index())
     return reject("follower's match index exceeds the leader's last index");
+  if (message.match > peer->match)
+    peer->matched_at = now_;
   peer->on_response(message.sequence, now_);
   peer->raise_match(message.match); // valid even for a stale response, because the entries are durable
 }
@@ -321,7 +323,7 @@ void core::backtrack_next_index(progress& peer, const append_rejected& message, 
 bool core::has_lost_quorum() const { return now_ >= last_quorum_contact() + response_timeout(); }
 
 instant core::last_quorum_contact() const {
-  return quorum_value<instant>(now_, [](const progress& peer) { return peer.acked_sent_at; });
+  return quorum_value<instant>(now_, [](const progress& peer) { return peer.last_contact(); });
 }
 
 instant core::leader_deadline() const {

@@ -8,6 +8,7 @@
 #include "protocol/raft/transfer_window.hpp"
 #include "protocol/types.hpp"
 
+#include <algorithm>
 #include <deque>
 #include <optional>
 
@@ -71,6 +72,9 @@ struct progress {
   instant acked_sent_at;
   /// The latest message of any kind that got a response in this term. It only confirms earlier reads.
   sequence_number confirmed_sequence;
+  instant
+      matched_at; ///< when a response last raised `match`, even one to a message that has left `inflights`
+  instant reported_at; ///< of the latest `link_progress` that counted
   /// The highest commit index sent to the follower.
   log_index sent_commit;
 
@@ -114,10 +118,12 @@ struct progress {
   instant resend_at(instant now, const options& opts) const {
     return is_late(now, opts) ? retry_at(opts) : late_at(opts);
   }
-  /// Whether the follower has acknowledged nothing that was sent within two response timeouts, and so is down
-  /// or no longer follows this leader.
+  /// When the follower was last known to receive from this leader. Leases must use `acked_sent_at` instead.
+  instant last_contact() const { return std::max(acked_sent_at, reported_at); }
+  /// Whether there was no contact for two response timeouts, so that the follower is down or no longer
+  /// follows this leader.
   bool is_unreachable(instant now, duration response_timeout) const {
-    return now >= acked_sent_at + 2 * response_timeout;
+    return now >= last_contact() + 2 * response_timeout;
   }
 
   // ---- flow control

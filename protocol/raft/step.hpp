@@ -146,6 +146,24 @@ struct connection_closed {
   TROUPE_FIELDS("connection_closed", peer);
 };
 
+enum class progress_kind {
+  arriving, ///< more of a large message from the peer has arrived
+  reported  ///< the peer reports that it is receiving, and that data on the link delays its responses
+};
+constexpr std::string_view to_string(progress_kind kind) {
+  return kind == progress_kind::arriving ? "arriving" : "reported";
+}
+
+/// Data is moving on a slow link, where heartbeats and their responses wait behind it. This postpones an
+/// election or CheckQuorum, for a limited time. It confirms no read and extends no lease.
+struct link_progress {
+  replica_id peer;
+  progress_kind kind = progress_kind::arriving;
+  /// The limit, in shortest election timeouts since the last complete message or response.
+  static constexpr int max_election_timeouts = 32;
+  TROUPE_FIELDS("link_progress", peer, kind);
+};
+
 /// A sign of life from the state machine. With options::stall_margin, it must arrive several times per
 /// margin, and whenever `max_pause` changes.
 struct apply_progress {
@@ -159,7 +177,7 @@ struct apply_progress {
 
 using input =
     std::variant<received, propose, advance_time, read_index, stored, deadline_passed, transfer_leadership,
-                 reconfigure, compact, connection_closed, apply_progress, renew_lease>;
+                 reconfigure, compact, connection_closed, apply_progress, renew_lease, link_progress>;
 
 // ---- effects
 

@@ -25,6 +25,7 @@ class peer_network : public actor_base<peer_network_actor, server_handles> {
   void on_event(cluster::from_peer& message);
   void on_event(cluster::id_superseded& notice);
   void on_event(cluster::peer_disconnected& event);
+  void on_event(raft::link_progress& event);
   void on_event(cluster::from_shard& message);
   /// The remaining events concern monitoring and membership.
   template <class Event>

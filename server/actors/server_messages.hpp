@@ -10,11 +10,11 @@
 //   client network   peer network     to_peers
 //   peer network     client network   cluster::from_peer, cluster::peer_disconnected
 //   peer link        peer network     link_events
-//   peer network     raft             raft::received, raft::connection_closed
+//   peer network     raft             raft::received, raft::connection_closed, raft::link_progress
 //   router           raft             raft::apply_progress, raft::renew_lease, desired_members
 //   peer network     router           cluster::from_peer, cluster::notice_received, cluster::peer_disconnected,
 //                                     cluster::rejoin_requested, cluster::bootstrap_requested, peer_stats,
-//                                     cluster::from_shard, cluster::shard_unreachable
+//                                     cluster::from_shard, cluster::shard_unreachable, raft::link_progress
 //   router           peer network     to_peers, members_changed, send_notice, broadcast_status, rejoin_result,
 //                                     cluster::bootstrap_response, cluster::to_shard
 //

@@ -69,7 +69,7 @@ struct id_superseded {
 /// What a link reports. A Raft message has passed `validate_message`.
 using link_event =
     std::variant<raft::received, from_peer, notice_received, peer_disconnected, rejoin_requested,
-                 id_superseded, bootstrap_requested, from_shard, shard_unreachable>;
+                 id_superseded, bootstrap_requested, from_shard, shard_unreachable, raft::link_progress>;
 
 /// Carries messages between nodes. Messages to one peer may be lost, but not reordered. No function blocks.
 class cluster_link : public peer_link {

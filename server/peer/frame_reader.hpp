@@ -51,6 +51,14 @@ class frame_reader {
       begin_ += sizeof bytes + bytes;
     return decoded;
   }
+  /// Takes any frames without content that come next.
+  void skip_empty_frames() {
+    while (unread_bytes() >= empty_frame.size() &&
+           std::string_view(buffer_).substr(begin_).starts_with(empty_frame))
+      begin_ += empty_frame.size();
+  }
+  /// Once `next` has returned nullopt, these bytes belong to an incomplete frame.
+  std::size_t unread_bytes() const { return end_ - begin_; }
   const std::string& error() const { return error_; }
 
  private:

@@ -49,6 +49,13 @@ class framed_connection : public std::enable_shared_from_this<Derived> {
     });
   }
 
+  /// Closes the socket with a reset. The peer would take an orderly close for the end of this process.
+  void reset_socket() {
+    boost::system::error_code ignored;
+    stream_->socket().set_option(asio::socket_base::linger(true, 0), ignored);
+    stream_->socket().close(ignored);
+  }
+
   std::unique_ptr<net::stream> stream_;
   frame_reader frames_;
   std::string send_queue_; ///< encoded frames

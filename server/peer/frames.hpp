@@ -7,6 +7,7 @@
 #include "protocol/messages.hpp"
 #include "protocol/validation.hpp"
 #include "server/cluster/cluster_link.hpp"
+#include "server/cluster/flow_monitor.hpp"
 #include "server/cluster/identity_guard.hpp"
 #include "server/cluster/messages.hpp"
 #include "server/cluster/rejoin.hpp"
@@ -18,6 +19,7 @@
 #include <cstring>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <variant>
 #include <vector>
@@ -60,7 +62,8 @@ struct router_frame {
 /// connection that it keeps. Only then does that connection replace the previous one.
 struct acceptance {
   encoding::added<1, cluster::incarnation_id> incarnation = {}; ///< of the node that was dialed
-  TROUPE_CODED_FIELDS("acceptance", 14, incarnation);
+  encoding::added<2, bool> uses_receipts = {}; ///< a `receipt` is sent only if both ends say so
+  TROUPE_CODED_FIELDS("acceptance", 14, incarnation, uses_receipts);
 };
 /// Rejects a `hello`. It is the last frame on the connection.
 struct rejection {
@@ -90,7 +93,8 @@ struct peer_addresses {
   std::vector<peer_location> peers;
   TROUPE_CODED_FIELDS("peer_addresses", 6, peers);
 };
-/// Measures the round-trip time. The receiver sends it back unchanged on the same connection.
+/// Measures the round-trip time, and shows that a connection works. The receiver sends it back unchanged on
+/// the same connection.
 struct echo {
   instant sent_at; ///< on the sender's clock
   TROUPE_CODED_FIELDS("echo", 7, sent_at);
@@ -125,7 +129,9 @@ struct shard_hello {
   hello sender; ///< its cluster is its shard
   cluster::incarnation_id incarnation = 0;
   std::string receiver_shard = {}; ///< a node of any other shard rejects the hello; empty: any may accept
-  TROUPE_CODED_FIELDS("shard_hello", 28, sender, incarnation, receiver_shard);
+  /// If both ends say so, each sends an empty frame after a second in which it has received data.
+  encoding::added<1, bool> uses_receipts = {};
+  TROUPE_CODED_FIELDS("shard_hello", 28, sender, incarnation, receiver_shard, uses_receipts);
 };
 /// Replaces the `raft_frame` of a snapshot chunk whose data compresses. Raft sees only uncompressed chunks
 /// and offsets.
@@ -138,9 +144,11 @@ using frame = std::variant<introduction, raft_frame, router_frame, acceptance, r
                            cluster::status_report, cluster::record_request, cluster::record_response,
                            peer_addresses, echo, state_checksum, rejoin_request, cluster::rejoin_response,
                            superseded, bootstrap_hello, cluster::bootstrap_response, identify_request,
-                           compressed_chunk, shard_hello, identity_challenge>;
+                           compressed_chunk, shard_hello, identity_challenge, cluster::receipt>;
 
 using frame_length = std::uint32_t;
+/// The receipt between shards; see `shard_hello`.
+inline constexpr std::string_view empty_frame{"\0\0\0\0", sizeof(frame_length)};
 /// Large enough for a log entry with the largest command.
 inline constexpr std::size_t max_frame_bytes = 64 << 20;
 inline constexpr std::size_t max_handshake_frame_bytes = 4 << 10;

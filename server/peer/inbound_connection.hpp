@@ -42,7 +42,7 @@ class tcp_transport::inbound_connection : public framed_connection<inbound_conne
 
   /// A host that has restarted resets the connection instead of answering.
   void challenge(cluster::incarnation_id claimant) {
-    if (!is_writing())
+    if (send_queue_.empty())
       send(identity_challenge{claimant});
   }
 
@@ -50,6 +50,7 @@ class tcp_transport::inbound_connection : public framed_connection<inbound_conne
   friend framed_connection;
 
   bool on_read(boost::system::error_code error, std::size_t bytes) {
+    const bool was_authenticated = !is_unauthenticated();
     std::uint64_t messages = 0;
     for (; !is_closed_ && !check_; ++messages) {
       auto message = frames_.next(is_unauthenticated() ? max_handshake_frame_bytes : max_frame_bytes);
@@ -59,12 +60,13 @@ class tcp_transport::inbound_connection : public framed_connection<inbound_conne
           [this](auto& payload) { is_unauthenticated() ? on_handshake(payload) : on_message(payload); },
           *message);
     }
+    auto* const outbound = transport_.find_outbound(peer_id_);
+    if (outbound)
+      outbound->record_received(messages, bytes);
+    if (outbound && bytes > 0 && was_authenticated && !is_closed_)
+      on_bytes(outbound->flow(), bytes, frames_.unread_bytes());
     if (!events_.empty())
       transport_.callbacks_.on_events(std::exchange(events_, {}));
-    if (auto* const outbound = transport_.find_outbound(peer_id_))
-      outbound->record_received(messages, bytes);
-    if (messages > 0 && !is_unauthenticated() && !is_closed_)
-      guard_->on_heard(steady_now());
     if (!frames_.error().empty() && !is_closed_) {
       log("closed", frames_.error());
       close();
@@ -72,6 +74,17 @@ class tcp_transport::inbound_connection : public framed_connection<inbound_conne
     if (error || is_closed_)
       on_closed(is_end_of_stream(error));
     return !is_closed_ && !check_;
+  }
+  /// Accounts for bytes that follow the handshake. Skipping the receipt during a write bounds the send
+  /// buffer.
+  void on_bytes(cluster::flow_monitor& flow, std::size_t bytes, std::size_t partial_bytes) {
+    const auto now = steady_now();
+    guard_->on_heard(now);
+    const auto [reply, is_progress] = flow.on_read(bytes, partial_bytes, now);
+    if (reply && !is_writing())
+      send(*reply);
+    if (is_progress)
+      events_.emplace_back(raft::link_progress{peer_id_, raft::progress_kind::arriving});
   }
   /// The IP address that the connection comes from; empty if it has closed.
   std::string source_host() const {
@@ -308,10 +321,10 @@ class tcp_transport::inbound_connection : public framed_connection<inbound_conne
       // Also if it wants another node: this may be the only way to learn where the sender has moved.
       transport_.outbound_to(sender.id).on_hello(sender.name, address_, address_hint(sender));
       if (verify_receiver(sender))
-        send(acceptance{{transport_.incarnation_}});
+        send(acceptance{{transport_.incarnation_}, {true}});
     });
   }
-  void on_handshake(const acceptance&) {
+  void on_handshake(const acceptance& accepted) {
     if (!sender_ || transport_.is_former_member(sender_->id) || !guard_->is_admitted(incarnation_))
       return close();
     peer_id_ = sender_->id;
@@ -320,7 +333,10 @@ class tcp_transport::inbound_connection : public framed_connection<inbound_conne
     if (const auto previous = std::exchange(transport_.inbound_[peer_id_], shared_from_this()))
       previous->close(); // any frames left on the old connection are stale
     guard_->on_connected();
-    transport_.outbound_to(peer_id_).on_peer_connected(incarnation_);
+    auto& outbound = transport_.outbound_to(peer_id_);
+    outbound.on_peer_connected(incarnation_);
+    outbound.flow().on_accepted(accepted.uses_receipts.value);
+    on_bytes(outbound.flow(), frames_.unread_bytes(), 0); // the rest of this read
     transport_.check_majority();
   }
 
@@ -347,9 +363,10 @@ class tcp_transport::inbound_connection : public framed_connection<inbound_conne
   void on_notice(cluster::notice notice) {
     events_.emplace_back(cluster::notice_received{peer_id_, address_, std::move(notice)});
   }
-  /// The peer measures the round-trip time. Skipping the echo during a write bounds the send buffer.
+  /// The peer measures the round-trip time. Skipping the echo behind another frame that waits bounds the send
+  /// buffer.
   void on_message(const echo& probe) {
-    if (!is_writing())
+    if (send_queue_.empty())
       send(probe);
   }
 

@@ -2,6 +2,7 @@
 // The connection on which this node sends to a peer. It reconnects by itself.
 
 #include "actors/runtime/asio.hpp"
+#include "server/cluster/flow_monitor.hpp"
 #include "server/peer/connector.hpp"
 #include "server/peer/framed_connection.hpp"
 #include "server/peer/identity_check.hpp"
@@ -65,12 +66,25 @@ class tcp_transport::outbound_connection final : public framed_connection<outbou
     }
     if (is_large) // otherwise the next heartbeat would double the queue's capacity
       send_queue_.reserve(send_queue_.size() + bytes + large_frame_bytes);
+    const auto size_before = send_queue_.size();
     append_frame(send_queue_, message);
+    flow_.on_queued(send_queue_.size() - size_before);
     ++queued_messages_;
     write();
   }
-  /// Measures the round-trip time.
-  void send_echo() { send(echo{steady_now()}); }
+  /// Sends an echo, or replaces the connection if it has gone silent. Call once per second.
+  void probe() {
+    const auto now = steady_now();
+    if (!is_open_ || !flow_.check_silence(now, transport_.peer_timeout_))
+      return send(echo{now});
+    const auto line =
+        fmt::format("replacing the connection to {}: it is open, but nothing comes back", describe_peer());
+    transport_.log_rarely(line, line);
+    reset_socket();
+    disconnect(); // the pending read fails, and reconnects
+  }
+  /// Watches both directions, so the inbound connection uses it too.
+  cluster::flow_monitor& flow() { return flow_; }
 
   /// Counters for both directions. The inbound connection updates them through `record_received`.
   const cluster::traffic_stats& traffic() const { return traffic_; }
@@ -120,7 +134,8 @@ class tcp_transport::outbound_connection final : public framed_connection<outbou
     frames_ = {}; // not in disconnect(): a pending read still uses the buffer then
     is_open_ = true;
     logged_errors_.clear();
-    send(acceptance{});
+    send(acceptance{.uses_receipts = {true}});
+    flow_.on_connected(reply.uses_receipts.value);
     transport_.gossip_addresses();
     read();
   }
@@ -173,13 +188,15 @@ class tcp_transport::outbound_connection final : public framed_connection<outbou
     return peer_id_ == no_replica ? "a contact" : describe_node(peer_id_, expected_name());
   }
 
-  /// The peer sends only `echo` and `identity_challenge` frames on an open connection.
+  /// The peer sends only `echo`, `receipt` and `identity_challenge` frames on an open connection.
   bool on_read(boost::system::error_code error, std::size_t) {
     if (is_closed_)
       return false;
     while (const auto response = frames_.next(max_handshake_frame_bytes))
       if (const auto* const echoed = std::get_if<echo>(&*response))
-        traffic_.round_trip = steady_now() - echoed->sent_at;
+        on_echo(*echoed);
+      else if (const auto* const receipt = std::get_if<cluster::receipt>(&*response))
+        on_receipt(*receipt);
       else if (const auto* const challenge = std::get_if<identity_challenge>(&*response))
         send(identity_challenge{challenge->claimant, transport_.uptime()});
     if (is_open_ && !error && frames_.error().empty())
@@ -187,6 +204,14 @@ class tcp_transport::outbound_connection final : public framed_connection<outbou
     disconnect();
     connector_.reconnect();
     return false;
+  }
+  void on_echo(const echo& echoed) {
+    traffic_.round_trip = steady_now() - echoed.sent_at;
+    flow_.on_echo(echoed.sent_at);
+  }
+  void on_receipt(const cluster::receipt& receipt) {
+    if (flow_.on_receipt(receipt, steady_now()) && peer_id_ != no_replica)
+      transport_.report(raft::link_progress{peer_id_, raft::progress_kind::reported});
   }
   void write() {
     if (is_writing())
@@ -218,6 +243,7 @@ class tcp_transport::outbound_connection final : public framed_connection<outbou
   cluster::incarnation_id receiver_incarnation_ = 0; ///< of the process at that endpoint
   std::uint64_t queued_messages_ = 0, writing_messages_ = 0;
   cluster::traffic_stats traffic_;
+  cluster::flow_monitor flow_;
   bool is_open_ = false;
   bool is_closed_ = false;
   std::set<std::string> logged_errors_; ///< since the last success

@@ -16,7 +16,7 @@ shard_connection::shard_connection(asio::io_context& io, owner& user, remote_nod
                                    std::unique_ptr<net::stream> established,
                                    std::chrono::milliseconds idle_time)
     : framed_connection(std::move(established), shard_framing), owner_(user), remote_(std::move(remote)),
-      idle_time_(idle_time), idle_timer_(io) {}
+      idle_time_(idle_time), idle_timer_(io), receipt_timer_(io) {}
 
 void shard_connection::start(std::string first_frames) {
   send_queue_ = std::move(first_frames);
@@ -34,6 +34,8 @@ void shard_connection::open() {
 
 void shard_connection::send(std::string_view frames) {
   was_used_ = true;
+  if (!frames.empty())
+    silence_.expect_answer(steady_now());
   send_queue_ += frames;
   flush();
 }
@@ -42,6 +44,7 @@ void shard_connection::close() {
   phase_ = phase::closed;
   stream_->close();
   idle_timer_.cancel();
+  receipt_timer_.cancel();
 }
 
 void shard_connection::end(const std::string& violation) {
@@ -54,10 +57,12 @@ void shard_connection::end(const std::string& violation) {
 bool shard_connection::on_read(boost::system::error_code error, std::size_t) {
   if (phase_ == phase::closed)
     return false;
-  was_used_ = true;
+  silence_.on_answer();
   std::vector<cluster::link_event> messages;
-  while (auto message = frames_.next(max_frame_bytes, decode_shard_frame))
+  while (auto message = next_message())
     messages.emplace_back(cluster::from_shard{remote_.contact, std::move(*message)});
+  if (!messages.empty() || frames_.unread_bytes() >= empty_frame.size()) // more than receipts
+    was_used_ = owes_receipt_ = true;
   if (!messages.empty()) {
     if (phase_ == phase::starting)
       open();
@@ -70,6 +75,12 @@ bool shard_connection::on_read(boost::system::error_code error, std::size_t) {
   return false;
 }
 
+std::optional<cluster::shard_message> shard_connection::next_message() {
+  if (remote_.uses_receipts)
+    frames_.skip_empty_frames();
+  return frames_.next(max_frame_bytes, decode_shard_frame);
+}
+
 /// A write that fails leaves the closing to the read, which first delivers what has arrived.
 void shard_connection::on_written(boost::system::error_code error, std::size_t) {
   if (phase_ == phase::closed)
@@ -78,6 +89,31 @@ void shard_connection::on_written(boost::system::error_code error, std::size_t) 
     phase_ = phase::retiring;
   else
     flush();
+}
+
+void shard_connection::use_receipts(const cluster::silence_detector& previous, duration timeout) {
+  silence_ = previous;
+  silence_.on_connected();
+  watch_for_silence(timeout);
+}
+
+/// Any bytes count as an answer, because a receipt may wait behind them. If only this end's bytes are lost,
+/// the other end therefore is the one that notices.
+void shard_connection::watch_for_silence(duration timeout) {
+  receipt_timer_.expires_after(std::chrono::seconds(1));
+  receipt_timer_.async_wait([this, self = shared_from_this(), timeout](boost::system::error_code) {
+    if (phase_ == phase::retiring || phase_ == phase::closed)
+      return;
+    if (silence_.check(steady_now(), timeout)) {
+      reset_socket();
+      return end("it is open, but nothing comes back");
+    }
+    if (!is_writing() && std::exchange(owes_receipt_, false)) {
+      send_queue_ += empty_frame;
+      flush();
+    }
+    watch_for_silence(timeout);
+  });
 }
 
 void shard_connection::watch_for_idleness() {

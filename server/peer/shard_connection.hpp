@@ -1,5 +1,6 @@
 #pragma once
 
+#include "server/cluster/flow_monitor.hpp"
 #include "server/peer/framed_connection.hpp"
 
 #include <boost/asio/steady_timer.hpp>
@@ -16,7 +17,7 @@ class shard_connection : public framed_connection<shard_connection> {
     virtual void on_opened(shard_connection& source) = 0;
     /// Receives the messages of one read.
     virtual void on_received(shard_connection& source, std::vector<cluster::link_event> messages) = 0;
-    /// @param violation  what was wrong with a frame; empty if the connection has ended otherwise
+    /// @param violation  an invalid frame or silence; empty if the connection has ended otherwise
     virtual void on_closed(shard_connection& source, const std::string& violation) = 0;
 
    protected:
@@ -26,6 +27,7 @@ class shard_connection : public framed_connection<shard_connection> {
     cluster::shard_contact contact; ///< complete
     cluster::incarnation_id incarnation = 0;
     std::string dialed_address = {}; ///< empty if the node has opened the connection
+    bool uses_receipts = false;      ///< see `shard_hello`
   };
 
   shard_connection(asio::io_context& io, owner& user, remote_node remote,
@@ -33,6 +35,10 @@ class shard_connection : public framed_connection<shard_connection> {
 
   /// @param first_frames  sent before all others, and regardless of `can_send`
   void start(std::string first_frames);
+  /// Sends receipts from now on, and ends the connection if none come back.
+  /// @param previous  that of the last connection to the node, for its backoff
+  void use_receipts(const cluster::silence_detector& previous, duration timeout);
+  const cluster::silence_detector& silence() const { return silence_; }
   /// Precondition: `can_send()`.
   void send(std::string_view frames);
   void close();
@@ -55,6 +61,8 @@ class shard_connection : public framed_connection<shard_connection> {
   void open();
   bool on_read(boost::system::error_code error, std::size_t bytes);
   void on_written(boost::system::error_code error, std::size_t bytes);
+  std::optional<cluster::shard_message> next_message();
+  void watch_for_silence(duration timeout);
   void watch_for_idleness();
   void on_idle();
   void end(const std::string& violation);
@@ -64,6 +72,9 @@ class shard_connection : public framed_connection<shard_connection> {
   phase phase_ = phase::starting;
   std::chrono::milliseconds idle_time_;
   asio::steady_timer idle_timer_;
+  asio::steady_timer receipt_timer_;
+  cluster::silence_detector silence_;
+  bool owes_receipt_ = false;
   bool has_ended_ = false;
   bool was_used_ = false; ///< since the idle timer was set
 };

@@ -57,7 +57,7 @@ shard_link::~shard_link() {
 }
 
 shard_hello shard_link::make_hello(const cluster::shard_contact& receiver) const {
-  shard_hello self{transport_.make_hello(), transport_.incarnation(), receiver.shard};
+  shard_hello self{transport_.make_hello(), transport_.incarnation(), receiver.shard, {true}};
   self.sender.receiver_name = receiver.node;
   return self;
 }
@@ -177,8 +177,10 @@ void shard_link::on_reply(const dial_ptr& pending, const shard_hello& reply) {
     return on_failure(pending, fmt::format("certificate name mismatch: issued to {}, presented by {}",
                                            *common_name, sender.name));
   const auto advertised = host_port{sender.host, sender.port}.with_defaults({host_part(pending->to.address)});
-  shard_connection::remote_node remote{
-      {sender.cluster, sender.name, to_string(advertised)}, reply.incarnation, pending->to.address};
+  shard_connection::remote_node remote{{sender.cluster, sender.name, to_string(advertised)},
+                                       reply.incarnation,
+                                       pending->to.address,
+                                       reply.uses_receipts.value};
   if (sender.cluster.empty() || sender.name.empty() || !parse_host_port(remote.contact.address) ||
       !leads_to(remote, pending->to))
     return on_failure(pending, "wrong node: this is " + describe(remote.contact));
@@ -242,7 +244,9 @@ std::string shard_link::refusal(const shard_hello& request) const {
 void shard_link::accept(const shard_hello& request, std::string address,
                         std::unique_ptr<net::stream> accepted) {
   shard_connection::remote_node remote{{request.sender.cluster, request.sender.name, std::move(address)},
-                                       request.incarnation};
+                                       request.incarnation,
+                                       {},
+                                       request.uses_receipts.value};
   std::string reply;
   append_frame(reply, make_hello(remote.contact));
   add_connection(std::move(remote), std::move(accepted), std::move(reply));
@@ -262,6 +266,8 @@ void shard_link::add_connection(shard_connection::remote_node remote,
   const auto added = std::make_shared<shard_connection>(transport_.io(), self, std::move(remote),
                                                         std::move(established), limits_.idle_time);
   connections_.push_back(added);
+  if (added->remote().uses_receipts)
+    added->use_receipts(known.silence, peer_timeout_);
   added->start(std::move(first_frames));
 }
 
@@ -305,7 +311,9 @@ void shard_link::on_received(shard_connection& source, std::vector<cluster::link
 
 void shard_link::on_closed(shard_connection& source, const std::string& violation) {
   const auto& sender = source.remote().contact;
-  node_of(sender.shard, sender.node).guard->on_disconnected(source.has_ended());
+  auto& known = node_of(sender.shard, sender.node);
+  known.silence = source.silence();
+  known.guard->on_disconnected(source.has_ended());
   if (!violation.empty())
     log_rarely(fmt::format("closed the connection to {}: {}", describe(source.remote().contact), violation));
   std::erase_if(connections_, [&](const auto& open) { return open.get() == &source; });

@@ -38,6 +38,7 @@ class shard_link final : private shard_connection::owner {
     std::string endpoint; ///< the IP address and port of the incumbent; likewise
     std::shared_ptr<cluster::identity_guard> guard =
         std::make_shared<cluster::identity_guard>(cluster::identity_guard::traffic::occasional);
+    cluster::silence_detector silence; ///< of the connection that closed last
   };
 
   void on_opened(shard_connection& source) override;

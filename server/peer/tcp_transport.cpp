@@ -286,7 +286,7 @@ void tcp_transport::broadcast(const cluster::status_report& status, const state_
     outbound->send(status);
     if (checksum.index != log_index{}) // before the first checksum, peers may be too old to decode the frame
       outbound->send(checksum);
-    outbound->send_echo();
+    outbound->probe();
   }
   gossip_addresses();
 }

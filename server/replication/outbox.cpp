@@ -77,18 +77,23 @@ std::vector<raft::entry_data> outbox::in_flight() const {
 }
 
 std::size_t outbox::on_leader_lost() {
-  constexpr unsigned max_lost_leaders = 2;
   std::size_t replaced = 0;
-  for (auto& pending : in_flight_)
-    if (pending.kind.needs_trial && (++pending.lost_leaders == max_lost_leaders || pending.timed_out)) {
-      pending.kind = {};
-      pending.proposal = cluster::encode_payload(
-          {id_of(pending), 0,
-           cluster::script_effects{
-               {}, std::string(cluster::abandoned_script_error), cluster::reply_status::failed}});
+  for (auto& pending : in_flight_) {
+    ++pending.lost_leaders;
+    if (pending.kind.needs_trial && (pending.lost_leaders == max_lost_leaders || pending.timed_out)) {
+      replace_with_error(pending);
       ++replaced;
     }
+  }
   return replaced;
+}
+
+void outbox::replace_with_error(write& pending) const {
+  pending.kind = {};
+  pending.proposal = cluster::encode_payload(
+      {id_of(pending), 0,
+       cluster::script_effects{
+           {}, std::string(cluster::abandoned_script_error), cluster::reply_status::failed}});
 }
 
 std::vector<cluster::request_key> outbox::blocking_attempts() const {
@@ -152,6 +157,8 @@ std::vector<outbox::write> outbox::take_timed_out(instant before) {
     unindex(pending);
     if (as_attempt(*pending)) // what it took after a partition has healed would reach no client
       turn_into_probe(pending);
+    if (pending->is_large() && client_of(pending->request.from))
+      replace_with_error(*pending);
     expired.push_back(
         {.request = pending->request, .arrived_at = pending->arrived_at, .sequence = pending->sequence});
     expired.back().reads = std::exchange(pending->reads, {});

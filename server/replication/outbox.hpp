@@ -2,6 +2,7 @@
 // Holds the writes of a node's clients from their arrival until the node has applied them.
 
 #include "protocol/invariant.hpp"
+#include "server/cluster/disk_level.hpp"
 #include "server/replication/requester.hpp"
 
 #include <cstddef>
@@ -28,12 +29,18 @@ class outbox {
     cluster::write_class kind{};
     unsigned lost_leaders = 0;               ///< leaders that it was sent to, and that are gone
     std::vector<pending_request> reads = {}; ///< the same client's reads, pipelined after this write
+
+    /// Whether it is too large to share an entry, and may occupy a slow link for long.
+    bool is_large() const { return bytes > cluster::max_batch_bytes; }
   };
   /// Limits on writes that are forwarded but not yet applied.
   struct window {
     std::size_t writes;
     std::size_t bytes;
   };
+
+  /// A write that has outlived this many leaders may be the reason for their loss.
+  static constexpr unsigned max_lost_leaders = 2;
 
   explicit outbox(std::string session) : session_(std::move(session)) {}
 
@@ -62,6 +69,8 @@ class outbox {
   bool is_empty() const { return in_flight_.empty() && waiting_.empty(); }
   bool has_waiting() const { return !waiting_.empty(); }
   bool has_in_flight() const { return !in_flight_.empty(); }
+  /// Whether the forwarded writes together are as much as a large one.
+  bool has_bulk_in_flight() const { return in_flight_bytes_ > cluster::max_batch_bytes; }
   /// Whether a write whose client has timed out may still be applied.
   bool has_timed_out_write() const { return has_in_flight() && front().timed_out; }
   /// The oldest forwarded write.
@@ -76,7 +85,7 @@ class outbox {
 
   /// Times out the writes that arrived before `before`, and returns them so that the caller can reply. Those
   /// with a sequence number stay in flight, and their outcome is unknown. Attempts of blocking commands are
-  /// withdrawn.
+  /// withdrawn. A large write of a client is replaced with an error, so that it is not sent again.
   std::vector<write> take_timed_out(instant before);
   /// Removes and returns the clients' writes to the keyspace that have not been forwarded.
   std::vector<write> take_waiting_data_writes();
@@ -91,6 +100,8 @@ class outbox {
   raft::entry_data next_entry(const window& limits);
   cluster::write_id id_of(const write& pending) const;
   write take(list& from, list::iterator it);
+  /// Precondition: the write has an entry of its own.
+  void replace_with_error(write& pending) const;
   void turn_into_probe(list::iterator attempt);
   void unindex(list::iterator it);
 

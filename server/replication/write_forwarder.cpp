@@ -4,6 +4,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 namespace troupe::replication {
 
 namespace {
@@ -36,7 +38,7 @@ void write_forwarder::forward() {
   // Start the timeout only if nothing is in flight. Later writes must not postpone the retransmission of a
   // lost one, which they all wait for.
   if (!is_awaiting_leader())
-    last_progress_at_ = context_.now();
+    on_progress(context_.now());
   if (session_ == session_state::open)
     return send_to_leader(outbox_.next_entries(context_.config.backpressure_window));
   const auto* const member = context_.applied.cluster.find(context_.self());
@@ -64,7 +66,7 @@ void write_forwarder::on_new_leader() {
 void write_forwarder::retransmit() {
   ++round_;
   retransmit_at_ = never;
-  last_progress_at_ = context_.now();
+  on_progress(context_.now());
   if (session_ != session_state::open)
     session_ = session_state::closed;
   else if (context_.has_leader())
@@ -102,9 +104,29 @@ void write_forwarder::on_rejected(std::uint64_t round) {
 void write_forwarder::on_tick() {
   const auto now = context_.now();
   const auto timeout = context_.config.retransmit_timeout + context_.timeout_extension;
-  if (now >= retransmit_at_ ||
-      (context_.has_leader() && is_awaiting_leader() && now >= last_progress_at_ + timeout))
+  if (now >= retransmit_at_)
     retransmit();
+  else if (context_.has_leader() && is_awaiting_leader() && now >= last_progress_at_ + timeout)
+    on_timeout();
+}
+
+/// Retransmits, unless the writes may still be crossing a slow link, which copies would congest. A link keeps
+/// its order, so one round trip outlasts their way to the leader, and a second one their way back as entries.
+/// The probe is a `clock_request`, which every release answers.
+void write_forwarder::on_timeout() {
+  constexpr int round_trips = 2;
+  if (context_.is_leader() || !outbox_.has_bulk_in_flight() || probes_.completed == round_trips)
+    return retransmit();
+  last_progress_at_ = context_.now();
+  probes_.started_at = std::min(probes_.started_at, context_.now());
+  context_.send(context_.soft_state.leader, cluster::clock_request{context_.now()});
+}
+
+void write_forwarder::on_round_trip(replica_id peer, instant sent_at) {
+  if (peer != context_.soft_state.leader || probes_.started_at == never || sent_at < probes_.started_at)
+    return;
+  probes_ = {probes_.completed + 1};
+  last_progress_at_ = context_.now();
 }
 
 std::optional<outbox::write> write_forwarder::on_applied(std::uint64_t sequence, bool is_skipped) {

@@ -38,11 +38,22 @@ class write_forwarder {
   /// skipped.
   std::optional<outbox::write> on_applied(std::uint64_t sequence, bool is_skipped);
   /// Postpones the retransmission timeout.
-  void on_progress(instant at) { last_progress_at_ = at; }
+  void on_progress(instant at) {
+    last_progress_at_ = at;
+    probes_ = {};
+  }
+  /// Call when a peer has answered the `clock_request` that was sent at this time.
+  void on_round_trip(replica_id peer, instant sent_at);
 
  private:
   enum class session_state { closed, opening, open };
+  /// The round trips to the leader since the last progress; see `on_timeout`.
+  struct probe_state {
+    int completed = 0;
+    instant started_at = never; ///< of the one in progress
+  };
 
+  void on_timeout();
   /// Sends all unapplied writes again, in a new round.
   void retransmit();
   void send_to_leader(std::vector<raft::entry_data> writes);
@@ -55,6 +66,7 @@ class write_forwarder {
   std::uint64_t round_;           ///< counts up with each retransmission
   instant retransmit_at_ = never; ///< set once the leader has rejected this round
   instant last_progress_at_;      ///< when the wait for the leader began, or a write was last applied
+  probe_state probes_;
 };
 
 } // namespace troupe::replication

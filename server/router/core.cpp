@@ -80,6 +80,7 @@ void core::handle(const actors::role_changed& change) {
   if (!replication_.on_role_changed(change.soft_state))
     return;
   shards_.set_leading(false);
+  clients_.timer().set_heard_by_leader(true, context_.now());
   monitor_.on_leader_changed();
   admission_.on_leader_changed();
   snapshots_.update();
@@ -142,6 +143,7 @@ void core::handle(cluster::from_peer& received) {
       [&](const cluster::clock_request& request) { replication_.time.on_request(from, request); },
       [&](const cluster::clock_response& response) {
         replication_.time.on_response(from, response);
+        replication_.writes.on_round_trip(from, response.sent);
         try_to_lead();
       },
       [&](const cluster::removed_notice& notice) {
@@ -163,6 +165,9 @@ void core::handle(const cluster::notice_received& received) {
       [&](const cluster::status_report& report) {
         if (monitor_.on_report(received.from, received.address, report))
           on_status_changed();
+        if (received.from == context_.soft_state.leader)
+          clients_.timer().set_heard_by_leader(
+              std::ranges::count(report.heard_peers.value, context_.self()) > 0, context_.now());
         disk_.on_peer_space(received.from, report);
         clients_.pops().on_report(received.from, report.applied);
         replication_.members.notify_if_removed(received.from);
@@ -173,6 +178,14 @@ void core::handle(const cluster::notice_received& received) {
       [&](const auto& trace_notice) { tracer_.on_notice(received.from, trace_notice); },
   };
   std::visit(dispatch, received.notice);
+}
+
+void core::handle(raft::link_progress event) {
+  const bool is_arriving = event.kind == raft::progress_kind::arriving;
+  if (is_arriving)
+    monitor_.keep_reachable(event.peer);
+  if (context_.is_leader() ? !is_arriving : event.peer == context_.soft_state.leader)
+    clients_.timer().on_link_progress(context_.now());
 }
 
 void core::handle(const cluster::bootstrap_requested& request) {

@@ -59,6 +59,7 @@ class core {
   void handle(cluster::from_peer& received);
   void handle(const cluster::notice_received& received);
   void handle(cluster::peer_disconnected event) { monitor_.mark_unreachable(event.peer); }
+  void handle(raft::link_progress event);
   void handle(const cluster::rejoin_requested& request) { replication_.members.on_request(request); }
   void handle(const cluster::bootstrap_requested& request);
   void handle(cluster::from_shard& received);

@@ -52,7 +52,7 @@ using input =
                  actors::timeouts_extended, actors::storage_stats, actors::snapshot_written,
                  actors::disk_space, cluster::notice_received, cluster::peer_disconnected,
                  cluster::rejoin_requested, cluster::bootstrap_requested, cluster::from_shard,
-                 cluster::shard_unreachable, client_stats, peer_stats, actors::start>;
+                 cluster::shard_unreachable, raft::link_progress, client_stats, peer_stats, actors::start>;
 
 // ---- effects
 

@@ -253,9 +253,12 @@ void client_service::publish_users() {
 }
 
 void client_service::on_batch_applied() {
-  const auto now = last_applied_at_ = context_.now();
-  if (!arrivals_.empty())
+  const auto now = context_.now();
+  timer_.on_applied(now);
+  if (!arrivals_.empty()) {
+    timer_.on_own_write_applied(now);
     replication_.writes.on_progress(now);
+  }
   for (const auto arrival : arrivals_)
     write_latency_.add(now - arrival);
   arrivals_.clear();
@@ -269,7 +272,7 @@ void client_service::before_snapshot_load() {
 }
 
 void client_service::after_snapshot_load() {
-  last_applied_at_ = context_.now();
+  timer_.on_applied(context_.now());
   responses_.update_settings(state_.keyspace().state().settings);
   publish_users();
   check_shard();
@@ -312,8 +315,8 @@ void client_service::on_tick() {
     next_timeout_check_ = never;
     withheld_.time_out(now - context_.request_timeout());
     replication_.reads.retransmit_if_due();
-    if (now >= std::max(last_applied_at_, context_.busy.last_delay) + context_.request_timeout())
-      fail_pending(now - context_.request_timeout());
+    if (const auto cutoff = timer_.cutoff(outbox_, now, context_.busy.last_delay, context_.timeout_extension))
+      fail_pending(*cutoff);
   }
   serve_waiting();
 }

@@ -2,6 +2,7 @@
 // The requests of this node's own clients, from their arrival until their reply.
 
 #include "server/replication/core.hpp"
+#include "server/replication/request_timer.hpp"
 #include "server/replication/staleness_bound.hpp"
 #include "server/router/clients/blocked_requests.hpp"
 #include "server/router/clients/data_exports.hpp"
@@ -70,6 +71,7 @@ class client_service {
   /// When `on_tick` next looks for requests that have timed out, or `never`.
   instant next_timeout_check() const { return next_timeout_check_; }
 
+  replication::request_timer& timer() { return timer_; }
   data_exports& exports() { return exports_; }
   const data_exports& exports() const { return exports_; }
   pop_returner& pops() { return pops_; }
@@ -143,7 +145,7 @@ class client_service {
   std::uint64_t stale_read_count_ = 0;
   wall_time latest_read_time_; ///< in log time
 
-  instant last_applied_at_; ///< when an entry or a snapshot was last applied
+  replication::request_timer timer_{context_.config.request_timeout};
   instant next_timeout_check_ = never;
   std::vector<instant> arrivals_; ///< of the writes applied since `on_batch_applied`
   histogram write_latency_;

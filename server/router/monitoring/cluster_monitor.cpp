@@ -369,6 +369,11 @@ void cluster_monitor::on_leader_changed() {
     introduce_to(last_leader_);
 }
 
+void cluster_monitor::keep_reachable(replica_id id) {
+  if (is_reachable(id))
+    peers_.at(id).reachable_until = context_.now() + reachability_timeout;
+}
+
 void cluster_monitor::mark_unreachable(replica_id id) {
   if (const auto peer = peers_.find(id); peer != peers_.end())
     peer->second.reachable_until = {};

@@ -57,6 +57,8 @@ class cluster_monitor {
   }
   /// Marks the peer as unreachable, but keeps its last report.
   void mark_unreachable(replica_id id);
+  /// Keeps a reachable peer so, while its reports wait behind a large message.
+  void keep_reachable(replica_id id);
   void update(peer_stats stats) { traffic_ = std::move(stats.traffic); }
   void update(const actors::storage_stats& stats);
   void update(const actors::disk_space& space);

@@ -15,7 +15,15 @@ constexpr unsigned max_copy_rounds = 3;
 /// A move is cancelled if it needs more streams than this. Each stream makes progress, so without this limit
 /// a slot could stay frozen for ever.
 constexpr unsigned max_streams = 8;
-constexpr duration chunk_resend_timeout = std::chrono::milliseconds(250);
+
+/// How long to wait for the acknowledgement of a chunk. It allows for a slow link, which copies would
+/// congest, but leaves time for one retransmission before `move_stall_timeout`.
+duration resend_timeout(const cluster::import_chunk& chunk) {
+  using std::chrono::milliseconds;
+  constexpr std::size_t bytes_per_millisecond = 128;
+  return std::min<duration>(milliseconds(250 + chunk.data.size() / bytes_per_millisecond),
+                            move_stall_timeout * 3 / 4);
+}
 
 } // namespace
 
@@ -159,7 +167,9 @@ void move_source::send_chunks() {
   auto& stream = *move_->stream;
   const auto idle_since = std::max(move_->last_sent_at, move_->last_progress_at);
   if (std::exchange(move_->receiver, leader->node) != leader->node ||
-      context_.now() >= idle_since + chunk_resend_timeout + context_.timeout_extension)
+      (!stream.unacknowledged.empty() && context_.now() >= idle_since +
+                                                               resend_timeout(stream.unacknowledged.front()) +
+                                                               context_.timeout_extension))
     for (auto& chunk : stream.unacknowledged)
       send(chunk, *leader);
   const auto& state = *monitor_.state();

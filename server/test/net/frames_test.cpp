@@ -77,6 +77,8 @@ TEST_CASE("frames: every frame type matches its golden bytes") {
        "01 08000000 0500000000000000 02 08000000 0600000000000000"},
       {peer::acceptance{}, "01000000 0e"},
       {peer::acceptance{{2}}, "0e000000 0e 01 08000000 0200000000000000"},
+      {peer::acceptance{{}, {true}}, "07000000 0e 02 01000000 01"},
+      {cluster::receipt{2, true}, "0a000000 1e 0200000000000000 01"},
       {peer::identity_challenge{2, duration(3)}, "11000000 1d 0200000000000000 0300000000000000"},
       {peer::rejection{"w", false, {duration(2)}}, "14000000 04 0100000077 00 01 08000000 0200000000000000"},
       {peer::identify_request{{2, "c", {3}, "n", 4}},
