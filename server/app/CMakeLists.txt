@@ -3,7 +3,7 @@ add_compile_options($<$<CONFIG:Release>:-O1> $<$<CONFIG:RelWithDebInfo>:-O0>)
 
 # A separate target, because a test reads made-up control groups with it.
 troupe_library(troupe_resources
-  SOURCES process/control_group.cpp process/process_budget.cpp process/resources.cpp
+  SOURCES process/control_group.cpp process/mapping_limit.cpp process/process_budget.cpp process/resources.cpp
   PUBLIC troupe_store)
 # The tests link a server with another definition.
 set_source_files_properties(process/process_budget.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

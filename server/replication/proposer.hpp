@@ -1,7 +1,7 @@
 #pragma once
 // The leader's side of a write: it admits the writes of all nodes, and proposes them to Raft. Scripts and
 // expensive writes wait for their trial: see docs/design/scripts.md.
-// Writes also wait while the disks need a snapshot first.
+// Writes also wait while the disks need a snapshot first, or the writes in flight may fill the memory.
 
 #include "server/replication/admission_filter.hpp"
 #include "server/replication/context.hpp"
@@ -44,7 +44,7 @@ class proposer {
   void on_applied();
 
   bool is_waiting_for_space() const { return !term_.waiting.empty() && term_.next == verdict::wait; }
-  /// Call when the disks may have more room.
+  /// Call when the disks or the memory may have more room.
   void on_space_changed();
 
   /// False until the last requested timestamp is committed, and while trials need the log to stay as it is.

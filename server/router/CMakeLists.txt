@@ -7,6 +7,7 @@ troupe_library(troupe_router INSTALL
     disk_admission.cpp
     invariants.cpp
     long_work.cpp
+    memory_admission.cpp
     script_watchdog.cpp
     snapshot_scheduler.cpp
     state_machine.cpp

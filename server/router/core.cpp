@@ -100,6 +100,7 @@ void core::try_to_lead() {
 void core::handle(const actors::proposal_outcomes& outcomes) {
   for (const auto& outcome : outcomes.list)
     replication_.on_outcome(outcome);
+  replication_.leader.on_space_changed(); // a rejected entry no longer counts
 }
 
 void core::handle(const actors::reads_ready& batch) {
@@ -116,6 +117,8 @@ void core::handle(const actors::reads_rejected& batch) {
 /// Checks that an entry fits on the disks; see `write_screen`. If it may set a relative TTL before the clock
 /// is synchronized, also keeps log time from jumping later.
 replication::verdict core::screen_write(replication::candidate& entry, replication::footprint unapplied) {
+  if (!memory_.screen(entry, unapplied))
+    return replication::verdict::wait;
   const auto verdict = admission_.screen(entry, unapplied);
   const auto may_set_ttl = [](const auto& next) { return store::may_set_relative_ttl(next.operation); };
   if (!replication_.time.is_synchronized() &&
@@ -271,9 +274,10 @@ void core::do_housekeeping() {
 /// write. Also requests a snapshot: if fragmentation is the cause, a replay would rebuild it, but loading a
 /// snapshot would not.
 void core::check_memory() {
-  const bool is_exhausted = context_.setup.options.gauges.budget->level() == store::memory_level::exhausted;
-  monitor_.set_memory_exhausted(is_exhausted);
-  if (!is_exhausted || context_.now() < next_memory_snapshot_)
+  memory_.measure();
+  monitor_.set_memory_exhausted(memory_.is_exhausted());
+  replication_.leader.on_space_changed();
+  if (!memory_.is_exhausted() || context_.now() < next_memory_snapshot_)
     return;
   next_memory_snapshot_ = context_.now() + 5min;
   context_.host.log(

@@ -4,6 +4,7 @@
 #include "server/router/clients/client_service.hpp"
 #include "server/router/cluster_upkeep.hpp"
 #include "server/router/disk_admission.hpp"
+#include "server/router/memory_admission.hpp"
 #include "server/router/monitoring/loading_monitor.hpp"
 #include "server/router/monitoring/trace_coordinator.hpp"
 #include "server/router/script_watchdog.hpp"
@@ -128,7 +129,8 @@ class core {
   cluster_monitor monitor_{context_};
   cluster_upkeep upkeep_{context_, monitor_, replication_.writes};
   disk_monitor disk_{context_, monitor_};
-  disk_admission admission_{context_, disk_, monitor_};
+  disk_admission admission_{context_, disk_};
+  memory_admission memory_{context_, monitor_};
   loading_monitor loading_{context_};
   trace_coordinator tracer_{context_};
   client_service clients_{context_, state_, replication_, disk_, monitor_};

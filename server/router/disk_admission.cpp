@@ -105,15 +105,7 @@ disk_admission::outcome disk_admission::screen_log_bytes(replication::candidate&
 
 bool disk_admission::accept_trial(replication::candidate& entry, raft::entry_data tried, std::uint64_t growth,
                                   footprint unapplied) {
-  const footprint size{log_bytes_of(tried.size()), growth};
-  // Refuse a write that has added data while a member is out of memory. The client's node refuses most such
-  // writes, but only a trial shows whether a script is one.
-  if (const auto error = members_.exhausted_memory_error();
-      error && entry.needs_trial && growth > 0 &&
-      tolerated_by_all(cluster::decode_writes(tried)) == disk_level::ok) {
-    refuse(entry, std::nullopt, *error);
-    return false;
-  }
+  const footprint size{log_bytes_of(tried.size()), growth, entry.size.memory};
   if (!disk_.is_ample(unapplied + size)) {
     if (!admits_result(tried, unapplied, size)) {
       refuse(entry, entry.needs_trial ? std::nullopt : std::optional(disk_level::low),

@@ -14,13 +14,12 @@ namespace troupe::router {
 /// they get one, by their own node.
 class disk_admission {
  public:
-  disk_admission(const context& node, const disk_monitor& disk, const cluster_monitor& members)
-      : context_(node), disk_(disk), members_(members) {}
+  disk_admission(const context& node, const disk_monitor& disk) : context_(node), disk_(disk) {}
 
   void on_leader_changed() { waiting_since_.reset(); }
   /// See `replication::write_screen`.
   replication::verdict screen(replication::candidate& entry, replication::footprint unapplied);
-  /// Puts the result of a trial into the entry, if it fits the disks and the members' memory. Otherwise
+  /// Puts the result of a trial into the entry, if it fits the disks. Otherwise
   /// returns false, and the entry must be screened again: it is now an error, or waits.
   /// @param growth  what the trial has added to the next snapshot
   bool accept_trial(replication::candidate& entry, raft::entry_data tried, std::uint64_t growth,
@@ -49,7 +48,6 @@ class disk_admission {
 
   const context& context_;
   const disk_monitor& disk_;
-  const cluster_monitor& members_;
   std::optional<instant> waiting_since_; ///< set until an entry has no reason to wait
 };
 

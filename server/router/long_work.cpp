@@ -51,6 +51,11 @@ void core::run_trials() {
       auto growth = std::max(snapshot_bytes(), bytes_before) - bytes_before;
       if (speculation.heap_growth() >= store::max_speculation_bytes) // a cheap entry may have been cut short
         growth = std::max(growth, entry.size.growth);
+      if (entry.needs_trial) {
+        entry.size.memory = growth; // the bound on a snapshot grows at least as much as the data
+        if (growth > 0 && !memory_.accept_growth(entry, tried))
+          return result::screen_again;
+      }
       if (!admission_.accept_trial(entry, std::move(tried), growth, unapplied))
         return result::screen_again;
       bytes += entry.data.size();

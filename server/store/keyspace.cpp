@@ -51,12 +51,12 @@ result keyspace::apply(const entry_stamp& entry, cluster::database_index databas
   begin_entry(entry.time, options, out);
   use_stamp(entry);
   make_room_for(op);
+  retention.begin_commands();
   const auto bytes_before = state_.allocated_bytes();
-  const auto heap_before = state_.shared.gauges.heap_bytes();
   auto outcome = run(database, op, true, options, out);
   const auto growth = std::max(state_.allocated_bytes(), bytes_before) - bytes_before;
   // A write that replaces a large value frees it lazily, so the heap grows although the data does not.
-  const auto heap_growth = std::max<std::int64_t>(state_.shared.gauges.heap_bytes() - heap_before, 0);
+  const auto heap_growth = std::max<std::int64_t>(retention.heap_growth(), 0);
   outcome.events = finish_entry(std::max(growth, static_cast<std::size_t>(heap_growth)));
   outcome.allocated_bytes = std::max(growth, retention.finish(outcome));
   return outcome;
@@ -83,6 +83,7 @@ cluster::operation keyspace::evaluate(const entry_stamp& entry, cluster::databas
   begin_entry(entry.time, {}, none);
   use_stamp(entry);
   make_room_for(op);
+  retention.begin_commands();
   auto evaluated = evaluate_operation(state_, database, std::move(op));
   finish_entry();
   return evaluated;
@@ -263,14 +264,15 @@ bool keyspace::free_step() {
 }
 
 /// Deleted and expired data does not count towards `maxmemory`, but keeps its memory until it is freed. A
-/// write that is not cheap may use all the room below `maxmemory` at once, so it cannot wait for that.
+/// write that is not cheap may use all the room below `maxmemory` at once, and `max-request-memory` besides,
+/// so it cannot wait for that.
 void keyspace::make_room_for(const cluster::operation& op) {
   const auto& queue = state_.shared.lazy_free;
   if ((queue.empty() && !can_reclaim_expired()) || is_cheap(op))
     return;
   const auto maxmemory = state_.limits.maxmemory;
   const auto room = maxmemory - std::min<std::uint64_t>(maxmemory, used_bytes());
-  while (state_.shared.gauges.budget->level_after(room) != memory_level::ok) {
+  while (state_.shared.gauges.budget->level_after(room + state_.limits.memory_bytes) != memory_level::ok) {
     const auto bytes_before = state_.allocated_bytes();
     expire_and_free(frees_after_entry);
     if (queue.empty() && state_.allocated_bytes() == bytes_before)

@@ -46,8 +46,11 @@ disk_level tolerated_level(const cluster::script_effects& script) {
 }
 
 /// What a cheap command can add beyond its arguments: the padding of SETRANGE or SETBIT, a dense HyperLogLog,
-/// or the table that replaces a packed collection.
+/// the digits of INCRBYFLOAT, the next size class after APPEND, or the table that replaces a packed
+/// collection.
 constexpr std::uint64_t max_command_growth = max_cheap_offset + (32 << 10);
+/// What a cheap XREADGROUP can add to each stream: 1,000 pending entries.
+constexpr std::uint64_t max_pending_growth = 160 << 10;
 
 /// An argument can become a key or an element, and its allocation is rounded up.
 std::uint64_t growth_from_arguments(std::size_t count, std::size_t bytes) {
@@ -59,9 +62,12 @@ std::uint64_t max_growth_of_command(const command& request) {
   const auto* const info = find_command(request.args());
   if (!info || !info->has(command_flag::write) || tolerated_level(*info) != disk_level::ok)
     return 0;
-  const bool stores_only_arguments = info->group == "string" && info->name != "SETRANGE";
+  const bool stores_only_arguments = info->group == "string" && info->name != "SETRANGE" &&
+                                     info->name != "APPEND" && info->name != "INCRBYFLOAT";
+  const bool reads_group = info->name == "XREADGROUP" && validate_command(info, request.args()).empty();
+  const auto streams = reads_group ? std::min(info->cost.counter(request.args()), max_stored_elements) : 0;
   return growth_from_arguments(request.size(), request.total_bytes()) +
-         (stores_only_arguments ? 0 : max_command_growth);
+         (stores_only_arguments ? 0 : max_command_growth) + streams * max_pending_growth;
 }
 
 /// Adds up the commands of a request.
@@ -154,7 +160,8 @@ std::uint64_t max_growth(const cluster::operation& op) {
 std::uint64_t max_growth_of_entry(std::size_t bytes) {
   constexpr std::size_t min_command_bytes = 24; // SADD k m
   return growth_from_arguments(std::min(bytes / 2, max_cheap_arguments), bytes) +
-         std::min(bytes / min_command_bytes, max_cheap_commands) * max_command_growth;
+         std::min(bytes / min_command_bytes, max_cheap_commands) * max_command_growth +
+         max_stored_elements * max_pending_growth;
 }
 
 bool needs_trial(const cluster::operation& op) {

@@ -1,6 +1,7 @@
 #include "server/app/process/process_budget.hpp"
 
 #include "server/app/process/control_group.hpp"
+#include "server/app/process/mapping_limit.hpp"
 #include "server/app/process/resources.hpp"
 #include "server/common/process.hpp"
 
@@ -38,6 +39,11 @@ class measured_budget final : public store::memory_budget {
     return level_of(bytes);
   }
 
+  std::uint64_t spare_bytes() const override { return available_ - std::min(available_, reserve_ / 4); }
+
+  /// Leaves the reserve, and half as much for what the process needs besides its data.
+  std::uint64_t data_capacity() const override { return limit_ - reserve_ - reserve_ / 2; }
+
  private:
   /// A measurement takes about a microsecond, and is repeated when either is exceeded.
   static constexpr std::chrono::milliseconds max_age{2};
@@ -72,6 +78,9 @@ class measured_budget final : public store::memory_budget {
   }
 
   void measure(std::chrono::steady_clock::time_point now) {
+    // The threads that use the budget are those that allocate the data.
+    if (thread_local bool is_prepared = false; !std::exchange(is_prepared, true))
+      limit_heap_mappings();
     const auto used = read_usage();
     if (group_ && now >= group_measured_at_ + max_group_age) {
       const auto group_bytes = group_->used_bytes();
@@ -100,8 +109,8 @@ class measured_budget final : public store::memory_budget {
   const std::optional<control_group> group_ = control_group::find();
   const std::uint64_t host_bytes_ = host_memory();
   const std::uint64_t data_limit_ = common::process_data_limit().value_or(UINT64_MAX);
-  const std::uint64_t reserve_ =
-      reserve_for(std::min({host_bytes_, data_limit_, group_ ? group_->limit : UINT64_MAX}));
+  const std::uint64_t limit_ = std::min({host_bytes_, data_limit_, group_ ? group_->limit : UINT64_MAX});
+  const std::uint64_t reserve_ = reserve_for(limit_);
   const int statm_ = ::open("/proc/self/statm", O_RDONLY | O_CLOEXEC); ///< stays open until the process exits
 
   std::uint64_t available_ = UINT64_MAX; ///< below the nearest limit

@@ -24,6 +24,8 @@ std::int64_t unix_seconds(const actors::host& host) { return host.wall_clock().m
 cluster_monitor::cluster_monitor(const context& node) : context_(node) {
   const auto& advertised = node.setup.advertised;
   local_report_.memory_limit = node.setup.options.memory_limit;
+  if (const auto capacity = node.setup.options.gauges.budget->data_capacity(); capacity != UINT64_MAX)
+    local_report_.data_capacity.value = capacity;
   local_report_.client_host = advertised.clients.host;
   local_report_.client_port = advertised.clients.port;
   local_report_.sentinel_port = advertised.sentinel_port;
@@ -281,7 +283,21 @@ std::optional<std::string> cluster_monitor::exhausted_memory_error() const {
   for (const auto& [id, peer] : peers_)
     if (peer.report.is_memory_exhausted.value && is_reachable(peer))
       exhausted = id;
-  const auto* const member = exhausted == no_replica ? nullptr : context_.state.cluster().find(exhausted);
+  return exhausted == no_replica ? std::nullopt : memory_error_of(exhausted);
+}
+
+cluster_monitor::member_capacity cluster_monitor::smallest_capacity() const {
+  member_capacity smallest{context_.self(), context_.setup.options.gauges.budget->data_capacity()};
+  for (const auto& [id, peer] : peers_)
+    if (const auto bytes = peer.report.data_capacity.value; bytes > 0 && bytes < smallest.bytes &&
+                                                            is_reachable(peer) &&
+                                                            context_.state.cluster().find(id) != nullptr)
+      smallest = {id, bytes};
+  return smallest;
+}
+
+std::optional<std::string> cluster_monitor::memory_error_of(replica_id id) const {
+  const auto* const member = context_.state.cluster().find(id);
   if (member == nullptr)
     return std::nullopt;
   return fmt::format("OOM The node {} is out of memory, so the data cannot grow; this command had no effect",

@@ -46,6 +46,14 @@ class cluster_monitor {
   void on_leader_changed();
   /// The error for a write that adds data, if a reachable member has no memory for that.
   std::optional<std::string> exhausted_memory_error() const;
+  /// The error that names this node as out of memory, if it is a member.
+  std::optional<std::string> memory_error_of(replica_id id) const;
+  struct member_capacity {
+    replica_id member;
+    std::uint64_t bytes;
+  };
+  /// The least `store::memory_budget::data_capacity` of this node and the reachable members.
+  member_capacity smallest_capacity() const;
   void set_memory_exhausted(bool is_exhausted);
   void set_snapshotting(bool is_active);
   /// Call when a snapshot of this node has been stored, or has failed.

@@ -96,6 +96,8 @@ exceeded_limit execute(keyspace_state& state, std::size_t db_index, arg_span arg
     const bool may_run = may_write || !changes_state(*info) || state.blocking.phase == blocking_phase::probe;
     if (!info->handler || !may_run || (uses_lua && !state.running_request))
       throw command_error{"ERR '" + display_name(*info) + "' is not allowed in this context"};
+    if (state.retention != nullptr && !state.shared.lazy_free.empty())
+      state.retention->free_deleted_data(state.databases[db_index], args);
     if (!state.shared.views.empty() && state.retention != nullptr && changes_state(*info))
       state.retention->before_write(state.databases[db_index], args);
     state.shared.current_args = args;

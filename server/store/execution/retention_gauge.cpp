@@ -35,6 +35,16 @@ std::size_t output_bytes(const result& outcome) {
   return sum;
 }
 
+/// Each argument can copy a node of a tree, or, like a quarter of an operation of BITFIELD, a page.
+constexpr std::uint64_t copied_bytes_per_argument = 4 << 10;
+
+/// The bytes that a command can copy if its key is a string whose pages are shared.
+std::uint64_t max_page_copies(const database& db, arg_span args) {
+  const auto* const stored = args.size() > 1 ? db.find(args[1]) : nullptr;
+  const auto* const text = stored != nullptr ? stored->value.as<byte_string>() : nullptr;
+  return std::min<std::uint64_t>(args.size() * copied_bytes_per_argument, text != nullptr ? text->size() : 0);
+}
+
 void drop_views_now(db_context& shared) {
   for (auto* const view : shared.views)
     if (!view->is_dropped()) {
@@ -51,13 +61,17 @@ retention_gauge::retention_gauge(keyspace_state& state, const reply& out)
   state.retention = this;
 }
 
+void retention_gauge::free_deleted_data(const database& db, arg_span args) {
+  constexpr std::int64_t tolerated_bytes = 256 << 10;
+  constexpr std::size_t elements_per_step = 64;
+  // A deleted copy of a string shares its pages until it is freed.
+  const auto max_bytes = tolerated_bytes - static_cast<std::int64_t>(max_page_copies(db, args));
+  for (auto& queue = state_.shared.lazy_free; !queue.empty() && heap_growth() > max_bytes;)
+    queue.drain(elements_per_step);
+}
+
 void retention_gauge::before_write(const database& db, arg_span args) {
-  // Each argument can copy a node of a tree, or, like a quarter of an operation of BITFIELD, a page.
-  constexpr std::uint64_t bytes_per_argument = 4 << 10;
-  const auto by_arguments = args.size() * bytes_per_argument;
-  const auto* const stored = args.size() > 1 ? db.find(args[1]) : nullptr;
-  const auto* const text = stored != nullptr ? stored->value.as<byte_string>() : nullptr;
-  const auto page_copies = std::min<std::uint64_t>(by_arguments, text != nullptr ? text->size() : 0);
+  const auto page_copies = max_page_copies(db, args);
   const auto retained = unexplained_bytes() - before_ - static_cast<std::int64_t>(out_.bytes().capacity());
   if (state_.shared.undo.is_active()) {
     // A trial copies whole what a view shares, but otherwise keeps only patches; see undo_log.hpp. Background
@@ -69,7 +83,7 @@ void retention_gauge::before_write(const database& db, arg_span args) {
   }
   charge_views(retained);
   // A command with very many arguments has had a trial, which copied the same nodes within its limit.
-  const auto node_copies = std::min(by_arguments, state_.limits.memory_bytes);
+  const auto node_copies = std::min(args.size() * copied_bytes_per_argument, state_.limits.memory_bytes);
   keyspace_view::make_room(state_.shared, std::max(node_copies, page_copies));
 }
 

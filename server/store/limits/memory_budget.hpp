@@ -27,6 +27,10 @@ class memory_budget {
   /// another thread or to a queue does not.
   virtual memory_level level_after(std::uint64_t bytes) = 0;
   memory_level level() { return level_after(0); }
+  /// How much the process could allocate before it is `exhausted`, when a level was last read.
+  virtual std::uint64_t spare_bytes() const { return UINT64_MAX; }
+  /// The most `used_memory` with which the process can serve, and start again. It is constant.
+  virtual std::uint64_t data_capacity() const { return UINT64_MAX; }
 
   /// A budget whose level is always `ok`.
   static memory_budget& unlimited();

@@ -6,6 +6,7 @@ import time
 
 import pytest
 
+from survival.attacks import limit_memory, replace_bitmap_in_scripts, write_bitmaps
 from workloads import LongStrings, Writer, any_tag_of, owns_tag
 
 
@@ -211,6 +212,30 @@ def test_the_old_release_runs_on_the_files_of_the_new(cluster, upgrade):
     for old in node, upgrade.launch("old", restored):
         cluster.wait(f"the key on {old}", lambda: old.call("GET", "key") == b"old")
         assert old.call("ACL", "LIST") == users
+
+
+def test_files_whose_log_exhausts_the_old_release_start_with_the_same_memory(cluster, upgrade):
+    if upgrade.old_version != "4":
+        pytest.skip("only 0.4.0 has this defect")
+    group = limit_memory(cluster.add_group("a"), 1 << 30)
+    for node in group:
+        upgrade.launch("old", node, may_exit=True)
+    cluster.await_group(group)
+    write_bitmaps(group[0])
+    with pytest.raises(OSError):
+        replace_bitmap_in_scripts(cluster.leader(group))
+    for node in group:
+        node.kill()
+    for node in group:
+        upgrade.launch("old", node, may_exit=True)
+    cluster.wait("a majority to crash again", lambda: sum(node.is_running() for node in group) < 2)
+    assert sum("(out of memory)" in node.output() for node in group) >= 2
+    for node in group:
+        node.kill()
+        upgrade.launch("new", node)
+    for node, key in zip(group, ["a", "b", "tmp"]):
+        assert cluster.wait(f"{node} to serve", lambda: node.call("BITPOS", key, 1)) == 100_000_000
+    cluster.compare_checksums(group[0])
 
 
 def test_a_group_is_upgraded_under_load(upgrade):

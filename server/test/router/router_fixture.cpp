@@ -21,7 +21,8 @@ cluster::peer_info router_identity(replica_id id) {
 router::node_setup make_node_setup(replica_id id, const router_setup& setup,
                                    std::shared_ptr<actors::running_script> script) {
   auto options = setup.options;
-  options.gauges = {store::counted_heap::bytes};
+  options.gauges = {.heap_bytes = store::counted_heap::bytes,
+                    .budget = id == both_routers.back() ? setup.remote_budget : setup.local_budget};
   if (id == both_routers.back())
     options.max_cluster_version = setup.remote_version;
   return {.self = router_identity(id),

@@ -15,6 +15,9 @@ struct router_setup {
   std::uint32_t remote_version = store::latest_cluster_version;
   /// The nodes never get each other's status reports.
   bool loses_reports = false;
+  /// These must outlive the fixture.
+  store::memory_budget* local_budget = &store::memory_budget::unlimited();
+  store::memory_budget* remote_budget = &store::memory_budget::unlimited();
 };
 
 /// The cluster `aa`. Its node 1, `local`, is under test, and follows node 2, `remote`. Each function returns

@@ -64,6 +64,16 @@ TEST_CASE_FIXTURE(limited_node, "a view is dropped in the middle of an entry who
   CHECK(snapshot() == unlimited.snapshot());
 }
 
+TEST_CASE_FIXTURE(limited_node, "a follower without maxmemory frees deleted data before a tried write") {
+  for (int key = 1'000; key < 20'000; ++key)
+    execute({"SET", std::to_string(key), "v"});
+  apply(multi({"FLUSHALL"}));
+  budget.leave(3 * megabyte);
+  store::counted_heap::take_peak();
+  apply(multi({"SETRANGE k 6000000 x"}));
+  CHECK(store::counted_heap::take_peak() < budget.limit);
+}
+
 TEST_CASE_FIXTURE(limited_node, "a view keeps to its allowance within an entry, also if memory abounds") {
   const cluster::operation transaction = multi(touch_all);
   state.set_min_view_allowance(0);

@@ -66,6 +66,17 @@ TEST_CASE("disk usage: a cheap write adds no more than its bound") {
   const auto offset = std::to_string(16 << 10);
   check_growth(node, {"SETRANGE", "padded", offset, "x"});
   check_growth(node, {"SETBIT", "bits", std::to_string(8 * (16 << 10)), "1"});
+  check_growth(node, {"INCRBYFLOAT", "digits", "1e4000"});
+  node.run("SETRANGE text 8000 x");
+  for (int n = 0; n < 300; ++n)
+    check_growth(node, {"APPEND", "text", "x"});
+  for (const std::string key : {"s", "t"}) {
+    node.execute({"XGROUP", "CREATE", key, "g", "0", "MKSTREAM"});
+    for (int n = 0; n < 1'000; ++n)
+      node.execute({"XADD", key, "*", "f", "v"});
+  }
+  check_growth(node,
+               split_args("XREADGROUP GROUP g " + std::string(1'000, 'c') + " COUNT 1000 STREAMS s t > >"));
   for (int n = 0; n < 2'000; ++n) // they all change their encoding on the way
     for (const std::string_view line : {"SADD set {}", "ZADD zset 1 {}", "HSET hash {} v", "PFADD hll {}"})
       check_growth(node, split_args(fmt::format(fmt::runtime(line), n)));
