@@ -48,7 +48,7 @@ struct cluster_report {
 
   verdict health = verdict::healthy;
   std::vector<std::string> problems;
-  std::string cluster, leader;
+  std::string cluster, leader, leader_not_preferred_reason;
   std::int64_t term = 0, applied_index = 0;
   std::vector<member_status> members;
   std::vector<listed_shard> shards; ///< its own first; empty unless the topology is sharded
@@ -140,6 +140,7 @@ void examine(const endpoint& node, cluster_report& report) {
     client.fail("not the client port of a Troupe node");
   report.cluster = fields["raft_cluster"];
   report.leader = fields["raft_leader"];
+  report.leader_not_preferred_reason = fields["raft_leader_not_preferred_reason"];
   report.term = fields.number("raft_term");
   report.applied_index = fields.number("raft_applied_index");
   for (const auto& line : fields.list("raft_member"))
@@ -239,6 +240,8 @@ void print_members(const cluster_report& report) {
       fmt::print("{:{}}  ", row[n], widths[n]);
     fmt::print("{}\n", row.back());
   }
+  if (!report.leader_not_preferred_reason.empty())
+    fmt::print("the leader is not the preferred one: {}\n", report.leader_not_preferred_reason);
   fmt::print("\n");
 }
 
@@ -292,6 +295,8 @@ void write_group(json::json_writer& out, const cluster_report& report) {
   out.member("leader", report.leader.empty() ? std::nullopt : std::optional(report.leader));
   out.member("term", report.term);
   out.member("applied_index", report.applied_index);
+  const auto& reason = report.leader_not_preferred_reason;
+  out.member("leader_not_preferred_reason", reason.empty() ? std::nullopt : std::optional(reason));
   out.member("members", report.members, [&out](const member_status& member) {
     out.member("name", member.name);
     out.member("peer_address", member.address);

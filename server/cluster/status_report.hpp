@@ -42,10 +42,11 @@ struct status_report {
       {}; ///< the other shards whose statuses reach it
   encoding::added<7, std::uint64_t> data_capacity =
       {}; ///< see `store::memory_budget`; 0: no limit, or unknown
+  encoding::added<8, bool> is_draining = {}; ///< it has the parameter `draining`, or is shutting down
   TROUPE_CODED_FIELDS("status_report", 5, client_port, sentinel_port, http_port, term, applied, clients,
                       memory, commands, latency_p50, latency_p99, stored, is_loading, client_host,
                       is_snapshotting, memory_limit, disk_available, topology, heard_peers, disk_capacity,
-                      disk_index, is_memory_exhausted, heard_shards, data_capacity);
+                      disk_index, is_memory_exhausted, heard_shards, data_capacity, is_draining);
 };
 
 /// Asks a peer to record its part of a cluster-wide trace.

@@ -25,11 +25,14 @@ inline constexpr std::uint32_t shard_recovery_version = 4;
 /// The target of a slot move builds a value as its pieces arrive. Before, it keeps them all and decodes them
 /// in one entry. The chunks are the same.
 inline constexpr std::uint32_t piecewise_staging_version = 4;
+/// `preferred-leaders` can be set, and transfers of leadership are then recorded for its backoff.
+inline constexpr std::uint32_t preferred_leaders_version = 5;
 
-/// Nodes compare their checksums only if this value is equal. Version 4 serializes the state exactly as
-/// version 3 does, so the comparison continues during that upgrade.
-constexpr std::uint32_t checksum_version(std::uint32_t cluster_version) {
-  return cluster_version == 4 ? 3 : cluster_version;
+/// Returns the label of the checksums of a node that supports this version. Nodes compare only checksums with
+/// equal labels. Those that support 3 to 5 serialize the state alike at any cluster version that they share,
+/// so the comparison continues during an upgrade.
+constexpr std::uint32_t checksum_version(std::uint32_t supported_version) {
+  return supported_version == 4 || supported_version == 5 ? 3 : supported_version;
 }
 
 } // namespace troupe::cluster

@@ -132,6 +132,8 @@ struct cluster_status {
   bool has_removed_voter = false; ///< a former member is still a voter in the Raft configuration
   /// Since this node last served clients with a leader that is online; nullopt if it never has.
   std::optional<duration> leader_link_down_time{};
+  /// Why no node that precedes the leader in `preferred-leaders` leads; empty if there is none.
+  std::string leader_not_preferred_reason{};
 
   topology_view view(resp::topology shape, std::string_view local_address = {}) const {
     // There are no endpoints until the router has started.

@@ -1,8 +1,10 @@
 #include "server/resp/settings.hpp"
 
+#include "server/cluster/bootstrap.hpp"
 #include "server/cluster/script_effects.hpp"
 #include "server/resp/text.hpp"
 #include "server/store/acl/password.hpp"
+#include "server/store/preferred_leaders.hpp"
 #include "server/store/replicated_settings.hpp"
 #include "server/store/text/ascii.hpp"
 #include "server/store/text/numbers.hpp"
@@ -248,6 +250,14 @@ void set_events(settings& config, std::string_view value) {
 std::string get_redelivered_keys(const settings& config) { return config.redelivered_keys; }
 void set_redelivered_keys(settings& config, std::string_view value) { config.redelivered_keys = value; }
 
+std::string get_preferred_leaders(const settings& config) { return config.preferred_leaders; }
+
+void set_preferred_leaders(settings& config, std::string_view value) {
+  if (!std::ranges::all_of(store::split_names(value), cluster::is_valid_member_name))
+    throw invalid_value("argument must be names of nodes, separated by spaces");
+  config.preferred_leaders = value;
+}
+
 std::string get_percentiles(const settings& config) {
   return fmt::format("{}", fmt::join(config.latency_percentiles, " "));
 }
@@ -328,6 +338,10 @@ constexpr parameter rows[] = {
     {store::keyspace_events_setting, cluster_wide, {"CLASSES", get_events, set_events},
      "the keyspace notifications to publish, in the letters of Redis, such as KEA", "none"},
     {"port", fixed, {"PORT", get_number<&settings::port>}, "the client port", "that of --port"},
+    {store::preferred_leaders_setting, cluster_wide,
+     {"NAME...", get_preferred_leaders, set_preferred_leaders},
+     "the nodes that should lead, separated by spaces. The leader hands over to the first of them that has "
+     "been healthy for 10 seconds", "none"},
     {"proto-max-bulk-len", cluster_wide, {"SIZE", get_number<&settings::max_bulk_bytes>, set_max_bulk_bytes},
      "the longest argument, from 1mb to 16mb, because a command is one log entry. It does not limit how long "
      "APPEND makes a string"},

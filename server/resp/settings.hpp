@@ -71,7 +71,8 @@ struct settings {
   std::uint64_t max_tracked_keys = 1'000'000; ///< of CLIENT TRACKING, on each node; 0 means unlimited
   /// The notify-keyspace-events classes, with `A` expanded. Empty disables notifications.
   std::string keyspace_events{};
-  std::string redelivered_keys{};  ///< the patterns of `redeliver-pops`
+  std::string redelivered_keys{}; ///< the patterns of `redeliver-pops`
+  std::string preferred_leaders{};
   bool allows_stale_reads = false; ///< on READONLY connections
   bool tracks_latency = true;      ///< for INFO latencystats
   std::vector<double> latency_percentiles{50, 99, 99.9};

@@ -6,6 +6,7 @@ troupe_library(troupe_router INSTALL
     core.cpp
     disk_admission.cpp
     invariants.cpp
+    leader_preference.cpp
     long_work.cpp
     memory_admission.cpp
     script_watchdog.cpp

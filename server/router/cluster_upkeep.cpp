@@ -42,19 +42,21 @@ void cluster_upkeep::request_checksum_if_due() {
 void cluster_upkeep::propose_initial_settings() {
   if (are_initial_settings_settled_)
     return;
-  auto wanted = context_.setup.options.initial_settings;
-  is_redelivery_postponed_ =
-      context_.state.cluster().version() < cluster::redelivery_version &&
-      std::erase_if(wanted, [](const auto& setting) { return store::enables_redelivery(setting); }) > 0;
+  const auto version = context_.state.cluster().version();
+  std::vector<cluster::setting> wanted, postponed;
+  for (const auto& setting : context_.setup.options.initial_settings)
+    (version < store::required_version(setting) ? postponed : wanted).push_back(setting);
+  postponed_at_version_ = postponed.empty() ? std::nullopt : std::optional(version);
   const auto& values = context_.state.keyspace().state().settings->values();
   if (!std::ranges::all_of(wanted, [&](const auto& setting) { return values.contains(setting.name); }))
     return writes_.add_own(cluster::by_node(cluster::change_settings{wanted, true}));
   if (!context_.has_session()) // this node may be replaying older values
     return;
-  if (is_redelivery_postponed_) {
+  if (!postponed.empty()) {
     if (!std::exchange(has_warned_of_postponement_, true))
-      context_.host.log(actors::log_level::warning,
-                        "--redeliver-pops takes effect once all members support it");
+      for (const auto& setting : postponed)
+        context_.host.log(actors::log_level::warning,
+                          fmt::format("--{} takes effect once all members support it", setting.name));
     return;
   }
   are_initial_settings_settled_ = true;
@@ -66,7 +68,7 @@ void cluster_upkeep::propose_initial_settings() {
 }
 
 void cluster_upkeep::on_state_changed() {
-  if (is_redelivery_postponed_ && context_.state.cluster().version() >= cluster::redelivery_version)
+  if (postponed_at_version_ && context_.state.cluster().version() > *postponed_at_version_)
     propose_initial_settings();
 }
 

@@ -21,7 +21,7 @@ class cluster_upkeep {
   /// Proposes those of the command line until the cluster has them all, and then warns of those that differ.
   /// Call before the first write of a client, and then periodically.
   void propose_initial_settings();
-  /// Proposes `--redeliver-pops` as soon as all members support it.
+  /// Proposes the settings that have waited for the cluster version, as soon as that rises.
   void on_state_changed();
   /// Makes `node-memory` the memory of the smallest member. Call on a leader when it becomes ready, and then
   /// periodically.
@@ -32,7 +32,7 @@ class cluster_upkeep {
   const cluster_monitor& monitor_;
   replication::write_forwarder& writes_;
   bool are_initial_settings_settled_ = false;
-  bool is_redelivery_postponed_ = false;
+  std::optional<std::uint32_t> postponed_at_version_; ///< set while a setting needs a higher one
   bool has_warned_of_postponement_ = false;
   log_index timed_checksum_; ///< the checksum that `checksum_at_` refers to
   instant checksum_at_ = context_.now();

@@ -73,6 +73,12 @@ void core::handle(response_credit) {
   apply_committed();
 }
 
+void core::handle(const client_stats& stats) {
+  monitor_.update(stats);
+  if (stats.is_shutting_down)
+    preference_.on_shutdown();
+}
+
 // ---- from the raft actor
 
 void core::handle(const actors::role_changed& change) {
@@ -83,6 +89,7 @@ void core::handle(const actors::role_changed& change) {
   clients_.timer().set_heard_by_leader(true, context_.now());
   monitor_.on_leader_changed();
   admission_.on_leader_changed();
+  preference_.on_leader_changed();
   snapshots_.update();
   responses_.add_remote_script({});
   on_status_changed(); // HELLO and Sentinel subscribers follow the leader
@@ -268,6 +275,7 @@ void core::do_housekeeping() {
   report_progress();
   effects_.needs_storage_stats = true;
   effects_.status = make_status();
+  preference_.check(effects_.status->cluster, replication_.time.log_time());
 }
 
 /// Tells the peers at once when this node has no memory for more data, because every node applies every
@@ -315,6 +323,8 @@ std::shared_ptr<const resp::node_status> core::make_status() {
   status->cluster.is_out_of_memory = store::exceeds_maxmemory(state_.keyspace().state());
   for (auto& member : status->cluster.members)
     member.disk = disk_.level_of(parse_replica_id(member.id).value());
+  status->cluster.leader_not_preferred_reason =
+      preference_.explain(status->cluster, replication_.time.log_time());
   // Subtract the idle time from the average TTLs, because the store's time stands still while nothing is
   // written.
   const auto idle_ms =

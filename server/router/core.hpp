@@ -4,6 +4,7 @@
 #include "server/router/clients/client_service.hpp"
 #include "server/router/cluster_upkeep.hpp"
 #include "server/router/disk_admission.hpp"
+#include "server/router/leader_preference.hpp"
 #include "server/router/memory_admission.hpp"
 #include "server/router/monitoring/loading_monitor.hpp"
 #include "server/router/monitoring/trace_coordinator.hpp"
@@ -47,7 +48,7 @@ class core {
   // from the client network actor
   void handle(resp::request_batch& batch);
   void handle(response_credit);
-  void handle(const client_stats& stats) { monitor_.update(stats); }
+  void handle(const client_stats& stats);
   // from the raft actor
   void handle(const actors::role_changed& change);
   void handle(const actors::proposal_outcomes& outcomes);
@@ -128,6 +129,7 @@ class core {
   replication::core replication_;
   cluster_monitor monitor_{context_};
   cluster_upkeep upkeep_{context_, monitor_, replication_.writes};
+  leader_preference preference_{context_, replication_.writes};
   disk_monitor disk_{context_, monitor_};
   disk_admission admission_{context_, disk_};
   memory_admission memory_{context_, monitor_};

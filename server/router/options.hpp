@@ -40,6 +40,9 @@ struct options {
   std::size_t min_view_allowance = 32 << 20;
   /// A stale read includes every write that was acknowledged this long ago. It is the election timeout.
   duration max_staleness = server_timeouts{}.election;
+  /// How long a node in `preferred-leaders` must have been healthy before it takes over. Lowered for chaos
+  /// runs.
+  duration preferred_leader_delay = std::chrono::seconds(10);
   /// The highest cluster version that this node supports. Lowered to simulate an older binary.
   std::uint32_t max_cluster_version = store::latest_cluster_version;
   /// The size of the chunks in which a slot moves. Lowered to simulate large slots with little data.

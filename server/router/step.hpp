@@ -35,6 +35,9 @@ struct client_stats {
   std::uint64_t commands = 0;
   duration latency_p50{0};
   duration latency_p99{0};
+
+  bool is_draining = false; ///< the parameter `draining`
+  bool is_shutting_down = false;
   TROUPE_FIELDS("client_stats", clients, commands);
 };
 

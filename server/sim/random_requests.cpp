@@ -4,9 +4,11 @@
 #include "server/resp/commands/command_table.hpp"
 #include "server/sim/command_generator.hpp"
 #include "server/sim/server_chaos.hpp"
+#include "server/sim/site.hpp"
 #include "server/store/commands/blocking.hpp"
 #include "server/store/dispatch/commands.hpp"
 #include "server/store/rdb/payload.hpp"
+#include "server/store/replicated_settings.hpp"
 #include "testkit/cluster/chaos/random_values.hpp"
 
 #include <fmt/format.h>
@@ -333,6 +335,30 @@ void add_job_workers(const schedule& plan, std::vector<planned_request>& all) {
   }
 }
 
+/// Gives some clusters a list of preferred leaders. The real delay would outlast the faults.
+void choose_preferred_leaders(const schedule& plan, server_settings& settings) {
+  constexpr std::uint64_t preference_rng_stream = 391;
+  random_source rng(plan.seed, preference_rng_stream);
+  if (plan.setup.replicas == 1 || !rng.bernoulli(0.3))
+    return;
+  for (auto count = 1 + rng.below(3); count > 0; --count)
+    settings.preferred_leaders.push_back({static_cast<std::uint16_t>(rng.below(plan.setup.replicas))});
+  settings.preferred_leader_delay = one_of<duration>(rng, {0s, 0s, 1s});
+}
+
+/// Changes the preferred leader shortly before some of the faults, so that they meet a transfer.
+void add_preference_changes(const schedule& plan, std::vector<planned_request>& all) {
+  constexpr std::uint64_t preference_change_rng_stream = 392;
+  random_source rng(plan.seed, preference_change_rng_stream);
+  for (auto count = plan.faults.empty() ? 0 : rng.below(5); count > 0; --count) {
+    const auto fault_at = rng.pick(plan.faults).at;
+    const auto at = std::max<duration>(fault_at - uniform(rng, 0ms, 1s), 0ms);
+    const auto name = site{}.name_of({static_cast<std::uint16_t>(rng.below(plan.setup.replicas))});
+    const command change{"CONFIG", "SET", store::preferred_leaders_setting, name};
+    all.push_back(plan_request(rng, plan, at, {workload_kind::pipeline, {change}}));
+  }
+}
+
 } // namespace
 
 void set_random_server_setup(random_source& rng, schedule& plan) {
@@ -365,6 +391,7 @@ void set_random_server_setup(random_source& rng, schedule& plan) {
   settings.read_consistency =
       store::parse_read_consistency(plan.read_consistency)
           .value_or(one_of(read_rng, {store::read_consistency::quorum, store::read_consistency::lease}));
+  choose_preferred_leaders(plan, settings);
   setup.raft = actors::server_raft_options(settings.timeouts);
   for (std::size_t i = 0; i < setup.replicas; ++i)
     setup.clock_rates.push_back(
@@ -397,6 +424,8 @@ std::vector<planned_request> random_server_requests(random_source& rng, const sc
     add_late_stale_reads(plan, all);
   if (source.keeps_reserved_keys())
     add_job_workers(plan, all);
+  if (!settings_of(plan).preferred_leaders.empty())
+    add_preference_changes(plan, all);
   std::ranges::stable_sort(all, {}, &planned_request::at);
   for (std::size_t i = 0; i < all.size(); ++i)
     all[i].number = i;

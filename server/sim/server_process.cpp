@@ -115,6 +115,13 @@ actors::server_setup server_process::make_setup() {
         {"max-script-time-ms", std::to_string(settings.max_script_time_ms)});
   if (settings.read_consistency == store::read_consistency::lease)
     setup.router.initial_settings.push_back({std::string(store::read_consistency_setting), "lease"});
+  std::string preferred;
+  for (const auto node : settings.preferred_leaders)
+    preferred += (preferred.empty() ? "" : " ") + cluster_.place().name_of(node);
+  if (!preferred.empty())
+    setup.router.initial_settings.push_back({std::string(store::preferred_leaders_setting), preferred});
+  if (settings.preferred_leader_delay)
+    setup.router.preferred_leader_delay = *settings.preferred_leader_delay;
   setup.clients.busy_threshold_ms = settings.busy_threshold_ms;
   setup.router.max_cluster_version = machine_.version;
   return setup;

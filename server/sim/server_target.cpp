@@ -75,7 +75,7 @@ class redis_server final : public target {
     return fmt::format(
         "{} servers ({}) of version {}; {} faults and {} requests in {:.3f} s\n"
         "election timeout {:.3f} s, heartbeat {:.3f} s, request timeout {:.3f} s, maxmemory {}, {} reads\n"
-        "network latency {} to {} us, storage latency {} us; snapshot after {} bytes{}{}",
+        "network latency {} to {} us, storage latency {} us; snapshot after {} bytes{}{}{}",
         plan.setup.replicas, start, server.version, plan.faults.size(), plan.requests.size(),
         in_seconds(plan.fault_phase), in_seconds(server.timeouts.election),
         in_seconds(server.timeouts.heartbeat), in_seconds(server.timeouts.request), server.max_memory,
@@ -83,7 +83,8 @@ class redis_server final : public target {
         (plan.setup.network.delay + plan.setup.network.jitter).count() / 1000,
         plan.setup.storage_latency.count() / 1000, server.snapshot_after_bytes,
         server.scripts_take_time ? "; scripts take time" : "",
-        server.memory_faults.length > 0s ? "; memory runs short" : "");
+        server.memory_faults.length > 0s ? "; memory runs short" : "",
+        server.preferred_leaders.empty() ? "" : "; preferred leaders");
   }
   std::string describe(const planned_request& request) const override {
     const auto& workload = workload_of(request);

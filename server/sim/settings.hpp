@@ -7,6 +7,8 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
+#include <vector>
 
 namespace troupe::testkit {
 
@@ -62,7 +64,9 @@ struct server_settings {
   std::size_t slot_chunk_bytes = 256 << 10;                                   ///< see router::options
   std::chrono::milliseconds wall_clock_offset{0}; ///< of all nodes, in addition to the skew of each
   testkit::memory_faults memory_faults{};
-  bool advertises_hosts = false; ///< otherwise only its peers know a node's address
+  bool advertises_hosts = false;                    ///< otherwise only its peers know a node's address
+  std::vector<replica_id> preferred_leaders{};      ///< the nodes in `--preferred-leaders`
+  std::optional<duration> preferred_leader_delay{}; ///< replaces that of router::options
 };
 
 /// The length of `--initial-cluster`.

@@ -4,6 +4,7 @@ troupe_library(troupe_store INSTALL
     keyspace.cpp
     operations.cpp
     precondition.cpp
+    preferred_leaders.cpp
     replicated_settings.cpp
     replicated_store.cpp
     reply.cpp

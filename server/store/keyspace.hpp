@@ -69,6 +69,8 @@ class keyspace final : public snapshottable {
   /// Sets Unix time minus log time, for commands that take or report an absolute time. It is not part of a
   /// snapshot: the caller replicates it.
   void set_unix_offset(std::chrono::milliseconds offset) { state_.shared.offset = {offset.count()}; }
+  /// Replaces the settings without an event, so only those that CONFIG does not show may differ.
+  void set_hidden_settings(settings_ptr settings) { state_.use_settings(std::move(settings)); }
 
   /// The highest cluster version that this node supports. Versions keep nodes consistent during an upgrade.
   std::uint32_t supported_version() const { return max_version_; }

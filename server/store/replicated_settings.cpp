@@ -1,5 +1,6 @@
 #include "server/store/replicated_settings.hpp"
 
+#include "server/cluster/versions.hpp"
 #include "server/store/text/ascii.hpp"
 #include "server/store/text/numbers.hpp"
 
@@ -7,6 +8,14 @@
 #include <utility>
 
 namespace troupe::store {
+
+std::uint32_t required_version(const cluster::setting& change) {
+  if (change.value.empty())
+    return 0;
+  if (change.name == redeliver_pops_setting)
+    return cluster::redelivery_version;
+  return change.name == preferred_leaders_setting ? cluster::preferred_leaders_version : 0;
+}
 
 std::optional<event_classes> parse_event_classes(std::string_view letters) {
   event_classes classes;
@@ -68,6 +77,8 @@ bool replicated_settings::set(std::string_view name, std::string_view value) {
     allows_stale_reads_ = equals_ignore_case(value, "yes");
   } else if (name == redeliver_pops_setting) {
     redelivered_keys_ = value;
+  } else if (name == preferred_leaders_setting) {
+    std::erase_if(values_, [](const auto& known) { return known.first.starts_with(leader_backoff_prefix); });
   }
   values_.insert_or_assign(std::string(name), std::string(value));
   return true;

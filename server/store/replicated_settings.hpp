@@ -1,6 +1,7 @@
 #pragma once
 // The cluster-wide settings. See docs/design/clients.md.
 
+#include "server/cluster/setting.hpp"
 #include "server/store/limits/meter.hpp"
 #include "server/store/read_consistency.hpp"
 #include "server/store/result.hpp"
@@ -25,6 +26,15 @@ inline constexpr std::string_view last_backup_setting = "last-backup-time";
 inline constexpr std::string_view stale_reads_setting = "stale-reads";
 /// Glob patterns, separated by spaces: the keys whose popped elements are delivered at least once.
 inline constexpr std::string_view redeliver_pops_setting = "redeliver-pops";
+/// Names of members, separated by spaces: the first that is healthy should lead.
+inline constexpr std::string_view preferred_leaders_setting = "preferred-leaders";
+/// Begins the names of the settings that hold its backoff. Setting the list deletes them. They sort after the
+/// list, so loading a snapshot does not.
+inline constexpr std::string_view leader_backoff_prefix = "preferred-leaders backoff ";
+
+/// Returns the cluster version from which a change may be made. Older nodes store any setting, so it is the
+/// proposing node that must check this.
+std::uint32_t required_version(const cluster::setting& change);
 
 /// The event classes in Redis's order. `A` is an alias for the first ten.
 inline constexpr std::string_view event_letters = "g$lshzxetdnKEm";

@@ -2,6 +2,7 @@
 
 #include "server/store/execution/authorization.hpp"
 #include "server/store/operations.hpp"
+#include "server/store/preferred_leaders.hpp"
 #include "server/store/scripts/script_effects.hpp"
 #include "server/store/snapshots/snapshot_loader.hpp"
 #include "server/store/snapshots/snapshot_serializer.hpp"
@@ -50,6 +51,24 @@ bool has_commands(const cluster::log_payload& write) {
          std::holds_alternative<cluster::run_transaction>(write.operation);
 }
 
+/// Updates the backoff of `preferred-leaders` after an administrative operation. Cancels a transfer that the
+/// backoff rules out: the leader may have proposed it before it had applied that of an operator.
+void update_leader_backoff(const cluster::cluster_state& members, keyspace& keys,
+                           const cluster::operation& op, cluster::admin_result& admin) {
+  const preferred_leaders preference(members, *keys.state().settings);
+  settings_ptr changed;
+  if (const auto* const opened = std::get_if<cluster::open_session>(&op); opened && !admin.is_skipped) {
+    changed = preference.after_restart(opened->member);
+  } else if (admin.transferee != no_replica) {
+    if (const auto& transfer = std::get<cluster::request_transfer>(op); preference.allows(transfer))
+      changed = preference.after_transfer(transfer);
+    else
+      admin.transferee = no_replica;
+  }
+  if (changed)
+    keys.set_hidden_settings(std::move(changed));
+}
+
 } // namespace
 
 applied_entry replicated_store::apply(const raft::entry& entry, const cluster::log_payload* payload,
@@ -70,6 +89,7 @@ applied_entry replicated_store::apply(const raft::entry& entry, const cluster::l
   if (cluster_.version() != old_version || std::holds_alternative<cluster::open_session>(payload->operation))
     keyspace_.use_version(cluster_.version());
   keyspace_.set_unix_offset(cluster_.unix_offset());
+  update_leader_backoff(cluster_, keyspace_, payload->operation, *admin);
   return {.is_skipped = admin->is_skipped,
           .result = {.reply = std::move(admin->reply),
                      .outcome = std::move(admin->outcome),

@@ -292,6 +292,7 @@ void raft_section(const info_source& source, section_writer add) {
   add("raft_read_consistency", to_string(status.read_consistency))("raft_lease_reads", status.lease_reads);
   add("raft_unready_reason", source.server ? unready_reason(*source.server) : unready_reason(status, false));
   add("raft_write_limit_reason", write_limit_reason(status));
+  add("raft_leader_not_preferred_reason", status.leader_not_preferred_reason);
   const auto problems = source.server ? find_problems(*source.server) : find_problems(status, false);
   add("raft_health", health_name(overall_health(problems)));
   for (std::size_t n = 0; n < problems.size(); ++n)

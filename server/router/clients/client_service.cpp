@@ -14,14 +14,25 @@ constexpr std::string_view cluster_down_error =
 constexpr std::string_view forming_error =
     "CLUSTERDOWN The nodes in --initial-cluster have not joined yet. This command has had no effect.";
 constexpr std::string_view loading_error = "LOADING Redis is loading the dataset in memory";
-constexpr std::string_view old_members_error =
-    "ERR redeliver-pops can be set only when all members support it: upgrade them first";
 constexpr duration timeout_check_interval = std::chrono::milliseconds(250);
 
 std::string_view no_effect_error(const context& node) {
   if (node.state.loading())
     return loading_error;
   return node.is_forming() ? forming_error : cluster_down_error;
+}
+
+/// Returns a change of a setting that the operation makes and this cluster version does not allow, or null.
+const cluster::setting* find_premature_setting(const cluster::operation& op, std::uint32_t version) {
+  std::span<const cluster::setting> changes;
+  if (const auto* const change = std::get_if<cluster::change_settings>(&op))
+    changes = change->settings;
+  else if (const auto* const transaction = std::get_if<cluster::run_transaction>(&op))
+    changes = transaction->settings;
+  for (const auto& change : changes)
+    if (version < store::required_version(change))
+      return &change;
+  return nullptr;
 }
 
 /// The batch weight of a write that follows an unserved read of its client. Reads that still wait when their
@@ -73,9 +84,10 @@ void client_service::start_write(pending_request request) {
   if (const auto error = members_.exhausted_memory_error();
       error && kind.tolerated == cluster::disk_level::ok && store::max_growth(request.operation) > 0)
     return complete(request.from, store::result::error(*error));
-  if (state_.keyspace().state().version < cluster::redelivery_version &&
-      store::enables_redelivery(request.operation))
-    return complete(request.from, store::result::error(old_members_error));
+  if (const auto* const change = find_premature_setting(request.operation, state_.keyspace().state().version))
+    return complete(request.from,
+                    store::result::error("ERR " + change->name +
+                                         " can be set only when all members support it: upgrade them first"));
   outbox_.add(std::move(request), context_.now(), kind);
 }
 

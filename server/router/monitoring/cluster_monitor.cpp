@@ -411,6 +411,9 @@ void cluster_monitor::update(const client_stats& stats) {
   local_report_.commands = stats.commands;
   local_report_.latency_p50 = stats.latency_p50;
   local_report_.latency_p99 = stats.latency_p99;
+  const bool is_draining = stats.is_draining || stats.is_shutting_down;
+  if (std::exchange(local_report_.is_draining.value, is_draining) != is_draining)
+    report_now();
 }
 
 std::optional<std::string> cluster_monitor::find_checksum_mismatch() const {

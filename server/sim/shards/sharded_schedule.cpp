@@ -30,7 +30,8 @@ class shard_target final : public target {
     server_target().choose_setup(rng, plan);
     auto& settings = std::any_cast<server_settings&>(plan.settings);
     // Only `upgrade` faults raise it, so an old shard may stay old, or have nodes of both versions.
-    settings.version = rng.bernoulli(0.4) ? first_sharded_version : store::latest_cluster_version;
+    const auto old_version = plan.seed % 2 == 0 ? first_sharded_version : store::latest_cluster_version - 1;
+    settings.version = rng.bernoulli(0.4) ? old_version : store::latest_cluster_version;
     if (settings.origin == cluster_origin::growth) // a shard always has `--initial-cluster`
       settings.origin = cluster_origin::founding;
     settings.max_memory = rng.bernoulli(0.1) ? 2'000 + rng.below(10'000) : 0;

@@ -86,19 +86,6 @@ bool return_elements(keyspace_data& state, const held_pop& pop) {
 } // namespace
 } // namespace redelivery
 
-bool enables_redelivery(const cluster::setting& change) {
-  return change.name == redeliver_pops_setting && !change.value.empty();
-}
-
-bool enables_redelivery(const cluster::operation& op) {
-  std::span<const cluster::setting> changes;
-  if (const auto* const change = std::get_if<cluster::change_settings>(&op))
-    changes = change->settings;
-  else if (const auto* const transaction = std::get_if<cluster::run_transaction>(&op))
-    changes = transaction->settings;
-  return std::ranges::any_of(changes, [](const auto& change) { return enables_redelivery(change); });
-}
-
 void hold_pop(command_context& ctx, std::string_view key, pop_end end, std::size_t count) {
   auto& state = ctx.state();
   if (!state.may_hold_pop || state.version < cluster::redelivery_version ||

@@ -9,11 +9,6 @@
 
 namespace troupe::store {
 
-/// Whether the operation would turn `redeliver-pops` on. Older nodes store any setting, so it is the client's
-/// node that refuses this before `redelivery_version`.
-bool enables_redelivery(const cluster::operation& op);
-bool enables_redelivery(const cluster::setting& change);
-
 /// Call just before popping up to `count` elements of a list or a sorted set. If the key matches, and the
 /// command is in no script or transaction, this holds a copy of them, and the outcome becomes `pop_held`.
 void hold_pop(command_context& ctx, std::string_view key, pop_end end, std::size_t count);

@@ -6,6 +6,7 @@ import time
 
 import pytest
 
+from client import Refusal
 from survival.attacks import limit_memory, replace_bitmap_in_scripts, write_bitmaps
 from workloads import LongStrings, Writer, any_tag_of, owns_tag
 
@@ -243,6 +244,24 @@ def test_a_group_is_upgraded_under_load(upgrade):
     with upgrade.under_load(group):
         upgrade.begin(*group)
         upgrade.finish(*group)
+
+
+def test_a_group_prefers_a_leader_only_after_its_upgrade(cluster, upgrade):
+    first, second, third = upgrade.start_old_group("a")
+    third.arguments += ["--preferred-leaders", first.name]
+    for node in third, second:
+        node.stop()
+        upgrade.start_as("new", node)
+        with upgrade.leading(node), pytest.raises(Refusal, match="preferred-leaders can be set only when all members support it"):
+            node.call("CONFIG", "SET", "preferred-leaders", node.name)
+    cluster.wait("the warning", lambda: "--preferred-leaders takes effect once all members support it" in third.output())
+    assert third.call("CONFIG", "GET", "preferred-leaders")[1] == b""
+    cluster.compare_checksums(first)
+    first.stop()
+    upgrade.start_as("new", first)
+    first.await_info("raft_leader", first.name)
+    cluster.compare_checksums(first)
+    upgrade.go_back_too_late(second)
 
 
 def test_shards_are_upgraded_under_load(cluster, upgrade):

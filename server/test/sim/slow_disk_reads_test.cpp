@@ -144,7 +144,9 @@ TEST_CASE("reads wait for disks until the last node is upgraded, so that any nod
   CHECK(cluster.call(node_c, "INFO raft").find("raft_cluster_version:3\r") != std::string::npos);
   cluster.restart_as(store::latest_cluster_version, node_b);
   CHECK(cluster.leader_read_ms_during_sync() == 2);
-  CHECK(cluster.call(node_c, "INFO raft").find("raft_cluster_version:4\r") != std::string::npos);
+  CHECK(cluster.call(node_c, "INFO raft")
+            .find(fmt::format("raft_cluster_version:{}\r", store::latest_cluster_version)) !=
+        std::string::npos);
 }
 
 TEST_CASE("an older node that was removed is not asked to confirm while it is still a voter") {

@@ -106,6 +106,29 @@ TEST_CASE("batches: the writes of an entry draw different random numbers") {
   CHECK_FALSE((replies[0] == replies[1] && replies[1] == replies[2]));
 }
 
+TEST_CASE("preferred leader: a transfer that the leader has proposed too late has no effect") {
+  applied_log log;
+  const auto transfers = [&](const std::string& name, const operation_origin& origin = node_origin{}) {
+    return log.apply(encode_payload({{}, 0, request_transfer{name, origin}})).transferee != no_replica;
+  };
+  const auto prefer = [&](const std::string& names) {
+    REQUIRE(log.write({}, by_node(change_settings{{{"preferred-leaders", names}}})) == "+OK\r\n");
+  };
+  const client_origin by_operator{.command = "TROUPE TRANSFER-LEADER"};
+  log.write({"s", 0}, open_session{{1}, "alpha", "", preferred_leaders_version});
+  log.write({"t", 0}, open_session{{2}, "beta", "", preferred_leaders_version - 1});
+  prefer("alpha");
+  CHECK(transfers("beta", by_operator));
+  CHECK(log.state.keyspace().state().settings->values().size() == 1); // as on an older node
+  log.write({"u", 0}, open_session{{2}, "beta", "t", preferred_leaders_version});
+  CHECK(transfers("alpha"));
+  CHECK_FALSE(transfers("alpha")); // a duplicate
+  prefer("beta");
+  CHECK_FALSE(transfers("alpha"));
+  CHECK(transfers("alpha", by_operator));
+  CHECK_FALSE(transfers("beta"));
+}
+
 TEST_CASE("batches: a trial sees every write of the batch before it") {
   applied_log log;
   log.write({"s", 0}, open_session{{1}, "alpha", "", store::latest_cluster_version});

@@ -1,0 +1,121 @@
+#include "server/router/leader_preference.hpp"
+
+#include "server/resp/monitoring/readiness.hpp"
+#include "server/store/preferred_leaders.hpp"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <vector>
+
+namespace troupe::router {
+
+namespace {
+
+store::preferred_leaders preference_in(const state_machine& state) {
+  return {state.cluster(), *state.keyspace().state().settings};
+}
+
+/// Returns the names that are preferred to the leader's, in order. Shards can share one list, so a shard
+/// skips the names of other nodes, unless it has none of the listed ones.
+std::vector<std::string_view> names_before_leader(const context& node) {
+  const auto& members = node.state.cluster();
+  const auto* const leader = members.find(node.soft_state.leader);
+  if (leader == nullptr)
+    return {};
+  auto names = preference_in(node.state).names();
+  const auto is_unknown = [&members](std::string_view name) { return members.find(name) == nullptr; };
+  if (node.setup.topology == resp::topology::sharded && !std::ranges::all_of(names, is_unknown))
+    std::erase_if(names, is_unknown);
+  names.erase(std::ranges::find(names, leader->name), names.end());
+  return names;
+}
+
+} // namespace
+
+void leader_preference::check(const resp::cluster_status& status, wall_time log_time) {
+  std::map<std::string, instant> healthy;
+  for (const auto& node : status.members)
+    if (health_problem(node, status).empty())
+      healthy.insert(*healthy_.try_emplace(session_of(node), context_.now()).first);
+  healthy_ = std::move(healthy);
+
+  const auto names = names_before_leader(context_);
+  const auto chosen = std::ranges::find_if(
+      names, [&](std::string_view name) { return obstacle(name, status, log_time).empty(); });
+  if (chosen != names.end() && context_.is_leader() && !is_shutting_down_) {
+    context_.host.log(actors::log_level::info,
+                      fmt::format("transferring leadership to the preferred leader {}", *chosen));
+    // A write in this node's session would be sent to later leaders too, when the choice is out of date.
+    writes_.send_without_session(cluster::by_node(cluster::request_transfer{std::string(*chosen)}));
+    healthy_.clear(); // the next name must not be tried while this transfer is under way
+  }
+  std::shift_left(recently_applied_.begin(), recently_applied_.end(), 1);
+  recently_applied_.back() = context_.state.applied();
+}
+
+std::string leader_preference::explain(const resp::cluster_status& status, wall_time log_time) const {
+  std::vector<std::string> reasons;
+  for (const auto name : names_before_leader(context_)) {
+    const auto reason = obstacle(name, status, log_time);
+    reasons.push_back(fmt::format("{} {}", name, reason.empty() ? "is ready to take over" : reason));
+  }
+  return fmt::format("{}", fmt::join(reasons, "; "));
+}
+
+std::string leader_preference::session_of(const member& node) const {
+  const auto* const known = context_.state.cluster().find(node.name);
+  return known == nullptr ? std::string() : known->session;
+}
+
+/// Says what makes the node unfit to lead, as the rest of a sentence about it. Empty if nothing does.
+std::string leader_preference::health_problem(const member& node, const resp::cluster_status& status) const {
+  const auto& report = node.last_report;
+  if (!node.is_reachable)
+    return "is unreachable";
+  if (node.role != "voter")
+    return "is not a voter yet";
+  if (report.is_draining.value)
+    return "is draining or shutting down";
+  if (report.is_loading)
+    return "is loading its data";
+  if (node.disk != cluster::disk_level::ok)
+    return "is low on disk space";
+  if (report.is_memory_exhausted.value)
+    return "is out of memory";
+  if (!node.checksum_matches.value_or(true))
+    return "has a different checksum";
+  if (node.is_stalled)
+    return "is stalled";
+  if (node.lag > resp::max_healthy_lag || std::min(report.applied, report.stored) < recently_applied_.front())
+    return "has not caught up";
+  for (const auto& [from, to] : status.broken_links)
+    if (from == node.name || to == node.name)
+      return fmt::format("has a broken link with {}", from == node.name ? to : from);
+  return {};
+}
+
+/// Says why the listed node cannot take over now, as the rest of a sentence about it. Empty if it can.
+std::string leader_preference::obstacle(std::string_view name, const resp::cluster_status& status,
+                                        wall_time log_time) const {
+  using namespace std::chrono;
+  const auto node = std::ranges::find(status.members, name, &member::name);
+  if (node == status.members.end())
+    return "is not a member";
+  if (auto problem = health_problem(*node, status); !problem.empty())
+    return problem;
+  const auto preference = preference_in(context_.state);
+  if (const auto end = std::max(preference.pause_end(), preference.backoff_end(name)); log_time < end)
+    return fmt::format("must wait {} s, because {}",
+                       ceil<seconds>(milliseconds(end.ms - log_time.ms)).count(),
+                       end == preference.pause_end() ? "an operator has moved the leader"
+                                                     : "the last transfer to it failed or was undone");
+  const auto delay = context_.setup.options.preferred_leader_delay;
+  if (const auto since = healthy_.find(session_of(*node));
+      since == healthy_.end() || context_.now() < since->second + delay)
+    return fmt::format("must first stay healthy for {} s", ceil<seconds>(delay).count());
+  return {};
+}
+
+} // namespace troupe::router

@@ -1,0 +1,48 @@
+#pragma once
+
+#include "server/replication/write_forwarder.hpp"
+#include "server/resp/node_status.hpp"
+#include "server/router/context.hpp"
+
+#include <array>
+#include <map>
+#include <string>
+
+namespace troupe::router {
+
+/// Hands leadership to the first node in `preferred-leaders` that has been healthy for a while
+/// (docs/design/raft.md#a-preferred-leader). Followers watch the nodes too, so that they can explain a delay.
+class leader_preference {
+ public:
+  leader_preference(const context& node, replication::write_forwarder& writes)
+      : context_(node), writes_(writes) {}
+
+  /// Records which nodes are healthy, and on the leader proposes a transfer if one is due. Call once per
+  /// second.
+  void check(const resp::cluster_status& status, wall_time log_time);
+  /// Says why the leader is not the preferred one. Empty if it is, or if there is no leader or no preference.
+  std::string explain(const resp::cluster_status& status, wall_time log_time) const;
+  /// Makes all nodes prove their health again: the last leader may have stepped down because it has stalled.
+  void on_leader_changed() { healthy_.clear(); }
+  /// Ends the transfers of this node, which would compete with that of its shutdown.
+  void on_shutdown() { is_shutting_down_ = true; }
+
+ private:
+  using member = resp::cluster_status::member;
+
+  std::string session_of(const member& node) const;
+  std::string health_problem(const member& node, const resp::cluster_status& status) const;
+  std::string obstacle(std::string_view name, const resp::cluster_status& status, wall_time log_time) const;
+
+  const context& context_;
+  replication::write_forwarder& writes_;
+  /// Since when each node has been healthy. The key is its session, so that a restart between two checks
+  /// counts.
+  std::map<std::string, instant> healthy_;
+  /// This node's applied index at the last checks, oldest first. A peer has caught up if it has reached the
+  /// oldest, because the stored index in its report can be two seconds old.
+  std::array<log_index, 3> recently_applied_{};
+  bool is_shutting_down_ = false;
+};
+
+} // namespace troupe::router
