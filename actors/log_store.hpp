@@ -1,6 +1,7 @@
 #pragma once
 #include "actors/disk/storage.hpp"
 #include "actors/runtime/actor_base.hpp"
+#include "actors/runtime/flap_damper.hpp"
 
 namespace troupe::actors {
 
@@ -27,6 +28,7 @@ class log_store : public actor_base<log_store_actor, consensus_handles> {
   void begin_sync();
   void attempt_sync();
   void wait_for_space(const std::string& error);
+  void log_recovery(instant at);
   void on_sync_done(const sync_result& result);
   void report_space();
 
@@ -39,6 +41,7 @@ class log_store : public actor_base<log_store_actor, consensus_handles> {
   std::optional<log_index> failed_snapshot_; ///< set if the last part that was written did not fit
   std::optional<write_done> snapshot_write_; ///< the last write with a snapshot, until it is durable
   bool is_space_wanted_ = false;             ///< the router has sent a `disk_space_request`
+  flap_damper full_disk_{std::chrono::minutes(1)};
 };
 
 } // namespace troupe::actors

@@ -2,6 +2,7 @@
 #include "actors/runtime/actor_base.hpp"
 #include "actors/runtime/commit_queue.hpp"
 #include "actors/runtime/deadline_timers.hpp"
+#include "actors/runtime/flap_damper.hpp"
 #include "actors/runtime/transfer_reporter.hpp"
 #include "protocol/raft/core.hpp"
 #include "protocol/raft/durability_gate.hpp"
@@ -68,6 +69,7 @@ class raft_runner : public actor_base<raft_actor, consensus_handles> {
   bool has_queued_requests() const;
   void report_leader_contact();
   void publish_timeout_extension();
+  void log_latency();
   void arm_timer(instant deadline);
   void on_tick(const raft_tick& tick);
   void on_write_done(const write_done& completion);
@@ -86,6 +88,8 @@ class raft_runner : public actor_base<raft_actor, consensus_handles> {
   commit_queue commits_;
   transfer_reporter transfers_;
   histogram sync_latency_;
+  duration last_write_latency_{0};
+  flap_damper high_latency_{std::chrono::minutes(10)};
   std::optional<instant> awaiting_contact_after_; ///< the router waits for leader contact after this time
 
   instant deadline_ = never;

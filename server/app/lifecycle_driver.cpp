@@ -36,12 +36,6 @@ disk::lifecycle::logger make_lifecycle_logger(const actors::host& host) {
   };
 }
 
-/// See `tcp_transport::use_abandoned_addresses`.
-struct abandoned_addresses {
-  std::vector<std::string> addresses;
-  TROUPE_FIELDS("abandoned-addresses", addresses);
-};
-
 /// Asks who runs at the address that the directory was last used with, before anything in it changes. The
 /// peers would refuse a copy too, but a copy need not contact any: it may be alone, or list other copies.
 void refuse_copy(disk::file_system& files, const server_arguments& arguments, process_services& services) {
@@ -180,11 +174,11 @@ void use_listed_addresses(peer::tcp_transport& transport, const server_arguments
     }
   };
   if (!arguments.data_dir.empty()) {
-    abandoned_addresses saved;
-    with_directory(
-        [&](auto& files) { saved = disk::read_metadata<abandoned_addresses>(files).value_or(saved); });
-    transport.use_abandoned_addresses(std::move(saved.addresses), [with_directory](const auto& addresses) {
-      with_directory([&](auto& files) { disk::write_metadata(files, abandoned_addresses{addresses}); });
+    using record = peer::address_overrides::record;
+    record saved;
+    with_directory([&](auto& files) { saved = disk::read_metadata<record>(files).value_or(saved); });
+    transport.use_overrides(std::move(saved), [with_directory](const record& changed) {
+      with_directory([&](auto& files) { disk::write_metadata(files, changed); });
     });
   }
   transport.use_contacts(arguments.initial_cluster);

@@ -1,6 +1,6 @@
 # Listeners and TLS. The peer connections use them too, so they link neither the Redis protocol nor the store.
 troupe_library(troupe_network PRECOMPILE caf
-  SOURCES listener.cpp loop_deputy.cpp paced_executor.cpp pending_handshakes.cpp stream.cpp
+  SOURCES connection_race.cpp listener.cpp loop_deputy.cpp paced_executor.cpp pending_handshakes.cpp stream.cpp
   PUBLIC troupe_node OpenSSL::SSL)
 
 # The sockets of Redis clients, and the HTTP server.

@@ -1,7 +1,6 @@
 #include "server/net/http_server.hpp"
 
 #include "server/net/descriptors.hpp"
-#include "server/net/thread_priority.hpp"
 #include "server/resp/text.hpp"
 #include "server/store/acl/password.hpp"
 #include "server/store/text/ascii.hpp"
@@ -161,17 +160,13 @@ class http_server::http_connection : public std::enable_shared_from_this<http_co
   asio::steady_timer deadline_timer_;
 };
 
-http_server::http_server(asio::ssl::context* tls, resp::certificate_policy certificates)
-    : tls_(tls), certificates_(certificates), thread_([this] { run(); }) {}
+http_server::http_server(asio::ssl::context* tls, resp::certificate_policy certificates,
+                         pending_handshakes::logger warn)
+    : tls_(tls), certificates_(certificates), handshakes_(std::move(warn)), thread_([this] { io_.run(); }) {}
 
 http_server::~http_server() {
   io_.stop();
   thread_.join();
-}
-
-void http_server::run() {
-  lower_thread_priority();
-  io_.run();
 }
 
 void http_server::listen(const std::string& address, std::uint16_t port) {

@@ -21,15 +21,20 @@
 
 namespace troupe::net {
 
-/// Serves the latest published version of each document. It runs on its own low-priority thread, so HTTP load
-/// cannot delay clients or Raft. All connections together use at most a few megabytes.
+/// Serves the latest published version of each document. All connections together use at most a few
+/// megabytes.
+///
+/// It runs on its own thread, so requests do not hold up clients or Raft. That thread must keep the normal
+/// priority: the sockets of a killed process stay open, and delay the failover, until each thread has run.
 ///
 /// Loopback clients need no authentication. Remote clients must present a certificate that `tls` trusts, or
 /// use Basic authentication with a password of an ACL user that may run INFO. `certificates` can demand both.
 class http_server {
  public:
   /// @param tls  null for plaintext; must outlive the server
-  explicit http_server(asio::ssl::context* tls, resp::certificate_policy certificates = {});
+  /// @param warn  called on the server's thread; may be null for plaintext
+  explicit http_server(asio::ssl::context* tls, resp::certificate_policy certificates = {},
+                       pending_handshakes::logger warn = {});
   ~http_server();
   http_server(const http_server&) = delete;
   http_server& operator=(const http_server&) = delete;
@@ -58,7 +63,6 @@ class http_server {
   using document_ptr = std::shared_ptr<const document>;
   class http_connection;
 
-  void run();
   void on_accept(asio::ip::tcp::socket socket);
   void add_connection(std::unique_ptr<stream> accepted);
   document_ptr find(const std::string& path);

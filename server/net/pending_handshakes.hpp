@@ -1,16 +1,25 @@
 #pragma once
 // Inbound connections whose TLS handshake is in progress.
 
+#include "server/net/log_limiter.hpp"
 #include "server/net/stream.hpp"
 
 #include <cstdint>
+#include <functional>
 #include <map>
+#include <string>
+#include <utility>
 
 namespace troupe::net {
 
 /// Each server tracks its pending handshakes, because even an idle one uses a file descriptor.
 class pending_handshakes {
  public:
+  using logger = std::function<void(const std::string&)>;
+
+  /// @param log  receives why a handshake was refused, at most once a minute for each host, port and reason
+  explicit pending_handshakes(logger log) : log_(std::move(log)) {}
+
   /// Starts a handshake. `on_done` is not called if it fails or times out.
   /// @param tls  must outlive the stream
   void start(asio::ip::tcp::socket accepted, asio::ssl::context& tls,
@@ -20,6 +29,10 @@ class pending_handshakes {
   void evict_oldest();
 
  private:
+  void log_failure(const asio::ip::tcp::endpoint& from, std::uint16_t port, boost::system::error_code error);
+
+  logger log_;
+  log_limiter log_limiter_;
   std::map<std::uint64_t, std::weak_ptr<asio::ip::tcp::socket>> sockets_; ///< oldest first
   std::uint64_t last_id_ = 0;
 };

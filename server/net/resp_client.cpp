@@ -1,10 +1,10 @@
 #include "server/net/resp_client.hpp"
 
 #include "protocol/host_port.hpp"
+#include "server/net/connection_race.hpp"
 #include "server/resp/wire/command_encoder.hpp"
 #include "server/store/reply.hpp"
 
-#include <boost/asio/connect.hpp>
 #include <fmt/format.h>
 
 #include <stdexcept>
@@ -29,6 +29,29 @@ resp_reply parse_reply(const resp_client& client, std::string_view& text, int de
   for (auto left = token.elements(); left > 0; --left)
     reply.elements.push_back(parse_reply(client, text, depth + 1));
   return reply;
+}
+
+/// Blocks until one of the host's addresses accepts a connection. Throws with the last error if none does.
+asio::ip::tcp::socket connect_to_any(const resp_client& client, asio::io_context& io,
+                                     const host_port& address, std::chrono::milliseconds timeout) {
+  boost::system::error_code error;
+  const auto found = asio::ip::tcp::resolver(io).resolve(address.host, std::to_string(address.port),
+                                                         asio::ip::tcp::resolver::numeric_service, error);
+  if (found.empty())
+    client.fail(error.message());
+  // The handler outlives this call if another client of the io_context throws.
+  const auto outcome = std::make_shared<std::optional<connection_race::result>>();
+  std::make_shared<connection_race>(io, std::vector<connection_race::endpoint>(found.begin(), found.end()),
+                                    timeout)
+      ->start([outcome](connection_race::result result) { outcome->emplace(std::move(result)); });
+  while (!*outcome)
+    if (io.run_one() == 0)
+      client.fail("the event loop has stopped");
+  auto& result = **outcome;
+  if (result.socket)
+    return std::move(*result.socket);
+  error = result.failures.back().second;
+  client.fail(error == asio::error::timed_out ? "connection timed out" : error.message());
 }
 
 } // namespace
@@ -64,23 +87,13 @@ void resp_client::connect(asio::ssl::context* tls) {
     fail(fmt::format("expected {}", host_port_syntax));
   if (address->port == 0)
     fail("missing port: expected HOST:PORT");
-  boost::system::error_code error;
-  const auto endpoints = asio::ip::tcp::resolver(io_).resolve(
-      address->host, std::to_string(address->port), asio::ip::tcp::resolver::numeric_service, error);
-  check(error);
-  asio::ip::tcp::socket socket(io_);
-  error = asio::error::would_block;
-  asio::async_connect(socket, endpoints,
-                      [&error](boost::system::error_code result, const auto&) { error = result; });
-  while (error == asio::error::would_block)
-    if (io_.run_one_for(timeouts_.connect) == 0)
-      fail("connection timed out");
-  check(error);
+  auto socket = connect_to_any(*this, io_, *address, timeouts_.connect);
   socket.set_option(asio::ip::tcp::no_delay(true));
   if (tls == nullptr) {
     stream_ = make_plain_stream(std::move(socket));
     return;
   }
+  boost::system::error_code error;
   connect_tls_to_host(std::move(socket), *tls, address->host,
                       [this, &error](std::unique_ptr<stream> established, boost::system::error_code result) {
                         stream_ = std::move(established);

@@ -58,7 +58,7 @@ class tcp_sockets : public resp::client_sockets {
   std::size_t grown_inputs_ = 0; ///< the sockets whose read buffer is not the small one
   bool has_logged_accept_error_ = false;
   std::vector<std::unique_ptr<listener>> listeners_;
-  pending_handshakes handshakes_;
+  pending_handshakes handshakes_{warn_};
   std::unordered_map<resp::client_id, std::shared_ptr<open_socket>> sockets_;
   std::array<std::size_t, 2> counts_{}; ///< open sockets, by service
   resp::client_id_generator ids_;

@@ -1,7 +1,7 @@
 # The connections between nodes.
 troupe_library(troupe_peer PRECOMPILE caf
-  SOURCES connector.cpp dialer.cpp exchange.cpp identity_check.cpp resolver.cpp shard_connection.cpp shard_link.cpp
-          tcp_transport.cpp
+  SOURCES address_overrides.cpp connector.cpp dialer.cpp exchange.cpp identity_check.cpp resolver.cpp
+          shard_connection.cpp shard_link.cpp tcp_transport.cpp
   PUBLIC troupe_network troupe_frames)
 
 # What frames.hpp needs. It has no socket, so the simulator uses it too.

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 namespace troupe::peer {
@@ -23,46 +24,47 @@ void dialer::start(resolver& names, handler on_done) {
 
 void dialer::on_resolved(const resolver::result& found) {
   on_resolved_ = nullptr;
-  addresses_ = found.addresses;
-  met_silence_ = addresses_.empty();
-  if (addresses_.empty())
+  met_silence_ = found.addresses.empty();
+  if (found.addresses.empty())
     return finish(nullptr, "cannot resolve the host name: " + found.error);
-  if (tls_ == nullptr)
-    std::erase_if(addresses_, [](const auto& address) { return !address.is_loopback(); });
-  if (addresses_.empty())
+  for (const auto& address : found.addresses)
+    if (tls_ != nullptr || address.is_loopback())
+      endpoints_.emplace_back(address, target_.address.port);
+  if (endpoints_.empty())
     return finish(nullptr, "an address other than loopback requires --peer-certs");
-  std::rotate(addresses_.begin(),
-              addresses_.begin() + static_cast<std::ptrdiff_t>(target_.skip % addresses_.size()),
-              addresses_.end());
+  std::rotate(endpoints_.begin(),
+              endpoints_.begin() + static_cast<std::ptrdiff_t>(target_.skip % endpoints_.size()),
+              endpoints_.end());
   connect_next();
 }
 
 void dialer::connect_next() {
-  timer_.expires_after(target_.timeout);
-  timer_.async_wait([self = shared_from_this(), position = position_](boost::system::error_code cancelled) {
-    boost::system::error_code ignored;
-    if (!cancelled && position == self->position_)
-      self->socket_.close(ignored);
-  });
-  socket_.async_connect({addresses_[position_], target_.address.port},
-                        [self = shared_from_this()](boost::system::error_code error) {
-                          self->met_silence_ |=
-                              error ? error != asio::error::connection_refused : !self->socket_.is_open();
-                          if (error && error != asio::error::operation_aborted)
-                            return self->on_failure(error.message());
-                          self->socket_.is_open() ? self->handshake() : self->on_failure("timed out");
-                        });
+  const auto race = std::make_shared<net::connection_race>(io_, endpoints_, target_.timeout);
+  race_ = race;
+  race->start(std::bind_front(&dialer::on_connected, shared_from_this()));
 }
 
-void dialer::handshake() {
+void dialer::on_connected(net::connection_race::result outcome) {
+  for (const auto& [tried, error] : outcome.failures) {
+    met_silence_ |= error != asio::error::connection_refused;
+    rule_out(tried, error == asio::error::timed_out ? "timed out" : error.message());
+  }
+  if (!outcome.socket)
+    return finish(nullptr, errors_);
+  reached_ = outcome.reached;
+  has_passed_over_address_ |= !endpoints_.empty() && reached_ != endpoints_.front();
+  handshake(std::move(*outcome.socket));
+}
+
+void dialer::handshake(asio::ip::tcp::socket socket) {
   boost::system::error_code ignored;
-  socket_.set_option(asio::ip::tcp::no_delay(true), ignored);
-  net::enable_keepalive(socket_, target_.timeout);
+  socket.set_option(asio::ip::tcp::no_delay(true), ignored);
+  net::enable_keepalive(socket, target_.timeout);
   if (tls_ == nullptr)
-    return finish(net::make_plain_stream(std::move(socket_)), {});
+    return finish(net::make_plain_stream(std::move(socket)), {});
   is_handshaking_ = true;
   net::connect_tls_to_member(
-      std::move(socket_), *tls_, target_.name,
+      std::move(socket), *tls_, target_.name,
       [self = shared_from_this()](std::unique_ptr<net::stream> established, boost::system::error_code error) {
         self->is_handshaking_ = false;
         established ? self->check_name(std::move(established))
@@ -75,20 +77,23 @@ void dialer::check_name(std::unique_ptr<net::stream> established) {
   if (target_.name.empty() || name == target_.name)
     return finish(std::move(established), {});
   if (on_done_ && target_.on_other_member)
-    target_.on_other_member(name, net::format_endpoint({addresses_[position_], target_.address.port}));
+    target_.on_other_member(name, net::format_endpoint(reached_));
   on_failure(fmt::format("wrong node: the certificate there is issued to {}, not {}", name, target_.name));
 }
 
+void dialer::rule_out(const asio::ip::tcp::endpoint& tried, const std::string& reason) {
+  std::erase(endpoints_, tried);
+  errors_ += errors_.empty() ? "" : "; ";
+  errors_ += is_ip_address(target_.address.host) ? reason
+                                                 : fmt::format("{}: {}", tried.address().to_string(), reason);
+}
+
+/// Continues with the other addresses after a failed handshake.
 void dialer::on_failure(const std::string& reason) {
   if (!on_done_)
     return;
-  boost::system::error_code ignored;
-  socket_.close(ignored);
-  errors_ += errors_.empty() ? "" : "; ";
-  errors_ += is_ip_address(target_.address.host)
-                 ? reason
-                 : fmt::format("{}: {}", addresses_[position_].to_string(), reason);
-  ++position_ < addresses_.size() ? connect_next() : finish(nullptr, errors_);
+  rule_out(reached_, reason);
+  endpoints_.empty() ? finish(nullptr, errors_) : connect_next();
 }
 
 void dialer::finish(std::unique_ptr<net::stream> established, const std::string& error) {
@@ -102,8 +107,8 @@ void dialer::cancel() {
   on_done_ = nullptr;
   on_resolved_ = nullptr;
   timer_.cancel();
-  boost::system::error_code ignored;
-  socket_.close(ignored);
+  if (const auto race = race_.lock())
+    race->cancel();
 }
 
 } // namespace troupe::peer

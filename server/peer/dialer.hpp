@@ -1,6 +1,7 @@
 #pragma once
 
 #include "protocol/host_port.hpp"
+#include "server/net/connection_race.hpp"
 #include "server/net/stream.hpp"
 #include "server/peer/resolver.hpp"
 
@@ -8,7 +9,7 @@
 
 namespace troupe::peer {
 
-/// One attempt to connect to a peer port. It resolves the host, and tries each address in turn until one
+/// One attempt to connect to a peer port. It resolves the host, and tries its addresses until one
 /// completes the handshake.
 class dialer : public std::enable_shared_from_this<dialer> {
  public:
@@ -25,7 +26,7 @@ class dialer : public std::enable_shared_from_this<dialer> {
 
   /// @param tls  null for plaintext, which is restricted to loopback
   dialer(asio::io_context& io, asio::ssl::context* tls, target peer)
-      : tls_(tls), target_(std::move(peer)), socket_(io), timer_(io) {}
+      : io_(io), tls_(tls), target_(std::move(peer)), timer_(io) {}
 
   /// @param on_done  called once, from the io_context, unless `cancel` comes first
   void start(resolver& names, handler on_done);
@@ -33,26 +34,32 @@ class dialer : public std::enable_shared_from_this<dialer> {
   /// Whether a peer has accepted the connection.
   bool is_handshaking() const { return is_handshaking_; }
   /// Whether an attempt has failed without showing what is at the address, unlike a refused connection.
-  bool met_silence() const { return met_silence_; }
+  bool met_silence() const { return met_silence_ || has_passed_over_address_; }
+  /// Whether an address has accepted the connection while an earlier one was still silent.
+  bool has_passed_over_address() const { return has_passed_over_address_; }
 
  private:
   void on_resolved(const resolver::result& found);
   void connect_next();
-  void handshake();
+  void on_connected(net::connection_race::result outcome);
+  void handshake(asio::ip::tcp::socket socket);
   void check_name(std::unique_ptr<net::stream> established);
+  void rule_out(const asio::ip::tcp::endpoint& tried, const std::string& reason);
   void on_failure(const std::string& reason);
   void finish(std::unique_ptr<net::stream> established, const std::string& error);
 
+  asio::io_context& io_;
   asio::ssl::context* tls_;
   target target_;
   handler on_done_;                                ///< null once finished
   std::shared_ptr<resolver::handler> on_resolved_; ///< null unless a lookup is awaited
-  std::vector<asio::ip::address> addresses_;
-  std::size_t position_ = 0; ///< in `addresses_`
+  std::vector<asio::ip::tcp::endpoint> endpoints_; ///< those that have not failed
+  asio::ip::tcp::endpoint reached_;
+  std::weak_ptr<net::connection_race> race_;
   std::string errors_;
   bool is_handshaking_ = false;
   bool met_silence_ = false;
-  asio::ip::tcp::socket socket_;
+  bool has_passed_over_address_ = false;
   asio::steady_timer timer_;
 };
 

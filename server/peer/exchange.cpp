@@ -8,9 +8,11 @@ void peer_exchange::send(const frame& request, std::function<void(result<frame>)
   deadline_timer_.async_wait([self = shared_from_this()](boost::system::error_code cancelled) {
     self->has_timed_out_ = !cancelled;
     if (!cancelled)
-      self->finish(std::string(self->has_reached_listener()
-                                   ? "timed out after connecting: is this its peer port, not its client port?"
-                                   : "timed out"));
+      self->finish(
+          std::string(self->has_reached_listener()
+                          ? "timed out after connecting: is this its peer port, not its client port? "
+                            "If so, the node is paused or overloaded"
+                          : "timed out"));
   });
   dialer_->start(names_, [self = shared_from_this()](std::unique_ptr<net::stream> established,
                                                      const std::string& error) {

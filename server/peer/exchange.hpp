@@ -38,6 +38,8 @@ class peer_exchange : public framed_connection<peer_exchange> {
   }
   /// After a failure: whether a node that is paused or cut off could still be at the address.
   bool met_silence() const { return has_timed_out_ || dialer_->met_silence(); }
+  /// After a reply: whether such a node could be at an earlier address of the same name.
+  bool has_passed_over_address() const { return dialer_->has_passed_over_address(); }
   /// Keeps the connection open. Only for `on_done`, after a reply that nothing follows.
   std::unique_ptr<net::stream> release_stream() { return std::move(stream_); }
 

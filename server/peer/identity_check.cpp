@@ -33,11 +33,10 @@ void identity_check::start(tcp_transport& transport, std::chrono::seconds answer
 void identity_check::on_answer(const peer_exchange& probe,
                                const peer_exchange::result<introduction>& result) {
   const auto* const other = std::get_if<introduction>(&result);
-  if (other == nullptr)
-    found_.met_silence = found_.met_silence || probe.met_silence();
-  else if (other->sender.cluster == claim_.sender.cluster && other->sender.id == claim_.sender.id &&
-           other->incarnation.value != claim_.claim.incarnation &&
-           (other->incarnation.value != 0 || !claim_.is_from_other_shard))
+  found_.met_silence |= other == nullptr ? probe.met_silence() : probe.has_passed_over_address();
+  if (other != nullptr && other->sender.cluster == claim_.sender.cluster &&
+      other->sender.id == claim_.sender.id && other->incarnation.value != claim_.claim.incarnation &&
+      (other->incarnation.value != 0 || !claim_.is_from_other_shard))
     found_.rival = {other->incarnation.value, steady_now() - bounded_uptime(other->uptime.value)};
   if (++answers_ == probes_.size() || found_.rival)
     finish();

@@ -66,7 +66,7 @@ class shard_link final : private shard_connection::owner {
   tcp_transport::callbacks callbacks_;
   shard_link_limits limits_;
   std::chrono::seconds peer_timeout_;
-  log_limiter log_limiter_;
+  net::log_limiter log_limiter_;
   /// In the order in which they have opened. Messages take the first that leads to their receiver, which
   /// keeps them in order when both ends have dialed.
   std::vector<std::shared_ptr<shard_connection>> connections_;

@@ -136,14 +136,20 @@ std::string tcp_transport::describe_node(replica_id id, const std::string& name)
 /// If the list places a member elsewhere than the log does, this node may be a copy that the list is meant to
 /// keep apart from its original. But the list may also be out of date, or ahead of a move. So the address in
 /// the log is dialed only as a last resort, and never once this node has met a majority without it, not even
-/// after a restart: from then on, copies have terms and entries of their own.
+/// after a restart: from then on, copies have terms and entries of their own. The exception is an entry of
+/// the list that is known to be outdated.
 std::set<std::string> tcp_transport::addresses_of(const cluster::peer_info& member) const {
   std::set<std::string> addresses;
+  bool is_outdated = false;
   for (const auto& contact : contacts_)
-    if (contact.name == member.name)
+    if (contact.name == member.name) {
       addresses.insert(contact.address);
-  const bool is_last_resort = search_ == search_phase::all_addresses && !abandoned_.contains(member.address);
-  if (!member.address.empty() && (addresses.empty() || is_last_resort))
+      is_outdated = overrides_.is_outdated(contact);
+    }
+  const bool needs_log =
+      search_ == search_phase::all_addresses || (search_ == search_phase::has_met_majority && is_outdated);
+  if (!member.address.empty() &&
+      (addresses.empty() || (needs_log && !overrides_.is_abandoned(member.address))))
     addresses.insert(member.address);
   return addresses;
 }
@@ -158,24 +164,43 @@ void tcp_transport::add_member_addresses(const cluster::peer_info& member) {
 void tcp_transport::check_majority() {
   if (2 * (inbound_.size() + 1) > std::max(members_.size(), contacts_.size()))
     search_ = search_phase::has_met_majority;
-  abandon_overridden_addresses();
+  update_addresses();
 }
 
-/// An address counts again once its member has connected and announced it.
-void tcp_transport::abandon_overridden_addresses() {
-  if (search_ != search_phase::has_met_majority)
-    return;
-  bool has_changed = false;
+void tcp_transport::update_overrides() {
+  std::vector<address_overrides::listed_peer> peers;
+  for (const auto& member : members_)
+    for (const auto& contact : contacts_)
+      if (contact.name == member.name && member.id != self_.id && !member.address.empty())
+        peers.push_back({contact, member.address, outbound_to(member.id).announced_address()});
+  const auto* const self = find_member(self_.id);
+  const address_overrides::own_state own{
+      .has_met_majority = search_ == search_phase::has_met_majority,
+      .has_new_address =
+          self != nullptr && self->address != to_string(advertised_.with_defaults({.port = port()}))};
+  if (overrides_.update(peers, own) && on_overrides_changed_)
+    on_overrides_changed_(overrides_.decisions());
+}
+
+/// Dials each member at `addresses_of`, and no longer at an address that has been abandoned.
+void tcp_transport::update_addresses() {
+  update_overrides();
   for (const auto& member : members_) {
-    if (member.id == self_.id || member.address.empty() || addresses_of(member).contains(member.address))
-      continue;
-    auto& outbound = outbound_to(member.id);
-    outbound.forget_address(member.address);
-    has_changed |= outbound.announced_address() == member.address ? abandoned_.erase(member.address) > 0
-                                                                  : abandoned_.insert(member.address).second;
+    if (member.id != self_.id && search_ == search_phase::has_met_majority && !member.address.empty() &&
+        !addresses_of(member).contains(member.address))
+      outbound_to(member.id).forget_address(member.address);
+    add_member_addresses(member);
   }
-  if (has_changed && on_abandoned_changed_)
-    on_abandoned_changed_({abandoned_.begin(), abandoned_.end()});
+}
+
+void tcp_transport::log_abandoned_addresses() {
+  for (const auto& member : members_)
+    if (member.id != self_.id && overrides_.is_abandoned(member.address) &&
+        !addresses_of(member).contains(member.address))
+      log_rarely(member.address,
+                 fmt::format("not dialing {} at {}, because --initial-cluster has another address for it. "
+                             "Correct the list if it is wrong",
+                             describe_node(member.id, member.name), member.address));
 }
 
 const std::shared_ptr<cluster::identity_guard>& tcp_transport::guard_of(replica_id id) {
@@ -206,14 +231,15 @@ void tcp_transport::on_rejected(const rejection& reply) const {
     on_original_found_();
 }
 
-void tcp_transport::use_abandoned_addresses(std::vector<std::string> addresses,
-                                            std::function<void(const std::vector<std::string>&)> on_change) {
-  abandoned_ = {addresses.begin(), addresses.end()};
-  on_abandoned_changed_ = std::move(on_change);
+void tcp_transport::use_overrides(address_overrides::record saved,
+                                  std::function<void(const address_overrides::record&)> on_change) {
+  overrides_ = address_overrides(std::move(saved));
+  on_overrides_changed_ = std::move(on_change);
 }
 
 void tcp_transport::use_contacts(std::vector<cluster::listed_member> contacts) {
   contacts_ = std::move(contacts);
+  overrides_.set_list(contacts_);
   if (!contacts_.empty())
     schedule_seed_query(first_seed_delay);
 }
@@ -227,8 +253,9 @@ void tcp_transport::schedule_seed_query(duration delay) {
       connect_to_contacts();
     if (search_ == search_phase::listed_addresses) {
       search_ = search_phase::all_addresses;
-      for (const auto& member : members_)
-        add_member_addresses(member);
+      update_addresses();
+    } else if (inbound_.empty()) {
+      log_abandoned_addresses();
     }
     schedule_seed_query(seed_interval);
   });
@@ -355,9 +382,7 @@ void tcp_transport::set_peers(const std::vector<cluster::peer_info>& members) {
       inbound->close();   // it connects again, and learns whether it was removed or superseded
   if (!contacts_.empty()) // two connections to one member would keep replacing each other
     close_seed_connections();
-  abandon_overridden_addresses();
-  for (const auto& member : members)
-    add_member_addresses(member);
+  update_addresses();
 }
 
 } // namespace troupe::peer

@@ -8,7 +8,9 @@
 #include "server/cluster/rejoin.hpp"
 #include "server/cluster/status_report.hpp"
 #include "server/net/listener.hpp"
+#include "server/net/log_limiter.hpp"
 #include "server/net/pending_handshakes.hpp"
+#include "server/peer/address_overrides.hpp"
 #include "server/peer/dialer.hpp"
 
 #include <boost/asio/io_context.hpp>
@@ -33,22 +35,6 @@ struct hello;
 struct identity_claim;
 struct introduction;
 struct rejection;
-
-/// Admits one log line per topic and minute. Unauthenticated peers choose the topics, so those are limited.
-class log_limiter {
- public:
-  using time_point = std::chrono::steady_clock::time_point;
-
-  bool admit(const std::string& topic, time_point now) {
-    constexpr std::size_t max_topics = 32;
-    std::erase_if(muted_until_, [now](const auto& muted) { return muted.second <= now; });
-    return muted_until_.size() < max_topics &&
-           muted_until_.try_emplace(topic, now + std::chrono::minutes(1)).second;
-  }
-
- private:
-  std::map<std::string, time_point> muted_until_; ///< by topic
-};
 
 /// Bounds what the connections to other shards may use.
 struct shard_link_limits {
@@ -114,10 +100,10 @@ class tcp_transport : public cluster::cluster_link {
   /// Sets the addresses at which to dial the members with these names; see `addresses_of`. They also serve as
   /// seeds while this node has not learned of its own join. Call before the peers are known.
   void use_contacts(std::vector<cluster::listed_member> contacts);
-  /// The addresses in the log that this node has given up for those of the list. They must outlast a restart,
-  /// so `on_change` stores them before it returns. Call before `use_contacts`.
-  void use_abandoned_addresses(std::vector<std::string> addresses,
-                               std::function<void(const std::vector<std::string>&)> on_change);
+  /// Restores what earlier processes have decided where the list and the log disagree. `on_change` must store
+  /// the new record before it returns. Call before `use_contacts`.
+  void use_overrides(address_overrides::record saved,
+                     std::function<void(const address_overrides::record&)> on_change);
   /// From now on the transport sends only rejoin requests, repeatedly, to `peers` and to every peer that
   /// connects to it.
   void request_rejoin(const std::vector<cluster::peer_info>& peers, rejoin_handler on_response);
@@ -156,7 +142,9 @@ class tcp_transport : public cluster::cluster_link {
                           const std::string& address);
   std::set<std::string> addresses_of(const cluster::peer_info& member) const;
   void check_majority();
-  void abandon_overridden_addresses();
+  void update_overrides();
+  void update_addresses();
+  void log_abandoned_addresses();
   bool is_listed_address(const std::string& address) const;
   void on_member_found(const std::string& name, const std::string& endpoint);
   void log_rarely(const std::string& topic, const std::string& line);
@@ -181,7 +169,7 @@ class tcp_transport : public cluster::cluster_link {
   host_port advertised_;
   asio::ssl::context* tls_;
   callbacks callbacks_;
-  log_limiter log_limiter_;
+  net::log_limiter log_limiter_;
   std::chrono::seconds peer_timeout_ = min_peer_timeout;
   std::size_t send_queue_limit_ = 64 << 20;
   rejoin_handler on_rejoin_response_; ///< null unless this node is rejoining
@@ -195,11 +183,11 @@ class tcp_transport : public cluster::cluster_link {
   std::map<cluster::directory_id, std::weak_ptr<inbound_connection>> bootstrapping_; ///< likewise
   std::function<void(cluster::listed_member)> on_member_seen_; ///< null unless this node has no id
   std::unique_ptr<shard_link> shards_;                         ///< null unless this node is sharded
-  net::pending_handshakes handshakes_;
+  net::pending_handshakes handshakes_{callbacks_.log};
   std::vector<cluster::peer_info> members_;
   std::vector<cluster::listed_member> contacts_;
-  std::set<std::string> abandoned_;
-  std::function<void(const std::vector<std::string>&)> on_abandoned_changed_; ///< may be null
+  address_overrides overrides_;
+  std::function<void(const address_overrides::record&)> on_overrides_changed_; ///< may be null
   replica_id last_id_{0}; ///< the highest member id ever seen
   /// Connections that have not completed the `hello` exchange, oldest first.
   std::list<std::weak_ptr<inbound_connection>> unauthenticated_;

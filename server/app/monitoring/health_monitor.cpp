@@ -100,10 +100,12 @@ void health_monitor::set_unavailable(const std::string& reason, resp::write_fail
 }
 
 void health_monitor::check_writes() {
+  using change = actors::flap_damper::change;
+  const instant now{clock::now().time_since_epoch()};
   const auto& problems = metrics_.problems;
   if (problems.empty() || !problems.front().failure) {
     failing_since_.reset();
-    if (std::exchange(has_logged_failure_, false))
+    if (failing_writes_.update(false, now) == change::ended)
       host_.log(actors::log_level::info, "writes succeed again");
     return;
   }
@@ -116,7 +118,7 @@ void health_monitor::check_writes() {
   if (clock::now() - *failing_since_ < min_logged_failure)
     return;
   // After "writes succeed again", the log must not stay silent about the next failure.
-  const bool is_new = !std::exchange(has_logged_failure_, true);
+  const bool is_new = failing_writes_.update(true, now) == change::began;
   for (const auto& found : problems) {
     if (!found.failure)
       break;
@@ -130,7 +132,9 @@ void health_monitor::check_writes() {
 void health_monitor::check_replication(const resp::cluster_status& status) {
   if (const auto total = resp::slow_syncs(status); std::exchange(slow_syncs_, total) < total)
     warn("sync", 1min,
-         fmt::format("slow disk: a sync of the log took more than a second ({} since the start)", total));
+         fmt::format("slow disk: a sync of the log took more than a second ({} since the start). "
+                     "A pause or a shortage of CPU has the same effect",
+                     total));
   for (const auto& member : status.members)
     if (const auto text = resp::lag_warning(status, member); !text.empty())
       warn("lag of " + member.id, 1min, text);

@@ -1,6 +1,7 @@
 #pragma once
 // /readyz, /metrics, /live.json, and the warnings about conditions that need an operator.
 
+#include "actors/runtime/flap_damper.hpp"
 #include "server/app/monitoring/status_history.hpp"
 #include "server/app/security/credentials.hpp"
 #include "server/net/http_server.hpp"
@@ -56,7 +57,7 @@ class health_monitor {
   resp::health_metrics metrics_;
   status_history history_;
   std::optional<clock::time_point> failing_since_; ///< nullopt while writes succeed
-  bool has_logged_failure_ = false;
+  actors::flap_damper failing_writes_{std::chrono::minutes(1)};
   std::uint64_t used_memory_ = 0;
   std::uint64_t slow_syncs_ = 0;
   std::map<std::string, clock::time_point> muted_until_; ///< by topic

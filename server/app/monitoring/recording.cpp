@@ -1,7 +1,5 @@
 #include "server/app/monitoring/recording.hpp"
 
-#include "server/net/thread_priority.hpp"
-
 #include <boost/asio/post.hpp>
 #include <fmt/format.h>
 
@@ -93,7 +91,6 @@ void recording::stop() {
 
 /// Runs on the writer thread.
 void recording::write() {
-  net::lower_thread_priority();
   auto path = path_;
   std::string error = buffer_->is_full() ? "(truncated: trace buffer full)" : "";
   try {

@@ -15,7 +15,7 @@
 namespace troupe::app {
 
 /// Traces this node's actors for a given duration. Buffers up to 64 MiB of records in memory, then writes
-/// them to a file on a low-priority thread. Use only on the thread of its io_context.
+/// them to a file on another thread. Use only on the thread of its io_context.
 class recording {
  public:
   /// @param path   empty if no file was written

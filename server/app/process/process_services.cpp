@@ -23,7 +23,8 @@ std::unique_ptr<net::http_server> start_http(const server_arguments& arguments, 
                                              const actors::host& host) {
   if (!arguments.http_port)
     return nullptr;
-  auto http = std::make_unique<net::http_server>(tls, arguments.clients.certificates);
+  auto http = std::make_unique<net::http_server>(tls, arguments.clients.certificates,
+                                                 std::bind_front(host.log, actors::log_level::warning));
   http->publish("/", "text/html; charset=utf-8", std::string(live_page()));
   http->publish_probe("/livez", "");
   http->publish_probe("/readyz", "the node is starting");

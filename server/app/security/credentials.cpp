@@ -108,19 +108,62 @@ void check_validity(asio::ssl::context& tls, const common::tls_files& files) {
     throw usage_error(fmt::format("{}: contains no CA certificate that is valid now", files.ca));
 }
 
-/// Throws usage_error unless the context's own CAs accept its certificate for both ends of a connection.
-void check_issuer(asio::ssl::context& tls, const common::tls_files& files) {
-  auto* const context = tls.native_handle();
+/// Throws usage_error unless the certificate's key usages allow it for one end of a connection.
+/// @param purpose  X509_PURPOSE_SSL_SERVER or X509_PURPOSE_SSL_CLIENT
+void check_purpose(asio::ssl::context& tls, const common::tls_files& files, int purpose) {
+  if (X509_check_purpose(SSL_CTX_get0_certificate(tls.native_handle()), purpose, 0) != 1)
+    throw usage_error(fmt::format("{}: unsuitable certificate purpose: its key usages do not allow {}",
+                                  files.certificate,
+                                  purpose == X509_PURPOSE_SSL_SERVER ? "serverAuth" : "clientAuth"));
+}
+
+/// Verifies the context's certificate against its own CAs. Returns X509_V_OK or one of X509_V_ERR_*.
+int verify_own_certificate(SSL_CTX* tls, int purpose, std::time_t at) {
+  const std::unique_ptr<X509_STORE_CTX, decltype(&X509_STORE_CTX_free)> verifier(X509_STORE_CTX_new(),
+                                                                                 X509_STORE_CTX_free);
+  X509_STORE_CTX_init(verifier.get(), SSL_CTX_get_cert_store(tls), SSL_CTX_get0_certificate(tls),
+                      intermediates_of(tls));
+  X509_STORE_CTX_set_purpose(verifier.get(), purpose);
+  X509_STORE_CTX_set_time(verifier.get(), 0, at);
+  return X509_verify_cert(verifier.get()) == 1 ? X509_V_OK : X509_STORE_CTX_get_error(verifier.get());
+}
+
+/// Throws usage_error unless a peer with the same CAs accepts the certificate at that time, on both ends of a
+/// connection. Like that peer, it ignores expired certificates that the chain does not need.
+void check_peer_certificate(asio::ssl::context& tls, const common::tls_files& files,
+                            const std::string& node_name, std::time_t at) {
+  if (const auto name = summarize(tls).common_name; name != node_name)
+    throw usage_error(
+        fmt::format("{}: issued to \"{}\", but this node is \"{}\"", files.certificate, name, node_name));
   for (const int purpose : {X509_PURPOSE_SSL_SERVER, X509_PURPOSE_SSL_CLIENT}) {
-    const std::unique_ptr<X509_STORE_CTX, decltype(&X509_STORE_CTX_free)> verifier(X509_STORE_CTX_new(),
-                                                                                   X509_STORE_CTX_free);
-    X509_STORE_CTX_init(verifier.get(), SSL_CTX_get_cert_store(context), SSL_CTX_get0_certificate(context),
-                        intermediates_of(context));
-    X509_STORE_CTX_set_purpose(verifier.get(), purpose);
-    if (X509_verify_cert(verifier.get()) != 1)
+    check_purpose(tls, files, purpose);
+    const int result = verify_own_certificate(tls.native_handle(), purpose, at);
+    if (result == X509_V_ERR_CERT_HAS_EXPIRED || result == X509_V_ERR_CERT_NOT_YET_VALID)
+      check_validity(tls, files); // names the file and the date
+    if (result != X509_V_OK)
       throw usage_error(fmt::format("{}: not trusted by {}: {}", files.certificate, files.ca,
-                                    X509_verify_cert_error_string(X509_STORE_CTX_get_error(verifier.get()))));
+                                    X509_verify_cert_error_string(result)));
   }
+}
+
+/// Like `check_peer_certificate`, but only warns of a certificate that is about to become valid, because the
+/// clock of its issuer may be a little ahead.
+void check_initial_peer_certificate(asio::ssl::context& tls, const common::tls_files& files,
+                                    const std::string& node_name, const actors::host& host) {
+  constexpr std::int64_t max_early_seconds = 300;
+  const std::int64_t now = std::time(nullptr);
+  const auto begin = validity_of(SSL_CTX_get0_certificate(tls.native_handle())).begin;
+  const bool is_early = now < begin && begin <= now + max_early_seconds;
+  check_peer_certificate(tls, files, node_name, is_early ? begin : now);
+  if (is_early)
+    host.log(log_level::warning, fmt::format("{}: not valid before {}, so peers may refuse it until then",
+                                             files.certificate, format_unix_seconds(begin)));
+}
+
+/// Throws usage_error if clients that verify the certificate would refuse it, whichever CAs they trust.
+void check_client_port_certificate(asio::ssl::context& tls, const common::tls_files& files) {
+  check_validity(tls, files);
+  check_purpose(tls, files, X509_PURPOSE_SSL_SERVER);
 }
 
 /// Whether a client that connects to `name`, a host name or an IP address, accepts the certificate.
@@ -174,11 +217,17 @@ credentials::credentials(const server_arguments& arguments, const actors::host& 
               std::bind_front(&credentials::reload_client_tls, this, *files));
     client_.context = common::client_listener_tls(files);
     client_.summary = summarize(*client_.context);
+    try {
+      check_client_port_certificate(*client_.context, *files);
+    } catch (const usage_error& error) { // the node starts, because the cluster may need its vote
+      host_.log(log_level::warning, fmt::format("TLS handshakes with clients may fail: {}", error.what()));
+    }
   }
   if (const auto& files = arguments.peer_tls) {
     add_group("peer certificates", {files->certificate, files->key, files->ca},
               std::bind_front(&credentials::reload_peer_tls, this, *files, arguments.clients.name));
     peer_.context = common::peer_tls_context(files);
+    check_initial_peer_certificate(*peer_.context, *files, arguments.clients.name, host_);
     peer_.summary = summarize(*peer_.context);
   }
   if (const auto& path = arguments.password_file; !path.empty() && !is_stream(path)) {
@@ -237,7 +286,7 @@ void credentials::reload(file_group& group) {
 
 void credentials::reload_client_tls(const common::tls_files& files) {
   auto context = common::client_listener_tls(files).value();
-  check_validity(context, files);
+  check_client_port_certificate(context, files);
   auto summary = summarize(context);
   const auto& current = client_.summary.names;
   const auto is_kept = [&](const std::string& name) {
@@ -253,13 +302,8 @@ void credentials::reload_client_tls(const common::tls_files& files) {
 
 void credentials::reload_peer_tls(const common::tls_files& files, const std::string& node_name) {
   auto context = common::peer_tls_context(files).value();
-  check_validity(context, files);
-  auto summary = summarize(context);
-  if (summary.common_name != node_name)
-    throw usage_error(fmt::format("{}: issued to \"{}\", but this node is \"{}\"", files.certificate,
-                                  summary.common_name, node_name));
-  check_issuer(context, files);
-  peer_.summary = std::move(summary);
+  check_peer_certificate(context, files, node_name, std::time(nullptr));
+  peer_.summary = summarize(context);
   net::replace_tls_context(*peer_.context, std::move(context));
 }
 

@@ -43,10 +43,12 @@ void disk_monitor::set_next_snapshot_bytes(std::uint64_t bytes) {
   warn_if_worse_than(level_before);
 }
 
-void disk_monitor::warn_if_worse_than(disk_level before) const {
+/// Warns of each level at most every ten minutes, because each snapshot can cross the same threshold.
+void disk_monitor::warn_if_worse_than(disk_level before) {
   const auto level = level_of(context_.self());
-  if (level <= before)
+  if (level <= before || (muted_until_.contains(level) && context_.now() < muted_until_.at(level)))
     return;
+  muted_until_[level] = context_.now() + std::chrono::minutes(10);
   const auto& known = measurements_.at(context_.self());
   context_.host.log(
       actors::log_level::warning,

@@ -120,7 +120,7 @@ class disk_monitor {
   void record(replica_id node, measurement measured);
   void measure();
   void hand_over_if_short();
-  void warn_if_worse_than(cluster::disk_level before) const;
+  void warn_if_worse_than(cluster::disk_level before);
   bool is_short(std::uint64_t available) const;
   disk_room reported_room(const measurement& known) const;
   disk_room projected_room(replica_id node, const measurement& known) const;
@@ -134,6 +134,7 @@ class disk_monitor {
   const context& context_;
   const cluster_monitor& members_;
   std::map<replica_id, measurement> measurements_;
+  std::map<cluster::disk_level, instant> muted_until_; ///< the warning about each level
   std::uint64_t segment_bytes_ = 0;
   std::uint64_t next_snapshot_bytes_ = 0;
   log_index measured_snapshot_;    ///< see `actors::disk_space::snapshot`

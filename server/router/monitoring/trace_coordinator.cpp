@@ -10,8 +10,7 @@ namespace troupe::router {
 
 namespace {
 
-/// How long the nodes may take to write their traces. Generous, because a trace can be hundreds of megabytes
-/// and is written at low priority.
+/// How long the nodes may take to write their traces. Generous, because a trace can be hundreds of megabytes.
 constexpr auto trace_write_timeout = std::chrono::minutes(1);
 
 } // namespace

@@ -163,6 +163,7 @@ TEST_CASE("cluster: peers with a certificate from another CA are rejected") {
   untrusted.initial_cluster = servers.nodes[0].initial_cluster;
   untrusted.start({"--name", "delta", "--peer-certs", home / "theirs"});
   untrusted.await_log("TLS handshake failed");
+  servers.nodes[0].await_log("failed: the other end has refused this node");
   CHECK(members(servers.nodes[0]).size() == 3);
   CHECK(redis_client(servers.nodes[1].port()).call("INCR a") == ":2");
 }

@@ -181,4 +181,21 @@ TEST_CASE("tls: with tls-auth-clients yes, a certificate does not replace the pa
   check_resumption(files.context("beta"), server.port(), "AUTH secret\r\n", "+OK");
 }
 
+TEST_CASE("tls: a node does not start with a peer certificate that its peers would refuse") {
+  const credentials files, foreign;
+  for (const auto& [source, error] : {std::pair{files / "beta", "alpha.pem: issued to \"beta\""},
+                                      std::pair{foreign / "alpha", "alpha.pem: not trusted by"}}) {
+    REQUIRE(
+        run_shell_command(fmt::format("cp {0}.pem {1}.pem && cp {0}.key {1}.key", source, files / "alpha"))
+            .status == 0);
+    const auto result =
+        run_server_command(fmt::format("--name alpha --port 0 --peer-port 0 --data {0}/data --peer-certs {0} "
+                                       "--initial-cluster alpha=127.0.0.1:1,beta=127.0.0.1:2",
+                                       files.path()),
+                           "timeout 30");
+    CHECK(result.status == 2);
+    CHECK_MESSAGE(result.contains(error), result.output);
+  }
+}
+
 } // namespace troupe::test::tls_test

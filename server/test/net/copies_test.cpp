@@ -185,14 +185,22 @@ TEST_CASE_FIXTURE(transports,
     CHECK_FALSE(gamma.hears(alpha));
   };
   SUBCASE("it was abandoned before a restart") {
-    alpha.transport.use_abandoned_addresses({gamma.self.address}, nullptr);
+    alpha.transport.use_overrides({{gamma.self.address}}, nullptr);
     beta.is_paused = true;
     connect_alpha("127.0.0.1:2");
     expect_no_contact();
+    run_until([&] { return alpha.has_logged("not dialing gamma (id 0003) at " + gamma.self.address); });
+  }
+  SUBCASE("unless the member has moved away from the listed address") {
+    alpha.transport.use_overrides({.abandoned = {}, .outdated = {{{"gamma", "127.0.0.1:1"}}}}, nullptr);
+    beta.transport.set_peers({alpha.self, beta.self});
+    run_until([&] { return alpha.hears(beta); });
+    connect_alpha(beta.self.address);
+    run_until([&] { return gamma.hears(alpha); });
   }
   SUBCASE("the list leads to a majority") {
     std::vector<std::string> saved;
-    alpha.transport.use_abandoned_addresses({}, [&saved](const auto& addresses) { saved = addresses; });
+    alpha.transport.use_overrides({}, [&saved](const auto& record) { saved = record.abandoned; });
     beta.transport.set_peers({alpha.self, beta.self});
     run_until([&] { return alpha.hears(beta); });
     connect_alpha(beta.self.address);
@@ -200,7 +208,7 @@ TEST_CASE_FIXTURE(transports,
     CHECK(saved == std::vector{gamma.self.address});
     gamma.transport.set_peers(members);
     run_until([&] { return saved.empty(); });
-    alpha.transport.use_abandoned_addresses({}, nullptr);
+    alpha.transport.use_overrides({}, nullptr);
   }
 }
 

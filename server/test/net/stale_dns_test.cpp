@@ -221,8 +221,8 @@ TEST_CASE("wrong node: a node of another cluster is refused, even with the same 
 }
 
 TEST_CASE("log limiter: admits a topic once a minute, and a bounded number of topics") {
-  peer::log_limiter limiter;
-  const peer::log_limiter::time_point start;
+  net::log_limiter limiter;
+  const net::log_limiter::time_point start;
   CHECK(limiter.admit("a", start));
   CHECK_FALSE(limiter.admit("a", start + 59s));
   int admitted = 0;

@@ -180,4 +180,25 @@ TEST_CASE("a long heartbeat interval does not make reads wait longer for a dead 
   CHECK(options.retry_min.count() == actors::server_raft_options().retry_min.count());
 }
 
+TEST_CASE("latency that comes and goes is logged in a few lines") {
+  timeout_fixture cluster({.replicas = 1});
+  const auto node = cluster.elect();
+  const auto lines = std::make_shared<std::vector<std::string>>();
+  cluster.on_log([lines](replica_id, actors::log_level, const std::string& text) {
+    if (text.find("latency") != std::string::npos)
+      lines->push_back(text);
+  });
+  for (int spike = 0; spike < 5; ++spike)
+    for (const auto latency : {400ms, 1ms}) {
+      cluster.set_all_sync_latencies(latency);
+      REQUIRE(cluster.call(node, "SET k v") == "+OK\r\n");
+      cluster.run_for(25s);
+    }
+  REQUIRE(lines->size() == 3);
+  CHECK(lines->back().starts_with("high latency"));
+  cluster.run_for(10min);
+  REQUIRE(lines->size() == 4);
+  CHECK(lines->back().starts_with("latency is back to normal"));
+}
+
 } // namespace troupe::test::timeouts_test
