@@ -50,6 +50,7 @@ std::string summarize_effects(const cluster::script_effects& script, cluster::da
       [](const cluster::cache_script& cached) {
         return (cached.is_pinned ? "SCRIPT LOAD " : "cached as ") + cached.sha1;
       },
+      [](const cluster::touch_script& used) { return "used " + used.sha1; },
       [](const cluster::access_denied& denial) { return fmt::format("{} denied", to_string(denial.reason)); },
       [](const cluster::register_library& library) { return "FUNCTION LOAD " + library.name; },
       [&](const cluster::reported_command& called) {

@@ -40,6 +40,12 @@ struct cache_script {
   TROUPE_CODED_FIELDS("cache_script", 2, sha1, body, is_pinned);
 };
 
+/// Makes a cached script the last to be evicted. Requires `script_touch_version`.
+struct touch_script {
+  std::string sha1;
+  TROUPE_CODED_FIELDS("touch_script", 11, sha1);
+};
+
 /// A function that a library registers with redis.register_function.
 struct library_function {
   std::string name;
@@ -89,7 +95,7 @@ struct unserved_slot {
 };
 
 using script_effect = std::variant<replay_command, cache_script, register_library, access_denied,
-                                   reported_command, report_truncated, unserved_slot>;
+                                   reported_command, report_truncated, unserved_slot, touch_script>;
 
 /// The part of an `outcome` that the log must carry.
 enum class reply_status : std::uint8_t { succeeded, failed, transaction_aborted };

@@ -27,6 +27,10 @@ inline constexpr std::uint32_t shard_recovery_version = 4;
 inline constexpr std::uint32_t piecewise_staging_version = 4;
 /// `preferred-leaders` can be set, and transfers of leadership are then recorded for its backoff.
 inline constexpr std::uint32_t preferred_leaders_version = 5;
+/// EVAL and EVALSHA log `touch_script`, so that the cache keeps the scripts that are in use.
+inline constexpr std::uint32_t script_touch_version = 5;
+/// GETEX with a time that has passed deletes the key. Before, it leaves the key to expire.
+inline constexpr std::uint32_t getex_deletion_version = 5;
 
 /// Returns the label of the checksums of a node that supports this version. Nodes compare only checksums with
 /// equal labels. Those that support 3 to 5 serialize the state alike at any cluster version that they share,

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include <poll.h>
+#include <sys/socket.h>
 
 #include <utility>
 
@@ -21,9 +22,13 @@ constexpr std::chrono::minutes keepalive_timeout(5);
 constexpr std::size_t small_buffer_bytes = 4 << 10;
 constexpr std::size_t large_buffer_bytes = 64 << 10;
 
-std::string address_of(const asio::ip::tcp::socket& socket, bool is_local) {
+std::string address_of(asio::ip::tcp::socket& socket, bool is_local) {
   boost::system::error_code error;
-  const auto endpoint = is_local ? socket.local_endpoint(error) : socket.remote_endpoint(error);
+  auto endpoint = socket.local_endpoint(error);
+  // Unlike getpeername, SO_PEERNAME also names a client that has sent its commands and reset the connection.
+  auto size = static_cast<socklen_t>(endpoint.size());
+  if (!is_local && ::getsockopt(socket.native_handle(), SOL_SOCKET, SO_PEERNAME, endpoint.data(), &size) != 0)
+    endpoint = socket.remote_endpoint(error);
   return error ? "?:0" : format_endpoint(endpoint);
 }
 

@@ -43,6 +43,7 @@ troupe_library(troupe_resp INSTALL
     dispatch/dispatcher.cpp
     dispatch/gates.cpp
     dispatch/pending_requests.cpp
+    dispatch/script_calls.cpp
     monitoring/info.cpp
     monitoring/metrics.cpp
     monitoring/problems.cpp

@@ -27,11 +27,7 @@ frontend::frontend(const settings& config, client_sockets& sockets, request_sink
                    unix_micros unix_now, std::shared_ptr<actors::running_script> script)
     : sockets_(sockets), sink_(std::move(sink)), backend_(now, unix_now, std::move(script)),
       data_(config, all_port_commands(), backend_),
-      sentinel_(for_sentinel(config), all_port_commands(), backend_) {
-  backend_.script().count_receivers = std::bind_front(&server_state::count_receivers, &data_);
-}
-
-frontend::~frontend() { backend_.script().count_receivers = nullptr; }
+      sentinel_(for_sentinel(config), all_port_commands(), backend_) {}
 
 void frontend::update_time(monotonic_micros now) {
   backend_.update_time(now);
@@ -82,9 +78,20 @@ void frontend::on_event(const socket_written& completion) {
     return;
   writer->is_writing = false;
   if (completion.has_failed)
-    writer->server.clients().close(writer->connection);
-  else if (!writer->connection.output.has_output())
+    on_write_failed(*writer);
+  if (!writer->connection.output.has_output())
     next_output(writer->server, writer->connection, writer->chunk); // releases the chunk
+}
+
+/// Keeps the connection of a client that has left until the end of its input, so that all commands that have
+/// arrived run. The later writes fail too, which discards their replies.
+void frontend::on_write_failed(client& writer) {
+  auto& connection = writer.connection;
+  if (connection.requests.is_exporting() || connection.requests.is_blocked() ||
+      !sockets_.has_peer_closed(connection.id()))
+    return writer.server.clients().close(connection);
+  connection.output.is_undeliverable = true;
+  pops_.on_removed(connection.id());
 }
 
 // ---- the router

@@ -3,6 +3,7 @@
 
 #include "server/resp/clients/pop_tracker.hpp"
 #include "server/resp/clients/role_change_closer.hpp"
+#include "server/resp/dispatch/script_calls.hpp"
 #include "server/resp/server_state.hpp"
 
 #include <functional>
@@ -22,7 +23,6 @@ class frontend {
   frontend(const settings& config, client_sockets& sockets, request_sink sink, monotonic_micros now,
            unix_micros unix_now,
            std::shared_ptr<actors::running_script> script = std::make_shared<actors::running_script>());
-  ~frontend();
 
   /// Also ends CLIENT PAUSE and closes idle clients. Call at `next_deadline`, and once per second.
   void update_time(monotonic_micros now);
@@ -74,6 +74,7 @@ class frontend {
   void on_event(const socket_opened& socket);
   void on_event(const socket_read& input);
   void on_event(const socket_written& completion);
+  void on_write_failed(client& writer);
   void on_response(store_reply& reply);
   void on_response(const request_blocked& blocked);
   void on_response(const request_abandoned& abandoned);
@@ -105,6 +106,7 @@ class frontend {
   backend backend_;
   server_state data_;
   server_state sentinel_;
+  script_calls script_calls_{data_};
   role_change_closer closer_{data_.settings(), backend_, data_.clients(), sockets_};
   pop_tracker pops_{backend_, sockets_};
   std::unordered_map<client_id, client> clients_;

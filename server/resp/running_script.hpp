@@ -6,9 +6,12 @@
 #include "server/store/execution/authorization.hpp"
 
 #include <atomic>
-#include <functional>
 #include <mutex>
 #include <optional>
+
+namespace troupe::store {
+class script_frontend;
+} // namespace troupe::store
 
 namespace troupe::actors {
 
@@ -52,9 +55,9 @@ class running_script {
 
   // ---- for the router and the client network actor, which share a thread
 
-  /// Counts the subscribers that a message would reach, on all nodes. A script needs the count at once, and a
-  /// copy in the router would double the memory of the channel names. Null while there is no front end.
-  std::function<std::size_t(cluster::subscription_kind kind, std::string_view channel)> count_receivers;
+  /// Counts subscribers and runs local commands. A script needs the answers at once, and a copy in the router
+  /// would double the memory of the channel names. Null while there is no front end.
+  store::script_frontend* frontend = nullptr;
 
   // ---- for the network actors and the process
 

@@ -61,11 +61,6 @@ class server_state {
   client_tracking& tracking() { return tracking_; }
   std::vector<awaited_effect>& awaited_effects() { return awaited_effects_; }
 
-  /// The subscribers that a message would reach, on all nodes and in every topology.
-  std::size_t count_receivers(subscription_kind kind, std::string_view channel) const {
-    return channels_.count_receivers(kind, channel) + peers_.count_hidden_receivers(kind, channel);
-  }
-
   // ---- changes that concern several parts
 
   /// Removes the client from all parts, and destroys it.

@@ -110,9 +110,7 @@ std::string script_watchdog::info(store::lua::arg_span sections) {
 }
 
 std::size_t script_watchdog::count_receivers(std::string_view channel, bool is_sharded) {
-  using kind = cluster::subscription_kind;
-  const auto& count = context_.setup.script->count_receivers;
-  return count ? count(is_sharded ? kind::shard_channel : kind::channel, channel) : 0;
+  return frontend() ? frontend()->count_receivers(channel, is_sharded) : 0;
 }
 
 // ---- a script on the leader

@@ -22,6 +22,7 @@ class script_watchdog final : public store::script_host {
   std::string info(store::lua::arg_span sections) override;
   std::int64_t last_save_time() override { return monitor_.saves().last_time; }
   std::size_t count_receivers(std::string_view channel, bool is_sharded) override;
+  store::script_frontend* frontend() override { return context_.setup.script->frontend; }
 
   // ---- a script on the leader
 

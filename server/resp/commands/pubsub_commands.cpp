@@ -52,14 +52,28 @@ void unsubscribe(local_context& ctx) { unsubscribe(ctx, "unsubscribe", subscript
 void punsubscribe(local_context& ctx) { unsubscribe(ctx, "punsubscribe", subscription_kind::pattern); }
 void sunsubscribe(local_context& ctx) { unsubscribe(ctx, "sunsubscribe", subscription_kind::shard_channel); }
 
-// ---- PUBSUB
+// ---- PUBSUB. A script sees all nodes in every topology, because its client does not choose where it runs.
+
+std::vector<std::string_view> subscribed_names(const local_context& ctx, subscription_kind kind) {
+  auto names = ctx.server.channels().names(kind);
+  if (ctx.is_in_script)
+    for (const auto name : ctx.server.peers().hidden_channels().names(kind))
+      if (ctx.server.channels().subscriber_count(kind, name) == 0)
+        names.push_back(name);
+  return names;
+}
+
+std::size_t subscriber_count(const local_context& ctx, subscription_kind kind, std::string_view name) {
+  return ctx.server.channels().subscriber_count(kind, name) +
+         (ctx.is_in_script ? ctx.server.peers().hidden_channels().subscriber_count(kind, name) : 0);
+}
 
 void list(local_context& ctx, subscription_kind kind) {
   if (ctx.args.size() > 3)
     return ctx.reply.error("ERR syntax error");
   store::glob_matcher matcher;
   std::vector<std::string_view> names;
-  for (const auto name : ctx.server.channels().names(kind)) {
+  for (const auto name : subscribed_names(ctx, kind)) {
     const auto is_match = ctx.args.size() == 3 ? matcher.matches(ctx.args[2], name) : std::optional(true);
     if (!is_match.has_value())
       return ctx.reply.error("ERR this pattern takes too long to match");
@@ -75,13 +89,16 @@ void count(local_context& ctx, subscription_kind kind) {
   const auto names = ctx.args.subspan(2);
   ctx.reply.array(2 * names.size());
   for (const auto name : names)
-    add_field(ctx.reply, name, ctx.server.channels().subscriber_count(kind, name));
+    add_field(ctx.reply, name, subscriber_count(ctx, kind, name));
 }
 void count_subscribers(local_context& ctx) { count(ctx, subscription_kind::channel); }
 void count_shard_subscribers(local_context& ctx) { count(ctx, subscription_kind::shard_channel); }
 
 void count_patterns(local_context& ctx) {
-  ctx.reply.integer(static_cast<std::int64_t>(ctx.server.channels().name_count(subscription_kind::pattern)));
+  constexpr auto kind = subscription_kind::pattern;
+  const auto patterns =
+      ctx.is_in_script ? subscribed_names(ctx, kind).size() : ctx.server.channels().name_count(kind);
+  ctx.reply.integer(static_cast<std::int64_t>(patterns));
 }
 
 using enum store::command_flag;

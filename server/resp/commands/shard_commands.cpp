@@ -139,7 +139,8 @@ void read_slot(local_context& ctx) {
                                ? "ERR Keys are not indexed by hash slot: every node stores all keys."
                                : cluster_disabled_error);
   if (ctx.is_in_transaction)
-    return ctx.reply.error("ERR Command not allowed inside a transaction");
+    return ctx.reply.error(ctx.is_in_script ? "ERR This Redis command is not allowed from script"
+                                            : "ERR Command not allowed inside a transaction");
   const auto slot = parse_slot(ctx, ctx.args[2]);
   if (!slot)
     return;

@@ -108,6 +108,7 @@ struct client_output {
   std::vector<registered_command*> executed; ///< by EXEC; the statistics count them with the next reply
   std::uint64_t last_executed_ticket = 0;
   std::optional<monotonic_micros> above_soft_limit_since;
+  bool is_undeliverable = false; ///< a write has failed, because the client has left
 
   bool has_output() const { return buffer.has_output(); }
   /// The size of all unsent replies, including the buffer that is being written to the socket.

@@ -14,6 +14,7 @@ struct local_context {
   store::reply& reply;
   bool is_in_transaction = false; ///< the reply cannot be deferred
   std::size_t position = 0;       ///< among the commands of that transaction
+  bool is_in_script = false;      ///< implies `is_in_transaction`; `client` exists only for this command
 
   /// The topology as it appears to this client.
   topology_view view_topology() const {

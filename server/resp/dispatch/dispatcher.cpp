@@ -102,11 +102,17 @@ void run_local(server_state& server, connection& client, registered_command& com
     server.monitors().show(client, command.info(), args);
 }
 
+/// Whether the command has no effect but its reply, which the client can no longer receive.
+bool is_futile(const connection& client, const store::command_info& command) {
+  return client.output.is_undeliverable && command.has(store::command_flag::readonly) &&
+         !command.has(store::command_flag::blocking);
+}
+
 void run_command(server_state& server, connection& client, registered_command& command, arg_span args) {
   client.usage.last_command = &command;
   if (is_local(command.info()))
     run_local(server, client, command, args);
-  else
+  else if (!is_futile(client, command.info()))
     submit_command(server, client, command, args);
   end_command(client, &command);
 }

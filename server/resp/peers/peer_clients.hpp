@@ -59,10 +59,8 @@ class peer_clients {
   bool has_responsive_peer() const;
   /// Whether CLIENT LIST and similar commands have a peer to `query`.
   bool has_peer_to_query() const { return !hides_peers_ && has_responsive_peer(); }
-  /// The subscribers that a message would reach, and that `channels` does not count.
-  std::size_t count_hidden_receivers(cluster::subscription_kind kind, std::string_view channel) const {
-    return hidden_channels_.count_receivers(kind, channel);
-  }
+  /// The peers' subscribers that `channels` does not count. Only scripts see them.
+  const pubsub& hidden_channels() const { return hidden_channels_; }
   bool is_responsive(replica_id id) const { return peers_.contains(id) && peers_.at(id).feed.is_started(); }
   /// Whether the counts lack some that are about to arrive, as after startup. Postponed clients are resumed
   /// when this ends.

@@ -358,16 +358,21 @@ void bitfield(command_context& ctx) {
   for (const auto& operation : operations)
     if (operation.kind != 'G')
       size = std::max(size, (operation.offset + operation.type.width + 7) / 8);
-  if (size > value->size())
+  const bool is_extended = size > value->size();
+  if (is_extended)
     value.mutate_range(value->size(), size - value->size()).extend(size);
+  value.report_as(key_change::unannounced);
   ctx.out.array(operations.size());
   for (const auto& operation : operations) {
     const auto old = operation.type.read(*value, operation.offset);
     const auto updated = operation.kind == 'G' ? old : operation.result(old);
-    if (operation.kind != 'G' && updated)
+    if (operation.kind != 'G' && updated) {
       operation.type.write(
           value.mutate_range(operation.offset / 8, operation.type.bytes_at(operation.offset)),
           operation.offset, *updated);
+      if (is_extended || *updated != old)
+        value.report_as(key_change::written);
+    }
     if (updated)
       ctx.out.integer(operation.kind == 'S' ? old : *updated);
     else

@@ -74,10 +74,12 @@ void restore(command_context& ctx) {
                                                 : parse_expire_time(ctx, 2, time_unit::milliseconds);
   if (auto* const fields = restored.as<hash>())
     fields->erase_expired(ctx.now(), SIZE_MAX);
-  if (expires_at <= ctx.now() || is_empty(restored))
+  if (expires_at <= ctx.now() || is_empty(restored)) {
     ctx.db().erase(ctx[1]);
-  else
+  } else {
+    ctx.db().announce_replacement(ctx[1]);
     ctx.db().put(ctx[1], std::move(restored), expires_at);
+  }
   ctx.out.ok();
 }
 

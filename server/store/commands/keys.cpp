@@ -131,8 +131,10 @@ void copy(command_context& ctx) {
   auto& target = ctx.state().databases[db_index];
   const auto* const source = ctx.db().find(ctx[1]);
   const bool is_copied = source && (replace || !target.find(ctx[2]));
-  if (is_copied)
+  if (is_copied) {
+    target.announce_replacement(ctx[2]);
     target.put(ctx[2], value(source->value), source->expires_at);
+  }
   ctx.out.integer(is_copied);
 }
 

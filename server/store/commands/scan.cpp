@@ -1,6 +1,7 @@
 #include "server/store/commands/scan.hpp"
 
 #include "server/store/commands/arguments.hpp"
+#include "server/store/text/numbers.hpp"
 
 #include <fmt/format.h>
 
@@ -26,10 +27,22 @@ bool accept_scan_flag(const command_context& ctx, option_cursor& args, std::stri
   return is_found;
 }
 
+/// Parses a cursor of 15 or 16 digits as Lua prints it, such as `1.2345678901234e+15`.
+std::optional<std::uint64_t> parse_lua_cursor(std::string_view text) {
+  const auto number = text.ends_with("e+14") || text.ends_with("e+15") ? parse_double(text) : std::nullopt;
+  if (!number || *number < 0 || fmt::format("{:.14g}", *number) != text)
+    return std::nullopt;
+  return static_cast<std::uint64_t>(*number);
+}
+
 } // namespace
 
 scan_options::scan_options(const command_context& ctx, std::size_t first) {
-  if (const auto text = ctx[first]; !text.empty()) {
+  const auto text = ctx[first];
+  if (const auto printed = parse_lua_cursor(text)) {
+    cursor = *printed;
+    may_be_rounded = true;
+  } else if (!text.empty()) {
     const bool is_negative = text[0] == '-'; // wraps around, as in Redis
     const auto* const end = text.data() + text.size();
     const auto [ptr, error] = std::from_chars(text.data() + is_negative, end, cursor);

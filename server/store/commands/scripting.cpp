@@ -1,5 +1,6 @@
 // Scripting commands: EVAL, EVALSHA and SCRIPT.
 
+#include "server/cluster/versions.hpp"
 #include "server/store/dispatch/commands.hpp"
 #include "server/store/execution/command_context.hpp"
 #include "server/store/keyspace_state.hpp"
@@ -93,6 +94,12 @@ void cache_script(command_context& ctx, std::string_view sha1, std::string_view 
     ctx.state().running_request->add(cluster::cache_script{std::string(sha1), std::string(body), is_pinned});
 }
 
+/// Protects a script that is in use from eviction. Invalidates references into the cache.
+void touch_script(command_context& ctx, const std::string& sha1) {
+  if (ctx.state().version >= cluster::script_touch_version && ctx.state().scripts.needs_touch(sha1))
+    ctx.state().running_request->add(cluster::touch_script{sha1});
+}
+
 void run(command_context& ctx, std::string_view sha1, std::string_view body, bool read_only) {
   auto [shebang_size, permissions] = parse_shebang(body);
   if (read_only && shebang_size > 0 && permissions.may_write)
@@ -105,8 +112,10 @@ template <bool read_only>
 void eval(command_context& ctx) {
   check_numkeys(ctx);
   const auto sha1 = sha1_hex(ctx[1]);
-  if (!read_only)
+  if (!read_only) {
+    touch_script(ctx, sha1);
     cache_script(ctx, sha1, ctx[1], false);
+  }
   run(ctx, sha1, ctx[1], read_only);
 }
 
@@ -120,6 +129,8 @@ template <bool read_only>
 void evalsha(command_context& ctx) {
   check_numkeys(ctx);
   const auto sha1 = to_lower(ctx[1]);
+  if (!read_only)
+    touch_script(ctx, sha1);
   run(ctx, sha1, find_script(ctx, sha1).body.view(), read_only);
 }
 

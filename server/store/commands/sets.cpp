@@ -37,6 +37,12 @@ void smove(command_context& ctx) {
   const bool is_member = source->contains(ctx[3]);
   if (is_member && ctx[1] != ctx[2]) {
     source.mutate().erase(ctx[3]);
+    // Subscribers hear of the source first. Its write still ends last, because that order decides the
+    // versions of the keys, which are replicated.
+    source.report_as(key_change::unannounced);
+    ctx.db().notify(ctx[1], key_change::written);
+    if (source->size() == 0)
+      ctx.db().notify(ctx[1], key_change::removed);
     if (!destination || !destination->contains(ctx[3]))
       ctx.open_for_write<set>(ctx[2]).mutate().put(ctx[3]);
   }

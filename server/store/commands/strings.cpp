@@ -1,9 +1,11 @@
 // String and counter commands.
 
 #include "server/store/commands/strings.hpp"
+#include "server/cluster/versions.hpp"
 #include "server/store/commands/arguments.hpp"
 #include "server/store/commands/expire.hpp"
 #include "server/store/dispatch/commands.hpp"
+#include "server/store/keyspace_state.hpp"
 #include "server/store/text/long_double.hpp"
 #include "server/store/text/numbers.hpp"
 
@@ -119,7 +121,9 @@ void getex(command_context& ctx) {
   const auto* const value = ctx.find<byte_string>(ctx[1]);
   const auto expires_at = value && expire_option ? parse_expire_time(ctx, *expire_option) : max_wall_time;
   reply_value(ctx, value);
-  if (value && (expire_option || (is_persist && ctx.db().find(ctx[1])->expires_at != max_wall_time)))
+  if (expires_at <= ctx.now() && ctx.state().version >= cluster::getex_deletion_version)
+    ctx.db().erase(ctx[1]);
+  else if (value && (expire_option || (is_persist && ctx.db().find(ctx[1])->expires_at != max_wall_time)))
     ctx.db().set_expire(ctx[1], expires_at);
 }
 

@@ -146,9 +146,16 @@ void database::move(std::string_view key, database& target, std::string_view tar
   const auto view = hashed(key);
   save_for_undo(existing(items_.find(view)));
   auto source = extract(view);
-  notify(key, key_change::moved);
   auto& data = source.mutate();
-  target.put(target_key, std::move(data.value), data.expires_at);
+  target.announce_replacement(target_key);
+  target.assign(target_key, std::move(data.value), data.expires_at);
+  notify(key, key_change::moved);
+  target.notify(target_key, key_change::written);
+}
+
+void database::announce_replacement(std::string_view key) const {
+  if (find(key))
+    notify(key, key_change::created);
 }
 
 void database::clear() {
@@ -223,7 +230,7 @@ void database::end_write(std::string_view key, item& data, key_change kind) {
   if (became_empty)
     remove(view);
   notify(key, kind);
-  if (became_empty)
+  if (became_empty && kind != key_change::unannounced)
     notify(key, key_change::removed);
 }
 

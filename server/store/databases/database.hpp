@@ -115,6 +115,8 @@ class database {
     if (!is_hidden())
       shared_->events.key_changed(index_, key, kind, shared_->current_args);
   }
+  /// Reports an existing key as new. Call before overwriting it, where Redis deletes the key first.
+  void announce_replacement(std::string_view key) const;
 
   /// The version that WATCH and EXEC compare. 0 for an absent key that is not watched.
   std::uint64_t watch_version(std::string_view key) const;

@@ -159,6 +159,8 @@ std::vector<key_event> keyspace_events(key_change kind, std::string_view key, ev
     return {{'h', "hexpire"}};
   case key_change::fields_expired:
     return {{'h', "hexpired"}};
+  case key_change::unannounced:
+    break;
   }
   return {};
 }

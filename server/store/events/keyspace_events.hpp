@@ -20,6 +20,7 @@ enum class key_change : unsigned char {
   expired,
   field_expire_set, ///< of hash fields
   fields_expired,   ///< followed by `removed` if the hash has no other fields
+  unannounced,      ///< like `written`, but without a notification, even if the collection becomes empty
 };
 
 struct key_event {

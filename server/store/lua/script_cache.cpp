@@ -1,10 +1,13 @@
 #include "server/store/lua/script_cache.hpp"
 
+#include <utility>
+
 namespace troupe::store {
 
 namespace {
 
 constexpr std::size_t max_eval_scripts = 500;
+constexpr std::size_t recent_eval_scripts = 50;
 
 std::size_t memory_cost(const cached_script& script) {
   constexpr std::size_t overhead_bytes = 200; // SHA1 keys and tree entries
@@ -31,8 +34,27 @@ void script_cache::add(std::string_view sha1, std::string_view body, bool is_pin
   }
   if (!is_pinned && eviction_order_.size() == max_eval_scripts)
     remove(hashed_key(eviction_order_.at(0).value));
-  const auto last = eviction_order_.empty() ? 0 : eviction_order_.at(eviction_order_.size() - 1).key;
-  put(key, {compact_string(body), is_pinned ? 0 : last + 1});
+  put(key, {compact_string(body), is_pinned ? 0 : last_sequence() + 1});
+}
+
+void script_cache::touch(std::string_view sha1) {
+  const auto* const cached = find(sha1);
+  if (!cached || cached->is_pinned())
+    return;
+  const hashed_key_view key(sha1);
+  const auto sequence = last_sequence() + 1;
+  eviction_order_.erase(std::exchange(scripts_.find_mutable(key)->value.sequence, sequence));
+  eviction_order_.insert(sequence, hashed_key(key));
+}
+
+bool script_cache::needs_touch(std::string_view sha1) const {
+  const auto* const cached = eviction_order_.size() > recent_eval_scripts ? find(sha1) : nullptr;
+  return cached && !cached->is_pinned() &&
+         cached->sequence < eviction_order_.at(eviction_order_.size() - recent_eval_scripts).key;
+}
+
+std::uint64_t script_cache::last_sequence() const {
+  return eviction_order_.empty() ? 0 : eviction_order_.at(eviction_order_.size() - 1).key;
 }
 
 bool script_cache::restore(std::string_view sha1, cached_script script) {

@@ -21,9 +21,14 @@ class script_cache {
  public:
   /// Looks up a script by its SHA1 (40 lower-case hex digits). Returns null if not found.
   const cached_script* find(std::string_view sha1) const;
-  /// EVAL scripts are evicted in FIFO order, because some clients generate a new script for every call.
-  /// Scripts from SCRIPT LOAD are pinned.
+  /// Adds a script. EVAL scripts are evicted in the order in which they were added or touched, because some
+  /// clients generate a new script for every call. Scripts from SCRIPT LOAD are pinned.
   void add(std::string_view sha1, std::string_view body, bool is_pinned);
+  /// Makes a script the last to be evicted. Does nothing if it is pinned or not cached.
+  void touch(std::string_view sha1);
+  /// Whether a script that is being used should be touched. The most recent ones need not be, so an
+  /// application with few scripts never changes the cache.
+  bool needs_touch(std::string_view sha1) const;
 
   /// Copying is O(1).
   const tree<hashed_key, cached_script>& all() const { return scripts_; }
@@ -36,6 +41,7 @@ class script_cache {
   static std::size_t bytes_for(std::string_view body);
 
  private:
+  std::uint64_t last_sequence() const;
   void put(const hashed_key_view& sha1, cached_script script);
   void remove(const hashed_key_view& sha1);
 

@@ -18,6 +18,23 @@ inline cluster::script_kind kind_of_script(lua::arg_span command) {
 /// A step is about 5 ns of work. This is the cost of a command, and of each element that it visits.
 inline constexpr std::uint64_t element_steps = 20;
 
+struct command_info;
+class reply;
+
+/// What a script can ask of the node's front end, which knows the subscribers and has the local commands.
+class script_frontend {
+ public:
+  /// The subscribers that a message would reach, on all nodes.
+  virtual std::size_t count_receivers(std::string_view channel, bool is_sharded) = 0;
+  /// The row of a command that the node answers itself, such as PUBSUB NUMSUB. Null for any other.
+  virtual const command_info* find_local_command(lua::arg_span args) = 0;
+  /// Appends the reply. Precondition: the arity is right, and the row does not have the flag `noscript`.
+  virtual void run_local_command(const command_info& row, lua::arg_span args, reply& out) = 0;
+
+ protected:
+  ~script_frontend() = default;
+};
+
 class script_host {
  public:
   struct progress {
@@ -45,6 +62,8 @@ class script_host {
   virtual std::int64_t last_save_time() = 0;
   /// The reply to PUBLISH or SPUBLISH: the subscribers on all nodes.
   virtual std::size_t count_receivers(std::string_view channel, bool is_sharded) = 0;
+  /// Null if the node has none.
+  virtual script_frontend* frontend() { return nullptr; }
 
  protected:
   ~script_host() = default;

@@ -48,6 +48,7 @@ void apply_effect(keyspace_state& state, const cluster::script_effect& effect) {
       [&](const cluster::cache_script& script) {
         state.scripts.add(script.sha1, script.body, script.is_pinned);
       },
+      [&](const cluster::touch_script& script) { state.scripts.touch(script.sha1); },
       [&](const cluster::register_library& library) {
         state.libraries.put(library.name, {compact_string(library.source), library.sha1, library.functions});
       },

@@ -95,7 +95,7 @@ const session_command* find_session_command(std::string_view name) {
 /// commands belong to a higher layer. A conformance test compares this list with those rows.
 bool is_noscript_local_command(std::string_view name) {
   std::string_view names =
-      "AUTH BGREWRITEAOF BGSAVE CLIENT CLUSTER CONFIG DEBUG DISCARD EXEC FAILOVER HELLO LATENCY MODULE "
+      "AUTH BGREWRITEAOF BGSAVE CLIENT CONFIG DEBUG DISCARD EXEC FAILOVER HELLO LATENCY MODULE "
       "MONITOR MULTI PSUBSCRIBE PSYNC PUNSUBSCRIBE QUIT REPLCONF REPLICAOF RESET ROLE SAVE SHUTDOWN SLAVEOF "
       "SSUBSCRIBE SUBSCRIBE SUNSUBSCRIBE SYNC TROUPE UNSUBSCRIBE UNWATCH WATCH";
   while (!names.empty())
@@ -145,20 +145,34 @@ void script_session::select(std::size_t database) {
   database_ = database;
 }
 
+const command_info* script_session::find_row(arg_span args) const {
+  const auto* const in_store = find_command(args);
+  if (in_store && !in_store->has(command_flag::container)) // MEMORY has subcommands in both layers
+    return in_store;
+  if (const auto* const in_session = find_session_command(args[0]))
+    return &in_session->info;
+  auto* const frontend = host().frontend();
+  const auto* const local =
+      frontend && !is_noscript_local_command(args[0]) ? frontend->find_local_command(args) : nullptr;
+  const bool is_store_help = in_store && local && local->has(command_flag::shared_row);
+  return local && !is_store_help ? local : in_store;
+}
+
 void script_session::call(arg_span args, reply& out) {
   try {
-    if (const auto* const info = find_command(args)) {
-      check_allowed(*info, args);
-      request_.report(database_, args, info->has(command_flag::readonly));
-      execute_in_store(*info, args, out);
-    } else if (const auto* const local = find_session_command(args[0])) {
-      check_arity(local->info.arity, args);
-      authorize(local->info, args);
-      local->handler(*this, args, out);
-      request_.report(database_, args, false);
-    } else {
+    const auto* const info = find_row(args);
+    if (!info)
       throw is_noscript_local_command(args[0]) ? not_allowed_error()
                                                : command_error{"ERR Unknown command called from script"};
+    check_allowed(*info, args);
+    check_argument_bytes(args);
+    out.set_limit(memory_limit());
+    if (info->handler) {
+      request_.report(database_, args, info->has(command_flag::readonly));
+      execute_in_store(*info, args, out);
+    } else {
+      execute_locally(*info, args, out);
+      request_.report(database_, args, false);
     }
   } catch (const command_error& error) {
     if (error.is_over_limit)
@@ -214,21 +228,31 @@ void script_session::authorize(const command_info& info, arg_span args) {
 }
 
 std::optional<bool> script_session::is_permitted(arg_span args) const {
-  const auto* const local = find_session_command(args[0]);
-  const auto* const row = local ? &local->info : find_command(args);
+  const auto* const row = find_row(args);
   if (!row && !is_noscript_local_command(args[0]))
     return std::nullopt;
   const auto& user = request_.context().restricted_user;
   return !user || (row && validate_command(row, args).empty() && !check_permission(*user, *row, args));
 }
 
-void script_session::execute_in_store(const command_info& info, arg_span args, reply& out) {
+void script_session::check_argument_bytes(arg_span args) const {
   std::size_t argument_bytes = 0; // one Lua string can be passed thousands of times
   for (const auto arg : args)
     argument_bytes += arg.size();
   if (argument_bytes > memory_limit())
     throw_limit_error(state_.limits, script_memory_limit);
-  out.set_limit(memory_limit());
+}
+
+void script_session::execute_locally(const command_info& info, arg_span args, reply& out) {
+  if (const auto* const in_session = find_session_command(args[0]))
+    return in_session->handler(*this, args, out);
+  const auto begin = out.begin_command();
+  existing(host().frontend()).run_local_command(info, args, out);
+  if (!out.end_command(begin))
+    throw_limit_error(state_.limits, script_memory_limit);
+}
+
+void script_session::execute_in_store(const command_info& info, arg_span args, reply& out) {
   const auto exceeded = execute_metered(info, args, out);
   if (exceeded == exceeded_limit::reply_size)
     throw_limit_error(state_.limits, script_memory_limit);

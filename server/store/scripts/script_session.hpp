@@ -45,10 +45,14 @@ class script_session final : public lua::environment {
   script_host& host() const { return request_.host(); }
 
  private:
+  /// The row of a command of the store, of the session or of the front end. Null if there is none.
+  const command_info* find_row(arg_span args) const;
   /// These throw `command_error`.
   void check_allowed(const command_info& info, arg_span args);
   void authorize(const command_info& info, arg_span args);
   void check_slots(const command_info& info, arg_span args);
+  void check_argument_bytes(arg_span args) const;
+  void execute_locally(const command_info& info, arg_span args, reply& out);
   void execute_in_store(const command_info& info, arg_span args, reply& out);
   exceeded_limit execute_metered(const command_info& info, arg_span args, reply& out);
 

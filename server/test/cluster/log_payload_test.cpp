@@ -28,6 +28,7 @@ const std::vector<operation> all_operations{
     change_settings{{{"maxmemory", "1"}, {"save", ""}}, true},
     script_effects{{replay_command{3, {"SET", "k", "v"}}, cache_script{"sha1", "return 1", true},
                     reported_command{3, {"GET", "k"}}, report_truncated{}, unserved_slot{4, true},
+                    touch_script{"sha1"},
                     register_library{"name", "sha1", "source", {{"f", "description", {"no-writes"}}}},
                     access_denied{denial_reason::key, denial_context::lua, "k", "user"}},
                    ":1\r\n"},

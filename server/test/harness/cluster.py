@@ -141,8 +141,8 @@ class Cluster(contextlib.ExitStack):
     def meet(node, other):
         return node.call("CLUSTER", "MEET", other.peer_address.split(":")[0], other.port)
 
-    def start_redis(self, name, *arguments):
-        server = Server(self, name, ["redis-server", "--bind", "127.0.0.1", "--save", "", "--dir", self.directory, *arguments])
+    def start_redis(self, name, *arguments, program="redis-server"):
+        server = Server(self, name, [program, "--bind", "127.0.0.1", "--save", "", "--dir", self.directory, *arguments])
         server.arguments += ["--port", server.port, "--dbfilename", f"{name}.rdb"]
         server.start()
         self.wait(name, lambda: server.call("PING"))

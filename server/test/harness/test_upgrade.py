@@ -8,7 +8,7 @@ import pytest
 
 from client import Refusal
 from survival.attacks import limit_memory, replace_bitmap_in_scripts, write_bitmaps
-from workloads import LongStrings, Writer, any_tag_of, owns_tag
+from workloads import LongStrings, Writer, any_tag_of, owns_tag, scripts_after_eviction
 
 
 class Upgrade:
@@ -237,6 +237,41 @@ def test_files_whose_log_exhausts_the_old_release_start_with_the_same_memory(clu
     for node, key in zip(group, ["a", "b", "tmp"]):
         assert cluster.wait(f"{node} to serve", lambda: node.call("BITPOS", key, 1)) == 100_000_000
     cluster.compare_checksums(group[0])
+
+
+def test_commands_change_their_effects_only_with_the_cluster_version(cluster, upgrade):
+    def keeps_used_script(leader):
+        cluster.make_leader(leader)
+        for line in "SADD a x y", "SMOVE a b x", "MSET c 1 d 1 e 1 f 1", "RENAME c d", "BITFIELD e SET u8 0 49", "GETEX f PXAT 1":
+            leader.call(*line.split())
+        is_kept = scripts_after_eviction(leader)[0]
+        cluster.compare_checksums(leader)
+        return is_kept
+
+    new, *others = upgrade.start_old_group("a")
+    new.stop()
+    upgrade.start_as("new", new)
+    assert keeps_used_script(new) == keeps_used_script(others[0]) == (int(upgrade.old_version) >= 5)
+    for node in others:
+        node.stop()
+        upgrade.start_as("new", node)
+    new.await_info("raft_cluster_version", upgrade.new_version)
+    assert keeps_used_script(new)
+
+
+def test_a_scan_continues_on_a_node_of_the_other_release(upgrade):
+    new, old, _ = upgrade.start_old_group("a")
+    new.stop()
+    upgrade.start_as("new", new)
+    members, found, cursor = [b"m%d" % number for number in range(300)], [], None
+    old.call("SADD", "set", *members)
+    while cursor != b"0":
+        if len(found) % 2:
+            cursor, batch = new.call("EVAL_RO", "return redis.call('SSCAN', 'set', tostring(tonumber(ARGV[1])), 'COUNT', 5)", 0, cursor)
+        else:
+            cursor, batch = old.call("SSCAN", "set", cursor or 0, "COUNT", 5)
+        found += batch
+    assert sorted(found) == sorted(members)
 
 
 def test_a_group_is_upgraded_under_load(upgrade):

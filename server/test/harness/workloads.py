@@ -1,10 +1,11 @@
 """Writes of every type, and what must be true after them. See test_upgrade.py."""
 import contextlib
+import hashlib
 import itertools
 import shlex
 import threading
 
-from client import Refusal
+from client import Refusal, command
 from cluster import LOAD_TAGS
 
 # Rows of WRITE | READ | REPLY. Once the write is acknowledged, the read must give that reply for ever. # stands for the
@@ -121,3 +122,16 @@ class LongStrings:
             expected = self.redis.call("GET", key)
             for node in group:
                 assert node.call("GET", key) == expected, f"{key} of {node} differs from that of Redis"
+
+
+def scripts_after_eviction(server):
+    """Runs 700 scripts, and the first of them again after every hundred. Returns for each whether it is still cached."""
+    bodies = [f"return {number}" for number in range(700)]
+    names = [hashlib.sha1(body.encode()).hexdigest() for body in bodies]
+    with server.connect() as connection:
+        connection.call("SCRIPT", "FLUSH")
+        for first in range(0, len(bodies), 100):
+            connection.pipeline([command("EVAL", body, 0) for body in bodies[first:first + 100]])
+            if connection.call("SCRIPT", "EXISTS", names[0]) == [1]:
+                connection.call("EVALSHA", names[0], 0)
+        return connection.call("SCRIPT", "EXISTS", *names)

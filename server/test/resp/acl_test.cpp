@@ -237,11 +237,13 @@ TEST_CASE_FIXTURE(acl_fixture, "the commands of a transaction share one limit on
 }
 
 TEST_CASE_FIXTURE(acl_fixture, "scripts run with the permissions of their caller") {
-  change("-ping");
+  change("-ping -pubsub|numsub");
   for (const std::string eval : {"EVAL", "EVAL_RO"}) {
     CHECK(has(send(second, eval + " \"return redis.call('get', 'other')\" 0"), "ACL failure in script"));
     CHECK(last_denial() == "key lua other");
     CHECK(has(send(second, eval + " \"return redis.call('ping')\" 0"), "to run the 'ping' command"));
+    CHECK(
+        has(send(second, eval + " \"return redis.call('pubsub', 'numsub')\" 0"), "'pubsub|numsub' command"));
   }
   CHECK(send(second, "EVAL \"local f = redis.acl_check_cmd return {f('get', 'app:k'), f('get', 'k'), "
                      "redis.call('incr', 'app:n')}\" 0") == "[1 nil 1]");

@@ -204,6 +204,28 @@ TEST_CASE("scripts cannot call a command with the flag noscript") {
   }
 }
 
+TEST_CASE("scripts can call every local command without the flag noscript") {
+  for (const auto shape : {resp::topology::standalone, resp::topology::cluster, resp::topology::sharded}) {
+    test::node_fixture node({.topology = shape});
+    if (shape == resp::topology::sharded)
+      node.send(node.second, "CLUSTER ADDSLOTSRANGE 0 16383");
+    for (const auto* const command : node.server().commands().all()) {
+      const auto& row = command->info();
+      if (!is_local(row) || row.has(store::command_flag::noscript) || !command->subcommands.empty())
+        continue;
+      std::string line(row.name);
+      while (std::ssize(split_args(line)) < std::abs(row.arity))
+        line += " 0";
+      const auto reply = node.send(node.first, "EVAL 'return {7, redis.pcall(unpack(ARGV))}' 0 " + line);
+      CAPTURE(line);
+      CAPTURE(reply);
+      CHECK(reply.starts_with("[7 "));
+      const bool needs_store = shape == resp::topology::sharded && row.name.ends_with("KEYSINSLOT");
+      CHECK((reply.find("from script") != std::string::npos) == needs_store);
+    }
+  }
+}
+
 TEST_CASE("scripts and functions follow Redis's rules above maxmemory") {
   if (!test::has_redis())
     return;

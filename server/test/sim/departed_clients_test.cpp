@@ -16,6 +16,22 @@ struct queue_cluster : server_fixture {
     run_for(2s);
   }
   bool is_connected(client_id client) { return sockets().is_connected(client); }
+
+  /// Sends `repeated` many times and then `last`, and leaves before the first reply.
+  void send_and_leave(const std::string& repeated, int count, const std::string& last) {
+    const auto node = follower();
+    const auto client = connect(node);
+    std::string pipeline;
+    for (int n = 0; n < count; ++n)
+      pipeline += repeated + "\r\n";
+    pause(node);
+    send(client, pipeline + last + "\r\n");
+    sockets().disconnect(client);
+    run_for(100ms);
+    resume(node);
+    run_for(5s);
+    CHECK(call(node, "CLIENT LIST ID " + std::to_string(client)) == "$0\r\n\r\n");
+  }
 };
 
 } // namespace
@@ -67,6 +83,28 @@ TEST_CASE_FIXTURE(queue_cluster, "the writes of a client that has left still run
   run_for(1s);
   CHECK(call(node, "LLEN jobs") == ":2\r\n");
   CHECK(get("n") == "1");
+}
+
+TEST_CASE_FIXTURE(queue_cluster, "a pipeline runs to its end although its replies cannot be written") {
+  send_and_leave("INCR n", 1'000, "MULTI\r\nINCR n");
+  CHECK(get("n") == "1000");
+  send_and_leave("MULTI\r\nINCR m\r\nEXEC\r\nGET m\r\nPING", 50, "SUBSCRIBE c");
+  CHECK(get("m") == "50");
+}
+
+TEST_CASE_FIXTURE(queue_cluster, "a pipeline of a client that has left takes no held or awaited element") {
+  REQUIRE(call(elect(), "CONFIG SET redeliver-pops held") == "+OK\r\n");
+  send_and_leave("RPUSH held a\r\nLPOP held\r\nRPUSH plain a", 200, "BLPOP plain 0");
+  CHECK(call(elect(), "LLEN held") == ":200\r\n");
+  CHECK(call(elect(), "LLEN plain") == ":200\r\n");
+}
+
+TEST_CASE_FIXTURE(queue_cluster, "a pipeline of a client that has left skips the remaining reads") {
+  send_and_leave("STRLEN k", 1'000, "LLEN none\r\nINCR n");
+  CHECK(get("n") == "1");
+  const auto statistics = call(follower(), "INFO commandstats");
+  CHECK(statistics.find("cmdstat_strlen") != std::string::npos);
+  CHECK(statistics.find("cmdstat_llen") == std::string::npos);
 }
 
 TEST_CASE_FIXTURE(queue_cluster,

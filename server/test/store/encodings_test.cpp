@@ -250,6 +250,32 @@ TEST_CASE("scan cursors are below 2^53") {
   CHECK(fixture.run("SSCAN k 18014398509481984") == R"(["0" []])");
 }
 
+TEST_CASE_FIXTURE(keyspace_fixture, "scan cursors survive the conversions of Lua") {
+  for (int n = 0; n < 600; ++n)
+    for (const auto* const line : {"SET m{} v", "HSET h m{} v", "SADD s m{}", "ZADD z 1 m{}"})
+      run(fmt::format(fmt::runtime(line), n));
+  for (const auto* const conversion : {"tonumber(c)", "tostring(tonumber(c))", "cjson.encode(c + 0)"})
+    for (const auto* const call : {"'SCAN', c, 'MATCH', 'm*'", "'HSCAN', 'h', c, 'NOVALUES'",
+                                   "'SSCAN', 's', c", "'ZSCAN', 'z', c, 'NOSCORES'"}) {
+      const auto script = fmt::format("local c, n = 0, 0 repeat local r = redis.call({}) c = r[1] c = {} "
+                                      "assert(c + 0 == r[1] + 0) n = n + #r[2] until r[1] == '0' return n",
+                                      call, conversion);
+      CHECK_MESSAGE(execute({"EVAL_RO", script, "0"}) == ":600\r\n", script);
+    }
+  for (const std::string cursor : {"1e5", "-1e+15", "0e+15", "1e+16", "99999e+15", "e+15", "1.5"})
+    CHECK(run("SCAN " + cursor) == "ERR invalid cursor");
+}
+
+TEST_CASE_FIXTURE(keyspace_fixture, "scan cursors of 0.4.0 skip no key, even if Lua has rounded them") {
+  for (int n = 0; n < 50; ++n) {
+    const auto key = fmt::format("k{}", n);
+    execute({"SET", key, "v"});
+    const auto cursor = store::hash_of(key) >> 10;
+    for (const auto& text : {std::to_string(cursor), fmt::format("{:.14g}", static_cast<double>(cursor))})
+      CHECK(run("SCAN " + text + " COUNT 1").find(" [\"" + key + '"') != std::string::npos);
+  }
+}
+
 TEST_SUITE_END();
 
 } // namespace troupe::test::encodings

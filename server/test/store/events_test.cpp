@@ -73,6 +73,27 @@ TEST_CASE_FIXTURE(event_fixture, "only the requested kinds of events are collect
   CHECK(events_of("SET k v PXAT 1") == "gdel 0:k");
 }
 
+TEST_CASE_FIXTURE(event_fixture, "the events of a move or a replacement come in the order of Valkey") {
+  run("SADD a x y");
+  options = {.notifications = store::all_event_classes};
+  CHECK(events_of("SMOVE a b x") == "ssrem 0:a, nnew 0:b, ssadd 0:b");
+  CHECK(events_of("SMOVE a b y") == "ssrem 0:a, gdel 0:a, ssadd 0:b");
+  CHECK(events_of("COPY b a") == "nnew 0:a, gcopy_to 0:a");
+  CHECK(events_of("COPY b a REPLACE") == "nnew 0:a, gcopy_to 0:a");
+  CHECK(events_of("RENAME a b") == "nnew 0:b, grename_from 0:a, grename_to 0:b");
+  CHECK(events_of("MOVE b 1") == "nnew 1:b, gmove_from 0:b, gmove_to 1:b");
+}
+
+TEST_CASE_FIXTURE(event_fixture, "the events of BITFIELD and GETEX tell what has changed") {
+  options = {.notifications = store::all_event_classes};
+  CHECK(events_of("BITFIELD k SET u8 0 0") == "nnew 0:k, $setbit 0:k");
+  CHECK(events_of("BITFIELD k SET u8 0 0") == "");
+  CHECK(events_of("GETEX k PXAT 1") == "gdel 0:k");
+  state.use_version(cluster::getex_deletion_version - 1);
+  run("SET k v");
+  CHECK(events_of("GETEX k PXAT 1").starts_with("gexpire 0:k"));
+}
+
 TEST_CASE_FIXTURE(event_fixture, "implicit trimming and the creation of a consumer are reported") {
   run("XGROUP CREATE x g $ MKSTREAM");
   options = {.notifications = store::all_event_classes};

@@ -88,8 +88,8 @@ std::set<std::string> bulk_strings(std::string_view reply) {
   return result;
 }
 
-/// Keyspace notifications, such as `lpush l0`.
-using event_set = std::multiset<std::string>;
+/// Keyspace notifications, such as `lpush l0`, in their order.
+using event_list = std::vector<std::string>;
 
 /// Sends each command to both Troupe and Redis, and records the history.
 class differential_fixture {
@@ -112,11 +112,11 @@ class differential_fixture {
     const bool has_created_consumer = !dialect_.creates_idle_consumers() && create_consumer(info, command);
     auto mismatch = compare_replies(info, command);
     const auto actual = std::exchange(events_, {});
-    const auto expected = changes_state(info) ? redis_events() : event_set();
+    const auto expected = changes_state(info) ? redis_events() : event_list();
     if (has_created_consumer)
       return mismatch;
-    // For SPOP see mirror_spop. Redis emits no event when BITFIELD only extends a string.
-    const bool is_same = actual == expected || info.name == "SPOP" || info.name == "BITFIELD";
+    // For SPOP see mirror_spop.
+    const bool is_same = actual == expected || info.name == "SPOP";
     return !mismatch.empty() || is_same ? mismatch
                                         : difference(format_events(actual), format_events(expected));
   }
@@ -126,7 +126,7 @@ class differential_fixture {
     for (const auto& event : outcome.events)
       if (const auto* const change = std::get_if<store::notification>(&event);
           change && change->name != "new")
-        events_.insert(change->name + " " + change->key); // the `A` event class excludes `new`
+        events_.push_back(change->name + " " + change->key); // the `A` event class excludes `new`
     return outcome.reply;
   }
 
@@ -220,8 +220,8 @@ class differential_fixture {
   keyspace_fixture& ours() { return ours_; }
 
  private:
-  event_set redis_events() {
-    event_set result;
+  event_list redis_events() {
+    event_list result;
     subscriber_.send_command({"PING"});
     while (true) {
       const auto reply = subscriber_.read_reply();
@@ -231,11 +231,11 @@ class differential_fixture {
           strings.push_back(token->text);
       if (strings[0] == "pong")
         return result;
-      result.insert(dialect_.event_name(strings[2].substr(strings[2].find(':') + 1)) + " " +
-                    std::string(strings[3]));
+      result.push_back(dialect_.event_name(strings[2].substr(strings[2].find(':') + 1)) + " " +
+                       std::string(strings[3]));
     }
   }
-  static std::string format_events(const event_set& events) {
+  static std::string format_events(const event_list& events) {
     std::string text = "events:";
     for (const auto& event : events)
       text += " " + event + ",";
@@ -325,7 +325,7 @@ class differential_fixture {
   test::real_redis::client redis_;
   test::real_redis::client watcher_;
   test::real_redis::client subscriber_;
-  event_set events_;
+  event_list events_;
   keyspace_fixture ours_;
   std::vector<arg_list> history_;
 };
