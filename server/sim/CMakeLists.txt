@@ -16,6 +16,7 @@ troupe_library(troupe_server_sim INSTALL PRECOMPILE caf
     wire.cpp
     revocation_workload.cpp
     script_workloads.cpp
+    send_queue.cpp
     server_cluster.cpp
     server_driver.cpp
     server_history.cpp

@@ -321,6 +321,25 @@ void add_late_stale_reads(const schedule& plan, std::vector<planned_request>& al
   }
 }
 
+/// Starts each longer throttle with a write that occupies a link for up to three election timeouts. Random
+/// values are too small to hold up a heartbeat. The key is deleted at once, which keeps the snapshots cheap.
+void add_large_writes(const schedule& plan, std::vector<planned_request>& all) {
+  constexpr std::uint64_t large_write_rng_stream = 371;
+  constexpr double max_bytes = 200'000;
+  random_source rng(plan.seed, large_write_rng_stream);
+  const duration election = settings_of(plan).timeouts.election;
+  for (const auto& spec : plan.faults) {
+    if (spec.kind != fault_kind::throttle || spec.scope == link_scope::clients ||
+        spec.length < election / 2 || plan.setup.replicas == 1)
+      continue;
+    const auto bytes = static_cast<double>(spec.bandwidth) * in_seconds(uniform(rng, election, 3 * election));
+    const command write{"SET", "large",
+                        std::string(static_cast<std::size_t>(std::min(bytes, max_bytes)), 'x')};
+    all.push_back(
+        plan_request(rng, plan, spec.at, {workload_kind::pipeline, {write, command{"DEL", "large"}}}));
+  }
+}
+
 /// A pop is held for only a few milliseconds, so workers on all nodes start just before some of the faults.
 void add_job_workers(const schedule& plan, std::vector<planned_request>& all) {
   constexpr std::uint64_t job_queue_rng_stream = 354;
@@ -420,6 +439,7 @@ std::vector<planned_request> random_server_requests(random_source& rng, const sc
     all.front().workload = planned_workload{workload_kind::slow_reader, {}, workload_of(all.front()).seed};
   add_steady_clients(plan, all);
   add_read_back_clients(plan, all);
+  add_large_writes(plan, all);
   if (settings_of(plan).allows_stale_reads)
     add_late_stale_reads(plan, all);
   if (source.keeps_reserved_keys())

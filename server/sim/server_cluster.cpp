@@ -287,6 +287,12 @@ void server_cluster::reset_peer_connection(replica_id from, replica_id to) {
     link->second->reset_connection(to);
 }
 
+void server_cluster::silence_peer_connection(replica_id from, replica_id to) {
+  controlled_node(from);
+  if (running(to) && running(from))
+    peers_.links.at(from)->silence_connection(to);
+}
+
 void server_cluster::power_off(replica_id id) {
   controlled_node(id);
   if (const auto link = peers_.links.find(id); link != peers_.links.end())

@@ -88,6 +88,8 @@ class server_cluster : public virtual_cluster {
   void reset_peer_connections(replica_id id);
   /// Resets only the connection on which `from` sends to `to`, if there is one.
   void reset_peer_connection(replica_id from, replica_id to);
+  /// Makes that connection, if both nodes are running, accept bytes and discard them. A new one works.
+  void silence_peer_connection(replica_id from, replica_id to);
   /// Like `crash`, but the peers do not see the connections close.
   void power_off(replica_id id);
   /// Empties the directory. At its next start, the node joins the cluster under its name. Throws unless the

@@ -132,6 +132,8 @@ class server_driver final : public cluster_driver {
   /// The checks run one at a time, because each needs a cluster without other clients.
   task run_final_checks() {
     constexpr duration poll_interval = 20ms, settling_time = 300ms;
+    while (cluster_.peers().has_been_silent(cluster_.now() - 1s)) // only the nodes can end this fault
+      co_await delay(cluster_, poll_interval);
     for (const auto quiet = await_end_of_scripts(context_); !quiet.is_done();)
       co_await delay(cluster_, poll_interval);
     while (!cluster_.has_converged() || cluster_.streams().last_arrival() > cluster_.now() + poll_interval)

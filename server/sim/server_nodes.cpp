@@ -29,6 +29,13 @@ bool is_detectable(const server_cluster& cluster, replica_id leader, const direc
          });
 }
 
+void silence_connections(server_cluster& cluster, const std::vector<replica_id>& targets, bool is_inbound) {
+  for (const auto target : targets)
+    for (const auto other : cluster.ids())
+      is_inbound ? cluster.silence_peer_connection(other, target)
+                 : cluster.silence_peer_connection(target, other);
+}
+
 } // namespace
 
 server_nodes::server_nodes(workload_context& context, random_source rng, note_logger log)
@@ -60,7 +67,7 @@ void server_nodes::inject(const fault& spec, const std::vector<replica_id>& targ
   if (spec.kind == fault_kind::reconnect)
     return cluster_.reset_peer_connections(target);
   if (spec.kind == fault_kind::silence)
-    return log_(fmt::format("f{} is skipped", spec.number));
+    return silence_connections(cluster_, targets, spec.inbound);
   if (spec.kind == fault_kind::copy)
     return copies_.push_back(run_copies(cluster_, targets, {spec.bit, 0}, log_));
   const bool has_peers = cluster_.ids().size() >= 3;
@@ -187,7 +194,8 @@ task server_nodes::replace_several() {
 /// Whether earlier faults can no longer depose the leader.
 bool server_nodes::is_quiet() const {
   return quiet_since_ <= cluster_.now() - 1s && cluster_.streams().last_arrival() < cluster_.now() + 20ms &&
-         !is_repairing() && !needs_quiet_ && cluster_.established_leader() && cluster_.has_converged();
+         !cluster_.peers().has_been_silent(cluster_.now() - 1s) && !is_repairing() && !needs_quiet_ &&
+         cluster_.established_leader() && cluster_.has_converged();
 }
 
 task server_nodes::roll_back(const fault& spec) {

@@ -20,7 +20,7 @@ constexpr std::uint64_t checksum_interval = 24;
 server_process::server_process(server_cluster& cluster, virtual_node& node)
     : cluster_(cluster), node_(node), machine_(cluster.machines_.at(node.id.value)),
       session_(fmt::format("{}{}.{}", cluster.session_prefix_, node.id.value, node.incarnation)),
-      link_(cluster.peers_, node.id, machine_.name,
+      link_(cluster.peers_, node.id, machine_.name, machine_.version,
             {.on_event = std::bind_front(&server_process::on_link_event, this),
              .on_rejoin_response =
                  [this](const cluster::rejoin_response& response) {
@@ -33,7 +33,8 @@ server_process::server_process(server_cluster& cluster, virtual_node& node)
                  [this](const cluster::listed_member& member) {
                    drive([&] { lifecycle_->on_member_seen(member); });
                  },
-             .send_to_shard = std::bind_front(&server_process::send_to_shard, this)}) {
+             .send_to_shard = std::bind_front(&server_process::send_to_shard, this),
+             .is_suspended = [this] { return node_.is_suspended(node_thread::raft); }}) {
   open_directory();
 }
 

@@ -18,6 +18,13 @@ constexpr std::array<std::string_view, 24> workload_names{
     "permissions",   "revocation",     "repeat",      "read back", "job queue",      "disconnect"};
 static_assert(workload_names.size() == static_cast<std::size_t>(workload_kind::disconnect) + 1);
 
+std::string abbreviate(const command& request) {
+  constexpr std::size_t max_bytes = 1'000, shown_bytes = 40;
+  const auto text = to_string(request);
+  return text.size() <= max_bytes ? text
+                                  : fmt::format("{}... ({} bytes)", text.substr(0, shown_bytes), text.size());
+}
+
 class redis_server final : public target {
  public:
   bool is_server() const override { return true; }
@@ -91,7 +98,7 @@ class redis_server final : public target {
     auto text = fmt::format("{} on {}", workload_names.at(static_cast<std::size_t>(workload.kind)),
                             to_string(request.to));
     for (const auto& next : workload.pipeline)
-      text += fmt::format("{} {}", &next == &workload.pipeline.front() ? ':' : ';', to_string(next));
+      text += fmt::format("{} {}", &next == &workload.pipeline.front() ? ':' : ';', abbreviate(next));
     return text;
   }
 };

@@ -1,6 +1,6 @@
 #pragma once
 // Ordered connections, like TCP's, over a virtual_network. Data is delayed behind earlier data, and is lost
-// only when its connection breaks.
+// only when its connection breaks or is silent.
 
 #include "testkit/cluster/virtual_cluster.hpp"
 #include "testkit/cluster/virtual_network.hpp"
@@ -11,6 +11,7 @@ namespace troupe::testkit {
 struct stream {
   replica_id from, to; ///< nodes, or `first_client`
   instant last_arrival{};
+  bool is_silent = false; ///< it discards all data, and does not break
 };
 
 class stream_network {
@@ -26,10 +27,14 @@ class stream_network {
   void on_delivery_status(virtual_network::status_hook hook) { on_status_ = std::move(hook); }
 
   /// Schedules `deliver`, and returns false instead if the connection breaks: the network has lost the data,
-  /// or would delay it beyond TCP's timeout. Between nodes, data may arrive twice in a row.
+  /// or would delay it beyond TCP's timeout. Between nodes, data may arrive twice in a row, and
+  /// the caller's `send_queue` has applied the bandwidth.
   /// @param type  labels the data in a trace
   bool send(stream& connection, std::string_view type, std::string_view bytes,
             const std::function<void(std::string)>& deliver);
+  /// Like `send`, for an echo or the beginning of a frame. Only a cut and the fixed delay apply, and neither
+  /// the trace nor the status hook sees it.
+  bool send_unrecorded(stream& connection, std::function<void()> deliver);
   /// Calls `callback` after all data that was sent on the connection has arrived.
   void after_data(const stream& connection, std::function<void()> callback);
   /// When the last data in flight arrives.
@@ -44,7 +49,7 @@ class stream_network {
   virtual_network::status_hook on_status_;
   // The outcome of the `send` in progress.
   delivery_status status_ = delivery_status::sent;
-  std::vector<std::pair<instant, std::string>> copies_;
+  std::vector<instant> copies_; ///< when each arrives
   instant last_arrival_{};
 };
 

@@ -56,9 +56,21 @@ std::vector<cluster::listed_member> initial_cluster(const site& place, std::size
   return list;
 }
 
+bool peer_connections::has_been_silent(instant since) const {
+  return silence_ended_at > since ||
+         std::ranges::any_of(by_endpoints, [](const auto& any) { return any.second.data.is_silent; });
+}
+
+virtual_link::connection_ends::connection_ends(virtual_link& link, replica_id peer)
+    : queue(
+          link.cluster_,
+          [&link, peer] { return link.connections_.network.links().quality(link.node_, peer).bandwidth; },
+          link.callbacks_.is_suspended) {}
+
 virtual_link::virtual_link(peer_connections& connections, replica_id node, std::string name,
-                           callbacks handlers)
+                           std::uint32_t version, callbacks handlers)
     : connections_(connections), cluster_(connections.cluster), node_(node), name_(std::move(name)),
+      version_(version),
       callbacks_(std::move(handlers)), process_{++connections.last_incarnation, cluster_.now()} {
   connections_.links[node_] = this;
 }
@@ -88,19 +100,39 @@ void virtual_link::transmit(replica_id node, Frame message) {
     connections_.on_frame(node_, node, bytes);
   if (!connections_.links.contains(node))
     return;
-  auto& outbound = connection(node_, node);
-  const auto deliver = [&links = connections_.links, &outbound, &cluster = cluster_, resets = outbound.resets,
-                        member = cluster_.member_of(node_), sender = process_.incarnation,
-                        incarnation = cluster_.incarnation(node)](const std::string& data) {
-    const auto receiver = links.find(outbound.data.to);
-    if (receiver == links.end() || outbound.resets != resets ||
-        cluster.incarnation(receiver->first) != incarnation)
-      return;
-    receiver->second->admit(member, sender);
-    receiver->second->receive(outbound.data.from, member, data);
+  const auto path = connect(node);
+  const auto size = bytes.size();
+  auto& ends = ends_with(node);
+  ends.flow.on_queued(size);
+  ends.queue.push(size,
+                  [this, path, type = type_of(whole), data = std::move(bytes)](send_queue::position sent) {
+                    sent.partial_bytes > 0 ? send_piece(path, sent) : send_last_piece(path, sent, type, data);
+                  });
+}
+
+/// Sends bytes that complete no frame, except perhaps an echo with this time.
+void virtual_link::send_piece(const route& path, send_queue::position sent, std::optional<instant> echo) {
+  const auto deliver = [&connections = connections_, path, sent, echo] {
+    if (auto* const receiver = receiver_of(connections, path))
+      receiver->on_bytes(path, sent, echo);
   };
-  if (!connections_.network.send(outbound.data, type_of(whole), bytes, deliver))
-    disconnect(node);
+  if (!connections_.network.send_unrecorded(connection(node_, path.to).data, deliver))
+    disconnect(path.to);
+}
+
+/// The last piece of a frame carries all its bytes, and meets the faults of the link.
+void virtual_link::send_last_piece(const route& path, send_queue::position sent, std::string_view type,
+                                   std::string_view bytes) {
+  const auto deliver = [&connections = connections_, path, sent](const std::string& data) {
+    if (auto* const receiver = receiver_of(connections, path)) {
+      receiver->admit(path.member, path.sender);
+      receiver->on_bytes(path, sent);
+      receiver->receive(path.from, path.member, data);
+    }
+  };
+  auto& outbound = connection(node_, path.to);
+  if (!connections_.network.send(outbound.data, type, bytes, deliver))
+    disconnect(path.to);
   else if (!std::exchange(outbound.is_established, true))
     ++outbound.generation;
 }
@@ -129,6 +161,24 @@ void virtual_link::broadcast(const cluster::status_report& status, const state_c
     if (checksum.index != log_index{})
       send(peer.id, cluster::notice(checksum));
   }
+  for (auto& [node, ends] : ends_)
+    if (ends.outbound && cluster_.is_alive(node_))
+      probe(node, ends);
+}
+
+/// Sends an echo, or replaces the connection if nothing comes back on it.
+void virtual_link::probe(replica_id node, connection_ends& ends) {
+  const auto now = cluster_.now();
+  if (receiver_of(connections_, *ends.outbound) == nullptr)
+    return close(node);
+  if (ends.flow.check_silence(now, stream_network::tcp_timeout))
+    return reset_connection(node);
+  std::string bytes;
+  peer::append_frame(bytes, peer::echo{now});
+  ends.flow.on_queued(bytes.size());
+  ends.queue.push(bytes.size(), [this, now, path = connect(node)](send_queue::position sent) {
+    send_piece(path, sent, sent.partial_bytes == 0 ? std::optional(now) : std::nullopt);
+  });
 }
 
 /// A real link keeps trying the peer's address, where a node without an id may be listening.
@@ -163,6 +213,51 @@ void virtual_link::respond_to_bootstrap(const cluster::bootstrap_response& respo
 }
 
 // ---- receiving
+
+/// Returns null if the connection was reset, or the process that accepted it has ended.
+virtual_link* virtual_link::receiver_of(const peer_connections& connections, const route& path) {
+  const auto found = connections.links.find(path.to);
+  const bool is_open = found != connections.links.end() &&
+                       found->second->process_.incarnation == path.receiver &&
+                       connections.by_endpoints.at({path.from, path.to}).resets == path.resets;
+  return is_open ? found->second : nullptr;
+}
+
+/// Tells the flow monitor what has arrived, and answers. A suspended node counts these bytes with later ones.
+void virtual_link::on_bytes(const route& path, send_queue::position arrived, std::optional<instant> echo) {
+  if (callbacks_.is_suspended() || !cluster_.is_alive(node_))
+    return;
+  auto& ends = ends_with(path.from);
+  if (std::exchange(ends.inbound_dial, path.dial) != path.dial) {
+    ends.flow.on_accepted(path.uses_receipts);
+    ends.read_offset = 0;
+  }
+  const auto bytes = arrived.offset - std::exchange(ends.read_offset, arrived.offset);
+  const auto result = ends.flow.on_read(bytes, arrived.partial_bytes, cluster_.now());
+  if (echo)
+    reply(path, [node = node_, echo](virtual_link& sender) { sender.ends_with(node).flow.on_echo(*echo); });
+  if (result.reply)
+    reply(path, [node = node_, member = cluster_.member_of(node_),
+                 receipt = *result.reply](virtual_link& sender) {
+      if (sender.ends_with(node).flow.on_receipt(receipt, sender.cluster_.now()) && member != no_replica)
+        sender.callbacks_.on_event(raft::link_progress{member, raft::progress_kind::reported});
+    });
+  if (result.is_progress && uses_receipts(version_))
+    callbacks_.on_event(raft::link_progress{path.member, raft::progress_kind::arriving});
+}
+
+/// Sends against the flow of a connection. Like TCP's acknowledgements, this passes a one-way partition.
+void virtual_link::reply(const route& path, std::function<void(virtual_link&)> on_arrival) {
+  const auto delay = connections_.network.links().quality(path.to, path.from).delay;
+  cluster_.schedule_at(
+      cluster_.now() + delay, [&links = connections_.links, path, action = std::move(on_arrival)] {
+        const auto sender = links.find(path.from);
+        if (sender == links.end())
+          return;
+        if (const auto& open = sender->second->ends_with(path.to).outbound; open && open->dial == path.dial)
+          action(*sender->second);
+      });
+}
 
 void virtual_link::set_peers(const std::vector<cluster::peer_info>& peers) {
   peers_ = peers;
@@ -250,13 +345,44 @@ peer_connections::connection& virtual_link::connection(replica_id from, replica_
       .first->second;
 }
 
+/// Dials, unless there is a connection to the node's current process. Precondition: it has one.
+virtual_link::route virtual_link::connect(replica_id to) {
+  const auto& receiver = *connections_.links.at(to);
+  auto& ends = ends_with(to);
+  if (!ends.outbound || ends.outbound->receiver != receiver.process_.incarnation) {
+    close(to);
+    auto& shared = connection(node_, to);
+    ends.outbound = route{.from = node_,
+                          .to = to,
+                          .member = no_replica,
+                          .sender = process_.incarnation,
+                          .receiver = receiver.process_.incarnation,
+                          .resets = shared.resets,
+                          .dial = ++shared.dials,
+                          .uses_receipts = uses_receipts(std::min(version_, receiver.version_))};
+    ends.flow.on_connected(ends.outbound->uses_receipts);
+  }
+  ends.outbound->member = cluster_.member_of(node_); // a node may get its id after it has dialed
+  return *ends.outbound;
+}
+
+/// Closes this node's end, and drops the frames that wait there.
+void virtual_link::close(replica_id to) {
+  ends_with(to).outbound.reset();
+  ends_with(to).queue.clear();
+  if (std::exchange(connection(node_, to).data.is_silent, false))
+    connections_.silence_ended_at = cluster_.now();
+}
+
 /// The receiver notices after the data in flight. If no packet can reach it, it notices when its keepalive
 /// times out, unless a new connection has replaced this one by then.
-void virtual_link::disconnect(replica_id to, bool has_ended) const {
+void virtual_link::disconnect(replica_id to, bool has_ended) {
   auto& broken = connection(node_, to);
+  const bool is_noticed =
+      has_power_ && !broken.data.is_silent && !connections_.network.links().is_cut(node_, to);
+  close(to);
   if (!std::exchange(broken.is_established, false) || cluster_.member_of(node_) == no_replica)
     return;
-  const bool is_noticed = has_power_ && !connections_.network.links().is_cut(node_, to);
   const auto notify = [&links = connections_.links, to, member = cluster_.member_of(node_),
                        is_orderly = has_ended && is_noticed] {
     if (const auto receiver = links.find(to); receiver != links.end()) {
@@ -276,6 +402,10 @@ void virtual_link::disconnect(replica_id to, bool has_ended) const {
 void virtual_link::reset_connection(replica_id to) {
   ++connection(node_, to).resets;
   disconnect(to);
+}
+
+void virtual_link::silence_connection(replica_id to) {
+  connection(node_, to).data.is_silent = ends_with(to).outbound.has_value();
 }
 
 } // namespace troupe::testkit

@@ -2,6 +2,9 @@
 
 #include "server/peer/frames.hpp"
 
+#include <algorithm>
+#include <utility>
+
 namespace troupe::testkit {
 
 namespace {
@@ -78,8 +81,122 @@ void shard_network::send(shard_machine from, cluster::shard_contact sender, clus
     return own.schedule_for(from.node, own.now(), [&own, &sent] {
       own.receive(sent.from.node, cluster::shard_unreachable{sent.receiver, "cannot connect"});
     });
-  replay(sent);
+  enqueue(sent);
 }
+
+// ---- connections
+
+shard_network::connection_end::connection_end(shard_network& network, shard_machine node, shard_machine other)
+    : self(node), peer(other),
+      queue(
+          *network.shards_[self.shard],
+          [this, &network] {
+            return network.links_.quality(endpoint(self.shard), endpoint(peer.shard)).bandwidth;
+          },
+          [this, &network] { return network.shards_[self.shard]->paused(self.node); }) {}
+
+shard_network::connection_end& shard_network::end_of(shard_machine self, shard_machine peer) {
+  const auto [found, is_new] = ends_.try_emplace({self, peer}, *this, self, peer);
+  if (is_new)
+    check_every_second(found->second);
+  return found->second;
+}
+
+/// Whether the connection is open, and the processes at both ends still run.
+bool shard_network::is_connected(connection_end& near) {
+  const auto is_open = [this](const connection_end& end) {
+    const auto& shard = *shards_[end.self.shard];
+    return end.state != connection_end::phase::closed && shard.running(end.self.node) &&
+           shard.incarnation(end.self.node) == end.incarnation;
+  };
+  return is_open(near) && is_open(end_of(near.peer, near.self));
+}
+
+void shard_network::open(connection_end& near) {
+  close(near);
+  const auto version_of = [this](shard_machine any) { return shards_[any.shard]->version_of(any.node); };
+  for (auto* const end : {&near, &end_of(near.peer, near.self)}) {
+    const auto incarnation = shards_[end->self.shard]->incarnation(end->self.node);
+    if (std::exchange(end->incarnation, incarnation) != incarnation)
+      end->detector = {};
+    end->detector.on_connected();
+    end->state = connection_end::phase::open;
+    end->uses_receipts = uses_receipts(std::min(version_of(near.self), version_of(near.peer)));
+    end->owes_receipt = false;
+  }
+}
+
+void shard_network::close(connection_end& near) {
+  for (auto* const end : {&near, &end_of(near.peer, near.self)}) {
+    end->state = connection_end::phase::closed;
+    end->queue.clear();
+  }
+}
+
+void shard_network::silence(std::size_t shard) {
+  for (auto& [nodes, end] : ends_)
+    if ((end.self.shard == shard || end.peer.shard == shard) && end.uses_receipts &&
+        end.state == connection_end::phase::open)
+      end.state = connection_end::phase::silent;
+}
+
+bool shard_network::is_discarding() const {
+  return std::ranges::any_of(
+      ends_, [](const auto& any) { return any.second.state == connection_end::phase::discarding; });
+}
+
+void shard_network::enqueue(const packet& sent) {
+  auto& near = end_of(sent.from, sent.to);
+  if (!is_connected(near))
+    open(near);
+  near.detector.expect_answer(shards_[sent.from.shard]->now());
+  near.queue.push(sent.frame.size(), [this, &near, &sent](send_queue::position left) {
+    if (near.state == connection_end::phase::silent)
+      near.state = connection_end::phase::discarding;
+    if (carry_piece(near))
+      end_of(near.peer, near.self).owes_receipt = true;
+    if (left.partial_bytes > 0)
+      return;
+    if (near.state == connection_end::phase::open)
+      replay(sent);
+    else if (on_status_)
+      on_status_(sent, delivery_status::lost);
+  });
+}
+
+/// Tells the other end at once that bytes have arrived. Returns false if they are lost.
+bool shard_network::carry_piece(connection_end& near) {
+  if (near.state != connection_end::phase::open ||
+      links_.is_cut(endpoint(near.self.shard), endpoint(near.peer.shard)))
+    return false;
+  end_of(near.peer, near.self).detector.on_answer();
+  return true;
+}
+
+void shard_network::check_every_second(connection_end& near) {
+  auto& shard = *shards_[near.self.shard];
+  shard.schedule_at(shard.now() + std::chrono::seconds(1), [this, &near] {
+    check(near);
+    check_every_second(near);
+  });
+}
+
+/// Closes a silent connection, or sends a receipt, as `peer::shard_connection` does.
+void shard_network::check(connection_end& near) {
+  const auto& shard = *shards_[near.self.shard];
+  if (!is_connected(near))
+    return close(near);
+  if (!near.uses_receipts || shard.paused(near.self.node))
+    return;
+  if (near.detector.check(shard.now(), stream_network::tcp_timeout)) {
+    ++replaced_connections_;
+    close(near);
+  } else if (near.queue.empty() && std::exchange(near.owes_receipt, false)) {
+    carry_piece(near);
+  }
+}
+
+// ---- delivery
 
 bool shard_network::can_connect(const packet& sent) const {
   const auto from = endpoint(sent.from.shard), to = endpoint(sent.to.shard);
@@ -91,7 +208,8 @@ void shard_network::replay(const packet& old) {
   if (admits_ && !admits_(old))
     return;
   current_ = &old;
-  links_.send(endpoint(old.from.shard), endpoint(old.to.shard), old.frame, shards_[old.from.shard]->now());
+  // Without the bytes, because only the send queues apply the bandwidth.
+  links_.send(endpoint(old.from.shard), endpoint(old.to.shard), {}, shards_[old.from.shard]->now());
 }
 
 void shard_network::schedule_delivery(instant arrival) {

@@ -1,7 +1,11 @@
 #pragma once
 // The links between simulated shards. Messages travel as the frames of server/peer/frames.hpp. Unlike
 // real connections, these links can also repeat a message at any later time.
+//
+// Two nodes share one connection. Each end has a send queue, and drives a `silence_detector`.
 
+#include "server/cluster/flow_monitor.hpp"
+#include "server/sim/send_queue.hpp"
 #include "server/sim/server_cluster.hpp"
 
 #include <deque>
@@ -12,7 +16,7 @@ namespace troupe::testkit {
 struct shard_machine {
   std::size_t shard = 0;
   replica_id node;
-  bool operator==(const shard_machine&) const = default;
+  auto operator<=>(const shard_machine&) const = default;
 };
 
 using shard_list = std::vector<std::unique_ptr<server_cluster>>;
@@ -44,6 +48,13 @@ class shard_network {
   virtual_network& links() { return links_; }
   static replica_id endpoint(std::size_t shard) { return {static_cast<std::uint16_t>(shard)}; }
   void cut(std::size_t a, std::size_t b) { links_.cut(endpoint(a), endpoint(b)); }
+  /// Makes the open connections of a shard discard all data, in both directions, until a node replaces them.
+  /// Spares those without receipts, which no node would replace.
+  void silence(std::size_t shard);
+  /// Whether a connection has discarded data, and has not been replaced yet.
+  bool is_discarding() const;
+  /// How many connections the nodes have replaced because nothing came back.
+  std::size_t replaced_connections() const { return replaced_connections_; }
   /// Null removes the filter.
   void set_filter(filter admits) { admits_ = std::move(admits); }
   void on_delivery_status(status_hook hook) { on_status_ = std::move(hook); }
@@ -52,12 +63,33 @@ class shard_network {
 
   /// All packets so far, including those that were lost. References to them stay valid.
   const std::deque<packet>& sent() const { return sent_; }
-  /// Sends a packet of `sent` again.
+  /// Sends a packet of `sent` again, past the send queue.
   void replay(const packet& old);
   /// With this probability, a packet is preceded by an earlier one of its type between the same shards.
   void set_replay_probability(double probability) { replay_probability_ = probability; }
 
  private:
+  /// One node's end of its connection with another. It outlasts the connection.
+  struct connection_end {
+    enum class phase { closed, open, silent, discarding };
+    connection_end(shard_network& network, shard_machine node, shard_machine other);
+
+    shard_machine self, peer;
+    send_queue queue;
+    cluster::silence_detector detector;
+    phase state = phase::closed;
+    std::uint64_t incarnation = 0; ///< of `self`, when the connection was opened
+    bool uses_receipts = false, owes_receipt = false;
+  };
+
+  connection_end& end_of(shard_machine self, shard_machine peer);
+  bool is_connected(connection_end& near);
+  void open(connection_end& near);
+  void close(connection_end& near);
+  void enqueue(const packet& sent);
+  bool carry_piece(connection_end& near);
+  void check_every_second(connection_end& near);
+  void check(connection_end& near);
   bool can_connect(const packet& sent) const;
   void schedule_delivery(instant arrival);
 
@@ -70,6 +102,8 @@ class shard_network {
   std::deque<packet> sent_;
   /// By sending shard, receiving shard and type of message.
   std::map<std::tuple<std::size_t, std::size_t, std::size_t>, std::vector<const packet*>> similar_;
+  std::map<std::pair<shard_machine, shard_machine>, connection_end> ends_; ///< by `self` and `peer`
+  std::size_t replaced_connections_ = 0;
   const packet* current_ = nullptr; ///< the one that `links_` is deciding on
 };
 

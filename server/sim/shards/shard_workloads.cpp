@@ -304,6 +304,20 @@ task run_bulk(shard_conversation self) {
   }
 }
 
+/// Writes a value that occupies a throttled link, within a shard or during a move. To keep the run cheap, the
+/// value expires, and spans a limited number of chunks.
+task run_large_write(shard_conversation self) {
+  constexpr std::size_t max_chunks = 40, max_bytes = 80'000;
+  auto& shards = self.context.shards;
+  const auto& holder = shards.shard(shards.handovers().holder(self.slot()).value_or(0));
+  const std::string value(std::min(max_chunks * holder.settings().slot_chunk_bytes, max_bytes), 'x');
+  const command write{"SET", self.tag + "large", value, "PX", "2000"};
+  cluster_client client(shards, self.any_node());
+  client.send(write);
+  const auto reply = co_await client.reply();
+  self.is_refusal(reply);
+}
+
 /// Blocks while the slot moves. The replay of each shard checks the replies.
 task run_queue(shard_conversation self) {
   cluster_client client(self.context.shards, self.any_node());
@@ -409,8 +423,9 @@ task run_loss(shard_conversation self) {
 } // namespace
 
 task start_shard_workload(shard_context& context, const planned_request& request) {
-  constexpr std::array workloads{run_access,    run_watched_write, run_ttl,   run_bulk,  run_queue,
-                                 run_publisher, run_move,          run_leave, run_force, run_loss};
+  constexpr std::array workloads{run_access,      run_watched_write, run_ttl,       run_bulk,
+                                 run_large_write, run_queue,         run_publisher, run_move,
+                                 run_leave,       run_force,         run_loss};
   static_assert(workloads.size() == static_cast<std::size_t>(shard_workload_kind::lose) + 1);
   const auto& workload = shard_workload_of(request);
   return workloads.at(static_cast<std::size_t>(workload.kind))(

@@ -21,7 +21,7 @@ struct sharded_settings {
 };
 
 /// See shard_workloads.hpp.
-enum class shard_workload_kind { access, watch, ttl, bulk, queue, publish, move, leave, force, lose };
+enum class shard_workload_kind { access, watch, ttl, bulk, large, queue, publish, move, leave, force, lose };
 
 /// The `workload` of a request.
 struct shard_workload {

@@ -32,11 +32,15 @@ class link_faults {
     const auto begin = shards_.now() + spec.at;
     shards_.shard(0).schedule_at(begin, [this, &spec] {
       log_(describe(spec));
+      if (spec.kind == fault_kind::silence)
+        return shards_.network().silence(spec.targets.front().value);
       active_.push_back(&spec);
       configure();
       if (spec.kind == fault_kind::duplicate)
         replay_move(spec);
     });
+    if (spec.kind == fault_kind::silence) // only the nodes can end it
+      return;
     shards_.shard(0).schedule_at(begin + spec.length, [this, &spec] {
       log_(fmt::format("f{} ends", spec.number));
       std::erase(active_, &spec);
@@ -172,6 +176,15 @@ class sharded_run {
     });
   }
 
+  bool await_connections() {
+    return await("a silent connection is replaced", [this] {
+      for (const auto index : shards_.live_shards())
+        if (shards_.shard(index).peers().has_been_silent(shards_.now() - 1s))
+          return fmt::format("shard {} still has one", index);
+      return std::string(shards_.network().is_discarding() ? "one between shards is still in use" : "");
+    });
+  }
+
   bool await_members() {
     return await("membership changes eventually succeed", [this] {
       for (const auto index : shards_.live_shards())
@@ -198,7 +211,7 @@ class sharded_run {
       injectors_[index].end_fault_phase();
       injectors_[index].heal_all();
     }
-    if (!await_tasks("every request eventually completes") || !await_members())
+    if (!await_connections() || !await_tasks("every request eventually completes") || !await_members())
       return;
     if (const auto lost = settings_.lost_shard; lost && shards_.handovers().is_given_up(*lost))
       replace_lost_shard(context_, {plan_.seed, shard_loss_rng_stream});

@@ -67,10 +67,11 @@ class shard_target final : public target {
                        faults_at(plan, sharded_settings::between_shards));
   }
   std::string describe(const planned_request& request) const override {
-    constexpr std::array<std::string_view, 10> names{"read and write",
+    constexpr std::array<std::string_view, 11> names{"read and write",
                                                      "watch",
                                                      "measure a TTL",
                                                      "fill",
+                                                     "write a large value to",
                                                      "queue",
                                                      "publish",
                                                      "move",
@@ -98,8 +99,10 @@ using placed_fault = std::pair<fault, std::size_t>;
 void add_link_faults(random_source& rng, const schedule& plan, const schedule_options& options,
                      std::vector<placed_fault>& all) {
   using enum fault_kind;
-  for (const auto kind : {partition, one_way, loss, duplicate, delay}) {
-    const auto limit = one_of<std::uint64_t>(rng, {0, 1, kind == duplicate ? 10U : 3U});
+  for (const auto kind : {partition, one_way, loss, duplicate, delay, throttle, silence}) {
+    // Silence is rare, because it stops all moves for most of a fault phase.
+    const auto limit = kind == silence ? one_of<std::uint64_t>(rng, {0, 0, 1})
+                                       : one_of<std::uint64_t>(rng, {0, 1, kind == duplicate ? 10U : 3U});
     for (auto count = rng.below(limit + 1); count > 0; --count) {
       fault spec;
       spec.kind = kind;
@@ -114,6 +117,10 @@ void add_link_faults(random_source& rng, const schedule& plan, const schedule_op
       spec.probability = uniform(rng, 0.01, 0.6);
       spec.latency = uniform(rng, 1ms, longest);
       spec.bit = rng.below(UINT64_MAX);
+      if (kind == throttle)
+        spec.bandwidth = uniform(rng, std::uint64_t{2'000}, std::uint64_t{50'000});
+      if (kind == silence)
+        spec.length = 0s;
       if (options.faults.empty() || options.faults.contains(kind))
         all.emplace_back(spec, sharded_settings::between_shards);
     }
@@ -188,6 +195,12 @@ std::vector<planned_request> choose_shard_requests(const schedule& plan, const s
     // Longer faults could cut a shard off for so long that it cannot be told from a lost one.
     add_some(force, plan.fault_phase <= max_fault_phase ? 3 : 0);
   }
+  for (const auto& spec : plan.faults)
+    if (spec.kind == fault_kind::throttle && spec.scope != link_scope::clients && spec.length > 500ms) {
+      const auto& tag = rng.pick(all.tags);
+      add(large, tag, spec.at);
+      add(move, tag, spec.at + 50ms);
+    }
   std::ranges::stable_sort(requests, {}, &planned_request::at);
   for (std::size_t i = 0; i < requests.size(); ++i)
     requests[i].number = i;

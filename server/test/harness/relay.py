@@ -1,4 +1,5 @@
 """Slow and silent links between peers, without root."""
+import collections
 import contextlib
 import os
 import pathlib
@@ -7,6 +8,7 @@ import threading
 import time
 
 CHUNK_BYTES = 1 << 16
+BURST_SECONDS = 0.02  # a slow link delivers at least this often
 
 
 class Relay:
@@ -15,6 +17,7 @@ class Relay:
     def __init__(self, cluster, nodes):
         self.nodes = nodes
         self.rates, self.silent_until = {}, {}  # by link
+        self.carried_bytes, self.last_carried_at = collections.Counter(), {}  # by sender and receiver
         self.sockets, self.has_ended = [], threading.Event()
         cluster.callback(self.close)
         for node in nodes:
@@ -30,7 +33,7 @@ class Relay:
         self.rates[frozenset([one, other])] = bits_per_second / 8
 
     def silence(self, one, other):
-        """The link's connections stay open, but never carry anything again, not even a close. So do new ones, until `heal`."""
+        """The link's connections stay open, but discard everything, even a close. So do new ones, until `heal`."""
         self.silent_until[frozenset([one, other])] = float("inf")
 
     def heal(self):
@@ -60,24 +63,30 @@ class Relay:
         while not self.has_ended.is_set():
             with contextlib.suppress(OSError), contextlib.ExitStack() as unless_connected:
                 near = unless_connected.enter_context(listener.accept()[0])
-                link = frozenset([self.dialer_of(near), node])
-                if None in link:  # it has gone, and the connection must not bypass its link's faults
+                dialer = self.dialer_of(near)
+                if not dialer:  # it has gone, and the connection must not bypass its link's faults
                     continue
                 far = socket.create_connection(("127.0.0.1", node.port + 10000))
                 unless_connected.pop_all()
                 self.sockets += [near, far]
-                for ends in ((near, far), (far, near)):
-                    threading.Thread(target=self.forward, args=[*ends, link, time.monotonic()], daemon=True).start()
+                for ends in ((near, far, (dialer, node)), (far, near, (node, dialer))):
+                    threading.Thread(target=self.forward, args=[*ends, time.monotonic()], daemon=True).start()
 
-    def forward(self, source, target, link, opened_at):
+    def forward(self, source, target, direction, opened_at):
+        link = frozenset(direction)
+
         def is_silent():
             return opened_at < self.silent_until.get(link, 0)
         with contextlib.suppress(OSError):
             target.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            while (data := source.recv(CHUNK_BYTES)) and not is_silent():
+            while data := source.recv(min(CHUNK_BYTES, 1 + int(self.rates.get(link, 1e9) * BURST_SECONDS))):
+                if is_silent():
+                    continue
                 if rate := self.rates.get(link):
                     self.has_ended.wait(len(data) / rate)
                 target.sendall(data)
+                self.carried_bytes[direction] += len(data)
+                self.last_carried_at[direction] = time.monotonic()
         if not is_silent():
             with contextlib.suppress(OSError), source:
                 target.shutdown(socket.SHUT_RDWR)

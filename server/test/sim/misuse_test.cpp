@@ -19,6 +19,7 @@ class server_caller : public random_caller {
     TROUPE_RANDOM_CALL(cluster_, execute, redis_command(), id(), span());
     TROUPE_RANDOM_CALL(cluster_, reset_peer_connections, id());
     TROUPE_RANDOM_CALL(cluster_, reset_peer_connection, id(), id());
+    TROUPE_RANDOM_CALL(cluster_, silence_peer_connection, id(), id());
     for (int weight = 0; weight < 3; ++weight) { // the second succeeds only soon after the first
       TROUPE_RANDOM_CALL(cluster_, shut_down, id());
       TROUPE_RANDOM_CALL(cluster_, zero_log_tail, id());

@@ -25,7 +25,8 @@ bool advances_past(move_stage stage, const cluster::shard_message& message) {
 
 } // namespace
 
-shards_fixture::shards_fixture(const shards_fixture_options& options) : sharded_cluster(1) {
+shards_fixture::shards_fixture(const shards_fixture_options& options)
+    : sharded_cluster(1), slot_chunk_bytes_(options.slot_chunk_bytes.value_or(chunk_bytes)) {
   for (std::size_t index = 0; index < options.shards; ++index)
     start_shard(options.replicas,
                 {.version = index == target ? options.target_version : store::latest_cluster_version,
@@ -44,7 +45,7 @@ shards_fixture::~shards_fixture() {
 }
 
 std::size_t shards_fixture::start_shard(std::size_t replicas, testkit::server_settings settings) {
-  settings.slot_chunk_bytes = chunk_bytes;
+  settings.slot_chunk_bytes = slot_chunk_bytes_;
   settings.snapshot_after_bytes = 16 << 10;
   const auto index =
       add_shard({.replicas = replicas, .server = settings, .client_network = {.delay = {}, .jitter = {}}});

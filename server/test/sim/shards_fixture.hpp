@@ -26,6 +26,7 @@ struct shards_fixture_options {
   std::size_t replicas = 3;
   std::chrono::milliseconds target_clock_offset{0};
   std::uint32_t target_version = store::latest_cluster_version;
+  std::optional<std::size_t> slot_chunk_bytes{}; ///< instead of `shards_fixture::chunk_bytes`
 };
 
 class shards_fixture : public testkit::sharded_cluster {
@@ -94,6 +95,9 @@ class shards_fixture : public testkit::sharded_cluster {
   void await(const std::function<bool()>& condition);
   /// Waits until no slot moves, and all shards agree.
   void settle();
+
+ private:
+  std::size_t slot_chunk_bytes_;
 };
 
 /// Whether the reply is an error that contains the text.
