@@ -29,6 +29,7 @@ jobs:
             TROUPE_CGROUP=/sys/fs/cgroup scripts/survival all
           - TROUPE_JOBS=1 scripts/survival --node-size 1280 'ulimit/*'
           - scripts/job-queues --rate 25 sidekiq celery rq bullmq
+          - scripts/job-queues --through sentinel --kills 0 --pauses 0 --transfers 15 --restarts 15
           - scripts/upgrade
           - scripts/bench speed --rounds 1 --seconds 0.2
           - scripts/package

@@ -18,6 +18,8 @@ inline constexpr std::uint32_t confirm_request_version = 4;
 inline constexpr std::uint32_t unique_names_version = 4;
 /// `redeliver-pops` can be turned on, and pops are then held.
 inline constexpr std::uint32_t redelivery_version = 4;
+/// Held elements follow the TTL of their key, and expire with it.
+inline constexpr std::uint32_t held_expiry_version = 5;
 /// A lexicographic range no longer depends on the shape of the sorted set's tree; see `zset_range::rank_of`.
 inline constexpr std::uint32_t lex_range_version = 4;
 /// A shard keeps a `recovery_record`, and a complete copy whose source has left.

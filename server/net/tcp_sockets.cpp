@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include <netinet/tcp.h>
 #include <poll.h>
 #include <sys/socket.h>
 
@@ -153,6 +154,18 @@ bool tcp_sockets::has_peer_closed(resp::client_id client) {
   if (state.revents == POLLIN && socket->stream->is_encrypted())
     io_.poll();
   return socket->has_input_ended || (state.revents & ~POLLIN) != 0;
+}
+
+std::uint64_t tcp_sockets::arrived_bytes(resp::client_id client) {
+  // The start of the kernel's `tcp_info`. That of glibc lacks this field, and <linux/tcp.h> conflicts with
+  // it.
+  struct {
+    char earlier_fields[128];
+    std::uint64_t bytes_received;
+  } info{};
+  socklen_t size = sizeof(info);
+  ::getsockopt(sockets_.at(client)->stream->socket().native_handle(), IPPROTO_TCP, TCP_INFO, &info, &size);
+  return info.bytes_received;
 }
 
 void tcp_sockets::half_close(resp::client_id client) {

@@ -38,6 +38,7 @@ class tcp_sockets : public resp::client_sockets {
   void read(resp::client_id client) override { requested_reads_.push_back(client); }
   bool write(resp::client_id client, resp::output_chunk& chunk) override;
   bool has_peer_closed(resp::client_id client) override;
+  std::uint64_t arrived_bytes(resp::client_id client) override;
   void half_close(resp::client_id client) override;
   void close(resp::client_id client) override;
   void set_max_clients(std::size_t count) override { max_clients_ = count; }

@@ -70,6 +70,9 @@ class client_sockets {
   /// Whether the client has closed, half-closed or reset the connection by now, even if the end of its input
   /// has not been read yet. Also true after `close`. It costs a system call. The router calls it too.
   virtual bool has_peer_closed(client_id client) = 0;
+  /// Returns a count that grows whenever input arrives, even if that has not been read yet. It costs a system
+  /// call, and stays 0 on a system that cannot tell.
+  virtual std::uint64_t arrived_bytes(client_id client) = 0;
   /// Ends the output, and leaves the input open. Precondition: no write is in progress.
   virtual void half_close(client_id client) = 0;
   /// Must be called once for every opened socket. Discards a write in progress.

@@ -68,6 +68,8 @@ void frontend::on_event(const socket_read& input) {
   reader->is_reading = false;
   if (!input.bytes.empty())
     receive(reader->server, reader->connection, input.bytes);
+  if (reader->has_popped)
+    pops_.on_input(reader->connection, input.is_at_end);
   if (input.is_at_end)
     reader->server.clients().end_input(reader->connection);
 }
@@ -91,7 +93,7 @@ void frontend::on_write_failed(client& writer) {
       !sockets_.has_peer_closed(connection.id()))
     return writer.server.clients().close(connection);
   connection.output.is_undeliverable = true;
-  pops_.on_removed(connection.id());
+  pops_.give_back_unsent(connection.id());
 }
 
 // ---- the router
@@ -321,6 +323,7 @@ void frontend::flush_peers() {
 // ---- output
 
 void frontend::flush() {
+  pops_.check_hold_times();
   closer_.advance();
   do {
     run_deferred(data_);
@@ -352,30 +355,37 @@ void frontend::flush(client_id id) {
       next_output(woken->server, connection, woken->chunk); // releases the chunk
   }
   closer_.check(connection, woken->is_reading);
-  if (connection.is_closed() || (!woken->is_writing && connection.is_finished())) {
-    closer_.close_socket(connection, woken->is_reading, woken->has_popped);
-    pops_.on_removed(id);
-    woken->server.remove(connection);
-    clients_.erase(id);
-    backend_.wake(id); // another round, in which the clients that wait for its memory can go on
-  } else if (!woken->is_reading && connection.wants_input() &&
-             woken->server.backpressure().may_read(connection)) {
+  const bool is_finished = connection.is_closed() || (!woken->is_writing && connection.is_finished());
+  if (is_finished && !closer_.awaits_confirmation(connection))
+    return remove(*woken);
+  if (!woken->is_reading &&
+      (is_finished || (connection.wants_input() && woken->server.backpressure().may_read(connection)))) {
     woken->is_reading = true;
     sockets_.read(id);
   }
 }
 
+void frontend::remove(client& finished) {
+  const auto id = finished.connection.id();
+  if (finished.has_popped)
+    pops_.on_closing(finished.connection);
+  closer_.close_socket(finished.connection, finished.is_reading, finished.has_popped);
+  finished.server.remove(finished.connection);
+  clients_.erase(id);
+  backend_.wake(id); // another round, in which the clients that wait for its memory can go on
+}
+
 void frontend::begin_drain() {
   is_draining_ = true;
-  for (auto* const server : {&data_, &sentinel_})
-    for (const auto& [id, connection] : server->connections()) {
-      server->clients().end_input(*connection);
-      backend_.wake(id);
-    }
+  closer_.begin_shutdown();
+  for (const auto& [id, connection] : sentinel_.connections()) {
+    sentinel_.clients().end_input(*connection);
+    backend_.wake(id);
+  }
 }
 
 bool frontend::is_idle() const {
-  return pops_.is_idle() && !closer_.has_lingering_worker() &&
+  return pops_.is_idle() && !closer_.has_worker() &&
          std::all_of(clients_.begin(), clients_.end(), [](const auto& entry) {
            return !entry.second.is_writing && entry.second.connection.output.replies.is_empty();
          });

@@ -38,14 +38,14 @@ class frontend {
   void on_peer_message(replica_id from, cluster::client_message& message);
   /// See `user_directory::set_node_password`. Clients stay logged in, as after CONFIG SET requirepass.
   void set_node_password(std::string_view password);
-  /// Stops reading from all clients, also from those that connect later.
+  /// Stops reading from all clients, also from those that connect later. Workers first confirm their pops.
   void begin_drain();
   /// Sends the new requests, writes output, requests input, and closes finished connections.
   void flush();
 
-  /// If `flush` has written replies to held pops, pass a new reading of the clock to `confirm_pops`.
+  /// If `flush` has written replies to held pops, pass a new reading of the clock to `after_pop_writes`.
   bool has_written_pops() const { return pops_.has_written_replies(); }
-  void confirm_pops(monotonic_micros now) { pops_.confirm_written(now); }
+  void after_pop_writes(monotonic_micros now) { pops_.after_writes(now); }
 
   /// Whether all replies have been written, and their pops are confirmed.
   bool is_idle() const;
@@ -100,6 +100,7 @@ class frontend {
   void send_requests();
   void flush_peers();
   void flush(client_id id);
+  void remove(client& finished);
 
   client_sockets& sockets_;
   request_sink sink_;
@@ -107,8 +108,8 @@ class frontend {
   server_state data_;
   server_state sentinel_;
   script_calls script_calls_{data_};
-  role_change_closer closer_{data_.settings(), backend_, data_.clients(), sockets_};
   pop_tracker pops_{backend_, sockets_};
+  role_change_closer closer_{data_.settings(), backend_, data_.clients(), sockets_, pops_};
   std::unordered_map<client_id, client> clients_;
   std::vector<client_id> woken_;
   store::user_table_ptr checked_users_;         ///< that the logins were last checked against

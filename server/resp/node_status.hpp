@@ -70,7 +70,8 @@ struct node_stats {
     std::uint64_t misses = 0;
     std::uint64_t expired_keys = 0;
     std::uint64_t expired_fields = 0;
-    std::uint64_t stale_reads = 0; ///< served without asking the leader
+    std::uint64_t stale_reads = 0;           ///< served without asking the leader
+    std::uint64_t returned_pop_elements = 0; ///< see `redeliver-pops`
   } counters;
   double cpu_seconds_system = 0;
   double cpu_seconds_user = 0;

@@ -317,6 +317,7 @@ std::shared_ptr<const resp::node_status> core::make_status() {
   status->loading = loading_.status();
   status->shards = shards_.monitor().view();
   status->stats.counters.stale_reads = clients_.stale_read_count();
+  status->stats.counters.returned_pop_elements = clients_.pops().returned_count();
   status->stats.disk_available = disk_.local_available();
   status->stats.disk_reserve = disk_.reserve();
   status->cluster.disk = disk_.cluster_level();

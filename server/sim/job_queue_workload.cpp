@@ -44,7 +44,8 @@ task run_job_queue(conversation self) {
   auto& cluster = context.cluster;
   const auto end = cluster.now() + workload_of(self.request).length;
   redis_client client(cluster, self.node);
-  cluster.sockets().record_output(client.id(), context.jobs.sent.emplace_back());
+  auto& delivered = context.jobs.sent.emplace_back();
+  cluster.sockets().record_output(client.id(), delivered);
   client.send(select_reserved_database);
   client.send({"CONFIG", "SET", store::redeliver_pops_setting, "held:*"});
   const auto prepared = co_await client.replies();
@@ -62,7 +63,14 @@ task run_job_queue(conversation self) {
       co_await delay(cluster, uniform(self.rng, 0ms, 3ms));
       co_return;
     }
-    co_await client.replies();
+    const auto size_before = delivered.size();
+    const auto surely_held_until = cluster.now() + 500ms;
+    if (const auto popped = co_await client.replies(); popped[0].empty() || !self.rng.bernoulli(0.2))
+      continue;
+    // Like Celery, it takes a moment to record the job, and drops the job if its node dies meanwhile.
+    co_await delay(cluster, uniform(self.rng, 0ms, 60ms));
+    if (!client.is_connected() && !cluster.running(self.node) && cluster.now() < surely_held_until)
+      delivered.resize(size_before);
   }
 }
 

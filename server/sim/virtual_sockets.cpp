@@ -47,6 +47,7 @@ void virtual_sockets::send(client_id client, std::string_view bytes) {
     if (connection.has_input_ended)
       return;
     connection.input += data;
+    connection.arrived_bytes += data.size();
     complete_operations(client);
   };
   if (connection.is_connected && !network_.send(connection.to_server, "commands", bytes, deliver))

@@ -60,6 +60,7 @@ class virtual_sockets final : private resp::client_sockets {
     bool is_reading = false;
     bool is_writing = false;
     std::string input{};
+    std::uint64_t arrived_bytes = 0;
     bool has_input_ended = false;
     std::size_t unread_bytes = 0; ///< written by the server, and not yet read by the client
     std::string* recorded_output = nullptr;
@@ -71,6 +72,7 @@ class virtual_sockets final : private resp::client_sockets {
 
   void read(client_id client) override;
   bool write(client_id client, resp::output_chunk& chunk) override;
+  std::uint64_t arrived_bytes(client_id client) override { return find(client).arrived_bytes; }
   void half_close(client_id client) override;
   void close(client_id client) override;
 

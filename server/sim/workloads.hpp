@@ -159,7 +159,8 @@ void check_aborted_scripts(workload_context& context,
 
 // ---- `redeliver-pops`
 
-/// Pushes and pops jobs as fast as it can, and sometimes leaves without a reply.
+/// Pushes and pops jobs as fast as it can, and sometimes leaves without a reply. It may drop a job whose
+/// node dies before its next command.
 task run_job_queue(conversation self);
 /// Each acknowledged job is still queued, or a live node has sent it to a worker that had not left. Needs a
 /// healthy cluster without other clients.

@@ -93,9 +93,16 @@ struct elements_discarded {
   std::size_t count = 0;
 };
 
-using event =
-    std::variant<key_ready, all_keys_ready, notification, publication, messages_dropped, key_modified,
-                 all_keys_modified, command_executed, commands_omitted, elements_discarded>;
+/// Held elements have gone back to their keys. An entry has one such event, which names one of the keys.
+struct elements_returned {
+  std::uint8_t database = 0;
+  std::string key; ///< only its start
+  std::size_t count = 0;
+};
+
+using event = std::variant<key_ready, all_keys_ready, notification, publication, messages_dropped,
+                           key_modified, all_keys_modified, command_executed, commands_omitted,
+                           elements_discarded, elements_returned>;
 
 /// Bounds the memory of one entry's events. A subscriber that is sent this much at once is disconnected
 /// anyway.

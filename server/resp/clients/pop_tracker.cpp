@@ -1,5 +1,7 @@
 #include "server/resp/clients/pop_tracker.hpp"
 
+#include "server/store/dispatch/commands.hpp"
+
 #include <algorithm>
 
 namespace troupe::resp {
@@ -12,6 +14,11 @@ std::vector<cluster::pop_id> take_last_ids(std::vector<cluster::pop_id>& ids) {
   std::vector<cluster::pop_id> taken(first, ids.end());
   ids.erase(first, ids.end());
   return taken;
+}
+
+bool has_sent_quit(const connection& client) {
+  const auto* const command = client.usage.last_command;
+  return command != nullptr && store::display_name(command->info()) == "quit";
 }
 
 } // namespace
@@ -33,15 +40,19 @@ void pop_tracker::advance(const connection& client) {
 void pop_tracker::check_socket(const connection& client, reply_list& replies) {
   const auto buffered_end =
       std::ranges::lower_bound(replies, client.output.replies.first_ticket(), {}, &tracked_reply::ticket);
-  if (buffered_end != replies.begin() && sockets_.has_peer_closed(client.id())) {
+  if (buffered_end == replies.begin())
+    return;
+  if (sockets_.has_peer_closed(client.id())) {
     std::for_each(replies.begin(), buffered_end, [this](const auto& reply) { give_back(reply.id); });
     replies.erase(replies.begin(), buffered_end);
     return;
   }
+  const auto arrived_bytes = sockets_.arrived_bytes(client.id());
   for (auto reply = replies.begin(); reply != buffered_end; ++reply) {
     if (!reply->checked_at)
       reply->end = client.usage.output_bytes + client.output.buffer.bytes();
     reply->checked_at = node_.now();
+    reply->arrived_bytes = arrived_bytes;
   }
 }
 
@@ -50,23 +61,90 @@ void pop_tracker::take_written(const connection& client, reply_list& replies) {
   const auto is_written = [&](const tracked_reply& reply) {
     return reply.checked_at && (client.usage.output_bytes >= reply.end || client.output.buffer.bytes() == 0);
   };
-  for (; !replies.empty() && is_written(replies.front()); replies.pop_front())
-    written_.push_back(replies.front());
+  // A write that takes longer has waited for the client, whose commands of that time confirm nothing.
+  constexpr std::chrono::milliseconds max_prompt_write_time(5);
+  for (; !replies.empty() && is_written(replies.front()); replies.pop_front()) {
+    auto& reply = written_.emplace_back(replies.front());
+    if (node_.now() - reply.checked_at.value() > max_prompt_write_time)
+      reply.arrived_bytes = sockets_.arrived_bytes(client.id());
+  }
 }
 
-void pop_tracker::on_removed(client_id client) {
+void pop_tracker::give_back_unsent(client_id client) {
   if (const auto replies = unsent_.extract(client))
     for (const auto& reply : replies.mapped())
       give_back(reply.id);
 }
 
-void pop_tracker::confirm_written(monotonic_micros now) {
-  for (const auto& reply : written_) {
-    const bool may_be_lost =
-        now - reply.checked_at.value() > max_write_time && sockets_.has_peer_closed(reply.client);
-    may_be_lost ? give_back(reply.id) : confirm(reply.id);
+void pop_tracker::after_writes(monotonic_micros now) {
+  for (auto& reply : written_) {
+    reply.held_until = now + hold_time;
+    if (now - reply.checked_at.value() > max_write_time && sockets_.has_peer_closed(reply.client)) {
+      give_back(reply.id);
+    } else if (reply.has_client_left) {
+      confirm(reply.id);
+    } else {
+      unconfirmed_[reply.client].push_back(reply);
+      next_check_at_ = std::min(next_check_at_, reply.held_until);
+    }
   }
   written_.clear();
+}
+
+// ---- from the socket to the confirmation
+
+template <class Predicate>
+void pop_tracker::confirm_while(std::vector<tracked_reply>& replies, Predicate matches) {
+  const auto end = std::ranges::find_if_not(replies, matches);
+  std::for_each(replies.begin(), end, [this](const auto& reply) { confirm(reply.id); });
+  replies.erase(replies.begin(), end);
+}
+
+/// The input may have waited in the kernel while the reply was written, so the socket says when it arrived.
+void pop_tracker::on_input(const connection& client, bool is_at_end) {
+  const auto found = unconfirmed_.find(client.id());
+  const bool is_incomplete = !client.input.has_unparsed && client.input.parser.buffered_bytes() > 0;
+  if (found == unconfirmed_.end() || client.is_closed() || (is_incomplete && !is_at_end))
+    return;
+  const auto arrived_bytes = sockets_.arrived_bytes(client.id());
+  confirm_while(found->second,
+                [&](const auto& reply) { return is_at_end || arrived_bytes > reply.arrived_bytes; });
+  if (found->second.empty())
+    unconfirmed_.erase(found);
+}
+
+void pop_tracker::confirm_overdue() {
+  constexpr std::chrono::milliseconds min_interval(50); // because a check visits every worker
+  next_check_at_ = no_deadline;
+  for (auto& [client, replies] : unconfirmed_) {
+    confirm_while(replies, [this](const auto& reply) { return node_.now() >= reply.held_until; });
+    if (replies.empty())
+      node_.wake(client);
+    else
+      next_check_at_ = std::min(next_check_at_, replies.front().held_until);
+  }
+  next_check_at_ = std::max<monotonic_micros>(next_check_at_, node_.now() + min_interval);
+  std::erase_if(unconfirmed_, [](const auto& entry) { return entry.second.empty(); });
+}
+
+void pop_tracker::on_closing(const connection& client) {
+  give_back_unsent(client.id());
+  const bool has_left = has_sent_quit(client) || sockets_.has_peer_closed(client.id());
+  if (const auto replies = unconfirmed_.extract(client.id()))
+    for (const auto& reply : replies.mapped())
+      has_left ? confirm(reply.id) : give_back(reply.id);
+  for (auto& reply : written_)
+    if (reply.client == client.id() && has_left)
+      reply.has_client_left = true;
+    else if (reply.client == client.id())
+      give_back(reply.id);
+  std::erase_if(written_, [&](const auto& reply) { return reply.client == client.id() && !has_left; });
+}
+
+bool pop_tracker::is_holding_for(client_id client) const {
+  return unsent_.contains(client) || unconfirmed_.contains(client) ||
+         std::ranges::any_of(
+             written_, [&](const auto& reply) { return reply.client == client && !reply.has_client_left; });
 }
 
 // ---- back to the router

@@ -1,9 +1,11 @@
 #pragma once
-// Follows the reply to each held pop until a socket has taken it, and then confirms the pop. If the client
-// has left by then, it returns the elements instead. See docs/design/clients.md.
+// Follows the reply to each held pop until its client confirms it: with its next command, by closing the
+// connection, or by staying connected for a second. The elements return if the client leaves before the reply
+// is written, or if the node closes the connection first. See docs/design/clients.md.
 
 #include "server/resp/connection/connection.hpp"
 
+#include <algorithm>
 #include <deque>
 #include <map>
 #include <unordered_map>
@@ -18,6 +20,8 @@ class pop_tracker {
   static constexpr std::chrono::milliseconds max_confirmation_delay{2};
   /// If a write has taken this long, the client may have left after its socket was checked.
   static constexpr std::chrono::milliseconds max_write_time{250};
+  /// A written reply counts as confirmed after this long.
+  static constexpr std::chrono::milliseconds hold_time{1'000};
 
   pop_tracker(backend& node, client_sockets& sockets) : node_(node), sockets_(sockets) {}
 
@@ -31,20 +35,35 @@ class pop_tracker {
     if (!unsent_.empty())
       advance(client);
   }
-  void on_removed(client_id client);
+  /// Call when the client's input has been processed.
+  void on_input(const connection& client, bool is_at_end);
+  /// Call before the client's socket is closed.
+  void on_closing(const connection& client);
+  /// Returns the elements of the replies that have not been written.
+  void give_back_unsent(client_id client);
+  /// Whether a reply to the client is unsent or unconfirmed.
+  bool is_holding_for(client_id client) const;
 
   bool has_written_replies() const { return !written_.empty(); }
+  /// Begins the wait for the confirmation of the replies that have just been written.
   /// @param now  read after the writes
-  void confirm_written(monotonic_micros now);
+  void after_writes(monotonic_micros now);
+  /// Confirms the replies whose `hold_time` is over, and wakes their clients.
+  void check_hold_times() {
+    if (node_.now() >= next_check_at_)
+      confirm_overdue();
+  }
 
   /// Submits what has been confirmed or returned, if it is due or other requests are about to leave.
   void submit();
   /// The router's reply to a request of `submit`.
   /// @param may_retry  false during a shutdown. The end of the session then returns the elements
   void on_reply(std::uint64_t ticket, bool has_failed, bool may_retry);
-  monotonic_micros next_deadline() const { return submit_at_; }
+  monotonic_micros next_deadline() const { return std::min(submit_at_, next_check_at_); }
   /// Whether the log knows the fate of all replies that have left their connection.
-  bool is_idle() const { return written_.empty() && submit_at_ == no_deadline && in_flight_.empty(); }
+  bool is_idle() const {
+    return written_.empty() && unconfirmed_.empty() && submit_at_ == no_deadline && in_flight_.empty();
+  }
 
  private:
   static constexpr auto no_deadline = monotonic_micros::max();
@@ -56,6 +75,9 @@ class pop_tracker {
     // The remaining fields are set once the reply is in the output buffer.
     std::uint64_t end = 0; ///< it is written once the connection has written this many bytes
     std::optional<monotonic_micros> checked_at{}; ///< when the socket was last seen open
+    std::uint64_t arrived_bytes = 0; ///< the input up to here preceded the write, and so confirms nothing
+    monotonic_micros held_until{0};  ///< set once it is written
+    bool has_client_left = false;    ///< it has closed the connection before `after_writes`
   };
   using reply_list = std::deque<tracked_reply>; ///< in the order of their tickets
 
@@ -63,12 +85,18 @@ class pop_tracker {
   /// Returns the buffered replies if the client has left, and otherwise notes that it was still there.
   void check_socket(const connection& client, reply_list& replies);
   void take_written(const connection& client, reply_list& replies);
+  /// Confirms the oldest unconfirmed replies of a client, while they match.
+  template <class Predicate>
+  void confirm_while(std::vector<tracked_reply>& replies, Predicate matches);
+  void confirm_overdue();
   void confirm(cluster::pop_id id);
 
   backend& node_;
   client_sockets& sockets_;
-  std::unordered_map<client_id, reply_list> unsent_; ///< no list is empty
-  std::vector<tracked_reply> written_;
+  std::unordered_map<client_id, reply_list> unsent_;            ///< no list is empty
+  std::vector<tracked_reply> written_;                          ///< until `after_writes`
+  std::map<client_id, std::vector<tracked_reply>> unconfirmed_; ///< the oldest first; no list is empty
+  monotonic_micros next_check_at_ = no_deadline;                ///< of their hold times
   cluster::settle_pops unsubmitted_;
   monotonic_micros submit_at_ = no_deadline;
   std::map<std::uint64_t, cluster::settle_pops> in_flight_; ///< by ticket

@@ -162,6 +162,7 @@ void stats_section(const info_source& source, section_writer add) {
     add("expired_fields", total.expired_fields - at_reset.expired_fields);
     add("expired_keys", total.expired_keys - at_reset.expired_keys);
     add("keyspace_hits", total.hits - at_reset.hits)("keyspace_misses", total.misses - at_reset.misses);
+    add("returned_pop_elements", total.returned_pop_elements - at_reset.returned_pop_elements);
     add("stale_reads", total.stale_reads - at_reset.stale_reads)("evicted_keys", 0);
   }
   using enum cluster::denial_reason;

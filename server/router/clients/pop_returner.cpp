@@ -18,14 +18,36 @@ void pop_returner::after_snapshot_load() {
       on_held(id, false);
 }
 
-void pop_returner::on_events(const std::vector<store::event>& events) const {
+void pop_returner::on_events(const std::vector<store::event>& events) {
   for (const auto& event : events)
-    if (const auto* const lost = std::get_if<store::elements_discarded>(&event))
+    if (const auto* const returned = std::get_if<store::elements_returned>(&event))
+      on_returned(*returned);
+    else if (const auto* const lost = std::get_if<store::elements_discarded>(&event))
       context_.host.log(
           actors::log_level::warning,
           fmt::format("redeliver-pops: discarding {} undelivered elements of key {} in database "
                       "{}, because it now has another type",
                       lost->count, store::rdb::quote_key(lost->key), lost->database));
+}
+
+void pop_returner::on_returned(const store::elements_returned& returned) {
+  if (context_.state.applied() <= context_.setup.startup.commit)
+    return;
+  returned_count_ += returned.count;
+  unlogged_ = {returned.database, returned.key, unlogged_.count + returned.count};
+  log_returned();
+}
+
+void pop_returner::log_returned() {
+  constexpr std::chrono::seconds min_interval(10);
+  if (unlogged_.count == 0 || context_.now() < next_line_at_)
+    return;
+  context_.host.log(
+      actors::log_level::info,
+      fmt::format("redeliver-pops: returned {} unconfirmed elements, the last to key {} in database {}",
+                  unlogged_.count, store::rdb::quote_key(unlogged_.key), unlogged_.database));
+  unlogged_ = {};
+  next_line_at_ = context_.now() + min_interval;
 }
 
 /// Resets the member's silence only if it advances or is up to date. One that reports, but receives no
@@ -48,6 +70,7 @@ std::set<std::string_view> pop_returner::count_silence() {
 /// Proposes to return the unanswered pops and, on the leader, those of silent members. Each call proposes
 /// them again while they are held, because a write can time out.
 void pop_returner::check() {
+  log_returned();
   const auto silent = count_silence();
   if (context_.state.loading() || !context_.has_leader() || context_.is_catching_up)
     return;

@@ -24,8 +24,10 @@ class pop_returner {
   /// Marks the new pops of this session as unanswered. A snapshot has the pops of the entries that it
   /// replaces, but not their replies.
   void after_snapshot_load();
-  /// Warns of the elements that could not be returned.
-  void on_events(const std::vector<store::event>& events) const;
+  /// Counts and logs the returned elements, and warns of those that could not be returned.
+  void on_events(const std::vector<store::event>& events);
+  /// The elements that have returned since this node started, without those of its log replay.
+  std::uint64_t returned_count() const { return returned_count_; }
   void on_report(replica_id from, log_index applied);
   /// Call once per second.
   void check();
@@ -36,6 +38,8 @@ class pop_returner {
     unsigned silent_checks = 0;
   };
 
+  void on_returned(const store::elements_returned& returned);
+  void log_returned();
   /// Counts a check, and returns the sessions of the members that have been silent for too long.
   std::set<std::string_view> count_silence();
   const store::held_pops& held() const { return context_.state.keyspace().state().pops; }
@@ -45,6 +49,9 @@ class pop_returner {
   std::map<replica_id, peer_progress> peers_;
   std::set<cluster::pop_id> unanswered_;
   cluster::pop_id last_own_ = 0;
+  std::uint64_t returned_count_ = 0;
+  store::elements_returned unlogged_; ///< their sum, and the latest key
+  instant next_line_at_{};
 };
 
 } // namespace troupe::router

@@ -1,6 +1,7 @@
 #include "server/router/shards/move_source.hpp"
 
 #include "server/cluster/shards/shard_validation.hpp"
+#include "server/resp/clients/pop_tracker.hpp"
 #include "server/router/shards/move_limits.hpp"
 
 #include <fmt/format.h>
@@ -113,7 +114,7 @@ bool move_source::take_acknowledgement() {
 }
 
 bool move_source::must_await_pops() const {
-  constexpr duration max_wait = std::chrono::milliseconds(500);
+  constexpr duration max_wait = resp::pop_tracker::hold_time + std::chrono::milliseconds(500);
   const auto is_in_slot = [this](const store::held_pop& pop) {
     return cluster::slot_of(pop.key) == move_->move.slot;
   };

@@ -3,6 +3,7 @@
 #include "server/store/commands/expire.hpp"
 
 #include "server/store/dispatch/commands.hpp"
+#include "server/store/execution/redelivery.hpp"
 
 #include <fmt/format.h>
 
@@ -90,6 +91,8 @@ void expire_generic(command_context& ctx, time_unit unit, time_base base) {
   const auto expires_at = to_expire_time(ctx, ctx.integer_arg(2), unit, base);
   const auto* const stored = ctx.db().find(ctx[1]);
   const bool is_set = stored && flags.allow(stored->expires_at, expires_at);
+  if (is_set)
+    set_held_expiry(ctx, ctx[1], expires_at);
   if (is_set && expires_at <= ctx.now())
     ctx.db().erase(ctx[1]);
   else if (is_set)
@@ -104,6 +107,8 @@ void pexpireat(command_context& ctx) { expire_generic(ctx, time_unit::millisecon
 void persist(command_context& ctx) {
   const auto* const stored = ctx.db().find(ctx[1]);
   const bool is_changed = stored && stored->expires_at != max_wall_time;
+  if (stored) // held elements can have a TTL although their key, which was created again, has none
+    set_held_expiry(ctx, ctx[1], max_wall_time);
   if (is_changed)
     ctx.db().set_expire(ctx[1], max_wall_time);
   ctx.out.integer(is_changed);

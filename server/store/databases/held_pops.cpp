@@ -1,5 +1,7 @@
 #include "server/store/databases/held_pops.hpp"
 
+#include "server/store/types/hashed_key.hpp"
+
 namespace troupe::store {
 
 namespace {
@@ -20,8 +22,20 @@ std::vector<cluster::pop_id> held_pops::select(const std::function<bool(const he
   return ids;
 }
 
+std::vector<cluster::pop_id> held_pops::of_key(std::size_t database, std::string_view key) const {
+  std::vector<cluster::pop_id> ids;
+  const auto key_hash = hash_of(key);
+  for (auto next = by_key_.lower_bound(index_key{key_hash, 0});
+       next != by_key_.end() && next->key.first == key_hash; ++next)
+    if (const auto& [id, pop] = existing(pops_.find(next->key.second));
+        pop->database == database && pop->key == key)
+      ids.push_back(id);
+  return ids;
+}
+
 void held_pops::add(cluster::pop_id id, held_pop pop) {
   bytes_ += memory_cost(pop);
+  by_key_.insert({hash_of(pop.key), id});
   pops_.insert(id, std::make_shared<const held_pop>(std::move(pop)));
 }
 
@@ -29,6 +43,7 @@ held_pops::pop_ptr held_pops::take(cluster::pop_id id) {
   if (!pops_.find(id))
     return nullptr;
   auto pop = pops_.erase(id).value;
+  by_key_.erase(index_key{hash_of(pop->key), id});
   bytes_ -= memory_cost(*pop);
   return pop;
 }

@@ -7,6 +7,7 @@
 
 #include <functional>
 #include <memory>
+#include <utility>
 #include <vector>
 
 namespace troupe::store {
@@ -19,7 +20,7 @@ struct held_pop {
   std::string session; ///< of the node that owes the reply
   std::size_t database = 0;
   std::string key;
-  wall_time expires_at = max_wall_time; ///< of the key, if the pop has emptied it
+  wall_time expires_at = max_wall_time; ///< of the key; see `cluster::held_expiry_version`
   pop_end end = pop_end::front;
   value elements{}; ///< a list in the order of popping, or a sorted set
 };
@@ -37,6 +38,8 @@ class held_pops {
   std::size_t used_bytes() const { return bytes_; }
   /// The ids of the pops that match, the oldest first.
   std::vector<cluster::pop_id> select(const std::function<bool(const held_pop&)>& matches) const;
+  /// The same for the pops of one key, without visiting the others.
+  std::vector<cluster::pop_id> of_key(std::size_t database, std::string_view key) const;
 
   /// Precondition: the id is new.
   void add(cluster::pop_id id, held_pop pop);
@@ -47,7 +50,10 @@ class held_pops {
   void swap_databases(std::size_t first, std::size_t second);
 
  private:
+  using index_key = std::pair<std::uint64_t, cluster::pop_id>; ///< begins with the hash of the key
+
   pop_tree pops_;
+  tree<index_key, unit> by_key_;
   std::size_t bytes_ = 0;
 };
 

@@ -78,10 +78,16 @@ void event_collector::report_omitted_commands() {
     add(commands_omitted{});
 }
 
+constexpr std::size_t max_logged_key_bytes = 128;
+
+void event_collector::report_returned(std::size_t database, std::string_view key, std::size_t count) {
+  add(elements_returned{static_cast<std::uint8_t>(database), std::string(key.substr(0, max_logged_key_bytes)),
+                        count});
+}
+
 /// The pops of one key share an event, if they follow each other.
 void event_collector::report_discarded(std::size_t database, std::string_view key, std::size_t count) {
-  constexpr std::size_t max_key_bytes = 128;
-  key = key.substr(0, max_key_bytes);
+  key = key.substr(0, max_logged_key_bytes);
   auto* const last = events_.empty() ? nullptr : std::get_if<elements_discarded>(&events_.back());
   if (last && last->database == database && last->key == key)
     last->count += count;

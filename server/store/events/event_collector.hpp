@@ -37,6 +37,7 @@ class event_collector {
   void report(command_executed executed);
   void report_omitted_commands();
   void report_discarded(std::size_t database, std::string_view key, std::size_t count);
+  void report_returned(std::size_t database, std::string_view key, std::size_t count);
   bool is_empty() const { return events_.empty(); }
   /// Call before each command of a transaction.
   void set_position(std::size_t in_transaction) { position_.in_transaction = in_transaction; }

@@ -59,15 +59,16 @@ std::string_view pushing_command(const held_pop& pop) {
   return !pop.elements.as<list>() ? "ZADD" : pop.end == pop_end::front ? "LPUSH" : "RPUSH";
 }
 
-/// Returns false if the key now has another type.
-bool return_elements(keyspace_data& state, const held_pop& pop) {
+enum class return_result : unsigned char { returned, expired, wrong_type };
+
+return_result return_elements(keyspace_data& state, const held_pop& pop) {
   auto& db = state.databases[pop.database];
   const auto type = type_name(pop.elements);
   const auto* const stored = db.find(pop.key);
+  if (pop.expires_at <= state.shared.now && (!stored || state.version >= cluster::held_expiry_version))
+    return return_result::expired;
   if (stored && type_name(stored->value) != type)
-    return false;
-  if (!stored && pop.expires_at <= state.shared.now) // the elements would have expired with their key
-    return true;
+    return return_result::wrong_type;
   const std::array<std::string_view, 2> args{pushing_command(pop), pop.key};
   state.shared.current_args = args;
   if (stored) {
@@ -80,7 +81,7 @@ bool return_elements(keyspace_data& state, const held_pop& pop) {
     db.put(pop.key, std::move(created), pop.expires_at);
   }
   state.shared.current_args = {};
-  return true;
+  return return_result::returned;
 }
 
 } // namespace
@@ -96,12 +97,30 @@ void hold_pop(command_context& ctx, std::string_view key, pop_end end, std::size
   if (count == 0)
     return;
   auto elements = redelivery::copy_elements(stored->value, end, count, ctx.meter());
-  // The TTL of a key that lives on may change, so the pop knows it only if it takes the last element.
-  const auto expires_at = count == element_count(stored->value) ? stored->expires_at : max_wall_time;
+  const bool keeps_ttl =
+      state.version >= cluster::held_expiry_version || count == element_count(stored->value);
+  const auto expires_at = keeps_ttl ? stored->expires_at : max_wall_time;
   const cluster::pop_id id = ++state.shared.last_version;
   state.pops.add(id, {std::string(state.entry_session), ctx.db_index(), std::string(key), expires_at, end,
                       std::move(elements)});
   ctx.out.set_outcome(cluster::outcomes::pop_held{id});
+}
+
+void set_held_expiry(command_context& ctx, std::string_view key, wall_time expires_at) {
+  auto& pops = ctx.state().pops;
+  if (pops.empty() || ctx.state().version < cluster::held_expiry_version)
+    return;
+  const auto type = type_name(existing(ctx.db().find(key)).value);
+  for (const auto id : pops.of_key(ctx.db_index(), key)) {
+    ctx.meter().poll();
+    const auto& old = *existing(pops.all().find(id)).value;
+    if (old.expires_at <= ctx.now() || old.expires_at == expires_at || type_name(old.elements) != type)
+      continue;
+    auto changed = *pops.take(id);
+    changed.expires_at = expires_at;
+    if (expires_at > ctx.now())
+      pops.add(id, std::move(changed));
+  }
 }
 
 void settle(keyspace_data& state, const cluster::settle_pops& op) {
@@ -109,9 +128,22 @@ void settle(keyspace_data& state, const cluster::settle_pops& op) {
     state.pops.take(id);
   auto latest_first = op.returned; // which restores the order of a list
   std::ranges::sort(latest_first, std::greater());
-  for (const auto id : latest_first)
-    if (const auto pop = state.pops.take(id); pop && !redelivery::return_elements(state, *pop))
+  held_pops::pop_ptr last_returned;
+  std::size_t count = 0;
+  for (const auto id : latest_first) {
+    const auto pop = state.pops.take(id);
+    if (!pop)
+      continue;
+    const auto outcome = redelivery::return_elements(state, *pop);
+    if (outcome == redelivery::return_result::wrong_type) {
       state.shared.events.report_discarded(pop->database, pop->key, element_count(pop->elements));
+    } else if (outcome == redelivery::return_result::returned) {
+      count += element_count(pop->elements);
+      last_returned = pop;
+    }
+  }
+  if (last_returned)
+    state.shared.events.report_returned(last_returned->database, last_returned->key, count);
 }
 
 provisional_return::provisional_return(keyspace_data& state) {

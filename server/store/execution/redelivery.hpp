@@ -13,7 +13,11 @@ namespace troupe::store {
 /// command is in no script or transaction, this holds a copy of them, and the outcome becomes `pop_held`.
 void hold_pop(command_context& ctx, std::string_view key, pop_end end, std::size_t count);
 
-/// Skips the pops that are no longer held.
+/// Gives the held elements of a key its new expiry time, unless they have expired already. Call before
+/// changing the key. Precondition: the key exists.
+void set_held_expiry(command_context& ctx, std::string_view key, wall_time expires_at);
+
+/// Confirms and returns pops. Skips the pops that are no longer held.
 void settle(keyspace_data& state, const cluster::settle_pops& op);
 
 /// While it exists, all held elements are back in their keys. A view that is opened meanwhile keeps them.

@@ -18,8 +18,9 @@ def pytest_addoption(parser):
     group = parser.getgroup("troupe", "the size of Troupe's tests; the scripts' --help explains them")
     for name, default in {"seconds": 60.0, "interval": 0.6, "faults": 0, "runs": 1, "slots": 0, "maxmemory": "100mb",
                           "node-size": 400, "combinations": "sample", "kills": 50, "pauses": 10, "rate": 100.0,
-                          "queues": "sidekiq celery"}.items():
+                          "queues": "sidekiq celery", "transfers": 0, "restarts": 0, "workers": 0}.items():
         group.addoption(f"--{name}", type=type(default), default=default)
+    group.addoption("--through", choices=["haproxy", "sentinel"], default="haproxy")
     group.addoption("--without-redelivery", action="store_true")
 
 

@@ -1,8 +1,9 @@
 """Job queues under node failures. `scripts/job-queues --help` describes the options and the result.
 
-Each library has a small application in clients/job_queues, which finds the cluster at the port REDIS_PORT. As a producer, it
-reads job ids from its input, enqueues each, and prints `acknowledged` or `unknown`. As a worker, it appends
-`received ID` to the file EVENTS as soon as a job has come from the store, and `ran ID` when the job runs.
+Each library has a small application in clients/job_queues, which finds the cluster through SENTINEL_PORTS, or if that is
+empty at REDIS_PORT. As a producer, it reads job ids from its input, enqueues each, and prints `acknowledged` or `unknown`.
+As a worker, it appends lines of the form `EVENT ID TIME [PID DETAIL]` to the file EVENTS: `received` as soon as a job has
+come from the store, and `ran` when the job runs. Other events only help to explain a loss.
 """
 import collections
 import contextlib
@@ -34,6 +35,7 @@ class Library:
     backlog: list  # commands that count the jobs that will still run
     database: int = 0
     may_lose: bool = False  # also with `redeliver-pops`
+    has_sentinel: bool = True  # its application does
 
 
 SIDEKIQ = [RUBY, APPS / "sidekiq_app.rb"]
@@ -46,14 +48,14 @@ LIBRARIES = {
     "sidekiq-scheduled": Library([*SIDEKIQ, "scheduled"], SIDEKIQ_WORKER, 2, "queue:*",
                                  [("LLEN", "queue:default"), ("ZCARD", "schedule")], database=1, may_lose=True),
     "celery": Library(CELERY, [*CELERY, "worker"], 4, "celery*", [("LLEN", "celery"), ("HLEN", "unacked")]),
-    "rq": Library(RQ, [*RQ, "worker"], 4, "rq:queue:*", [("LLEN", "rq:queue:default")]),
+    "rq": Library(RQ, [*RQ, "worker"], 4, "rq:queue:*", [("LLEN", "rq:queue:default")], has_sentinel=False),
     "bullmq": Library(BULLMQ, [*BULLMQ, "worker"], 2, "bull:*",
-                      [("LLEN", "bull:jobs:wait"), ("LLEN", "bull:jobs:active")]),
+                      [("LLEN", "bull:jobs:wait"), ("LLEN", "bull:jobs:active")], has_sentinel=False),
 }
 
 
 def start_behind_proxy(cluster):
-    """Starts three nodes with the default settings. Returns an HAProxy with the configuration of its recipe."""
+    """Starts three nodes with the default settings. Returns the environment that leads through the HAProxy of the recipe."""
     file = cluster.directory / "haproxy.cfg"
     proxy = Server(cluster, "haproxy", [shutil.which("haproxy") or "/usr/sbin/haproxy", "-f", file])
     text = (ROOT / "deploy/haproxy.cfg").read_text().replace("bind :6379", f"bind {proxy.address}")
@@ -65,21 +67,30 @@ def start_behind_proxy(cluster):
     cluster.start(cluster.nodes)
     proxy.start()
     cluster.wait("HAProxy", lambda: proxy.call("DBSIZE") == 0)
-    return proxy
+    return {"REDIS_PORT": str(proxy.port), "SENTINEL_PORTS": ""}
+
+
+def start_with_sentinel(cluster):
+    """Starts three nodes with Sentinel ports. Returns the environment that names those."""
+    ports = {node: cluster.reserve_port() for node in cluster.add_group("a")}
+    for node, port in ports.items():
+        node.arguments += ["--sentinel-port", port]
+    cluster.start(cluster.nodes)
+    return {"REDIS_PORT": "", "SENTINEL_PORTS": " ".join(map(str, ports.values()))}
 
 
 class Queue:
     """The producers and workers of one library, and what they have reported."""
 
-    def __init__(self, name, proxy, rate):
-        self.name, self.library, self.proxy, self.cluster = name, LIBRARIES[name], proxy, proxy.cluster
+    def __init__(self, name, cluster, route, options):
+        self.name, self.library, self.cluster = name, LIBRARIES[name], cluster
         self.events = self.cluster.directory / f"{name}.events"
         self.events.touch()
-        self.environment = {**os.environ, "REDIS_PORT": str(proxy.port), "EVENTS": str(self.events),
-                            "REDIS_DATABASE": str(self.library.database)}
+        self.environment = {**os.environ, **route, "EVENTS": str(self.events), "REDIS_DATABASE": str(self.library.database)}
         self.outcomes, self.numbers, self.worker_exits, self.is_producing = {}, itertools.count(), 0, True
-        self.workers = [self.spawn(self.library.worker) for _ in range(self.library.workers)]
-        self.producers = [self.cluster.in_background(self.produce, PRODUCERS / rate) for _ in range(PRODUCERS)]
+        self.enqueued_at = {}
+        self.workers = [self.spawn(self.library.worker) for _ in range(options.workers or self.library.workers)]
+        self.producers = [self.cluster.in_background(self.produce, PRODUCERS / options.rate) for _ in range(PRODUCERS)]
 
     def spawn(self, arguments, **options):
         return Process(self.cluster, self.name, arguments).start(may_exit=True, env=self.environment, **options)
@@ -91,6 +102,7 @@ class Queue:
             job = f"job-{next(self.numbers)}"
             print(job, file=process.stdin, flush=True)
             self.outcomes[job] = process.stdout.readline().strip()
+            self.enqueued_at[job] = time.time()
             if not self.outcomes[job]:
                 return
             due = max(due + interval, time.monotonic() - 1)  # it catches up on at most a second
@@ -107,11 +119,28 @@ class Queue:
         lines = (line.split() for line in self.events.read_text().splitlines())
         return collections.Counter(words[1] for words in lines if words[0] == event)
 
+    def count_runs(self):
+        return self.events.read_bytes().count(b"\nran ")
+
+    def missing(self):
+        return self.with_outcome("acknowledged") - self.reported("ran").keys()
+
+    def explain(self, job, faults):
+        """Prints what has happened to a job, and the faults of that time."""
+        lines = (line.split() for line in self.events.read_text().splitlines())
+        story = [(self.enqueued_at[job], "acknowledged")]
+        story += [(float(when), " ".join([event, "by worker", *rest])) for event, name, when, *rest in lines if name == job]
+        last = max(story)[0]
+        story += sorted(faults, key=lambda fault: abs(fault[0] - last))[:2]
+        print(f"{self.name} has lost {job}:")
+        for when, text in sorted(story):
+            print(f"  {time.strftime('%T', time.localtime(when))}.{int(when * 1000) % 1000:03} {text}")
+
     def with_outcome(self, outcome):
         return {job for job, result in self.outcomes.items() if result == outcome}
 
     def backlog(self):
-        with self.proxy.connect() as connection:
+        with self.cluster.nodes[0].connect() as connection:
             connection.call("SELECT", self.library.database)
             return sum(connection.call(*words) for words in self.library.backlog)
 
@@ -119,7 +148,7 @@ class Queue:
         assert set(self.outcomes.values()) <= {"acknowledged", "unknown"}, f"a producer of {self.name} has failed"
         ran, received = self.reported("ran"), self.reported("received").keys()
         assert ran.keys() <= received, f"{self.name} has run jobs that it has not reported as received"
-        lost = self.with_outcome("acknowledged") - ran.keys()
+        lost = self.missing()
         return {"acknowledged": self.with_outcome("acknowledged"), "unknown": self.with_outcome("unknown"),
                 "lost-by-store": lost - received, "lost-by-worker": lost & received,
                 "repeated": {job for job, times in ran.items() if times > 1}}
@@ -140,21 +169,36 @@ def supervised(queues):
         thread.join()
 
 
-def inject_faults(cluster, options):
-    random = cluster.random
-    pauses = [LONG_PAUSE_SECONDS if number % 2 == 0 else random.uniform(1, 6) for number in range(options.pauses)]
-    faults = [None] * options.kills + pauses
+def await_work(cluster, queues):
+    """Waits until every library runs jobs, so that the next fault has some to lose."""
+    for queue, before in [(queue, queue.count_runs()) for queue in queues]:
+        cluster.wait(f"{queue.name} to run jobs", lambda: queue.count_runs() >= before + 10)
+
+
+def inject(cluster, kind, victim, seconds):
+    if kind == "transfer from":
+        return cluster.make_leader(cluster.random.choice([node for node in cluster.nodes if node is not victim]))
+    {"kill": victim.kill, "restart": victim.stop, "pause": victim.pause}[kind]()
+    time.sleep(seconds)
+    victim.resume() if kind == "pause" else victim.start()
+
+
+def inject_faults(cluster, queues, options):
+    """Returns the time and a description of each."""
+    random, injected = cluster.random, []
+    faults = [("kill", 0.5)] * options.kills + [("restart", 0)] * options.restarts + [("transfer from", 0)] * options.transfers
+    faults += [("pause", LONG_PAUSE_SECONDS if number % 2 == 0 else random.uniform(1, 6)) for number in range(options.pauses)]
     random.shuffle(faults)
-    for number, pause in enumerate(faults):
-        time.sleep(random.uniform(2, 3))  # HAProxy and the clients return to the last victim
-        victim = (cluster.leader(cluster.nodes) if number % 2 == 0
+    for number, (kind, seconds) in enumerate(faults):
+        await_work(cluster, queues)
+        time.sleep(random.uniform(0.5, 1.5))  # the other workers return too
+        victim = (cluster.leader(cluster.nodes) if number % 2 == 0 or kind == "transfer from" or options.through == "sentinel"
                   else max(cluster.nodes, key=lambda node: node.call("CLIENT", "LIST").count(b" cmd=b")))
-        cluster.note(f"pause {victim} for {pause:.1f} s" if pause else f"kill {victim}")
-        inject, heal = (victim.pause, victim.resume) if pause else (victim.kill, victim.start)
-        inject()
-        time.sleep(pause or 0.5)
-        heal()
+        injected.append((time.time(), f"{kind} {victim} (port {victim.port})" + (f" for {seconds:.1f} s" if seconds else "")))
+        cluster.note(injected[-1][1])
+        inject(cluster, kind, victim, seconds)
         cluster.wait("three voters", lambda: all(node.has_voters(3) and node.call("DBSIZE") >= 0 for node in cluster.nodes))
+    return injected
 
 
 def settle(cluster, queues):
@@ -164,15 +208,28 @@ def settle(cluster, queues):
     for queue in queues:
         for producer in queue.producers:
             producer.join()
-    for pause in (SETTLE_SECONDS, 1):
-        cluster.wait("empty queues", lambda: all(queue.backlog() == 0 for queue in queues), seconds=600)
-        time.sleep(pause)
+    for _ in range(SETTLE_SECONDS):
+        cluster.wait("empty queues", seconds=600,
+                     condition=lambda: cluster.nodes[0].number("held_pops") == 0 and not any(map(Queue.backlog, queues)))
+        time.sleep(1)
+        if not any(map(Queue.missing, queues)):
+            break
+
+
+def explain_losses(cluster, queues, faults):
+    """Also keeps the logs, because a loss need not fail the test."""
+    losses = [(queue, job) for queue in queues for job in sorted(queue.missing())]
+    for queue, job in losses:
+        queue.explain(job, faults)
+    if losses:
+        ignore = shutil.ignore_patterns(*(node.name for node in cluster.nodes))
+        print("The logs are in", shutil.copytree(cluster.directory, f"{cluster.directory}-losses", ignore=ignore))
 
 
 def report(options, queues, seconds):
     results = {queue.name: queue.result() for queue in queues}
-    print(f"{options.kills} kills and {options.pauses} pauses in {seconds:.0f} s,",
-          "without" if options.without_redelivery else "with", "redeliver-pops")
+    print(f"{options.kills} kills, {options.pauses} pauses, {options.transfers} transfers and {options.restarts} restarts",
+          f"in {seconds:.0f} s, through {options.through},", "without" if options.without_redelivery else "with", "redeliver-pops")
     print(f"{'':18}", *(f"{column:>15}" for column in [*results[queues[0].name], "worker-exits"]))
     for queue in queues:
         print(f"{queue.name:18}", *(f"{count:15}" for count in [*map(len, results[queue.name].values()), queue.worker_exits]))
@@ -181,18 +238,23 @@ def report(options, queues, seconds):
 def test_the_store_loses_no_job(cluster, options):
     names = options.queues.split()
     assert set(names) <= LIBRARIES.keys(), "unknown queue; see scripts/job-queues --help"
+    assert options.through != "sentinel" or all(LIBRARIES[name].has_sentinel for name in names), "a queue needs HAProxy"
     cluster.wait_seconds = 120
-    proxy = start_behind_proxy(cluster)
+    route = start_with_sentinel(cluster) if options.through == "sentinel" else start_behind_proxy(cluster)
     if not options.without_redelivery:
-        proxy.call("CONFIG", "SET", "redeliver-pops", " ".join({LIBRARIES[name].pattern for name in names}))
-    queues = [Queue(name, proxy, options.rate) for name in names]
+        cluster.nodes[0].call("CONFIG", "SET", "redeliver-pops", " ".join({LIBRARIES[name].pattern for name in names}))
+    queues = [Queue(name, cluster, route, options) for name in names]
     for queue in queues:
         cluster.wait(f"the first job of {queue.name}", lambda: queue.reported("ran"))
     with supervised(queues):
         began = time.monotonic()
-        inject_faults(cluster, options)
+        faults = inject_faults(cluster, queues, options)
         seconds = time.monotonic() - began
         settle(cluster, queues)
+    explain_losses(cluster, queues, faults)
     report(options, queues, seconds)
+    is_planned = options.through == "sentinel" and options.kills + options.pauses == 0
     for queue in queues:
-        assert options.without_redelivery or queue.library.may_lose or not queue.result()["lost-by-store"], queue.name
+        if not options.without_redelivery and not queue.library.may_lose:
+            assert not queue.result()["lost-by-store"], queue.name
+            assert not queue.missing() or not (is_planned or queue.name == "sidekiq"), queue.name

@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from client import Refusal
+from client import Refusal, command
 from survival.attacks import limit_memory, replace_bitmap_in_scripts, write_bitmaps
 from workloads import LongStrings, Writer, any_tag_of, owns_tag, scripts_after_eviction
 
@@ -272,6 +272,31 @@ def test_a_scan_continues_on_a_node_of_the_other_release(upgrade):
             cursor, batch = old.call("SSCAN", "set", cursor or 0, "COUNT", 5)
         found += batch
     assert sorted(found) == sorted(members)
+
+
+def return_after_expiry(cluster, node, key):
+    """Holds a pop while its key expires, and then returns it. The result is the key's length on each node."""
+    node.call("RPUSH", key, "a", "b")
+    node.call("EXPIRE", key, 1000)
+    with node.connect() as worker:
+        worker.send([command("MGET", *["long"] * 30), command("LPOP", key)])  # the second reply waits behind the first
+        node.await_info("held_pops", 1)
+        cluster.compare_checksums(node)
+        node.call("PEXPIRE", key, 1)
+        cluster.wait("the key to expire", lambda: not node.call("EXISTS", key))
+    node.await_info("held_pops", 0)
+    return [member.call("LLEN", key) for member in node.group]
+
+
+def test_held_pops_expire_only_in_an_upgraded_group(cluster, upgrade):
+    group = upgrade.start_old_group("a")
+    group[0].call("CONFIG", "SET", "redeliver-pops", "*")
+    group[0].call("SETRANGE", "long", 1_000_000, "x")
+    for node, version, length in zip(group, [upgrade.old_version] * 2 + [upgrade.new_version], [1, 1, 0]):
+        node.stop()
+        upgrade.start_as("new", node)
+        node.await_info("raft_cluster_version", version)
+        assert return_after_expiry(cluster, node, f"queue:{node}") == [length] * 3
 
 
 def test_a_group_is_upgraded_under_load(upgrade):

@@ -27,8 +27,15 @@ node_fixture::client node_fixture::connect() {
 }
 
 void node_fixture::receive(client from, std::string bytes, bool is_at_end) {
-  sockets_.reading.erase(from);
-  on_socket_event(resp::socket_read{from, std::move(bytes), is_at_end});
+  receive_later(from, std::move(bytes), is_at_end)();
+}
+
+std::function<void()> node_fixture::receive_later(client from, std::string bytes, bool is_at_end) {
+  sockets_.arrived[from] += bytes.size();
+  return [this, input = resp::socket_read{from, std::move(bytes), is_at_end}]() mutable {
+    sockets_.reading.erase(input.client);
+    on_socket_event(std::move(input));
+  };
 }
 
 std::string node_fixture::send(client from, std::string commands) {
@@ -66,7 +73,7 @@ void node_fixture::on_socket_event(resp::socket_event event) {
 
 void node_fixture::flush() {
   frontend_.flush();
-  frontend_.confirm_pops(to_micros(now()) + write_time);
+  frontend_.after_pop_writes(to_micros(now()) + write_time);
 }
 
 void node_fixture::send_to_router(resp::request_batch batch) {

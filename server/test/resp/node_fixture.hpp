@@ -22,10 +22,12 @@ struct fake_sockets : resp::client_sockets {
     return !stalled.contains(to);
   }
   bool has_peer_closed(resp::client_id id) override { return closed.contains(id) || gone.contains(id); }
+  std::uint64_t arrived_bytes(resp::client_id id) override { return arrived[id]; }
   void half_close(resp::client_id id) override { half_closed.insert(id); }
   void close(resp::client_id id) override { closed.insert(id); }
 
   std::map<resp::client_id, std::string> output;
+  std::map<resp::client_id, std::uint64_t> arrived;
   std::set<resp::client_id> reading;
   std::set<resp::client_id> stalled;
   std::set<resp::client_id> half_closed;
@@ -45,6 +47,8 @@ class node_fixture : public router_fixture {
   /// Sends inline commands, separated by `;`, in one packet. Returns the replies as `read` does.
   std::string send(client from, std::string commands);
   void receive(client from, std::string bytes, bool is_at_end = false);
+  /// Bytes reach the node's kernel. The node reads them when the result is called.
+  std::function<void()> receive_later(client from, std::string bytes, bool is_at_end = false);
   /// The client's unread replies, formatted by `format_reply` and separated by `; `.
   std::string read(client from);
   std::string read_bytes(client from) { return std::exchange(sockets_.output[from], {}); }

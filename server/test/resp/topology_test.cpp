@@ -189,8 +189,8 @@ TEST_CASE_FIXTURE(sentinel_node, "a change of role lets a write, a pipeline and 
   CHECK((is_half_closed(first) && is_half_closed(second) && is_half_closed(third)));
 }
 
-TEST_CASE_FIXTURE(sentinel_node, "after a change of role, only a blocked client stays for long") {
-  send(first, "BLPOP q 0");
+TEST_CASE_FIXTURE(sentinel_node, "after a change of role, only a blocked reader stays for long") {
+  send(first, "XREAD BLOCK 0 STREAMS q 0");
   hold();
   send(second, "INCR n");
   set_leader(true);
@@ -201,10 +201,10 @@ TEST_CASE_FIXTURE(sentinel_node, "after a change of role, only a blocked client 
   CHECK(read(second) == "1");
   CHECK(is_half_closed(second));
   CHECK_FALSE(is_half_closed(first));
-  apply_remote("RPUSH q x");
+  apply_remote("XADD q 1 f x");
   while (!in_flight().empty())
     step();
-  CHECK(read(first) == R"(["q" "x"])");
+  CHECK(read(first) == R"([["q" [["1-0" ["f" "x"]]]]])");
   CHECK(is_half_closed(first));
 }
 

@@ -78,6 +78,61 @@ TEST_CASE_FIXTURE(queue_fixture, "the element returns as soon as its node has re
   CHECK(length_after(0s) == ":1\r\n");
 }
 
+TEST_CASE_FIXTURE(queue_fixture,
+                  "an element that was sent returns if its node dies before the next command") {
+  const auto worker = begin_pop();
+  REQUIRE(await_reply(worker) == job_reply);
+  std::string expected = ":1\r\n";
+  SUBCASE("no command") {}
+  SUBCASE("a command") {
+    send(worker, "PING\r\n");
+    expected = ":0\r\n";
+  }
+  run_for(800ms);
+  crash(victim);
+  start(victim);
+  CHECK(length_after(3s) == expected);
+}
+
+TEST_CASE_FIXTURE(queue_fixture, "returned elements are counted, and logged at a limited rate") {
+  std::vector<std::string> lines;
+  on_log([&](replica_id node, actors::log_level, const std::string& text) {
+    if (node == victim && text.starts_with("redeliver-pops"))
+      lines.push_back(text);
+  });
+  for (int n = 0; n < 3; ++n) {
+    sockets().disconnect(begin_pop());
+    run_for(100ms);
+  }
+  CHECK(call(victim, "INFO stats").find("returned_pop_elements:3\r") != std::string::npos);
+  run_for(12s);
+  crash(victim);
+  start(victim);
+  run_for(3s);
+  CHECK(call(victim, "INFO stats").find("returned_pop_elements:0\r") != std::string::npos);
+  on_log(nullptr);
+  REQUIRE(lines.size() == 2);
+  CHECK(lines[0].find("returned 1 ") != std::string::npos);
+  CHECK(lines[1].find("returned 2 ") != std::string::npos);
+  CHECK(lines[1].find("jobs") != std::string::npos);
+}
+
+TEST_CASE("a planned transfer closes blocked pops first, and delivers a sent element once") {
+  queue_fixture cluster({.server = {.topology = resp::topology::sentinel}});
+  const auto node = cluster.first_leader;
+  const auto worker = cluster.submit(node, "BRPOP jobs 0"), idle = cluster.connect(node);
+  REQUIRE(cluster.await_reply(worker).ends_with(job_reply));
+  const auto blocked = cluster.submit(node, "BRPOP jobs 0");
+  REQUIRE(cluster.call(node, "TROUPE TRANSFER-LEADER " + cluster.name_of(cluster.victim)) == "+OK\r\n");
+  cluster.run_for(100ms);
+  CHECK(cluster.read(blocked).empty());
+  CHECK_FALSE(cluster.sockets().is_connected(blocked));
+  CHECK(cluster.sockets().is_connected(idle));
+  CHECK(cluster.length_after(2s) == ":0\r\n");
+  CHECK(cluster.held_at(node) == 0);
+  CHECK_FALSE((cluster.sockets().is_connected(idle) || cluster.sockets().is_connected(worker)));
+}
+
 TEST_CASE_FIXTURE(queue_fixture, "the element returns if its client leaves during a short pause") {
   const auto worker = begin_pop("BRPOP jobs 0");
   pause(victim);
@@ -123,7 +178,7 @@ TEST_CASE_FIXTURE(queue_fixture, "a client that reads slowly keeps its element, 
   CHECK(held_at(first_leader) == 1);
   SUBCASE("it reads") {
     CHECK(read(worker).size() > 50'000);
-    CHECK(length_after(100ms) == ":1\r\n");
+    CHECK(length_after(1'100ms) == ":1\r\n");
   }
   SUBCASE("it leaves") {
     sockets().disconnect(worker);
@@ -134,7 +189,7 @@ TEST_CASE_FIXTURE(queue_fixture, "a client that reads slowly keeps its element, 
 
 TEST_CASE_FIXTURE(queue_fixture, "a pop whose reply is turned off is confirmed") {
   submit(victim, "CLIENT REPLY OFF\r\nRPOP jobs");
-  CHECK(length_after(100ms) == ":0\r\n");
+  CHECK(length_after(1'100ms) == ":0\r\n");
   CHECK(held_at(first_leader) == 0);
 }
 

@@ -117,7 +117,7 @@ TEST_CASE_FIXTURE(held_fixture, "held pops: what happens to their key meanwhile"
     CHECK(run("EXISTS jobs") == "0");
   }
   SUBCASE("a new key keeps its own TTL") {
-    now.ms += 1'000;
+    now.ms += 999;
     run("RPUSH jobs e");
     give_back({id});
     check_transcript("LLEN jobs -> 5\nPTTL jobs -> -1");
@@ -155,6 +155,44 @@ TEST_CASE_FIXTURE(held_fixture, "held pops: what happens to their key meanwhile"
   CHECK(held_count() == 0);
 }
 
+TEST_CASE("held pops: they expire with their key, once the cluster version allows it") {
+  struct example {
+    std::vector<std::string_view> commands; ///< `pop` is the held pop, and `wait` lets five seconds pass
+    std::string_view length_and_ttl, in_version_4;
+  };
+  const example examples[] = {
+      {{"EXPIRE jobs 4", "pop", "wait"}, "0 -2", "1 -1"},
+      {{"pop", "EXPIRE jobs 4", "wait"}, "0 -2", "1 -1"},
+      {{"pop", "EXPIRE jobs -1"}, "0 -2", "1 -1"},
+      {{"pop", R"x(EVAL "redis.call('expire', 'jobs', 4)" 0)x", "wait"}, "0 -2", "1 -1"},
+      {{"EXPIRE jobs 4", "pop", "LPOP jobs 3"}, "1 4", "1 -1"},
+      {{"EXPIRE jobs 4", "pop", "EXPIRE jobs 9", "DEL jobs", "wait"}, "1 4", "1 -1"},
+      {{"EXPIRE jobs 4", "pop", "PERSIST jobs", "wait"}, "4 -1", "4 -1"},
+      {{"EXPIRE jobs 4", "pop", "wait", "RPUSH jobs e", "EXPIRE jobs 9"}, "1 9", "2 9"},
+      {{"pop", "EXPIRE jobs 4 XX", "EXPIRE q:z 4", "wait"}, "4 -1", "4 -1"},
+      {{"pop", "SET jobs text", "EXPIRE jobs 4", "wait"}, "1 -1", "1 -1"},
+  };
+  for (const auto& next : examples)
+    for (const bool is_old : {false, true}) {
+      CAPTURE(&next - examples);
+      held_fixture node;
+      node.state.use_version(cluster::held_expiry_version - (is_old ? 1 : 0));
+      cluster::pop_id id = 0;
+      for (const auto line : next.commands) {
+        if (line == "pop")
+          id = node.pop("LPOP jobs");
+        else if (line == "wait")
+          node.now.ms += 5'000;
+        else
+          node.run(line);
+        load(node.state, node.snapshot(), 1'000);
+      }
+      node.give_back({id});
+      CHECK(node.run("LLEN jobs") + " " + node.run("TTL jobs") ==
+            (is_old ? next.in_version_4 : next.length_and_ttl));
+    }
+}
+
 TEST_CASE_FIXTURE(held_fixture, "held pops: a member that was added again keeps its newer score") {
   const auto id = pop("ZPOPMIN q:z");
   run("ZADD q:z 9 a");
@@ -167,7 +205,8 @@ TEST_CASE_FIXTURE(held_fixture, "held pops: a return wakes blocked clients and i
   const auto id = pop("RPOP jobs");
   options = {.wants_key_ready = true, .notifications = store::all_event_classes};
   const auto events = give_back({id}).events;
-  REQUIRE(events.size() == 2);
+  REQUIRE(events.size() == 3);
+  CHECK(std::get<store::elements_returned>(events[2]).count == 1);
   CHECK(std::get<store::key_ready>(events[0]).key == "jobs");
   CHECK(std::get<store::notification>(events[1]).name == "rpush");
 }

@@ -10,12 +10,13 @@ import redis
 from celery import Celery
 from kombu.transport import redis as transport
 
-from python_app import URL, produce, report
+from python_app import SENTINEL_PORTS, URL, produce, report
 
-app = Celery("jobs", broker=URL)
+app = Celery("jobs", broker=[f"sentinel://127.0.0.1:{port}" for port in SENTINEL_PORTS] or URL)
 app.conf.task_acks_late = True
-# By default, an unacknowledged job returns after an hour, and a worker looks for such jobs every 100 seconds.
-app.conf.broker_transport_options = {"visibility_timeout": 15}
+# By default, an unacknowledged job returns after an hour, and a worker looks for such jobs every 100 seconds. If its
+# connection breaks while it looks, no worker looks again for five minutes.
+app.conf.broker_transport_options = {"visibility_timeout": 15, "unacked_mutex_expire": 5, "master_name": "mymaster"}
 transport.QoS.restore_visible = functools.partialmethod(transport.QoS.restore_visible, interval=1)
 
 
@@ -28,7 +29,12 @@ def reporting_deliver(self, message, queue, deliver=transport.Transport._deliver
     """Kombu calls this with the reply to BRPOP, before it records the job as unacknowledged."""
     if job := message["headers"].get("id"):
         report("received", job)
-    deliver(self, message, queue)
+    try:
+        deliver(self, message, queue)
+    except Exception as error:
+        report("dropped", job, f"because it could not record it: {error!r}")
+        raise
+    report("recorded", job)
 
 
 def reporting_disconnect(self, *arguments, disconnect=redis.Connection.disconnect):
@@ -41,7 +47,8 @@ def reporting_disconnect(self, *arguments, disconnect=redis.Connection.disconnec
             while received := self._sock.recv(1 << 16):
                 unread += received
         for job in re.findall(rb'"id": "(job-\d+)"', unread):
-            report("received", f"{job.decode()} unread")
+            report("received", job.decode())
+            report("dropped", job.decode(), f"by closing its connection to port {self.port} with the reply unread")
     disconnect(self, *arguments)
 
 

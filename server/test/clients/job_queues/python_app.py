@@ -4,11 +4,12 @@ import sys
 import time
 
 URL = f"redis://127.0.0.1:{os.environ['REDIS_PORT']}/{os.environ['REDIS_DATABASE']}"
+SENTINEL_PORTS = os.environ["SENTINEL_PORTS"].split()
 EVENTS = os.open(os.environ["EVENTS"], os.O_WRONLY | os.O_APPEND)
 
 
-def report(event, job):
-    os.write(EVENTS, f"{event} {job} {time.time()}\n".encode())
+def report(event, job, detail=""):
+    os.write(EVENTS, f"{event} {job} {time.time()} {os.getpid()} {detail}\n".encode())
 
 
 def produce(enqueue):

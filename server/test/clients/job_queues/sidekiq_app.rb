@@ -4,10 +4,16 @@ require "sidekiq/fetch"
 require "sidekiq/scheduled"
 
 ENV["REDIS_URL"] = "redis://127.0.0.1:#{ENV.fetch("REDIS_PORT")}/#{ENV.fetch("REDIS_DATABASE")}"
+sentinels = ENV.fetch("SENTINEL_PORTS").split.map { |port| { host: "127.0.0.1", port: port.to_i } }
+unless sentinels.empty?
+  options = { url: "redis://mymaster/#{ENV.fetch("REDIS_DATABASE")}", sentinels: sentinels, role: :master }
+  Sidekiq.configure_client { |config| config.redis = options }
+  Sidekiq.configure_server { |config| config.redis = options }
+end
 EVENTS = File.open(ENV.fetch("EVENTS"), "a")
 
 def report(event, text)
-  EVENTS.syswrite("#{event} #{text[/job-\d+/]} #{Time.now.to_f}\n")
+  EVENTS.syswrite("#{event} #{text[/job-\d+/]} #{Time.now.to_f} #{Process.pid}\n")
 end
 
 class ReportingJob
