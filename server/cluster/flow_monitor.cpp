@@ -27,7 +27,7 @@ void silence_detector::on_answer() {
 
 bool silence_detector::check(instant now, duration timeout) {
   constexpr duration max_counted_interval = std::chrono::milliseconds(1'500);
-  constexpr int max_scale = 8, checks_until_stable = 5;
+  constexpr int checks_until_stable = 5;
   if (std::exchange(has_answer_, false) && scale_ > 1 && ++good_checks_ == checks_until_stable)
     scale_ = 1;
   if (!counted_until_)
@@ -35,7 +35,7 @@ bool silence_detector::check(instant now, duration timeout) {
   silence_ += std::min(now - std::exchange(*counted_until_, now), max_counted_interval);
   if (silence_ < scale_ * timeout)
     return false;
-  scale_ = std::min(2 * scale_, max_scale);
+  scale_ = std::min(2 * scale_, max_scale_);
   return true;
 }
 
@@ -61,6 +61,7 @@ flow_monitor::read_result flow_monitor::on_read(std::size_t bytes, std::size_t p
 void flow_monitor::on_connected(bool uses_receipts) {
   outbound_ = {.uses_receipts = uses_receipts};
   silence_.on_connected();
+  echo_silence_.on_connected();
 }
 
 bool flow_monitor::on_receipt(const receipt& received, instant now) {
@@ -88,11 +89,23 @@ bool flow_monitor::check_silence(instant now, duration timeout) {
         std::chrono::seconds((offset - std::min(offset, outbound_.confirmed)) / assumed_bytes_per_second);
   }
   silence_.expect_answer(now);
-  return silence_.check(now, timeout);
+  return silence_.check(now, timeout) || (outbound_.uses_receipts && is_backlog_obsolete(now, timeout));
+}
+
+/// Whether one frame has blocked the connection for longer than anyone waits for it. Unless this node leads,
+/// that is a forwarded write that has timed out, or an entry from when it led.
+bool flow_monitor::is_backlog_obsolete(instant now, duration timeout) {
+  constexpr int timeouts = 8;
+  constexpr duration leader_limit = std::chrono::hours(24);
+  if (std::exchange(outbound_.has_led, false))
+    outbound_.led_at = now;
+  echo_silence_.expect_answer(now);
+  return echo_silence_.check(now, now < outbound_.led_at + timeout ? leader_limit : timeouts * timeout);
 }
 
 void flow_monitor::on_echo(instant sent_at) {
   silence_.on_answer();
+  echo_silence_.on_answer();
   for (auto& echoes = outbound_.echoes; !echoes.empty() && echoes.front().sent_at <= sent_at;
        echoes.pop_front())
     outbound_.confirmed = echoes.front().offset;

@@ -3,12 +3,14 @@
 // See docs/design/links.md.
 
 #include "protocol/fields.hpp"
+#include "protocol/messages.hpp"
 #include "protocol/types.hpp"
 
 #include <cstddef>
 #include <cstdint>
 #include <deque>
 #include <optional>
+#include <variant>
 
 namespace troupe::cluster {
 
@@ -24,6 +26,10 @@ struct receipt {
 /// replacement, until a connection has worked for a while.
 class silence_detector {
  public:
+  silence_detector() = default;
+  /// @param max_scale  the largest multiple of the timeout
+  explicit silence_detector(int max_scale) : max_scale_(max_scale) {}
+
   /// Starts to watch a new connection, and keeps the backoff.
   void on_connected();
   /// Records that something was sent which the peer must answer.
@@ -36,6 +42,7 @@ class silence_detector {
  private:
   std::optional<instant> counted_until_; ///< set while an answer is expected
   duration silence_{0};
+  int max_scale_ = 8;
   int scale_ = 1;
   int good_checks_ = 0; ///< of this connection, at which an answer had arrived since the previous one
   bool has_answer_ = false;
@@ -67,6 +74,11 @@ class flow_monitor {
   void on_connected(bool uses_receipts);
   /// Call for each frame that is queued after the handshake.
   void on_queued(std::size_t bytes) { outbound_.queued += bytes; }
+  /// Call also for each Raft message, which shows whether this node leads.
+  void on_raft_message(const peer_message& message) {
+    outbound_.has_led |=
+        std::holds_alternative<append_request>(message) || std::holds_alternative<snapshot_chunk>(message);
+  }
   /// Returns whether to report `raft::link_progress` of the kind `reported`.
   bool on_receipt(const receipt& received, instant now);
   /// Call once per second while connected. If it returns true, replace the connection. Otherwise send an echo
@@ -93,11 +105,16 @@ class flow_monitor {
     std::uint64_t counted = 0;         ///< `confirmed` when it had last grown by `min_progress_bytes`
     std::deque<pending_echo> echoes{}; ///< only without receipts
     instant backlogged_until{};
+    bool has_led = false; ///< since the last check
+    instant led_at{};     ///< as of that check
   };
+
+  bool is_backlog_obsolete(instant now, duration timeout);
 
   inbound_state inbound_;
   outbound_state outbound_;
   silence_detector silence_;
+  silence_detector echo_silence_{1 << 10}; ///< ignores receipts. Its backoff must outgrow any frame
 };
 
 } // namespace troupe::cluster

@@ -78,7 +78,7 @@ class tcp_transport::outbound_connection final : public framed_connection<outbou
     if (!is_open_ || !flow_.check_silence(now, transport_.peer_timeout_))
       return send(echo{now});
     const auto line =
-        fmt::format("replacing the connection to {}: it is open, but nothing comes back", describe_peer());
+        fmt::format("replacing the connection to {}: it is open, but no echo comes back", describe_peer());
     transport_.log_rarely(line, line);
     reset_socket();
     disconnect(); // the pending read fails, and reconnects

@@ -67,6 +67,19 @@ std::string compressed_error(std::string data, std::size_t padded_bytes = 0) {
 
 } // namespace
 
+TEST_CASE("frames: empty frames are skipped, also if they arrive in pieces") {
+  peer::frame_reader reader;
+  int decoded = 0;
+  for (const char byte : from_hex("00000000 00000000 01000000 0e 00000000")) {
+    reader.commit(asio::buffer_copy(reader.prepare(), asio::buffer(&byte, 1)));
+    reader.skip_empty_frames();
+    decoded += reader.next(peer::max_frame_bytes) ? 1 : 0;
+  }
+  CHECK(decoded == 1);
+  CHECK(reader.error() == "");
+  CHECK(reader.unread_bytes() == 0);
+}
+
 TEST_CASE("frames: every frame type matches its golden bytes") {
   using peer::router_frame;
   const std::vector<std::pair<peer::frame, std::string>> golden_frames{

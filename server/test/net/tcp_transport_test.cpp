@@ -73,6 +73,30 @@ TEST_CASE_FIXTURE(transport_fixture,
       std::get<peer::router_frame>(next_frame()).message));
 }
 
+TEST_CASE_FIXTURE(transport_fixture, "tcp transport: only a peer that has announced receipts gets them") {
+  bool uses_receipts = false;
+  SUBCASE("release 0.4.0") {}
+  SUBCASE("this release") { uses_receipts = true; }
+  transport.listen("127.0.0.1", 0);
+  socket.connect({asio::ip::address_v4::loopback(), transport.port()});
+  const auto send = [this](const std::vector<peer::frame>& list) {
+    std::string bytes;
+    for (const auto& next : list)
+      peer::append_frame(bytes, next);
+    REQUIRE(socket.send(asio::buffer(bytes)) == bytes.size());
+  };
+  send({peer::introduction{
+      {peer::peer_protocol_version, "cluster", peer, "beta", listener.local_endpoint().port()}}});
+  CHECK(std::get<peer::acceptance>(next_frame()).uses_receipts.value);
+  const peer::frame data = peer::router_frame{cluster::removed_notice{std::string(20'000, 'x')}};
+  send({peer::acceptance{{}, {uses_receipts}}, data});
+  if (uses_receipts)
+    CHECK(std::get<cluster::receipt>(next_frame()).bytes ==
+          sizeof(peer::frame_length) + encoding::encoded_size(data));
+  send({peer::echo{}});
+  CHECK(std::holds_alternative<peer::echo>(next_frame()));
+}
+
 TEST_CASE("tcp transport: the reconnect time outlasts an attempt at a remote address that does not respond") {
   CHECK(peer::tcp_transport::max_reconnect_time(20s, true).count() > 21);
 }
