@@ -26,15 +26,31 @@ void write_text(std::string& out, std::string_view text) {
 
 void snapshot_parser::feed(std::string_view chunk, bool is_last) {
   discarded_ += offset_;
-  text_.erase(0, std::exchange(offset_, 0));
-  text_ += chunk;
+  text_ = buffer_.erase(0, std::exchange(offset_, 0)).append(chunk);
   is_complete_ = is_last;
   needs_more_ = false;
 }
 
+void snapshot_parser::borrow(std::string_view chunk, bool is_last) {
+  if (has_input())
+    return feed(chunk, is_last);
+  feed("", is_last);
+  text_ = chunk;
+}
+
+void snapshot_parser::release() {
+  if (text_.data() == buffer_.data())
+    return;
+  discarded_ += offset_;
+  text_ = buffer_.assign(text_.substr(std::exchange(offset_, 0)));
+}
+
 std::string snapshot_parser::take_rest() {
   discarded_ += offset_;
-  return std::move(std::exchange(text_, {}).erase(0, std::exchange(offset_, 0)));
+  auto rest = std::exchange(buffer_, {});
+  text_ = buffer_;
+  rest.erase(0, std::exchange(offset_, 0));
+  return rest;
 }
 
 std::optional<std::string> snapshot_parser::error() const {
@@ -60,7 +76,7 @@ void snapshot_parser::expect(std::string_view literal) {
 bool snapshot_parser::accept(std::string_view literal) {
   if (stopped())
     return false;
-  const auto found = std::string_view(text_).substr(offset_, literal.size());
+  const auto found = text_.substr(offset_, literal.size());
   if (found == literal)
     offset_ += literal.size();
   else if (literal.starts_with(found))
@@ -70,42 +86,24 @@ bool snapshot_parser::accept(std::string_view literal) {
 
 std::uint64_t snapshot_parser::varint() {
   constexpr unsigned last_shift = 63; // the tenth byte has room for one bit
+  if (stopped())
+    return 0;
   std::uint64_t value = 0;
   unsigned shift = 0;
-  for (auto next = offset_; next < text_.size() && !stopped(); ++next, shift += varint_bits) {
+  for (auto next = offset_; next < text_.size(); ++next, shift += varint_bits) {
     const std::uint64_t byte = static_cast<unsigned char>(text_[next]);
     value |= (byte & ~varint_continues) << shift;
+    if (byte >= varint_continues && shift < last_shift)
+      continue;
     if ((shift == last_shift && byte > 1) || (shift > 0 && byte == 0)) {
       fail("invalid number");
-    } else if (byte < varint_continues) {
-      offset_ = next + 1;
-      return value;
+      return 0;
     }
-  }
-  if (!stopped())
-    on_end_of_input("unexpected end of input in a number");
-  return 0;
-}
-
-std::uint64_t snapshot_parser::number(std::uint64_t max, const char* message) {
-  const auto value = varint();
-  if (value <= max)
+    offset_ = next + 1;
     return value;
-  fail(message);
-  return 0;
-}
-
-std::string_view snapshot_parser::text() {
-  const auto bytes = varint();
-  if (stopped())
-    return {};
-  if (bytes > text_.size() - offset_) {
-    on_end_of_input("truncated string", bytes - (text_.size() - offset_));
-    return {};
   }
-  const auto found = std::string_view(text_).substr(offset_, bytes);
-  offset_ += bytes;
-  return found;
+  on_end_of_input("unexpected end of input in a number");
+  return 0;
 }
 
 std::string_view snapshot_parser::text_part(std::uint64_t max_bytes) {
@@ -113,7 +111,7 @@ std::string_view snapshot_parser::text_part(std::uint64_t max_bytes) {
     on_end_of_input("truncated string");
   if (stopped())
     return {};
-  const auto found = std::string_view(text_).substr(offset_, max_bytes);
+  const auto found = text_.substr(offset_, max_bytes);
   offset_ += found.size();
   return found;
 }

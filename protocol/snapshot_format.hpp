@@ -17,8 +17,17 @@ void write_text(std::string& out, std::string_view text);
 /// An incremental parser for the snapshot format. Stops at the first error.
 class snapshot_parser {
  public:
+  snapshot_parser() = default;
+  snapshot_parser(const snapshot_parser&) = delete;
+  snapshot_parser& operator=(const snapshot_parser&) = delete;
+
   /// Adds input, and discards what has been parsed.
   void feed(std::string_view chunk, bool is_last);
+  /// Like `feed`, but parses the chunk in place if all earlier input has been parsed. The caller must call
+  /// `release` before the chunk is destroyed, and before it adds more.
+  void borrow(std::string_view chunk, bool is_last);
+  /// Copies what is left of a borrowed chunk.
+  void release();
   /// Removes and returns the input that has not been parsed, for the parser of the next section.
   std::string take_rest();
   /// Runs `parse` and returns whether it succeeded. If the input runs out, rewinds so that the caller can
@@ -40,9 +49,23 @@ class snapshot_parser {
   /// Consumes the literal if it comes next, and returns whether it did.
   bool accept(std::string_view literal);
   /// Fails with the given message if the number exceeds `max`.
-  std::uint64_t number(std::uint64_t max = UINT64_MAX, const char* message = "number too large");
-  /// Reads a string. The result is valid until the next `feed`.
-  std::string_view text();
+  std::uint64_t number(std::uint64_t max = UINT64_MAX, const char* message = "number too large") {
+    const auto value = has_short_number() ? static_cast<unsigned char>(text_[offset_++]) : varint();
+    if (value <= max)
+      return value;
+    fail(message);
+    return 0;
+  }
+  /// Reads a string. The result is valid until the next `feed` or `release`.
+  std::string_view text() {
+    const auto bytes = number();
+    if (bytes > text_.size() - offset_) {
+      on_end_of_input("truncated string", bytes - (text_.size() - offset_));
+      return {};
+    }
+    offset_ += bytes;
+    return {text_.data() + offset_ - bytes, bytes};
+  }
   /// For a string that should not be buffered whole: the caller reads its length with `number`, and then
   /// calls this until it has all bytes. Returns the available bytes, at least one. Precondition: max_bytes >
   /// 0.
@@ -65,10 +88,14 @@ class snapshot_parser {
  private:
   void on_end_of_input(const char* message, std::uint64_t missing_bytes = 1);
   std::uint64_t varint();
+  bool has_short_number() const {
+    return !stopped() && has_input() && static_cast<signed char>(text_[offset_]) >= 0;
+  }
 
-  std::string text_;
-  std::size_t offset_ = 0;      ///< in `text_`
-  std::uint64_t discarded_ = 0; ///< the bytes that preceded `text_`
+  std::string buffer_;
+  std::string_view text_ = buffer_; ///< or a borrowed chunk
+  std::size_t offset_ = 0;          ///< in `text_`
+  std::uint64_t discarded_ = 0;     ///< the bytes that preceded `text_`
   bool is_complete_ = false;
   bool needs_more_ = false; ///< the input so far is exhausted
   std::uint64_t missing_bytes_ = 0;

@@ -394,6 +394,9 @@ void disk_log::report_local_space(const raft::staged_snapshot& staged) {
   if (staged.data) {
     space_.finished_bytes = staged.data->stored_size();
     space_.finished_index = staged.last_index;
+    space_.finished = staged.data;
+  } else if (space_.finished.expired()) { // it was never published, and the current one takes its room
+    space_.finished_bytes = 0;
   }
 }
 

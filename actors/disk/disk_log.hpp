@@ -190,6 +190,7 @@ class disk_log {
     std::uint64_t unfinished_bytes = 0;
     std::uint64_t finished_bytes = 0; ///< of the newest staged local snapshot, until it is published
     log_index finished_index;
+    std::weak_ptr<const raft::snapshot_data> finished;
   };
   space_report last_report() const;
   mutable std::mutex space_mutex_;

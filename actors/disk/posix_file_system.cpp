@@ -350,7 +350,8 @@ void posix_file_system::move_into(const std::string& subdirectory, const std::st
 
 void posix_file_system::remove(const std::string& name) {
   close_file(name);
-  if (::unlinkat(directory_descriptor_, name.c_str(), 0) != 0)
+  // A new snapshot repairs a directory from which the old one has been deleted.
+  if (::unlinkat(directory_descriptor_, name.c_str(), 0) != 0 && errno != ENOENT)
     throw_io_error(name);
 }
 

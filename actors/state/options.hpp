@@ -1,9 +1,11 @@
 #pragma once
 // The options of the actor that owns the state machine.
 
+#include "protocol/raft/snapshot_reader.hpp"
 #include "protocol/types.hpp"
 
 #include <cstddef>
+#include <memory>
 
 namespace troupe::actors {
 
@@ -16,6 +18,9 @@ struct snapshot_options {
   std::size_t snapshot_chunk_bytes = 128 << 10;
   /// False for a node that has neither a disk nor peers. It compacts its log with empty snapshots.
   bool needs_data = true;
+  /// Creates a parser that must accept a snapshot before that replaces the previous one. Null: the router's
+  /// default, which for a `replica` is none.
+  std::unique_ptr<raft::snapshot_reader> (*make_verifier)() = nullptr;
 };
 
 /// The limits of the router of a `replica`.

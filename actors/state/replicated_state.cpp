@@ -30,6 +30,7 @@ void replicated_state::set_last_snapshot(log_index index, const raft::snapshot_d
                                          std::uint64_t later_bytes) {
   last_snapshot_ = {index, data.stored_size(), later_bytes};
   retry_after_bytes_ = 0;
+  verification_error_.reset();
   abandoned_in_a_row_ = 0;
   interval_bytes_ =
       std::max<std::uint64_t>({options_.snapshot_after_bytes, data.stored_size(), data.size() / 2});
@@ -111,6 +112,8 @@ void replicated_state::begin_snapshot(std::optional<std::uint64_t> keep_bytes) {
   pending.result = {applied_, nullptr, bytes == 0 ? 0 : entries * *keep_bytes / bytes, applied_time_};
   pending.covered_bytes = bytes;
   pending.writer = state_.take_snapshot();
+  if (options_.needs_data && options_.make_verifier)
+    pending.verifier = options_.make_verifier();
 }
 
 std::optional<write_snapshot> replicated_state::abandon_dropped_views() {
@@ -137,6 +140,9 @@ std::optional<write_snapshot> replicated_state::write_step(std::size_t bytes) {
       (!options_.needs_data && !pending.hasher) ||
       pending.writer->write_chunk(pending.part, std::min(bytes, options_.snapshot_chunk_bytes - size_before));
   pending.offset += pending.part.size() - size_before;
+  if (pending.verifier && !pending.verification_error)
+    pending.verification_error =
+        pending.verifier->read(std::string_view(pending.part).substr(size_before), is_last);
   if (!is_last && bytes < options_.snapshot_chunk_bytes &&
       pending.part.size() < options_.snapshot_chunk_bytes)
     return std::nullopt;
@@ -166,6 +172,11 @@ std::optional<snapshot_taken> replicated_state::on_part_written(const snapshot_w
   if (!data || !pending_)
     return std::nullopt;
   auto finished = *std::exchange(pending_, std::nullopt);
+  if (finished.verification_error) {
+    verification_error_ = std::move(finished.verification_error);
+    retry_after_bytes_ = last_snapshot_.later_bytes + std::max(interval_bytes_, data->size());
+    return std::nullopt;
+  }
   finished.result.data = data;
   set_last_snapshot(last_index, *data, last_snapshot_.later_bytes - finished.covered_bytes);
   return std::move(finished.result);

@@ -58,7 +58,7 @@ class replicated_state {
 
   /// The entries since the last snapshot, as a multiple of those that make the next one due: they must exceed
   /// its stored size, and half of its uncompressed size. The first rule bounds the disk writes, the second
-  /// the CPU time. 0 while snapshots are disabled, or postponed because one has run out of space.
+  /// the CPU time. 0 while snapshots are disabled, or postponed because one has failed.
   double snapshot_backlog() const;
 
   /// Starts a snapshot if one is due.
@@ -103,8 +103,11 @@ class replicated_state {
   write_snapshot write_part();
   /// Like `write_part`, but serializes only about `bytes`, and returns nothing until a part is complete.
   std::optional<write_snapshot> write_step(std::size_t bytes);
-  /// Returns the message for Raft once the snapshot is complete.
+  /// Returns the message for Raft once the snapshot is complete and verified.
   std::optional<snapshot_taken> on_part_written(const snapshot_written& response);
+  /// Why the verifier has rejected the latest complete snapshot, if it has. Raft never learns of that one, so
+  /// it replaces nothing.
+  const std::optional<std::string>& verification_error() const { return verification_error_; }
 
   // ---- hashing: the checksum of a snapshot that is not stored
 
@@ -130,7 +133,9 @@ class replicated_state {
     std::string part;                        ///< serialized, but not sent yet
     std::uint64_t offset = 0;                ///< the bytes serialized so far
     std::uint64_t due_offset = 0;
-    std::uint64_t covered_bytes = 0; ///< of the entries since the last snapshot
+    std::uint64_t covered_bytes = 0;                 ///< of the entries since the last snapshot
+    std::unique_ptr<raft::snapshot_reader> verifier; ///< may be null
+    std::optional<std::string> verification_error;
   };
   struct pending_hash {
     log_index index;
@@ -155,6 +160,7 @@ class replicated_state {
   term_number applied_term_;
   wall_time applied_time_;
   snapshot_summary last_snapshot_;
+  std::optional<std::string> verification_error_;
   std::uint64_t retry_after_bytes_ = 0; ///< compared with `later_bytes`
   unsigned abandoned_in_a_row_ = 0;
   std::uint64_t interval_bytes_ = options_.snapshot_after_bytes;

@@ -92,6 +92,18 @@ int run_verify(const std::string& directory) {
   }
 }
 
+void print_start_advice(const std::string& directory, const cluster::backup_header& header) {
+  const auto* const slots = slots_of_backup(header);
+  fmt::print("To use it: troupe-server --data {}{}\nFor a cluster, add --initial-cluster, and start the "
+             "other nodes with empty directories.\n",
+             directory, slots != nullptr ? " --topology sharded" : "");
+  if (slots != nullptr)
+    fmt::print(
+        "It is a new shard with {}, and knows no other shard until CLUSTER MEET. If it replaces a shard, "
+        "first remove that one with CLUSTER FORGET NAME FORCE.\n",
+        describe_slots(*slots));
+}
+
 void run_restore(const std::string& from, const std::string& to) {
   require_empty_target(to);
   if (is_backup_set(from)) {
@@ -163,18 +175,6 @@ void require_empty_target(const std::string& directory) {
 recovery::replayed_state::applying_hook report_crashes(const std::string& directory) {
   common::install_crash_report(directory);
   return [](const raft::entry* entry, std::size_t offset) { common::set_applying_entry(entry, offset); };
-}
-
-void print_start_advice(const std::string& directory, const cluster::backup_header& header) {
-  const auto* const slots = slots_of_backup(header);
-  fmt::print("To use it: troupe-server --data {}{}\nFor a cluster, add --initial-cluster, and start the "
-             "other nodes with empty directories.\n",
-             directory, slots != nullptr ? " --topology sharded" : "");
-  if (slots != nullptr)
-    fmt::print(
-        "It is a new shard with {}, and knows no other shard until CLUSTER MEET. If it replaces a shard, "
-        "first remove that one with CLUSTER FORGET NAME FORCE.\n",
-        describe_slots(*slots));
 }
 
 void add_backup_commands(CLI::App& app, int& status) {

@@ -11,7 +11,4 @@ void require_empty_target(const std::string& directory);
 /// Installs the crash report, which names the entry of this directory that the result was last told of.
 recovery::replayed_state::applying_hook report_crashes(const std::string& directory);
 
-/// Tells the operator how to start a cluster from the directory.
-void print_start_advice(const std::string& directory, const cluster::backup_header& header);
-
 } // namespace troupe::admin

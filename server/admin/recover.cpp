@@ -153,8 +153,8 @@ void print_left_out(disk::log_history& history, write_position before, bool is_a
   fmt::print("Some of these may be uncommitted, and another node's log may be longer.\n");
 }
 
-cluster::backup_header recover_before(disk::log_history& history, const disk::log_identity& owner,
-                                      write_position before, const recover_arguments& arguments) {
+void recover_before(disk::log_history& history, const disk::log_identity& owner, write_position before,
+                    const recover_arguments& arguments) {
   const bool splits_entry = before.offset > 0;
   const auto last = splits_entry ? before.index : before.index - 1;
   recovery::replayed_state state(history, find_span(history, before, arguments), owner, before.index,
@@ -173,7 +173,6 @@ cluster::backup_header recover_before(disk::log_history& history, const disk::lo
     fmt::print("Warning: the state includes entries {} to {}, which this node does not know to be committed. "
                "Add --term to verify them.\n",
                next.value, last.value);
-  return view.header;
 }
 
 void validate_recover_arguments(const recover_arguments& arguments) {
@@ -211,11 +210,11 @@ int run_recover(const recover_arguments& arguments) {
     return 0;
   }
   const auto before = arguments.before ? *arguments.before : write_position{find_by_time(history, arguments)};
-  const auto header = recover_before(history, owner, before, arguments);
+  recover_before(history, owner, before, arguments);
   std::fflush(stdout); // even decoding the offending entry might crash
   print_left_out(history, before, !arguments.is_dry_run);
   if (!arguments.is_dry_run)
-    print_start_advice(arguments.to, header);
+    fmt::print("To use it: troupe-admin restore {} DATA_DIR\n", arguments.to);
   return 0;
 }
 

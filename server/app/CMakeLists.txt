@@ -23,8 +23,10 @@ add_executable(troupe-server
   main.cpp
   serve.cpp
   waiting_node.cpp
+  monitoring/directory_check.cpp
   monitoring/health_monitor.cpp
   monitoring/recording.cpp
+  monitoring/restart_check.cpp
   monitoring/status_history.cpp
   options/addresses.cpp
   options/arguments.cpp

@@ -8,6 +8,7 @@
 #include "server/app/lifecycle_driver.hpp"
 #include "server/app/monitoring/process_stats.hpp"
 #include "server/app/monitoring/recording.hpp"
+#include "server/app/monitoring/restart_check.hpp"
 #include "server/app/process/listeners.hpp"
 #include "server/app/process/process_services.hpp"
 #include "server/app/process/queue_limits.hpp"
@@ -149,6 +150,7 @@ class running_server {
   const disk::log_identity& identity_ = node_.identity();
   any_storage storage_;
   std::jthread pruner_ = start_history_pruner(arguments_.data_dir, arguments_.retention, host_);
+  restart_check restart_check_{arguments_, host_};
   store::user_table_ptr saved_users_ =
       arguments_.data_dir.empty() ? nullptr : load_users(arguments_.data_dir);
   recording recording_{loop_.io(), recorder_, arguments_.data_dir};
@@ -273,6 +275,7 @@ actors::server_hooks running_server::hooks() {
           .router = {.on_applying = common::set_applying_entry,
                      .on_members_changed = std::bind_front(&running_server::on_members_changed, this),
                      .read_process_stats = read_process_stats,
+                     .find_restart_obstacle = [this] { return restart_check_.obstacle(); },
                      .record_trace = std::bind_front(&running_server::record_trace, this)},
           .run_other_actors = [this] { return loop_.run_nested(); }};
 }
@@ -386,6 +389,8 @@ void running_server::warn_without_password(const store::user_table& users) {
 
 void running_server::on_status(resp::server_state& clients) {
   services_.health().on_status(clients);
+  if (clients.node().get_stats().saves.last_index > 0)
+    restart_check_.expect_snapshot();
   const auto& status = clients.node().get_cluster_status();
   log_leader(status);
   has_caught_up_ = has_caught_up_ || status.has_caught_up;

@@ -12,6 +12,23 @@
 
 namespace troupe::cluster {
 
+/// What a running node has found to be unfit for its next start.
+enum class restart_obstacle : std::uint8_t { none, data_directory, configuration, credentials };
+
+constexpr std::string_view to_string(restart_obstacle obstacle) {
+  switch (obstacle) {
+  case restart_obstacle::none:
+    return "none";
+  case restart_obstacle::data_directory:
+    return "data directory";
+  case restart_obstacle::configuration:
+    return "configuration";
+  case restart_obstacle::credentials:
+    return "certificates or password file";
+  }
+  return "environment"; // a later release may know more
+}
+
 /// The status that each node broadcasts once per second.
 struct status_report {
   // The ports are the advertised ones.
@@ -41,12 +58,15 @@ struct status_report {
   encoding::added<6, std::vector<std::string>> heard_shards =
       {}; ///< the other shards whose statuses reach it
   encoding::added<7, std::uint64_t> data_capacity =
-      {}; ///< see `store::memory_budget`; 0: no limit, or unknown
+      {};                                    ///< see `store::memory_budget`; 0: no limit, or unknown
   encoding::added<8, bool> is_draining = {}; ///< it has the parameter `draining`, or is shutting down
+  encoding::added<9, bool> has_invalid_snapshot = {}; ///< its latest one has failed its verification
+  encoding::added<10, restart_obstacle> obstacle = {};
   TROUPE_CODED_FIELDS("status_report", 5, client_port, sentinel_port, http_port, term, applied, clients,
                       memory, commands, latency_p50, latency_p99, stored, is_loading, client_host,
                       is_snapshotting, memory_limit, disk_available, topology, heard_peers, disk_capacity,
-                      disk_index, is_memory_exhausted, heard_shards, data_capacity, is_draining);
+                      disk_index, is_memory_exhausted, heard_shards, data_capacity, is_draining,
+                      has_invalid_snapshot, obstacle);
 };
 
 /// Asks a peer to record its part of a cluster-wide trace.

@@ -33,6 +33,8 @@ inline constexpr std::uint32_t preferred_leaders_version = 5;
 inline constexpr std::uint32_t script_touch_version = 5;
 /// GETEX with a time that has passed deletes the key. Before, it leaves the key to expire.
 inline constexpr std::uint32_t getex_deletion_version = 5;
+/// The target of a slot move accepts a string that BITFIELD has extended beyond 512 MB.
+inline constexpr std::uint32_t longest_string_version = 5;
 
 /// Returns the label of the checksums of a node that supports this version. Nodes compare only checksums with
 /// equal labels. Those that support 3 to 5 serialize the state alike at any cluster version that they share,

@@ -25,6 +25,7 @@ struct save_stats {
   std::uint64_t count = 0;
   std::uint64_t failures = 0;
   bool has_last_failed = false;
+  bool is_last_invalid = false; ///< the last complete one has failed its verification
   std::int64_t last_time = 0;   ///< Unix time in seconds; as in Redis, that of the start until there is one
   std::uint64_t last_index = 0; ///< of the newest snapshot, even if it was loaded
 };

@@ -24,6 +24,8 @@ struct hooks {
   std::function<bool(std::uint64_t client)> has_client_left = nullptr;
   /// Fills in the version, the operating system, its memory figures and the CPU times.
   std::function<void(resp::node_stats&)> read_process_stats = nullptr;
+  /// What would keep this node from starting again. Called once per second.
+  std::function<cluster::restart_obstacle()> find_restart_obstacle = nullptr;
   /// Traces this node's actors for `length`, and then calls `on_done` once, on any thread.
   using recording_callback = std::function<void(std::string path, std::string error)>;
   std::function<void(duration length, std::map<replica_id, std::string> member_names,

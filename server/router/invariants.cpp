@@ -15,6 +15,9 @@ void core::check_invariants() const {
   check(owed_credits_ == 0 || !context_.is_up_to_date(), "all is applied, but Raft lacks its credit");
   check(context_.is_leader() || !replication_.leader.is_ready(), "a follower is ready to propose");
   check(!responses_.is_due(), "responses were not sent");
+  if (const auto& error = state_.snapshots().verification_error();
+      error && !context_.setup.options.snapshots.make_verifier) // a test's own verifier may fail on purpose
+    context_.setup.hooks.on_violation("the loader accepts whatever commands can build", error->c_str());
   check_work_is_scheduled();
 }
 

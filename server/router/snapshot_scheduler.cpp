@@ -2,6 +2,8 @@
 
 #include "server/store/snapshots/snapshot_serializer.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 
 namespace troupe::router {
@@ -106,7 +108,14 @@ void snapshot_scheduler::on_part_written(const actors::snapshot_written& respons
     context_.out.snapshot = std::move(snapshot);
     members_.on_snapshot_ended(true);
   } else if (was_snapshotting && !state_.is_snapshotting()) {
-    on_out_of_space();
+    if (!response.is_out_of_space)
+      context_.host.log(
+          actors::log_level::error,
+          fmt::format(
+              "the snapshot at index {} has failed its verification: {}. This node keeps its previous "
+              "snapshot and its log, which grows until a snapshot succeeds. Please report this bug",
+              response.staged.last_index.value, state_.snapshots().verification_error().value()));
+    on_failed();
     members_.on_snapshot_ended(false);
   }
   update();
@@ -125,7 +134,7 @@ void snapshot_scheduler::on_stored() {
   update_estimate();
 }
 
-void snapshot_scheduler::on_out_of_space() {
+void snapshot_scheduler::on_failed() {
   failed_ = {.used_bytes = current_.value_or(last_).used_bytes,
              .time = context_.now(),
              .available = disk_.local_available()};

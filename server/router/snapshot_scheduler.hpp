@@ -54,7 +54,7 @@ class snapshot_scheduler {
   void begin_if_due();
   void write_step();
   void on_stored();
-  void on_out_of_space();
+  void on_failed();
   bool has_shrunk_since(const attempt& earlier) const;
   bool would_free_space() const;
   bool would_help_full_peer() const;
@@ -69,7 +69,7 @@ class snapshot_scheduler {
   disk_monitor& disk_;
   attempt last_;                   ///< the newest stored snapshot
   std::optional<attempt> current_; ///< set while a snapshot is in progress
-  std::optional<attempt> failed_;  ///< set if the latest one has run out of space
+  std::optional<attempt> failed_;  ///< set if the latest one has run out of space, or is invalid
   duration replay_time_{0};        ///< of the entries since `last_`
   std::optional<instant> due_since_;
   std::optional<log_index> entry_requested_after_;

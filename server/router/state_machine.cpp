@@ -6,11 +6,21 @@
 
 namespace troupe::router {
 
+namespace {
+
+actors::snapshot_options with_store_verifier(actors::snapshot_options options) {
+  if (!options.make_verifier)
+    options.make_verifier = store::replicated_store::make_snapshot_verifier;
+  return options;
+}
+
+} // namespace
+
 state_machine::state_machine(const std::vector<replica_id>& initial_members,
                              actors::snapshot_options snapshots, std::uint32_t max_version)
     : store_(initial_members, max_version),
-      progress_(store_, snapshots, cluster::checksum_version(max_version)), configuration_{initial_members,
-                                                                                           {}} {}
+      progress_(store_, with_store_verifier(snapshots), cluster::checksum_version(max_version)),
+      configuration_{initial_members, {}} {}
 
 applied_entry state_machine::apply(const raft::entry& entry, const cluster::log_payload* payload,
                                    const store::output_options& options, batch_position position) {

@@ -88,6 +88,7 @@ actors::server_setup server_process::make_setup() {
   };
   setup.router.slot_chunk_bytes = settings.slot_chunk_bytes;
   setup.router.snapshots = {settings.snapshot_after_bytes, settings.snapshot_chunk_bytes};
+  setup.router.snapshots.make_verifier = settings.make_snapshot_verifier;
   setup.router.request_timeout = settings.timeouts.request;
   setup.router.max_staleness = settings.timeouts.election;
   setup.router.response_window_bytes = settings.response_window_bytes;

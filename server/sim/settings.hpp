@@ -1,5 +1,6 @@
 #pragma once
 
+#include "actors/state/options.hpp"
 #include "server/resp/settings.hpp"
 #include "server/router/server_timeouts.hpp"
 #include "server/store/dispatch/command_info.hpp"
@@ -67,6 +68,8 @@ struct server_settings {
   bool advertises_hosts = false;                    ///< otherwise only its peers know a node's address
   std::vector<replica_id> preferred_leaders{};      ///< the nodes in `--preferred-leaders`
   std::optional<duration> preferred_leader_delay{}; ///< replaces that of router::options
+  /// Replaces the verifier of a node's own snapshots, so that a test can make it fail.
+  decltype(actors::snapshot_options::make_verifier) make_snapshot_verifier = nullptr;
 };
 
 /// The length of `--initial-cluster`.

@@ -106,6 +106,7 @@ troupe_library(troupe_store INSTALL
     slots/staging.cpp
     snapshots/snapshot_loader.cpp
     snapshots/snapshot_serializer.cpp
+    snapshots/value_verifier.cpp
     text/digest.cpp
     text/glob.cpp
     text/long_double.cpp

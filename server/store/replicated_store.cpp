@@ -35,10 +35,17 @@ struct store_reader final : raft::snapshot_reader {
   explicit store_reader(snapshot_loader::mode mode) : keys(mode) {}
 
   std::optional<std::string> read(std::string_view chunk, bool is_last) override {
-    if (metadata.is_complete())
-      return keys.read(chunk, is_last);
-    auto error = metadata.read(chunk, is_last);
-    return metadata.is_complete() ? keys.read(metadata.take_rest(), is_last) : error;
+    constexpr std::size_t step_bytes = 64
+                                       << 10; // the metadata's parser copies them, and a chunk can be large
+    while (!metadata.is_complete()) {
+      const auto step = chunk.substr(0, step_bytes);
+      const bool is_whole = step.size() == chunk.size();
+      if (auto error = metadata.read(step, is_last && is_whole);
+          error || (is_whole && !metadata.is_complete()))
+        return error;
+      chunk.remove_prefix(step.size() - (metadata.is_complete() ? metadata.take_rest().size() : 0));
+    }
+    return keys.read(chunk, is_last);
   }
   wall_time time() const override { return metadata.time(); }
 

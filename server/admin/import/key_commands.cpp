@@ -50,6 +50,23 @@ void write_consumer_group(const std::string& key, const std::string& name, const
           "FORCE", "JUSTID"});
 }
 
+/// Returns the command that writes the bytes after `max_string_bytes`, as a field that begins one bit
+/// earlier. Throws if their 64th bit is set, which only BITOP NOT can do.
+arg_list overhang_command(const std::string& key, const store::byte_string& bytes) {
+  constexpr auto first_bit = 8 * store::max_string_bytes - 1;
+  const auto bit_at = [&bytes](std::size_t offset) {
+    return (static_cast<unsigned char>(bytes.piece_at(offset / 8).front()) & (0x80U >> offset % 8)) != 0;
+  };
+  const auto end = std::min(8 * bytes.size(), first_bit + 64);
+  if (end < 8 * bytes.size() && bit_at(end))
+    throw std::runtime_error("no command can set the last bit of this string, which is longer than 512 MB");
+  std::int64_t field = bit_at(first_bit) ? -1 : 0;
+  for (auto offset = first_bit + 1; offset < end; ++offset)
+    field = 2 * field + (bit_at(offset) ? 1 : 0);
+  return {"BITFIELD",           key, "SET", fmt::format("i{}", end - first_bit), std::to_string(first_bit),
+          std::to_string(field)};
+}
+
 /// Writes a value with the commands of its type. The key must not exist.
 struct value_chunks {
   const std::string& key;
@@ -57,8 +74,11 @@ struct value_chunks {
 
   void operator()(const store::byte_string& bytes) const {
     write_string("SET", key, bytes.substr(0, string_chunk_bytes), sink);
-    for (auto offset = string_chunk_bytes; offset < bytes.size(); offset += string_chunk_bytes)
-      write_string("APPEND", key, bytes.substr(offset, string_chunk_bytes), sink);
+    const auto end = std::min(bytes.size(), store::max_string_bytes);
+    for (auto offset = string_chunk_bytes; offset < end; offset += string_chunk_bytes)
+      write_string("APPEND", key, bytes.substr(offset, std::min(string_chunk_bytes, end - offset)), sink);
+    if (bytes.size() > end)
+      sink(overhang_command(key, bytes));
   }
   void operator()(const store::list& elements) const {
     chunk_writer out({"RPUSH", key}, sink);

@@ -506,6 +506,8 @@ std::optional<server_arguments> parse_server_arguments(CLI::App& app, int argc, 
   } catch (const option_error& error) {
     throw usage_error(config.origin(error.option) + error.what());
   }
+  args.command_line.assign(argv, argv + argc);
+  args.config_path = config.path();
   return args;
 }
 

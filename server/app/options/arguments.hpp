@@ -41,6 +41,8 @@ struct server_arguments {
   actors::log_level log_level = actors::log_level::info;
   common::log_format log_format = common::log_format::text;
   std::vector<std::string> warnings; ///< about the environment; logged at startup
+  std::vector<std::string> command_line;
+  std::string config_path; ///< empty if there is no configuration file
 
   /// A lone node has no peer port, unless it is a shard, which needs one for the other shards.
   bool has_peer_port() const {

@@ -18,6 +18,8 @@ class config_file {
   /// `FILE:LINE: ` or `VARIABLE: ` if the option has its value from there, and otherwise empty.
   /// @param name  such as `--port`
   std::string origin(const std::string& name) const;
+  /// The file that has been parsed; empty if there is none.
+  const std::string& path() const { return path_; }
 
  private:
   class parser;

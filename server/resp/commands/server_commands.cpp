@@ -195,7 +195,9 @@ void save(local_context& ctx) {
     if (saves.count > before.count && saves.last_index >= applied) // one that was in progress may be older
       return typed_reply::ok();
     if (saves.failures > before.failures)
-      return typed_reply::error("ERR The snapshot has failed, because this node's disk is full");
+      return typed_reply::error(saves.is_last_invalid
+                                    ? "ERR The snapshot has failed its verification; see this node's log"
+                                    : "ERR The snapshot has failed, because this node's disk is full");
     if (is_overdue && !node.get_stats().is_snapshotting)
       return typed_reply::error("ERR The snapshot was cancelled, because this node has loaded the leader's");
     // A snapshot may need a new log entry. Otherwise it only takes time.

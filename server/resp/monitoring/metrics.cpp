@@ -156,6 +156,14 @@ void add_cluster(metrics_writer& out, const cluster_status& status) {
            [](const auto& member) { return member.is_stalled ? 1 : 0; });
   per_node(out.gauge("checksum_mismatch", "Whether the node's last checksum differed from this node's."),
            [](const auto& member) { return member.checksum_matches.value_or(true) ? 0 : 1; });
+  per_node(
+      out.gauge("snapshot_verification_failed", "Whether the node's last snapshot failed its verification."),
+      [](const auto& member) { return member.last_report.has_invalid_snapshot.value ? 1 : 0; });
+  per_node(
+      out.gauge("restart_unsafe", "Whether the node has found that it may not come back after a restart."),
+      [](const auto& member) {
+        return member.last_report.obstacle.value == cluster::restart_obstacle::none ? 0 : 1;
+      });
   per_node(out.gauge("lag_entries",
                      "Estimated number of applied entries by which the node trails the most advanced node."),
            [](const auto& member) { return member.lag; });

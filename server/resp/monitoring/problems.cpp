@@ -60,6 +60,10 @@ void add_member_problems(const cluster_status::member& member, std::vector<probl
     add(member.disk == cluster::disk_level::low ? "is low on disk space" : "has a full disk");
   if (!member.checksum_matches.value_or(true))
     add("has a different checksum");
+  if (member.last_report.has_invalid_snapshot.value)
+    add("cannot shorten its log: its snapshot has failed its verification");
+  if (const auto obstacle = member.last_report.obstacle.value; obstacle != cluster::restart_obstacle::none)
+    add(fmt::format("may not come back after a restart: see its log about its {}", to_string(obstacle)));
 }
 
 /// Errors can have a cause that the status does not show, such as one write that is too large for the memory

@@ -152,6 +152,7 @@ resp::node_stats cluster_monitor::node_stats() const {
   stats.functions = keyspace.state().libraries.function_count();
   stats.is_snapshotting = local_report_.is_snapshotting;
   stats.saves = saves_;
+  stats.saves.is_last_invalid = context_.state.snapshots().verification_error().has_value();
   stats.saves.last_index = context_.state.snapshots().last_snapshot().index.value;
   stats.used_memory = keyspace.used_bytes();
   stats.script_memory = keyspace.state().scripts.used_bytes() + keyspace.state().libraries.used_bytes();
@@ -241,6 +242,8 @@ void cluster_monitor::check() {
   std::erase_if(peers_, [&](const auto& peer) { return context_.state.cluster().was_removed(peer.first); });
   local_report_.applied = context_.state.applied();
   local_report_.memory = context_.state.keyspace().used_bytes();
+  if (const auto& find_obstacle = context_.setup.hooks.find_restart_obstacle)
+    local_report_.obstacle.value = find_obstacle();
   detect_stalls();
   links_.observe(reception(), context_.now());
   context_.out.status_broadcast = {current_report(), context_.state.last_checksum()};
@@ -309,6 +312,7 @@ cluster::status_report cluster_monitor::current_report() const {
   report.term = context_.soft_state.term;
   report.applied = context_.state.applied();
   report.heard_peers.value = heard_peers();
+  report.has_invalid_snapshot.value = context_.state.snapshots().verification_error().has_value();
   return report;
 }
 

@@ -11,8 +11,6 @@ std::uint64_t hash_of(std::string_view bytes) { return XXH3_64bits(bytes.data(),
 
 namespace {
 
-constexpr std::string_view string_type_name = "string";
-
 /// Applies `callback` to a collection. Returns 0 for a string.
 template <class F>
 std::size_t visit_collection(const value& val, F callback) {
@@ -41,16 +39,11 @@ value& value::operator=(value&& other) noexcept = default;
 value::~value() = default;
 
 std::string_view type_name(const value& val) {
-  return val.visit([]<class T>(const T&) -> std::string_view {
-    if constexpr (std::is_same_v<T, byte_string>)
-      return string_type_name;
-    else
-      return T::type_name;
-  });
+  return val.visit([]<class T>(const T&) { return T::type_name; });
 }
 
 std::optional<value> make_value(std::string_view type) {
-  if (type == string_type_name)
+  if (type == byte_string::type_name)
     return value();
   return make_by_type_name<list, hash, set, sorted_set, stream>(type);
 }

@@ -3,6 +3,7 @@
 // clients send and receive. See docs/design/keyspace.md.
 
 #include "protocol/types.hpp"
+#include "server/store/types/member_format.hpp"
 
 #include <algorithm>
 #include <cstdint>
@@ -23,7 +24,7 @@ struct unix_offset {
     std::int64_t sum = 0;
     if (__builtin_add_overflow(time, delta, &sum))
       sum = delta > 0 ? INT64_MAX : INT64_MIN;
-    return std::min(sum, max_wall_time.ms - 1);
+    return std::min(sum, max_stored_time.ms);
   }
 };
 

@@ -6,9 +6,7 @@ namespace troupe::store {
 
 namespace {
 
-std::uint64_t begin_value(byte_string&, snapshot_parser& in) {
-  return in.number(max_string_bytes, "string too long");
-}
+std::uint64_t begin_value(byte_string&, snapshot_parser& in) { return read_string_size(in); }
 std::uint64_t begin_value(stream& target, snapshot_parser& in) {
   target.read_header(in);
   return in.number();
@@ -16,10 +14,7 @@ std::uint64_t begin_value(stream& target, snapshot_parser& in) {
 template <class Collection>
 std::uint64_t begin_value(Collection& collection, snapshot_parser& in) {
   collection.read_header(in);
-  const auto members = in.number();
-  if (members == 0)
-    in.fail("empty collection");
-  return members;
+  return read_collection_size(in);
 }
 
 } // namespace
@@ -64,6 +59,13 @@ bool value_serializer::write(std::string& out, std::size_t end) {
   return value_->visit([&](const auto& typed) { return write_part(typed, out, end); });
 }
 
+std::uint64_t read_collection_size(snapshot_parser& in) {
+  const auto members = in.number();
+  if (members == 0)
+    in.fail("empty collection");
+  return members;
+}
+
 std::uint64_t read_value_header(value& target, snapshot_parser& in) {
   return target.visit([&in](auto& typed) { return begin_value(typed, in); });
 }
@@ -76,35 +78,6 @@ std::uint64_t read_value_members(value& target, snapshot_parser& in, std::uint64
       return part.size();
     } else {
       typed.read(in);
-      return in.stopped() ? 0 : 1;
-    }
-  });
-}
-
-template <class Collection>
-void value_verifier::read_member(Collection& target, snapshot_parser& in) {
-  if (target.bytes() > kept_bytes_ + window_bytes) {
-    target.keep_last();
-    kept_bytes_ = target.bytes();
-  }
-  target.read(in);
-}
-
-void value_verifier::read_member(stream& target, snapshot_parser& in) {
-  if (target.bytes() > kept_bytes_ + window_bytes) {
-    target.keep_last(dropped_consumers_);
-    kept_bytes_ = target.bytes();
-  }
-  target.read(in, dropped_consumers_);
-}
-
-// Clang 14 instantiates `read_member` for this lambda only if its definition comes first.
-std::uint64_t value_verifier::read_members(value& target, snapshot_parser& in, std::uint64_t members_left) {
-  return target.visit([&]<class Value>(Value& typed) -> std::uint64_t {
-    if constexpr (std::is_same_v<Value, byte_string>) {
-      return in.text_part(members_left).size();
-    } else {
-      read_member(typed, in);
       return in.stopped() ? 0 : 1;
     }
   });

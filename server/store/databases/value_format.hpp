@@ -27,30 +27,17 @@ class value_serializer {
   stream::snapshot_cursor stream_cursor_; ///< the next record, if the value is a stream
 };
 
+/// Reads the length of a string.
+inline std::uint64_t read_string_size(snapshot_parser& in, std::size_t max_bytes = max_stored_string_bytes) {
+  return in.number(max_bytes, "string too long");
+}
+/// Reads the number of members of a list, a hash, a set or a sorted set.
+std::uint64_t read_collection_size(snapshot_parser& in);
+
 /// Returns the number of members that follow. Precondition: `target` is fresh from `make_value`.
 std::uint64_t read_value_header(value& target, snapshot_parser& in);
 /// Adds one member, or the available bytes of a string. Returns how many members that were: 0 if the parser
 /// has stopped. Precondition: members_left > 0.
 std::uint64_t read_value_members(value& target, snapshot_parser& in, std::uint64_t members_left);
-
-/// Checks the members of one value as `read_value_members` does, but keeps only the most recent ones. The
-/// format is sorted, so that is enough, with one exception: it misses a member that a large sorted set has
-/// twice, with scores far apart.
-class value_verifier {
- public:
-  /// What it keeps, in addition to the previous member and the current one.
-  static constexpr std::size_t window_bytes = 128 << 10;
-
-  /// As `read_value_members`. The target is then only good for further calls.
-  std::uint64_t read_members(value& target, snapshot_parser& in, std::uint64_t members_left);
-
- private:
-  template <class Collection>
-  void read_member(Collection& target, snapshot_parser& in);
-  void read_member(stream& target, snapshot_parser& in);
-
-  std::size_t kept_bytes_ = 0;        ///< what was left when members were last dropped
-  std::size_t dropped_consumers_ = 0; ///< see `stream::read`
-};
 
 } // namespace troupe::store

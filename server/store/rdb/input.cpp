@@ -56,7 +56,9 @@ std::uint64_t input::length_after(std::uint8_t first) {
 std::int64_t input::int64() { return signed_little_endian(bytes(8)); }
 
 std::uint64_t input::checked_string_size(std::uint64_t size) {
-  expect(size <= max_string_bytes, "a string is longer than 512 MB");
+  // A file may have any string that a store can hold. The limit of RESTORE is part of the log's semantics.
+  expect(size <= (next_chunk_ ? max_stored_string_bytes : max_string_bytes),
+         "a string is longer than 512 MB");
   return size;
 }
 

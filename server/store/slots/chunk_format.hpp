@@ -11,6 +11,7 @@
 #include "protocol/snapshot_format.hpp"
 #include "protocol/types.hpp"
 #include "server/cluster/versions.hpp"
+#include "server/store/types/member_format.hpp"
 
 namespace troupe::store {
 
@@ -21,14 +22,5 @@ inline constexpr std::string_view removed_key_type = "none";
 
 /// The earliest expiry time that the format can hold.
 inline constexpr wall_time long_expired{1};
-
-inline void write_expiry(std::string& out, wall_time time) {
-  write_number(out, time == max_wall_time ? 0 : static_cast<std::uint64_t>(time.ms));
-}
-
-inline wall_time read_expiry(snapshot_parser& in) {
-  const auto ms = in.number(static_cast<std::uint64_t>(max_wall_time.ms) - 1);
-  return ms == 0 ? max_wall_time : wall_time{static_cast<std::int64_t>(ms)};
-}
 
 } // namespace troupe::store

@@ -64,7 +64,9 @@ void record_reader::read_beginning() {
     return in_.fail("unknown record type");
   data_ = item{std::move(*empty_value)};
   data_->expires_at = read_expiry(in_);
-  members_left_ = read_value_header(data_->value, in_);
+  members_left_ = version_ < cluster::longest_string_version && type == byte_string::type_name
+                      ? read_string_size(in_, max_string_bytes)
+                      : read_value_header(data_->value, in_);
   has_field_ttls_ = has_field_expiries(*data_);
   if (members_left_ > 0 && !in_.stopped())
     read_member();
@@ -92,7 +94,7 @@ wall_time record_reader::shift(wall_time time) const {
   std::int64_t sum = 0;
   if (__builtin_add_overflow(time.ms, clock_difference_ms_, &sum))
     sum = clock_difference_ms_ > 0 ? INT64_MAX : INT64_MIN;
-  return {std::clamp<std::int64_t>(sum, INT64_MIN / 2, max_wall_time.ms - 1)};
+  return {std::clamp<std::int64_t>(sum, min_stored_time.ms, max_stored_time.ms)};
 }
 
 std::optional<item> record_reader::take_item() {

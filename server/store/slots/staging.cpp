@@ -34,7 +34,7 @@ class chunk_stager {
 
  private:
   void decode_piece(std::string_view piece, bool ends_record) {
-    record_reader record(state_.shared, move_.clock_difference_ms);
+    record_reader record(state_.shared, move_.clock_difference_ms, state_.version);
     if (has_open_record())
       record.restore(open_);
     record.read(piece, ends_record);
@@ -82,7 +82,7 @@ class chunk_stager {
 
   /// Frees each piece once it is decoded, so that a node survives the entries that 0.3.0 has committed.
   void decode_kept_pieces(std::string_view last_piece) {
-    record_reader record(state_.shared, move_.clock_difference_ms);
+    record_reader record(state_.shared, move_.clock_difference_ms, state_.version);
     if (open_.find(kept_pieces_key))
       for (auto kept = std::move(existing(open_.take(kept_pieces_key).as<list>())); !kept.empty();
            kept.erase(0))

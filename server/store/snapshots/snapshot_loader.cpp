@@ -3,6 +3,7 @@
 #include "protocol/added_field.hpp"
 #include "server/store/keyspace_state.hpp"
 #include "server/store/slots/staging.hpp"
+#include "server/store/types/member_format.hpp"
 
 namespace troupe::store {
 
@@ -18,34 +19,31 @@ cluster::library_function read_function(snapshot_parser& in) {
   return function;
 }
 
-constexpr auto max_time_ms = static_cast<std::uint64_t>(max_wall_time.ms) - 1;
-
-wall_time read_stored_expiry(snapshot_parser& in) {
-  const auto ms = static_cast<std::int64_t>(in.number(max_time_ms));
-  return ms == 0 ? max_wall_time : wall_time{ms};
-}
+/// The scripts, and the libraries, among which a verifier looks for duplicates.
+constexpr std::size_t verified_window_bytes = 128 << 10;
 
 } // namespace
 
 std::optional<std::string> snapshot_loader::read(std::string_view chunk, bool is_last) {
-  in_.feed(chunk, is_last);
-  bool keep_going = true;
-  while (keep_going && !has_end_) {
+  in_.borrow(chunk, is_last);
+  while (!in_.stopped() && !has_end_) {
     if (!has_header_)
-      keep_going = in_.try_parse([this] { read_header(); });
+      in_.try_parse([this] { read_header(); });
     else if (members_left_ > 0)
-      keep_going = in_.try_parse([this] { read_member(); });
+      read_members();
     else
-      keep_going = in_.try_parse([this] { read_record(); });
+      in_.try_parse([this] { read_record(); });
   }
   if (has_end_ && in_.has_input())
     in_.fail("trailing data");
+  key_.keep();
+  in_.release();
   return in_.error();
 }
 
 void snapshot_loader::read_header() {
   in_.expect("keyspace 2\n");
-  state_.shared.now.ms = static_cast<std::int64_t>(in_.number(max_time_ms));
+  state_.shared.now.ms = static_cast<std::int64_t>(in_.number(max_stored_time.ms));
   state_.shared.last_version = in_.number();
   has_header_ = !in_.stopped();
 }
@@ -79,28 +77,50 @@ void snapshot_loader::read_record() {
   begin_item(type);
 }
 
-void snapshot_loader::begin_item(std::string_view type) {
+bool snapshot_loader::begin_value(std::string_view type) {
+  if (mode_ == mode::verify)
+    return verifier_.begin(type);
   auto empty_value = make_value(type);
-  if (!empty_value)
+  if (empty_value)
+    item_.value = std::move(*empty_value);
+  return empty_value.has_value();
+}
+
+std::uint64_t snapshot_loader::read_header_of_value() {
+  return mode_ == mode::verify ? verifier_.read_header(in_) : read_value_header(item_.value, in_);
+}
+
+bool snapshot_loader::is_after_previous_key(std::size_t database, const hashed_key_view& key) const {
+  if (database != database_)
+    return database > database_;
+  return key.hash != key_hash_ ? key.hash > key_hash_ : key.bytes > key_.view();
+}
+
+void snapshot_loader::begin_item(std::string_view type) {
+  if (!begin_value(type))
     return in_.fail("unknown record type");
-  item loaded{std::move(*empty_value)};
   const auto database = in_.number(keyspace_state::db_count - 1, "database index out of range");
-  loaded.version = in_.number(state_.shared.last_version, "key version out of range");
-  loaded.expires_at = read_stored_expiry(in_);
+  item_.version = in_.number(state_.shared.last_version, "key version out of range");
+  item_.expires_at = read_expiry(in_);
   const auto key = state_.databases[database].hashed(in_.text());
-  const auto members = read_value_header(loaded.value, in_);
-  if (loaded.version == 0 || (loaded.expires_at <= state_.shared.now && !has_field_expiries(loaded)))
+  const auto members = read_header_of_value();
+  const bool may_be_expired =
+      mode_ == mode::verify ? verifier_.has_field_expiries() : has_field_expiries(item_);
+  if (item_.version == 0 || (item_.expires_at <= state_.shared.now && !may_be_expired))
     in_.fail("expired or unversioned key");
-  if (pop_id_ != 0 || database < database_ || (database == database_ && key_ && *key_ >= key))
+  if (pop_id_ != 0 || !is_after_previous_key(database, key))
     in_.fail("key out of order");
-  if (state_.shard && database != 0 && !may_be_staged(*state_.shard, database, key.bytes, loaded))
+  if (state_.shard && database != 0 &&
+      !may_be_staged(*state_.shard, database, key.bytes,
+                     {.value = make_value(type).value(), .expires_at = item_.expires_at}))
     in_.fail("staged key without its move");
   if (in_.stopped())
     return;
 
-  key_ = hashed_key(key);
+  key_hash_ = key.hash;
+  key_.borrow(key.bytes);
   database_ = database;
-  begin_members(std::move(loaded), members);
+  begin_members(members);
 }
 
 void snapshot_loader::begin_held_pop() {
@@ -109,32 +129,30 @@ void snapshot_loader::begin_held_pop() {
   pop.session = in_.text();
   pop.database = in_.number(state_.client_databases().size() - 1, "database index out of range");
   pop.key = in_.text();
-  pop.expires_at = read_stored_expiry(in_);
+  pop.expires_at = read_expiry(in_);
   pop.end = in_.number(1) == 1 ? pop_end::back : pop_end::front;
   const auto type = in_.text();
   if (in_.stopped())
     return;
   if (id <= pop_id_ || (type != list::type_name && type != sorted_set::type_name))
     return in_.fail("invalid held pop");
-  item loaded{make_value(type).value()};
-  const auto members = read_value_header(loaded.value, in_);
+  begin_value(type);
+  const auto members = read_header_of_value();
   if (in_.stopped())
     return;
   pop_id_ = id;
   pop_ = std::move(pop);
-  begin_members(std::move(loaded), members);
+  begin_members(members);
 }
 
-void snapshot_loader::begin_members(item empty, std::uint64_t count) {
-  item_ = std::move(empty);
-  verifier_ = {};
+void snapshot_loader::begin_members(std::uint64_t count) {
   members_left_ = count;
   if (members_left_ == 0)
     finish_item();
 }
 
 bool snapshot_loader::has_contents() const {
-  return key_ || pop_id_ != 0 || !state_.users->is_initial() ||
+  return key_hash_ || pop_id_ != 0 || !state_.users->is_initial() ||
          state_.scripts.all().size() + state_.libraries.all().size() > 0;
 }
 
@@ -173,7 +191,7 @@ void snapshot_loader::read_script() {
   const auto body = in_.text();
   if (in_.stopped())
     return;
-  if (mode_ == mode::verify && state_.scripts.used_bytes() > value_verifier::window_bytes)
+  if (mode_ == mode::verify && state_.scripts.used_bytes() > verified_window_bytes)
     state_.scripts = {};
   if (!state_.scripts.restore(sha1, {compact_string(body), sequence}))
     in_.fail("duplicate script");
@@ -191,7 +209,7 @@ void snapshot_loader::read_library() {
   if (const auto& loaded = state_.libraries.all();
       !loaded.empty() && loaded.at(loaded.size() - 1).key.view() >= name)
     return in_.fail("library out of order");
-  if (mode_ == mode::verify && state_.libraries.used_bytes() > value_verifier::window_bytes)
+  if (mode_ == mode::verify && state_.libraries.used_bytes() > verified_window_bytes)
     state_.libraries = {};
   if (!state_.libraries.put(name, std::move(library)))
     in_.fail("duplicate function");
@@ -235,19 +253,22 @@ void snapshot_loader::read_settings() {
     state_.use_settings(std::move(settings));
 }
 
-void snapshot_loader::read_member() {
-  members_left_ -= mode_ == mode::verify ? verifier_.read_members(item_.value, in_, members_left_)
-                                         : read_value_members(item_.value, in_, members_left_);
+void snapshot_loader::read_members() {
+  if (mode_ == mode::verify)
+    members_left_ = verifier_.read_members(in_, members_left_);
+  else
+    in_.try_parse([this] { members_left_ -= read_value_members(item_.value, in_, members_left_); });
   if (members_left_ == 0)
     finish_item();
 }
 
 void snapshot_loader::finish_item() {
-  auto pop = std::exchange(pop_, std::nullopt);
   if (mode_ != mode::load)
     return;
+  auto pop = std::exchange(pop_, std::nullopt);
   if (!pop)
-    return state_.databases[database_].append(*key_, std::move(item_));
+    return state_.databases[database_].append(hashed_key(hashed_key_view(key_hash_.value(), key_.view())),
+                                              std::move(item_));
   pop->elements = std::move(item_.value);
   state_.pops.add(pop_id_, std::move(*pop));
 }

@@ -5,6 +5,7 @@
 #include "protocol/snapshot_format.hpp"
 #include "server/store/databases/value_format.hpp"
 #include "server/store/keyspace_state.hpp"
+#include "server/store/snapshots/value_verifier.hpp"
 
 namespace troupe::store {
 
@@ -12,7 +13,7 @@ class snapshot_loader final : public raft::snapshot_reader {
  public:
   enum class mode {
     load,
-    /// Runs beside a node's data, and so keeps only the most recent members, scripts and libraries. It
+    /// Runs beside a node's data, and so builds no value, and keeps only the latest scripts and libraries. It
     /// therefore misses some duplicates that lie far apart: of a sorted set's member, a script or a function.
     /// Only a bug can write those, because damage fails a checksum. Loading then stops the node with an
     /// error.
@@ -39,8 +40,13 @@ class snapshot_loader final : public raft::snapshot_reader {
   bool has_contents() const;
   void begin_item(std::string_view type);
   void begin_held_pop();
-  void begin_members(item empty, std::uint64_t count);
-  void read_member();
+  /// Returns false if the type is unknown.
+  bool begin_value(std::string_view type);
+  /// Returns the number of members.
+  std::uint64_t read_header_of_value();
+  bool is_after_previous_key(std::size_t database, const hashed_key_view& key) const;
+  void begin_members(std::uint64_t count);
+  void read_members();
   void finish_item();
 
   mode mode_;
@@ -51,11 +57,12 @@ class snapshot_loader final : public raft::snapshot_reader {
   std::optional<std::size_t> last_touched_; ///< the database of the latest `touched` record
 
   std::size_t database_ = 0; ///< the database of the current or most recent item
-  std::optional<hashed_key> key_;
+  std::optional<std::uint64_t> key_hash_;
+  borrowed_text key_;
   cluster::pop_id pop_id_ = 0;  ///< of the current or most recent held pop
   std::optional<held_pop> pop_; ///< set while `item_` gathers its elements
   item item_;
-  value_verifier verifier_;        ///< of `item_`
+  value_verifier verifier_;        ///< takes the place of `item_.value`
   std::uint64_t members_left_ = 0; ///< of a string: its bytes
 };
 

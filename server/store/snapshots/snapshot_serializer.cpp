@@ -3,14 +3,11 @@
 #include "protocol/added_field.hpp"
 #include "protocol/snapshot_format.hpp"
 #include "server/store/keyspace_state.hpp"
+#include "server/store/types/member_format.hpp"
 
 namespace troupe::store {
 
 namespace {
-
-std::uint64_t to_stored_expiry(wall_time time) {
-  return time == max_wall_time ? 0 : static_cast<std::uint64_t>(time.ms);
-}
 
 void write_settings(std::string& out, const replicated_settings& settings) {
   if (settings.values().empty())
@@ -126,7 +123,7 @@ void snapshot_serializer::begin_held_pop(std::string& out) {
   write_text(out, pop->session);
   write_number(out, pop->database);
   write_text(out, pop->key);
-  write_number(out, to_stored_expiry(pop->expires_at));
+  write_expiry(out, pop->expires_at);
   write_number(out, pop->end == pop_end::back ? 1 : 0);
   write_text(out, type_name(pop->elements));
   value_.emplace(pop->elements);
@@ -155,7 +152,7 @@ void snapshot_serializer::begin_item(const item_table::entry& entry, std::string
   write_text(out, type_name(stored.value));
   write_number(out, keys_->database_index());
   write_number(out, stored.version);
-  write_number(out, to_stored_expiry(stored.expires_at));
+  write_expiry(out, stored.expires_at);
   write_text(out, entry.key.view());
   value_.emplace(stored.value);
 }

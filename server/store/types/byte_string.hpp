@@ -14,8 +14,10 @@
 
 namespace troupe::store {
 
-/// The Redis default for `proto-max-bulk-len`.
+/// The length up to which commands can address a string: the Redis default for `proto-max-bulk-len`.
 inline constexpr std::size_t max_string_bytes = std::size_t{512} << 20;
+/// The longest string. As in Redis, BITFIELD checks only where a field begins, and a field has up to 64 bits.
+inline constexpr std::size_t max_stored_string_bytes = max_string_bytes + sizeof(std::int64_t);
 
 /// A mutable byte string, shorter than 4 GiB. It stores up to 23 bytes inline, and up to `page_bytes` in one
 /// buffer, which grows by size class instead of doubling. A longer string is a tree of pages, each of which
@@ -25,6 +27,7 @@ inline constexpr std::size_t max_string_bytes = std::size_t{512} << 20;
 /// not thread-safe.
 class byte_string {
  public:
+  static constexpr std::string_view type_name = "string";
   /// The largest of jemalloc's small size classes; each larger allocation costs 4 KiB more than its class.
   /// What the larger classes leave after whole pages is again a class, so `heap_bytes` covers the pages.
   static constexpr std::size_t page_bytes = 14 << 10;

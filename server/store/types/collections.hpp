@@ -3,7 +3,6 @@
 //
 // - `write_header` and `read_header` serialize the encoding for snapshots, `write` and `read` one element.
 // - `bytes` estimates heap usage, and is equal on all nodes.
-// - `keep_last` drops what `read` does not need to check the next element. Precondition: it is not empty.
 // - `free_step` frees incrementally.
 // - `encoding` serves OBJECT ENCODING. A list has only one, so it has no such function.
 //

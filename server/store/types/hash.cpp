@@ -1,16 +1,11 @@
 #include "server/store/types/hash.hpp"
 
+#include "server/store/types/member_format.hpp"
+
 #include <algorithm>
 #include <array>
 
 namespace troupe::store {
-
-namespace {
-
-/// The encoding, in a snapshot, of a table in which each field is followed by its expiry time, or 0.
-constexpr std::string_view expiring_table_encoding = "hashtable-ttl";
-
-} // namespace
 
 std::optional<std::string_view> hash::find(std::string_view field, wall_time now) const {
   if (unpacked()) {
@@ -147,30 +142,22 @@ void hash::read(snapshot_parser& in) {
     return;
   if (unpacked()) {
     if (!unpack().fields->append(field, compact_string(value)))
-      in.fail("member out of order");
+      in.fail(member_out_of_order);
   } else if (!put(field, value) || unpacked()) {
-    in.fail("member does not fit the encoding");
+    in.fail(member_does_not_fit);
   }
 }
 
 void hash::read_with_expiry(snapshot_parser& in, const time_converter& convert) {
   const auto field = in.text();
   const auto value = in.text();
-  const auto expiry_ms = in.number(static_cast<std::uint64_t>(max_wall_time.ms) - 1);
+  const auto expiry = read_expiry(in);
   if (in.stopped())
     return;
   if (!unpack().fields->append(field, compact_string(value)))
-    in.fail("member out of order");
-  else if (expiry_ms != 0)
-    set_expiry(field, convert_time(convert, {static_cast<std::int64_t>(expiry_ms)}));
-}
-
-void hash::keep_last() {
-  if (!unpacked())
-    return;
-  unpack().fields->keep_last();
-  if (has_expiries()) // the index must stay, because it tells `read` that each field has a time
-    *unpack().expiries = {};
+    in.fail(member_out_of_order);
+  else if (expiry != max_wall_time)
+    set_expiry(field, convert_time(convert, expiry));
 }
 
 wall_time field_expiries::find(const hashed_key_view& field) const {

@@ -108,7 +108,6 @@ class hash {
   void read(snapshot_parser& in);
   /// What `read` does if the header has announced expiry times.
   void read_with_expiry(snapshot_parser& in, const time_converter& convert = {});
-  void keep_last();
 
  private:
   static constexpr std::size_t stride = 2; ///< listpack elements per field: its name, then its value

@@ -23,7 +23,6 @@ class list : public quicklist {
     if (!in.stopped())
       insert(size(), element);
   }
-  void keep_last() { *this = {}; }
 };
 
 } // namespace troupe::store

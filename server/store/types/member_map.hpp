@@ -68,15 +68,6 @@ class member_map {
     return true;
   }
 
-  /// Erases all members but the last one in hash order.
-  void keep_last() {
-    if (size() <= 1)
-      return;
-    auto last = entries_.at(size() - 1);
-    *this = {};
-    insert(std::move(last.key), std::move(last.value));
-  }
-
   /// Estimated heap usage.
   std::size_t bytes() const { return heap_bytes_ + entries_.bytes(); }
   std::size_t free_step() {

@@ -1,6 +1,7 @@
 #include "server/store/types/set.hpp"
 
 #include "server/store/text/numbers.hpp"
+#include "server/store/types/member_format.hpp"
 
 namespace troupe::store {
 
@@ -91,11 +92,11 @@ void set::read(snapshot_parser& in) {
     return;
   if (table_) {
     if (!table_->append(member))
-      in.fail("member out of order");
+      in.fail(member_out_of_order);
   } else if (const auto expected = encoding(); !put(member) || encoding() != expected) {
-    in.fail("member does not fit the encoding");
+    in.fail(member_does_not_fit);
   } else if (at(size() - 1) != member) {
-    in.fail("member out of order");
+    in.fail(member_out_of_order);
   }
 }
 

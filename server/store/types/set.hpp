@@ -67,10 +67,6 @@ class set {
   void write(std::size_t index, std::string& out) const { write_text(out, at(index)); }
   void read_header(snapshot_parser& in);
   void read(snapshot_parser& in);
-  void keep_last() {
-    if (table_)
-      table_->keep_last();
-  }
 
  private:
   /// Returns the size of the listpack if not found.

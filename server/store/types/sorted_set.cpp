@@ -1,5 +1,7 @@
 #include "server/store/types/sorted_set.hpp"
 
+#include "server/store/types/member_format.hpp"
+
 #include <array>
 #include <bit>
 #include <cmath>
@@ -147,25 +149,14 @@ void sorted_set::read_header(snapshot_parser& in) {
 }
 
 void sorted_set::read(snapshot_parser& in) {
-  const auto score = std::bit_cast<double>(__builtin_bswap64(in.number()));
+  const auto score = read_score(in);
   const auto member = in.text();
   if (in.stopped())
     return;
-  if (std::isnan(score) || (score == 0 && std::signbit(score)))
-    return in.fail("invalid score");
   if (size() > 0 && at(size() - 1) >= scored_member{score, member})
-    return in.fail("member out of order");
+    return in.fail(member_out_of_order);
   if (const auto expected = encoding(); !put(member, score) || encoding() != expected)
-    in.fail("member does not fit the encoding");
-}
-
-void sorted_set::keep_last() {
-  if (!trees_)
-    return;
-  const auto last = at(size() - 1);
-  trees kept;
-  kept.put(last.member, last.score);
-  *trees_ = std::move(kept);
+    in.fail(member_does_not_fit);
 }
 
 std::size_t sorted_set::rank(std::string_view member) const {

@@ -83,7 +83,6 @@ class sorted_set {
   void write(std::size_t index, std::string& out) const;
   void read_header(snapshot_parser& in);
   void read(snapshot_parser& in);
-  void keep_last();
 
  private:
   struct rank_key {

@@ -1,5 +1,7 @@
 #include "server/store/types/stream.hpp"
 
+#include "server/store/types/member_format.hpp"
+
 #include <algorithm>
 #include <utility>
 
@@ -7,12 +9,7 @@ namespace troupe::store {
 
 namespace {
 
-constexpr const char* record_out_of_order = "stream record out of order";
-
-/// The tag that starts each stream record in a snapshot.
-enum class stream_record_kind : std::uint64_t { entry, group, consumer, delivery };
-
-void write_kind(std::string& out, stream_record_kind kind) {
+void write_kind(std::string& out, stream_format::record_kind kind) {
   write_number(out, static_cast<std::uint64_t>(kind));
 }
 
@@ -20,19 +17,8 @@ void write_id(std::string& out, stream_id id) {
   write_number(out, id.ms);
   write_number(out, id.sequence);
 }
-stream_id read_id(snapshot_parser& in) {
-  const auto ms = in.number();
-  return {ms, in.number()};
-}
 
 void write_time(std::string& out, wall_time time) { write_number(out, static_cast<std::uint64_t>(time.ms)); }
-/// XCLAIM can set a delivery time before log time 0, which is written in two's complement.
-wall_time read_time(snapshot_parser& in, const time_converter& convert) {
-  const auto ms = static_cast<std::int64_t>(in.number());
-  if (ms < INT64_MIN / 2)
-    in.fail("timestamp out of range");
-  return convert_time(convert, {ms});
-}
 
 } // namespace
 
@@ -103,7 +89,7 @@ void consumer_group::write(std::size_t index, std::string& out) const {
     write_number(out, entries_read ? static_cast<std::uint64_t>(*entries_read) + 1 : 0);
   } else if (index <= consumers_.size()) {
     const auto& entry = consumers_.at(index - 1);
-    write_kind(out, stream_record_kind::consumer);
+    write_kind(out, stream_format::record_kind::consumer);
     write_text(out, entry.key.view());
     write_time(out, entry.value.seen_time);
     write_number(out, entry.value.active_time ? 1 : 0);
@@ -111,7 +97,7 @@ void consumer_group::write(std::size_t index, std::string& out) const {
       write_time(out, *entry.value.active_time);
   } else {
     const auto& entry = pending_.at(index - 1 - consumers_.size());
-    write_kind(out, stream_record_kind::delivery);
+    write_kind(out, stream_format::record_kind::delivery);
     write_id(out, entry.key);
     write_number(out, consumers_.rank(entry.value.consumer));
     write_time(out, entry.value.time);
@@ -120,45 +106,24 @@ void consumer_group::write(std::size_t index, std::string& out) const {
 }
 
 void consumer_group::read_consumer(snapshot_parser& in, const time_converter& convert) {
-  const auto name = in.text();
-  const auto seen_time = read_time(in, convert);
-  const auto active_time = in.number(1) == 1 ? std::optional(read_time(in, convert)) : std::nullopt;
+  const auto [name, seen_time, active_time] = stream_format::read_consumer(in);
   if (in.stopped())
     return;
   if (!pending_.empty() || (!consumers_.empty() && consumers_.at(consumers_.size() - 1).key.view() >= name))
-    return in.fail(record_out_of_order);
-  touch_consumer(name, seen_time);
+    return in.fail(stream_format::out_of_order);
+  touch_consumer(name, convert_time(convert, seen_time));
   if (active_time)
-    set_active_time(name, active_time);
+    set_active_time(name, convert_time(convert, *active_time));
 }
 
-void consumer_group::read_delivery(snapshot_parser& in, std::size_t dropped_consumers,
-                                   const time_converter& convert) {
-  const auto id = read_id(in);
-  const auto consumer_rank = in.number();
-  const auto time = read_time(in, convert);
-  const auto count = in.number(INT64_MAX);
+void consumer_group::read_delivery(snapshot_parser& in, const time_converter& convert) {
+  const auto [id, rank, time, count] = stream_format::read_delivery(in);
   if (in.stopped())
     return;
-  const auto rank = consumer_rank - std::min<std::uint64_t>(consumer_rank, dropped_consumers);
   if (rank >= consumers_.size() || (!pending_.empty() && pending_.at(pending_.size() - 1).key >= id))
-    in.fail(record_out_of_order);
+    in.fail(stream_format::out_of_order);
   else
-    deliver(id, compact_string(consumers_.at(rank).key), time, static_cast<std::int64_t>(count));
-}
-
-std::size_t consumer_group::keep_last() {
-  if (consumers_.empty())
-    return 0;
-  const auto dropped = consumers_.size() - 1;
-  const auto name = consumers_.at(dropped).key;
-  consumer_group kept;
-  kept.name_bytes_ = name.heap_bytes();
-  kept.consumers_.insert(name);
-  if (!pending_.empty())
-    kept.deliver(pending_.at(pending_.size() - 1).key, name, {}, 0);
-  *this = std::move(kept);
-  return dropped;
+    deliver(id, compact_string(consumers_.at(rank).key), convert_time(convert, time), count);
 }
 
 // ---- stream
@@ -268,7 +233,7 @@ void stream::write_header(std::string& out) const {
 void stream::write(snapshot_cursor& cursor, std::string& out) const {
   if (cursor.group == 0 && cursor.record < entries_.size()) {
     auto [id, fields] = entries_.at(cursor.record++);
-    write_kind(out, stream_record_kind::entry);
+    write_kind(out, stream_format::record_kind::entry);
     write_id(out, id);
     write_number(out, fields.count());
     while (!fields.empty())
@@ -279,7 +244,7 @@ void stream::write(snapshot_cursor& cursor, std::string& out) const {
     cursor = {1, 0};
   const auto& group = groups_.at(cursor.group - 1);
   if (cursor.record == 0) {
-    write_kind(out, stream_record_kind::group);
+    write_kind(out, stream_format::record_kind::group);
     write_text(out, group.key.view());
   }
   group.value.write(cursor.record, out);
@@ -288,76 +253,52 @@ void stream::write(snapshot_cursor& cursor, std::string& out) const {
 }
 
 void stream::read_header(snapshot_parser& in) {
-  last_id = read_id(in);
-  max_deleted_id = read_id(in);
+  last_id = stream_format::read_id(in);
+  max_deleted_id = stream_format::read_id(in);
   entries_added = in.number();
 }
 
 void stream::read(snapshot_parser& in, const time_converter& convert) {
-  std::size_t dropped_consumers = 0;
-  read(in, dropped_consumers, convert);
-}
-
-void stream::read(snapshot_parser& in, std::size_t& dropped_consumers, const time_converter& convert) {
-  const auto kind =
-      in.number(static_cast<std::uint64_t>(stream_record_kind::delivery), "unknown stream record type");
+  const auto kind = stream_format::read_kind(in);
   if (in.stopped())
     return;
-  if (kind == static_cast<std::uint64_t>(stream_record_kind::entry))
+  if (kind == stream_format::record_kind::entry)
     return read_entry(in);
-  if (kind == static_cast<std::uint64_t>(stream_record_kind::group)) {
-    dropped_consumers = 0;
+  if (kind == stream_format::record_kind::group)
     return read_group(in);
-  }
   if (groups_.empty())
-    return in.fail(record_out_of_order);
+    return in.fail(stream_format::out_of_order);
   // `update_group` would copy the group's name, which may be long, for each record.
   auto& group = groups_.mutable_at(groups_.size() - 1).value;
   untrack(group);
-  if (kind == static_cast<std::uint64_t>(stream_record_kind::consumer))
+  if (kind == stream_format::record_kind::consumer)
     group.read_consumer(in, convert);
   else
-    group.read_delivery(in, dropped_consumers, convert);
+    group.read_delivery(in, convert);
   track(group);
 }
 
-void stream::keep_last(std::size_t& dropped_consumers) {
-  if (groups_.empty()) {
-    entries_.trim_front(entries_.size() - 1);
-    return;
-  }
-  auto last = groups_.at(groups_.size() - 1);
-  dropped_consumers += last.value.keep_last();
-  *this = {};
-  add_group(last.key.view(), std::move(last.value));
-}
-
 void stream::read_entry(snapshot_parser& in) {
-  const auto id = read_id(in);
-  const auto count = in.number();
+  const auto id = stream_format::read_id(in);
   std::string packed; // a view of each field could take 16 times the input
   write_id(packed, id);
-  for (std::uint64_t n = 0; n < count && !in.stopped(); ++n)
-    write_text(packed, in.text());
+  stream_format::read_fields(in, [&packed](std::string_view text) { write_text(packed, text); });
   if (in.stopped())
     return;
-  if (count % 2 != 0)
-    return in.fail("stream field without a value");
   if (!groups_.empty() || id > last_id || (!entries_.empty() && entries_.at(entries_.size() - 1).id >= id))
-    return in.fail(record_out_of_order);
+    return in.fail(stream_format::out_of_order);
   entries_.append_packed(packed);
 }
 
 void stream::read_group(snapshot_parser& in) {
-  const auto name = in.text();
-  consumer_group group;
-  group.last_id = read_id(in);
-  if (const auto read = in.number(std::uint64_t{1} << 63U); read > 0)
-    group.entries_read = static_cast<std::int64_t>(read - 1);
+  const auto [name, last_delivered, entries_read] = stream_format::read_group(in);
   if (in.stopped())
     return;
   if (!groups_.empty() && groups_.at(groups_.size() - 1).key.view() >= name)
-    return in.fail(record_out_of_order);
+    return in.fail(stream_format::out_of_order);
+  consumer_group group;
+  group.last_id = last_delivered;
+  group.entries_read = entries_read;
   add_group(name, std::move(group));
 }
 

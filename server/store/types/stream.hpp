@@ -66,10 +66,7 @@ class consumer_group {
   std::size_t free_step();
   void write(std::size_t index, std::string& out) const;
   void read_consumer(snapshot_parser& in, const time_converter& convert);
-  /// @param dropped_consumers  the sum of what `keep_last` has returned
-  void read_delivery(snapshot_parser& in, std::size_t dropped_consumers, const time_converter& convert);
-  /// Returns the number of consumers that it has dropped.
-  std::size_t keep_last();
+  void read_delivery(snapshot_parser& in, const time_converter& convert);
 
  private:
   tree<stream_id, delivery> pending_;
@@ -138,10 +135,6 @@ class stream {
   void write(snapshot_cursor& cursor, std::string& out) const;
   void read_header(snapshot_parser& in);
   void read(snapshot_parser& in, const time_converter& convert = {});
-  /// A pending entry names its consumer by rank. So a caller of `keep_last` holds the number of consumers
-  /// that the last group has lost, which starts at 0.
-  void read(snapshot_parser& in, std::size_t& dropped_consumers, const time_converter& convert = {});
-  void keep_last(std::size_t& dropped_consumers);
 
  private:
   void track(const consumer_group& group);

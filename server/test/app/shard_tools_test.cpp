@@ -117,7 +117,7 @@ TEST_CASE("sharded tools: a recovered shard serves nothing until it replaces the
   SUBCASE("from the log") {
     expect_exit(0,
                 fmt::format("recover {} {} --before {}", shards.low.data_dir(), recovered.data_dir(), flush),
-                "new shard with slots 1-8191");
+                "To use it: troupe-admin restore ");
   }
   SUBCASE("from the directory") {
     REQUIRE(ask_shard(shards.low, "SET b kept") == "+OK");

@@ -299,6 +299,51 @@ def test_held_pops_expire_only_in_an_upgraded_group(cluster, upgrade):
         assert return_after_expiry(cluster, node, f"queue:{node}") == [length] * 3
 
 
+def test_files_with_a_string_that_the_old_release_cannot_load_start_with_the_same_memory(cluster, upgrade):
+    if upgrade.old_version != "4":
+        pytest.skip("only release 0.4.0 has this defect")
+    group = cluster.add_group("a")
+    for node in group:
+        node.programs, node.wrapper = upgrade.programs["old"], ["prlimit", f"--data={1200 << 20}"]
+    leader = cluster.leader(cluster.start(group))
+    leader.call("CONFIG", "SET", "max-request-time-ms", 60_000, "maxmemory", "700mb")
+    leader.call("SET", "before", 1)
+    cluster.wait("the string", lambda: leader.call("BITFIELD", "k", "SET", "i64", 2**32 - 1, -12345))
+    for node in group:
+        cluster.wait(f"the string on {node}", lambda: node.call("STRLEN", "k"))
+        node.call("SAVE")
+    leader.call("SET", "after", 2)
+    for node in group:
+        node.stop()
+    for node in group:
+        assert node.start(may_exit=True).await_exit() != 0 and "string too long" in node.output()
+    for node in group:
+        upgrade.launch("new", node)
+    for node in group:
+        assert cluster.wait(f"the data on {node}", lambda: node.call("MGET", "before", "after")) == [b"1", b"2"]
+        assert node.call("STRLEN", "k") == 2**29 + 8
+        assert node.call("BITFIELD_RO", "k", "GET", "i64", 2**32 - 1) == [-12345]
+    cluster.compare_checksums(leader)
+    cluster.await_health(leader)
+
+
+def test_mixed_shards_refuse_the_longest_string_alike(cluster, upgrade):
+    if upgrade.old_version != "4":
+        pytest.skip("only release 0.4.0 refuses it")
+    [source] = cluster.start(cluster.add_group("a", "--topology=sharded", "--maxmemory=2gb", numbers=[1]))
+    target, *_ = upgrade.start_old_group("b", "--topology=sharded", "--maxmemory=2gb")
+    cluster.join_shards([source.group], [target.group])
+    target.stop()
+    upgrade.start_as("new", target)
+    cluster.make_leader(target)
+    source.call("CONFIG", "SET", "max-slot-move-bytes", "1gb", "max-request-time-ms", 60_000)
+    source.call("BITFIELD", "k", "SET", "u8", 2**32 - 6, 1)
+    with pytest.raises(Exception, match="string too long"):
+        source.call("CLUSTER", "SETSLOT", source.call("CLUSTER", "KEYSLOT", "k"), "MIGRATING", target.call("CLUSTER", "MYID"))
+    assert source.call("STRLEN", "k") == 2**29 + 1
+    cluster.compare_checksums(target)
+
+
 def test_a_group_is_upgraded_under_load(upgrade):
     group = upgrade.start_old_group("a")
     with upgrade.under_load(group):

@@ -110,12 +110,13 @@ TEST_CASE("the verifier rejects what the loader rejects, also after it has dropp
   }
 }
 
-TEST_CASE("the verifier checks the order of a member against one that has filled its window") {
-  const std::string large(2 * store::value_verifier::window_bytes, 'x');
+TEST_CASE("the verifier checks the order of a member against one of an earlier chunk") {
+  const std::string large(2 * chunk_bytes, 'x');
   const auto error_for = [](const std::string& type, const std::string& value) {
     const auto text =
         "keyspace 2\n" + snapshot_items(0, 1, type, 0, 1, 0, "k") + value + snapshot_items("end");
-    const auto error = store::snapshot_loader(mode::verify).read(text, true);
+    store::snapshot_loader verifier(mode::verify);
+    const auto error = read_in_chunks(verifier, text, chunk_bytes);
     CHECK(error == store::snapshot_loader(mode::load).read(text, true));
     return error.value_or("");
   };

@@ -1,0 +1,203 @@
+#include "server/app/monitoring/directory_check.hpp"
+
+#include "actors/disk/metadata_file.hpp"
+#include "actors/disk/posix_file_system.hpp"
+#include "actors/disk/snapshot_file.hpp"
+
+#include <fmt/format.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <filesystem>
+#include <system_error>
+#include <utility>
+
+namespace troupe::app {
+
+namespace {
+
+/// Reads a file from an offset to its end, through a small buffer.
+class sequential_reader {
+ public:
+  static constexpr std::size_t buffer_bytes = 128 << 10;
+
+  sequential_reader(const disk::file& source, std::uint64_t offset) : source_(source), offset_(offset) {}
+
+  /// Returns up to `buffer_bytes`, and otherwise fewer bytes only at the end of the file.
+  std::string_view take(std::size_t bytes) {
+    if (rest_.size() < bytes)
+      rest_ = buffer_ = source_.read(offset_, buffer_bytes);
+    const auto taken = rest_.substr(0, bytes);
+    rest_.remove_prefix(taken.size());
+    offset_ += taken.size();
+    return taken;
+  }
+  std::uint64_t offset() const { return offset_; }
+
+ private:
+  const disk::file& source_;
+  std::uint64_t offset_;
+  std::string buffer_;
+  std::string_view rest_;
+};
+
+bool has_only_zeros(std::string_view bytes) {
+  return bytes.empty() || (bytes.front() == '\0' && bytes.starts_with(bytes.substr(1)));
+}
+
+/// Returns the offset of the first record whose checksum is wrong; see `disk::write_record`.
+std::optional<std::uint64_t> find_damaged_record(const disk::file& segment) {
+  for (sequential_reader in(segment, disk::segment_header_bytes);;) {
+    const auto offset = in.offset();
+    auto bytes = in.take(2 * sizeof(std::uint32_t));
+    if (has_only_zeros(bytes)) { // the unwritten part
+      while (!bytes.empty() && has_only_zeros(bytes))
+        bytes = in.take(SIZE_MAX);
+      return bytes.empty() ? std::nullopt : std::optional(offset);
+    }
+    encoding::reader frame(bytes);
+    std::size_t left = frame.raw<std::uint32_t>();
+    const auto expected = frame.raw<std::uint32_t>();
+    auto crc = disk::checksum(bytes.substr(0, sizeof(std::uint32_t)));
+    for (; left > 0 && !bytes.empty(); left -= bytes.size()) {
+      bytes = in.take(left);
+      crc = disk::checksum(bytes, crc);
+    }
+    if (left > 0 || crc != expected)
+      return offset;
+  }
+}
+
+struct segment_start {
+  disk::parsed_header header;
+  disk::base_record base;
+};
+
+segment_start read_segment_start(disk::file_system& files, std::uint64_t number) {
+  constexpr std::size_t start_bytes = 512;
+  const auto name = disk::segment_name(number);
+  const auto bytes = files.open(name)->read(0, start_bytes);
+  const auto header = disk::read_header(bytes, number, no_replica);
+  const auto first = disk::read_record(bytes, disk::segment_header_bytes + disk::batch_record_bytes).record;
+  if (!header.error.empty() || !first || !std::holds_alternative<disk::base_record>(*first))
+    throw disk::disk_error(files.path_of(name) + ": its beginning is damaged");
+  return {header, std::get<disk::base_record>(*first)};
+}
+
+void check_file_contents(disk::file_system& files, const std::string& name) {
+  if (const auto number = disk::segment_number(name)) {
+    read_segment_start(files, *number);
+    if (const auto offset = find_damaged_record(*files.open(name)))
+      throw disk::disk_error(fmt::format("{}: at byte {}: damaged record", files.path_of(name), *offset));
+  } else if (!disk::snapshot_file::open(files, name)) {
+    throw disk::disk_error(files.path_of(name) + ": is damaged");
+  }
+}
+
+void check_access(const std::string& path, int mode) {
+  if (::access(path.c_str(), mode) != 0)
+    throw disk::disk_error(fmt::format("{}: {}", path, std::generic_category().message(errno)));
+}
+
+/// Throws unless the segments lead from the snapshot to the end of the log. Returns the name of the last.
+std::string check_segment_chain(disk::file_system& files, const std::vector<std::string>& names) {
+  const auto missing = [&files](std::uint64_t number) {
+    return disk::disk_error(files.path_of(disk::segment_name(number)) + ": is missing");
+  };
+  std::vector<std::uint64_t> numbers;
+  log_index snapshot;
+  for (const auto& name : names) {
+    if (const auto number = disk::segment_number(name))
+      numbers.push_back(*number);
+    else if (const auto position = disk::snapshot_position(name))
+      snapshot = std::max(snapshot, position->index);
+  }
+  if (numbers.empty())
+    throw disk::disk_error(files.path_of("") + ": the log is missing");
+  for (std::size_t n = 1; n < numbers.size(); ++n)
+    if (numbers[n] != numbers[n - 1] + 1)
+      throw missing(numbers[n - 1] + 1);
+  if (read_segment_start(files, numbers.front()).base.end.index > snapshot)
+    throw missing(numbers.front() - 1);
+  auto name = disk::segment_name(numbers.back());
+  const auto last = read_segment_start(files, numbers.back()).header;
+  if (last.is_sealed)
+    throw missing(numbers.back() + 1);
+  if (files.open(name)->read(last.reserved_bytes - 1, 1).empty())
+    throw disk::disk_error(files.path_of(name) + ": is truncated");
+  return name;
+}
+
+} // namespace
+
+std::string file_stamp(const std::string& path) {
+  struct stat status {};
+  if (::stat(path.c_str(), &status) != 0)
+    return {};
+  return fmt::format("{} {} {}.{} ", status.st_ino, status.st_size, status.st_ctim.tv_sec,
+                     status.st_ctim.tv_nsec);
+}
+
+void directory_check::run(bool has_snapshot) {
+  check_access(path_, R_OK | W_OK | X_OK);
+  disk::posix_file_system files(path_, disk::posix_file_system::access::unlocked);
+  disk::read_identity(files);
+  disk::read_metadata<disk::shutdown_marker>(files);
+  const auto names = files.list();
+  const auto is_snapshot = [](const std::string& name) {
+    return disk::snapshot_position(name) ||
+           disk::is_staged_snapshot(name); // the first may not be renamed yet
+  };
+  if (has_snapshot && std::ranges::none_of(names, is_snapshot))
+    throw disk::disk_error(files.path_of("") + ": the snapshot is missing");
+  const auto active_segment = check_segment_chain(files, names);
+  check_access(files.path_of(active_segment), W_OK);
+
+  std::erase_if(files_, [&](const auto& file) { return !std::ranges::binary_search(names, file.first); });
+  for (const auto& name : names)
+    if (disk::segment_number(name) || disk::snapshot_position(name))
+      files_.try_emplace(name);
+  read_due_files(files, active_segment);
+  for (const auto& [name, file] : files_)
+    if (file.is_damaged)
+      throw disk::disk_error(file.error);
+}
+
+/// A file that has changed is due once it has stopped changing, or after a minute.
+void directory_check::read_due_files(disk::file_system& files, const std::string& active_segment) {
+  const auto now = clock::now();
+  std::multimap<clock::time_point, std::string> due;
+  for (auto& [name, file] : files_) {
+    const auto previous = std::exchange(file.stamp, file_stamp(files.path_of(name)));
+    const bool is_ready = file.stamp == previous || now >= file.read_at + std::chrono::minutes(1);
+    if (!file.error.empty() || (file.stamp != file.read_stamp && is_ready))
+      due.emplace(file.read_at, name);
+  }
+  constexpr std::chrono::seconds max_credit{16};
+  paused_until_ = std::max(paused_until_, now - max_credit);
+  for (const auto& [read_at, name] : due)
+    if (paused_until_ <= now)
+      read_file(files, name, name == active_segment);
+}
+
+void directory_check::read_file(disk::file_system& files, const std::string& name, bool is_active) {
+  constexpr std::uintmax_t bytes_per_ms = 4'000;
+  auto& file = files_.at(name);
+  std::string error;
+  try {
+    paused_until_ +=
+        std::chrono::milliseconds(std::filesystem::file_size(files.path_of(name)) / bytes_per_ms);
+    check_file_contents(files, name);
+  } catch (const std::runtime_error& failure) {
+    error = failure.what();
+  }
+  // A write in progress looks like damage, but not twice at the same offset.
+  file.is_damaged = !error.empty() && (!is_active || error == file.error);
+  file.error = std::move(error);
+  file.read_stamp = file.stamp;
+  file.read_at = clock::now();
+}
+
+} // namespace troupe::app

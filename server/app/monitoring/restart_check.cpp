@@ -1,0 +1,109 @@
+#include "server/app/monitoring/restart_check.hpp"
+
+#include "actors/disk/recover.hpp"
+#include "server/app/process/timer_threads.hpp"
+#include "server/app/security/credentials.hpp"
+
+#include <fmt/format.h>
+#include <openssl/err.h>
+
+#include <algorithm>
+#include <ctime>
+#include <filesystem>
+
+namespace troupe::app {
+
+namespace {
+
+/// The files that a start reads outside the data directory.
+std::vector<std::string> option_files(const server_arguments& arguments) {
+  std::vector paths{arguments.config_path, arguments.password_file};
+  for (const auto& files : {arguments.tls, arguments.peer_tls})
+    if (files)
+      paths.insert(paths.end(), {files->certificate, files->key, files->ca});
+  std::erase(paths, "");
+  return paths;
+}
+
+server_arguments parse_again(std::vector<std::string> command_line) {
+  std::vector<char*> argv;
+  for (auto& word : command_line)
+    argv.push_back(word.data());
+  CLI::App app("", "troupe-server");
+  return parse_server_arguments(app, static_cast<int>(argv.size()), argv.data()).value();
+}
+
+} // namespace
+
+restart_check::restart_check(const server_arguments& arguments, const actors::host& host)
+    : host_(host), next_arguments_(arguments) {
+  if (!arguments.data_dir.empty())
+    directory_.emplace(arguments.data_dir);
+  thread_ = std::jthread([this](const std::stop_token& stop) { run(stop); });
+}
+
+/// Reports only what it finds twice in a row, because a file may be in the middle of being replaced.
+void restart_check::run(const std::stop_token& stop) {
+  for (finding previous, reported; sleep_unless_stopped(stop, std::chrono::seconds(1));) {
+    const auto found = find_obstacle();
+    if (std::exchange(previous, found) != found || std::exchange(reported, found) == found)
+      continue;
+    if (found == finding{})
+      host_.log(actors::log_level::info, "this node can restart again");
+    else
+      host_.log(actors::log_level::warning, "this node may not come back after a restart: " + found.reason);
+    obstacle_ = found.obstacle;
+  }
+}
+
+restart_check::finding restart_check::find_obstacle() {
+  auto checking = cluster::restart_obstacle::data_directory;
+  try {
+    if (directory_)
+      directory_->run(has_snapshot_);
+    if (!are_options_due())
+      return {};
+    valid_until_ = 0;
+    checking = cluster::restart_obstacle::configuration;
+    if (!next_arguments_.config_path.empty())
+      next_arguments_ = parse_again(next_arguments_.command_line);
+    checking = cluster::restart_obstacle::credentials;
+    load_credentials();
+    return {};
+  } catch (const disk::log_damaged& damage) {
+    return {checking, damage.evidence()};
+  } catch (const std::exception& error) {
+    return {checking, error.what()};
+  }
+}
+
+bool restart_check::are_options_due() {
+  std::string stamps;
+  for (const auto& path : option_files(next_arguments_)) {
+    if (std::error_code ignored; path == "-" || std::filesystem::is_other(path, ignored))
+      return false; // a pipe cannot be read twice
+    stamps += file_stamp(path);
+  }
+  return std::exchange(option_stamps_, stamps) != stamps || std::time(nullptr) > valid_until_;
+}
+
+/// Open connections outlast a certificate, so a node with an expired one works until it restarts.
+void restart_check::load_credentials() {
+  ERR_clear_error(); // Asio would report what an earlier attempt left behind
+  actors::host silent;
+  silent.log = [](actors::log_level, const std::string&) {};
+  const std::int64_t now = std::time(nullptr);
+  std::int64_t first_expiry = INT64_MAX;
+  for (const auto& [role, period] : credentials(next_arguments_, silent).validity()) {
+    if (period.begin <= now && now <= period.end)
+      first_expiry = std::min(first_expiry, period.end);
+    else if (role.ends_with("_ca")) // the file may have further CAs, which expire later
+      first_expiry = std::min(first_expiry, now + 60);
+    else
+      throw usage_error(fmt::format("the {} certificate is valid only from {} to {}", role,
+                                    format_unix_seconds(period.begin), format_unix_seconds(period.end)));
+  }
+  valid_until_ = first_expiry;
+}
+
+} // namespace troupe::app

@@ -1,0 +1,65 @@
+// The largest write fits into an entry, and the largest entry into a record of the log and into a frame.
+
+#include "actors/disk/record.hpp"
+#include "server/actors/server.hpp"
+#include "server/peer/frame_reader.hpp"
+#include "server/resp/limits.hpp"
+#include "server/test/store/keyspace_fixture.hpp"
+
+#include <doctest/doctest.h>
+
+namespace troupe::test::entry_limits {
+
+namespace {
+
+raft::entry_ptr entry_of_size(std::size_t bytes) {
+  auto data = raft::entry_data::build(bytes, [bytes](char* out) { std::fill_n(out, bytes, 'x'); });
+  return std::make_shared<raft::entry>(raft::entry{{1}, {1}, std::move(data), {}});
+}
+
+} // namespace
+
+TEST_CASE("format limits: the largest command and the largest effects of scripts fit into an entry") {
+  const auto room = actors::server_raft_options().max_entry_bytes - cluster::max_batch_bytes;
+  const std::string arg(resp::max_command_bytes / resp::max_args, 'x');
+  CHECK(cluster::size_of(cluster::run_command{command(std::vector<std::string_view>(resp::max_args, arg))}) <
+        room);
+
+  keyspace_fixture node;
+  const auto writing = [](int megabytes) {
+    return to_command({"EVAL", "for i = 1, ARGV[1] do redis.call('SET', 'k', ARGV[2]) end return 1", "0",
+                       std::to_string(megabytes), std::string((1 << 20) - 100, 'x')});
+  };
+  CHECK(node.run(cluster::run_command{writing(32)}) == "1");
+  CHECK(cluster::size_of(node.last_logged) < room);
+  CHECK(node.run(cluster::run_command{writing(33)}).starts_with("ERR request exceeds max-script-effects"));
+  cluster::run_transaction both;
+  both.watched.push_back({0, std::string(14 << 20, 'w'), 0});
+  both.commands.push_back({0, writing(32)});
+  CHECK(node.run(both).starts_with("ERR request exceeds max-script-effects"));
+}
+
+TEST_CASE("format limits: the log reads a record of 64 MB, which exceeds every entry, and no longer one") {
+  const auto largest =
+      (64 << 20) - encoding::encoded_size(disk::record(disk::entry_record{entry_of_size(1)})) + 1;
+  CHECK(actors::server_raft_options().entry_size_limit() < largest);
+  for (const std::size_t excess : {0U, 1U}) {
+    std::string bytes;
+    disk::write_record(disk::entry_record{entry_of_size(largest + excess)}, bytes);
+    CHECK(disk::read_record(bytes, 0).record.has_value() == (excess == 0));
+  }
+}
+
+TEST_CASE("format limits: a peer takes a frame of 64 MB, which exceeds every append, and no longer one") {
+  const auto options = actors::server_raft_options();
+  CHECK(options.entry_size_limit() + 2 * options.max_append_bytes < peer::max_frame_bytes);
+  for (const peer::frame_length excess : {0U, 1U}) {
+    const peer::frame_length length = (64U << 20U) + excess;
+    peer::frame_reader reader;
+    reader.commit(asio::buffer_copy(reader.prepare(), asio::buffer(&length, sizeof length)));
+    reader.next(peer::max_frame_bytes);
+    CHECK(reader.error().empty() == (excess == 0));
+  }
+}
+
+} // namespace troupe::test::entry_limits
