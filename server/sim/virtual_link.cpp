@@ -104,6 +104,8 @@ void virtual_link::transmit(replica_id node, Frame message) {
   const auto size = bytes.size();
   auto& ends = ends_with(node);
   ends.flow.on_queued(size);
+  if (const auto* const raft = std::get_if<peer::raft_frame>(&whole))
+    ends.flow.on_raft_message(raft->message);
   ends.queue.push(size,
                   [this, path, type = type_of(whole), data = std::move(bytes)](send_queue::position sent) {
                     sent.partial_bytes > 0 ? send_piece(path, sent) : send_last_piece(path, sent, type, data);

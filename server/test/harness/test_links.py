@@ -116,9 +116,8 @@ def test_a_write_that_is_too_slow_gets_one_error(cluster, origin):
         with pytest.raises(Refusal, match="^TIMEOUT"):
             client.call("SET", "large", cluster.random.randbytes(15 * MB))
         assert client.call("ECHO", "next") == b"next"
-    relay.heal()
     for node in group:
-        cluster.wait(f"a write through {node}", lambda: node.call("SET", "small", "later"))
+        cluster.wait(f"a write through {node}", lambda: node.call("SET", "small", "later"), seconds=40)
 
 
 @pytest.mark.parametrize("old", [(), (1,)], ids=["same release", "one old node"])

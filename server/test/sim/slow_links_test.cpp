@@ -222,18 +222,19 @@ TEST_CASE_FIXTURE(slow_fixture, "slow links: progress does not renew the bound o
 TEST_CASE_FIXTURE(slow_fixture,
                   "slow links: a write that is too slow gets one error, and the cluster recovers") {
   auto origin = head;
-  std::size_t seconds = 40;
+  std::size_t seconds = 80;
   limit_all();
   SUBCASE("through the leader") {}
   SUBCASE("through a follower") { origin = first; }
   SUBCASE("without progress") {
     limit_all(rate / 10);
-    seconds = 4;
+    seconds = 8;
   }
   const auto elections = election_count();
+  const auto began = now();
   const auto client = write_large(origin, seconds);
   CHECK(await_reply(client, 36s).starts_with("-TIMEOUT"));
-  run_for(100s); // the frames that were under way have arrived
+  run_until(began + 45s); // the frame would still be under way
   CHECK(read(client).empty());
   CHECK(election_count() <= elections + 2);
   check_all_take_writes();
@@ -283,6 +284,14 @@ TEST_CASE_FIXTURE(slow_fixture, "slow links: a connection that works is kept") {
   resume(first);
   run_for(3s);
   CHECK(dials(first, head) == before);
+}
+
+TEST_CASE_FIXTURE(slow_fixture, "slow links: a committed entry reaches a follower, however long it takes") {
+  limit(head, first, rate / 10);
+  REQUIRE(await_reply(write_large(head, 6)) == ok);
+  const auto index = state(head).applied();
+  CHECK(run_until([&] { return state(first).applied() >= index; }, now() + 65s));
+  CHECK(has_kept_leader());
 }
 
 TEST_CASE("slow links: a frame to a node that reports no progress can finish") {
