@@ -35,6 +35,7 @@ struct event_formatter {
     return to_string(executed.command);
   }
   std::string operator()(const store::commands_omitted&) const { return "omitted"; }
+  std::string operator()(const store::elements_returned&) const { return "returned"; }
   std::string operator()(const store::elements_discarded& lost) const { return "discarded " + lost.key; }
 };
 
