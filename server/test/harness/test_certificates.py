@@ -1,0 +1,116 @@
+"""Which certificates a node starts with, and what it logs about those that it refuses."""
+import contextlib
+import re
+import signal
+import socket
+import ssl
+import time
+
+import pytest
+
+DAY = 86400
+
+
+class Authority:
+    """A CA, whose directory also has the certificates that it issues."""
+
+    def __init__(self, cluster, name):
+        self.cluster, self.directory = cluster, cluster.directory / name
+        cluster.admin("certificates", self.directory, "a1", "a2", "127.0.0.1")
+
+    def __truediv__(self, name):
+        return self.directory / name
+
+    def issue(self, stem, name=None, usages="serverAuth,clientAuth", begin=-DAY, end=DAY):
+        """Replaces the certificate in `stem`.pem. The times are in seconds from now."""
+        (self / "index").write_text("")
+        (self / "config").write_text(
+            f"[own]\ndatabase={self / 'index'}\ndefault_md=sha256\nrand_serial=yes\npolicy=names\nx509_extensions=usages\n"
+            f"[names]\ncommonName=supplied\n[usages]\nextendedKeyUsage={usages}\n")
+        begin, end = (time.strftime("%y%m%d%H%M%SZ", time.gmtime(time.time() + seconds)) for seconds in (begin, end))
+        self.cluster.run("openssl", "req", "-new", "-key", self / f"{stem}.key", "-subj", f"/CN={name or stem}", "-out", self / "request")
+        self.cluster.run("openssl", "ca", "-batch", "-notext", "-config", self / "config", "-name", "own", "-outdir", self.directory,
+                         "-cert", self / "ca.pem", "-keyfile", self / "ca.key", "-startdate", begin, "-enddate", end,
+                         "-in", self / "request", "-out", self / f"{stem}.pem")
+
+    def client_port_options(self):
+        return ["--tls-cert", self / "127.0.0.1.pem", "--tls-key", self / "127.0.0.1.key", "--tls-ca", self / "ca.pem"]
+
+
+@pytest.fixture
+def ca(cluster):
+    return Authority(cluster, "ours")
+
+
+@pytest.fixture
+def pair(cluster, ca):
+    return cluster.add_group("a", "--peer-certs", ca.directory, numbers=[1, 2])
+
+
+def await_log(node, pattern):
+    node.cluster.wait(f"{node} to log {pattern}", lambda: re.search(pattern, node.output()))
+
+
+@pytest.mark.parametrize("defect, reason", [
+    ({"name": "a2"}, 'issued to "a2"'), ({"usages": "serverAuth"}, "do not allow clientAuth"),
+    ({"usages": "clientAuth"}, "do not allow serverAuth"), ({"end": -60}, "expired at"), ({"begin": 3600}, "not valid before")])
+def test_a_bad_peer_certificate_is_refused_at_a_reload_and_at_the_start(ca, pair, defect, reason):
+    node = pair[0].start()
+    await_log(node, "listening for peers")
+    ca.issue("a1", **defect)
+    node.child.send_signal(signal.SIGHUP)
+    await_log(node, f"cannot reload.*{reason}")
+    node.kill()
+    assert node.start(may_exit=True).await_exit() == 2
+    assert reason in node.output().splitlines()[-1]
+
+
+def test_nodes_start_in_the_middle_of_a_ca_rotation(cluster, ca, pair):
+    new = Authority(cluster, "new")
+    for name in ("a1.pem", "a1.key"):
+        (new / name).replace(ca / name)
+    (ca / "ca.pem").write_text((ca / "ca.pem").read_text() + (new / "ca.pem").read_text())
+    cluster.start(pair)
+
+
+def test_nodes_start_with_an_expired_certificate_that_no_chain_needs(cluster, ca, pair):
+    ca.issue("127.0.0.1", end=-60)
+    for file in (ca / "a1.pem", ca / "ca.pem"):
+        file.write_text(file.read_text() + (ca / "127.0.0.1.pem").read_text())
+    cluster.start(pair)
+
+
+def test_a_node_waits_for_a_certificate_that_is_about_to_become_valid(ca, pair):
+    ca.issue("a1", begin=200)
+    await_log(pair[0].start(), "(?s)not valid before.*listening for peers")
+
+
+@pytest.mark.parametrize("defect, reason", [({"usages": "clientAuth"}, "serverAuth"), ({"end": -60}, "expired at")])
+def test_a_bad_certificate_for_clients_costs_no_vote(cluster, ca, pair, defect, reason):
+    ca.issue("127.0.0.1", **defect)
+    pair[0].arguments += ca.client_port_options()
+    await_log(pair[0].start(), f"warning: TLS handshakes with clients may fail.*{reason}")
+    pair[1].start()
+    cluster.wait("a write", lambda: pair[1].call("SET", "key", "value"))
+
+
+def test_every_port_logs_a_refused_certificate_once_and_a_port_scan_never(cluster, ca):
+    http, sentinel = cluster.reserve_port(), cluster.reserve_port()
+    [node] = cluster.add_group("a", "--peer-certs", ca.directory, *ca.client_port_options(), "--http-port", http,
+                               "--sentinel-port", sentinel, numbers=[1])
+    node.arguments += ["--initial-cluster", f"a1={node.peer_address}"]
+    await_log(node.start(), "redis-cli")
+    ca.issue("a2", end=-60)
+    context = ssl.create_default_context(cafile=ca / "ca.pem")
+    context.check_hostname = False
+    context.load_cert_chain(ca / "a2.pem", ca / "a2.key")
+    for port in (node.port, sentinel, http, node.port + 10000):
+        socket.create_connection((node.host, port)).close()
+        for _ in range(5):
+            with contextlib.suppress(OSError), context.wrap_socket(socket.create_connection((node.host, port))) as client:
+                client.recv(1)
+        with socket.create_connection((node.host, port)) as client:
+            client.sendall(b"*1\r\n$4\r\nPING\r\n")
+            await_log(node, f"on port {port} failed: the other end does not use TLS")
+        reasons = re.findall(rf"TLS handshake with 127\.0\.0\.1:\d+ on port {port} failed: (.*)", node.output())
+        assert reasons == ["certificate verify failed: certificate has expired", "the other end does not use TLS"]
