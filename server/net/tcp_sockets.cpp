@@ -3,6 +3,7 @@
 #include "server/net/descriptors.hpp"
 #include "server/net/stream.hpp"
 
+#include <boost/asio/post.hpp>
 #include <fmt/format.h>
 
 #include <netinet/tcp.h>
@@ -42,6 +43,7 @@ struct tcp_sockets::open_socket {
   std::string input = std::string(small_buffer_bytes, '\0');
   resp::output_chunk output{}; ///< being written
   bool has_input_ended = false;
+  bool has_write_failed = false;
 };
 
 tcp_sockets::~tcp_sockets() {
@@ -129,6 +131,10 @@ void tcp_sockets::grow_input(open_socket& socket) {
 
 bool tcp_sockets::write(resp::client_id client, resp::output_chunk& chunk) {
   const auto& socket = sockets_.at(client);
+  if (socket->has_write_failed) { // Asio would wait for ever for the socket to become writable again
+    asio::post(io_, [this, client] { events_.emplace_back(resp::socket_written{client, true}); });
+    return false;
+  }
   const auto written = socket->stream->try_write(asio::buffer(chunk.bytes()));
   if (written == chunk.bytes().size())
     return true;
@@ -137,6 +143,7 @@ bool tcp_sockets::write(resp::client_id client, resp::output_chunk& chunk) {
                             [this, client, socket](boost::system::error_code error, std::size_t) {
                               std::string().swap(socket->output.owned);
                               socket->output.shared.reset();
+                              socket->has_write_failed = error.failed();
                               events_.emplace_back(resp::socket_written{client, error.failed()});
                             });
   return false;

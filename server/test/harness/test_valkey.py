@@ -93,10 +93,10 @@ def test_keyspace_events_are_those_of_valkey(node, valkey, kind):
 
 def test_a_script_can_call_what_valkey_allows(node, valkey):
     ours, refused = command_flags(node), set()
-    for name, (arity, flags) in command_flags(valkey).items():
+    for name, (_, flags) in command_flags(valkey).items():
         if name in ours and b"noscript" not in flags:
             try:
-                node.call("EVAL", CALL, 0, *(name.split() + [0] * 9)[:abs(arity)])
+                node.call("EVAL", CALL, 0, *(name.split() + [0] * 9)[:abs(ours[name][0])])
             except Refusal as error:
                 if "from script" in str(error):
                     refused.add(name)
