@@ -94,11 +94,11 @@ def test_a_bad_certificate_for_clients_costs_no_vote(cluster, ca, pair, defect, 
     cluster.wait("a write", lambda: pair[1].call("SET", "key", "value"))
 
 
-def test_every_port_logs_a_refused_certificate_once_and_a_port_scan_never(cluster, ca):
+def test_every_port_logs_a_refused_certificate_once_and_a_port_scan_never(cluster, ca, pair):
     http, sentinel = cluster.reserve_port(), cluster.reserve_port()
-    [node] = cluster.add_group("a", "--peer-certs", ca.directory, *ca.client_port_options(), "--http-port", http,
-                               "--sentinel-port", sentinel, numbers=[1])
-    node.arguments += ["--initial-cluster", f"a1={node.peer_address}"]
+    node, peer = pair
+    node.arguments += [*ca.client_port_options(), "--http-port", http, "--sentinel-port", sentinel]
+    peer.start()
     await_log(node.start(), "redis-cli")
     ca.issue("a2", end=-60)
     context = ssl.create_default_context(cafile=ca / "ca.pem")
