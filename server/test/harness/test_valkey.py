@@ -103,14 +103,16 @@ def test_a_script_can_call_what_valkey_allows(node, valkey):
     assert refused == {f"CLUSTER {name}" for name in "ADDSLOTS ADDSLOTSRANGE FORGET MEET SETSLOT".split()}
 
 
-def test_a_script_sees_the_subscribers_as_in_valkey(node, valkey):
-    def replies(server):
-        with server.connect() as subscriber:
+@pytest.mark.parametrize("topology", ["standalone", "cluster"])
+def test_a_script_sees_the_subscribers_of_all_nodes_as_in_valkey(cluster, valkey, topology):
+    def replies(servers):
+        with servers[0].connect() as one, servers[1].connect() as other:
             for line in "SUBSCRIBE c", "PSUBSCRIBE c*", "SSUBSCRIBE s":
-                subscriber.call(*line.split())
-            return [server.call(run, CALL, 0, "pubsub", *line.split()) for run in ("EVAL", "EVAL_RO")
+                one.call(*line.split())
+                other.call(*line.split())
+            return [server.call(run, CALL, 0, "pubsub", *line.split()) for server in servers for run in ("EVAL", "EVAL_RO")
                     for line in ("numsub", "numsub c s", "numpat", "channels", "channels d*", "shardchannels", "shardnumsub c s")]
-    assert replies(node) == replies(valkey)
+    assert replies(cluster.start(cluster.add_group("a", "--topology", topology))) == replies([valkey] * 3)
 
 
 def test_the_same_scripts_stay_cached_as_in_valkey(node, valkey):

@@ -48,4 +48,28 @@ TEST_CASE("a socket knows that its client has left before the event loop has run
   CHECK(sockets.has_peer_closed(client));
 }
 
+TEST_CASE("a socket that was reset keeps its address and its input, and fails every write") {
+  asio::io_context io;
+  net::tcp_sockets sockets(io, replica_id{1}, 10, [](const std::string&) {});
+  asio::ip::tcp::socket tcp(io);
+  tcp.connect(
+      {asio::ip::address_v4::loopback(), sockets.listen("127.0.0.1", 0, resp::service::data, nullptr)});
+  asio::write(tcp, asio::buffer(std::string_view("PING\r\n")));
+  tcp.set_option(asio::socket_base::linger(true, 0));
+  tcp.close();
+  const auto next_event = [&] {
+    std::vector<resp::socket_event> events;
+    while ((events = sockets.poll()).empty())
+      REQUIRE(io.run_one_for(std::chrono::seconds(10)) > 0);
+    return events.front();
+  };
+  const auto opened = std::get<resp::socket_opened>(next_event());
+  CHECK(opened.address.starts_with("127.0.0.1:"));
+  for (int failures = 0; failures < 5;)
+    if (resp::output_chunk chunk{"+PONG\r\n", nullptr}; !sockets.write(opened.client, chunk))
+      failures += std::get<resp::socket_written>(next_event()).has_failed ? 1 : 0;
+  sockets.read(opened.client);
+  CHECK(std::get<resp::socket_read>(next_event()).bytes == "PING\r\n");
+}
+
 } // namespace troupe::test::peer_closed_test

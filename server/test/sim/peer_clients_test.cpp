@@ -179,23 +179,6 @@ TEST_CASE("peers: a script that publishes until nobody receives sees the subscri
   }
 }
 
-TEST_CASE("peers: PUBSUB in a script covers every node, in every topology") {
-  for (const auto shape : {resp::topology::standalone, resp::topology::cluster}) {
-    spread_clients nodes({.topology = shape});
-    for (const auto* const subscription : {"SUBSCRIBE c", "PSUBSCRIBE c*", "SSUBSCRIBE s"})
-      for (const auto node : {node_a, node_b})
-        nodes.subscribe(node, subscription);
-    for (const auto node : nodes.ids())
-      for (const std::string eval : {"EVAL", "EVAL_RO"}) {
-        const auto pubsub = eval + " \"return redis.call('pubsub', unpack(ARGV))\" 0 ";
-        CHECK(nodes.call(node, pubsub + "numsub c") == "*2\r\n$1\r\nc\r\n:2\r\n");
-        CHECK(nodes.call(node, pubsub + "shardnumsub s") == "*2\r\n$1\r\ns\r\n:2\r\n");
-        CHECK(nodes.call(node, pubsub + "channels") == "*1\r\n$1\r\nc\r\n");
-        CHECK(nodes.call(node, pubsub + "numpat") == ":1\r\n");
-      }
-  }
-}
-
 TEST_CASE("peers: in the cluster topology, each node reports only its own clients") {
   spread_clients nodes({.topology = resp::topology::cluster});
   const auto client = nodes.subscribe(node_a);
