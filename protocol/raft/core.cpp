@@ -240,6 +240,7 @@ void core::append_new(payload data, std::size_t bytes, std::optional<wall_time> 
 void core::truncate_log_after(log_index index) {
   require(index >= commit_, "committed entry {} would be lost by truncating after index {}", commit_.value,
           index.value);
+  backoff_.cancel_commit_sample(); // the entry that commits at that index may be another one
   log_.truncate_after(index);
   stored_ = std::min(stored_, index);
   while (configurations_.back().first > index)

@@ -93,6 +93,16 @@ TEST_CASE("slow link: progress confirms no read and extends no lease") {
   CHECK(seconds_in_role(node, 1, progress_kind::reported, 3s) == 3);
 }
 
+TEST_CASE("slow link: the wait for an entry that a new leader overwrites does not extend the timeouts") {
+  core_fixture node(3, {.max_timeout_scale = 16});
+  node.become_leader();
+  node.propose("v");
+  REQUIRE(seconds_in_role(node, 1, progress_kind::reported, 30s) == 30);
+  node.receive(1, make_append(2, 1, {}, 2, entries_with_terms({1, 2})));
+  REQUIRE(node->commit_index() == log_index{2});
+  CHECK(node->response_timeout() == 1600ms);
+}
+
 TEST_SUITE_END();
 
 } // namespace troupe::test::raft_slow_link_test
