@@ -86,6 +86,10 @@ std::string leader_preference::health_problem(const member& node, const resp::cl
     return "is out of memory";
   if (!node.checksum_matches.value_or(true))
     return "has a different checksum";
+  if (report.has_invalid_snapshot.value)
+    return "cannot shorten its log";
+  if (report.obstacle.value != cluster::restart_obstacle::none)
+    return fmt::format("has a problem with its {}", to_string(report.obstacle.value));
   if (node.is_stalled)
     return "is stalled";
   if (node.lag > resp::max_healthy_lag || std::min(report.applied, report.stored) < recently_applied_.front())

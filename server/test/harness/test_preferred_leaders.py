@@ -50,7 +50,7 @@ def test_a_node_in_a_crash_loop_gets_at_most_three_transfers(cluster, period):
 
 def test_shards_share_one_list_and_status_explains_an_operators_choice(cluster):
     config = cluster.directory / "troupe.conf"
-    config.write_text("preferred-leaders a2 b3\n")
+    config.write_text("preferred-leaders = a2 b3\n")
     a, b = (cluster.start(cluster.add_group(name, "--topology=sharded", "--config", config)) for name in "ab")
     cluster.join_shards([a, b])
     cluster.wait("the preferred leaders", lambda: leads(a[1]) and leads(b[2]))
