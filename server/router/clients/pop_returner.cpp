@@ -31,7 +31,7 @@ void pop_returner::on_events(const std::vector<store::event>& events) {
 }
 
 void pop_returner::on_returned(const store::elements_returned& returned) {
-  if (context_.state.applied() <= context_.setup.startup.commit)
+  if (!context_.state.cluster().find_by_session(context_.setup.session)) // the entry precedes this run
     return;
   returned_count_ += returned.count;
   unlogged_ = {returned.database, returned.key, unlogged_.count + returned.count};

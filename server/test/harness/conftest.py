@@ -20,7 +20,7 @@ def pytest_addoption(parser):
                           "node-size": 400, "combinations": "sample", "kills": 50, "pauses": 10, "rate": 100.0,
                           "queues": "sidekiq celery", "transfers": 0, "restarts": 0, "workers": 0}.items():
         group.addoption(f"--{name}", type=type(default), default=default)
-    group.addoption("--through", choices=["haproxy", "sentinel"], default="haproxy")
+    group.addoption("--through", choices=["haproxy", "sticky-haproxy", "sentinel"], default="haproxy")
     group.addoption("--without-redelivery", action="store_true")
 
 

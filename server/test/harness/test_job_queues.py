@@ -54,7 +54,7 @@ LIBRARIES = {
 }
 
 
-def start_behind_proxy(cluster):
+def start_behind_proxy(cluster, is_sticky):
     """Starts three nodes with the default settings. Returns the environment that leads through the HAProxy of the recipe."""
     file = cluster.directory / "haproxy.cfg"
     proxy = Server(cluster, "haproxy", [shutil.which("haproxy") or "/usr/sbin/haproxy", "-f", file])
@@ -63,7 +63,7 @@ def start_behind_proxy(cluster):
         http_port = cluster.reserve_port()
         node.arguments += ["--http-port", http_port]
         text = text.replace(f"{name}.example.com:6379", f"{node.address} port {http_port}")
-    file.write_text(text)
+    file.write_text(text + ("    stick-table type ipv6 size 100k\n    stick on src\n" if is_sticky else ""))
     cluster.start(cluster.nodes)
     proxy.start()
     cluster.wait("HAProxy", lambda: proxy.call("DBSIZE") == 0)
@@ -240,7 +240,8 @@ def test_the_store_loses_no_job(cluster, options):
     assert set(names) <= LIBRARIES.keys(), "unknown queue; see scripts/job-queues --help"
     assert options.through != "sentinel" or all(LIBRARIES[name].has_sentinel for name in names), "a queue needs HAProxy"
     cluster.wait_seconds = 120
-    route = start_with_sentinel(cluster) if options.through == "sentinel" else start_behind_proxy(cluster)
+    route = (start_with_sentinel(cluster) if options.through == "sentinel"
+             else start_behind_proxy(cluster, is_sticky=options.through == "sticky-haproxy"))
     if not options.without_redelivery:
         cluster.nodes[0].call("CONFIG", "SET", "redeliver-pops", " ".join({LIBRARIES[name].pattern for name in names}))
     queues = [Queue(name, cluster, route, options) for name in names]
