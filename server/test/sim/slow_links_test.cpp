@@ -253,12 +253,19 @@ TEST_CASE_FIXTURE(slow_fixture, "slow links: silent connections are replaced wit
   check_all_take_writes();
 }
 
-TEST_CASE_FIXTURE(slow_fixture, "slow links: a write that a silent connection has discarded is sent again") {
+TEST_CASE_FIXTURE(slow_fixture, "slow links: a write that is lost within its frame blocks no later one") {
   limit_all();
   const auto client = write_large(first, 2);
   run_for(1s);
-  silence_peer_connection(first, head);
-  CHECK(await_reply(client) == ok);
+  SUBCASE("after a reset, it is sent again") {
+    reset_peer_connection(first, head);
+    CHECK(await_reply(client) == ok);
+  }
+  SUBCASE("silence outlasts the request timeout") {
+    silence_peer_connection(first, head);
+    CHECK(await_reply(client, 6s).starts_with("-TIMEOUT"));
+  }
+  check_all_take_writes();
   CHECK(has_kept_leader());
 }
 
@@ -328,6 +335,7 @@ TEST_CASE_FIXTURE(server_fixture, "slow links: a snapshot reaches the only follo
   run_for(2s);
   crash(other);
   const auto elections = election_count();
+  CHECK(run_until([&] { return state(lagging).applied() >= missed; }, now() + 8s));
   CHECK(call(head, "SET k new") == ok);
   CHECK(may_have_skipped(lagging, missed));
   CHECK(election_count() == elections);
