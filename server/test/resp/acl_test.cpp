@@ -242,9 +242,8 @@ TEST_CASE_FIXTURE(acl_fixture, "scripts run with the permissions of their caller
     CHECK(has(send(second, eval + " \"return redis.call('get', 'other')\" 0"), "ACL failure in script"));
     CHECK(last_denial() == "key lua other");
     CHECK(has(send(second, eval + " \"return redis.call('ping')\" 0"), "to run the 'ping' command"));
-    CHECK(
-        has(send(second, eval + " \"return redis.call('pubsub', 'numsub')\" 0"), "'pubsub|numsub' command"));
   }
+  CHECK(has(send(second, "EVAL_RO \"return redis.call('pubsub', 'numsub')\" 0"), "'pubsub|numsub' command"));
   CHECK(send(second, "EVAL \"local f = redis.acl_check_cmd return {f('get', 'app:k'), f('get', 'k'), "
                      "redis.call('incr', 'app:n')}\" 0") == "[1 nil 1]");
   CHECK(apply_remote("GET app:n") == "\"1\"");

@@ -192,6 +192,7 @@ TEST_CASE("COMMAND LIST filters by ACL category as Redis does") {
   }
 }
 
+// These two use EVAL_RO, which runs on the only node of the fixture that has a front end.
 TEST_CASE("scripts cannot call a command with the flag noscript") {
   test::node_fixture node;
   for (const auto* const command : node.server().commands().all()) {
@@ -199,7 +200,7 @@ TEST_CASE("scripts cannot call a command with the flag noscript") {
       continue;
     const auto name = command->info().name;
     CAPTURE(name);
-    node.receive(node.first, fmt::format("EVAL 'return redis.pcall(unpack(ARGV))' 0 {}\r\n", name));
+    node.receive(node.first, fmt::format("EVAL_RO 'return redis.pcall(unpack(ARGV))' 0 {}\r\n", name));
     CHECK(node.read_bytes(node.first) == "-ERR This Redis command is not allowed from script\r\n");
   }
 }
@@ -216,7 +217,7 @@ TEST_CASE("scripts can call every local command without the flag noscript") {
       std::string line(row.name);
       while (std::ssize(split_args(line)) < std::abs(row.arity))
         line += " 0";
-      const auto reply = node.send(node.first, "EVAL 'return {7, redis.pcall(unpack(ARGV))}' 0 " + line);
+      const auto reply = node.send(node.first, "EVAL_RO 'return {7, redis.pcall(unpack(ARGV))}' 0 " + line);
       CAPTURE(line);
       CAPTURE(reply);
       CHECK(reply.starts_with("[7 "));
