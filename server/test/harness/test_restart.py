@@ -81,7 +81,7 @@ def test_status_reports_options_that_prevent_a_start(cluster):
     cluster.start(group)
     for file, text, victim, subject in [
             (config, "log-level = loud\n", node, "configuration"), (config, None, node, "configuration"),
-            (config, "tls-cert = absent.crt\ntls-key = absent.key\n", node, ""),
+            (config, "tls-cert = absent.pem\ntls-key = absent.key\n", node, ""),
             (password, "", other, "certificates or password file"),
             (certificates / "a2.key", None, other, "certificates or password file")]:
         original = file.read_text()
@@ -95,11 +95,11 @@ def test_status_reports_a_certificate_that_expires_while_it_is_in_use(cluster):
     files = cluster.directory / "certificates"
     cluster.admin("certificates", files, "a1", "a2", "a3")
     (files / "index").touch()
-    (files / "ca.conf").write_text(f"[ca]\ndefault_ca = own\n[own]\ndatabase = {files}/index\npolicy = names\n"
+    (files / "ca.conf").write_text(f"[ca]\ndefault_ca = own\n[own]\ndatabase = {files}/index\nserial = {files}/serial\npolicy = names\n"
                                    "[names]\ncommonName = supplied\n")
     cluster.run("openssl", "req", "-new", "-key", files / "a1.key", "-subj", "/CN=a1", "-out", files / "request")
     cluster.run("openssl", "ca", "-batch", "-config", files / "ca.conf", "-rand_serial", "-md", "sha256", "-outdir", files,
-                "-cert", files / "ca.crt", "-keyfile", files / "ca.key", "-in", files / "request", "-out", files / "a1.crt",
+                "-cert", files / "ca.pem", "-keyfile", files / "ca.key", "-in", files / "request", "-out", files / "a1.pem",
                 "-enddate", time.strftime("%y%m%d%H%M%SZ", time.gmtime(time.time() + 20)))
     node, peer, _ = cluster.start(cluster.add_group("a", "--peer-certs", files))
     cluster.await_health(peer)
