@@ -84,13 +84,14 @@ std::vector<std::string> random_burst(std::uint64_t seed) {
 /// Checks that the burst fills the room and no more, and that exactly the accepted writes take effect.
 void check_burst(bursting_clients& clients, std::uint64_t seed) {
   INFO("with TROUPE_SEEDS=", seed);
-  constexpr std::int64_t request_bytes = 1'000'000; // the burst itself, in the queues
-  store::counted_heap::take_peak();
-  const auto before = store::counted_heap::bytes();
   clients.burst(random_burst(seed));
-  CHECK(store::counted_heap::take_peak() - before <= 2 * (room_bytes + entry_bytes) + request_bytes);
-  CHECK(clients.keys().used_bytes() > room_bytes / 2);
   CHECK(clients.keys().state().databases[0].size() == clients.accepted);
+  // Measure the data of both nodes by freeing it. The heap also has the snapshots of this fixture.
+  const auto full_heap = store::counted_heap::bytes();
+  REQUIRE(clients.apply_remote("FLUSHALL") == "OK");
+  const auto bytes_per_node = (full_heap - store::counted_heap::bytes()) / 2;
+  CHECK(bytes_per_node > room_bytes / 2);
+  CHECK(bytes_per_node <= room_bytes + entry_bytes);
 }
 
 std::uint64_t burst_seeds() {
@@ -107,7 +108,6 @@ TEST_CASE("accepted writes: a random burst fits the smaller node, whichever lead
     const bool is_local_small = seed % 4 < 2;
     bursting_clients clients(is_local_small ? small : large, is_local_small ? large : small, seed % 2 == 0);
     check_burst(clients, seed);
-    CHECK(clients.apply_remote("FLUSHALL") == "OK");
     CHECK(clients.apply_remote("SET k v") == "OK");
   }
 }
@@ -136,7 +136,7 @@ TEST_CASE("accepted writes: they fit a follower that has applied none of them") 
   int keys = 0;
   while (clients.apply_remote(fmt::format("SETRANGE {} 15999 x", keys)) == "16000")
     REQUIRE(++keys <= room_bytes / 16'000);
-  CHECK(clients.apply_remote("SET k v").starts_with("OOM The node n1 "));
+  CHECK(clients.apply_remote("SET k v").starts_with("OOM The node n" + to_string(replica_id{1})));
   CHECK(clients.apply_remote("DEL 0") == "1");
   CHECK(clients.apply_remote("SET k v") == "OK");
 }
