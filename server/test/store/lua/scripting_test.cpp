@@ -128,8 +128,8 @@ TEST_CASE("scripts cached by EVAL are evicted, but those from SCRIPT LOAD are no
     eval(client, fmt::format("return {}", n));
   CHECK(evalsha(client, "return 'old'") == "\"old\"");
   eval(client, "return 'one more'");
-  CHECK(evalsha(client, "return 'old'") == no_script);
-  CHECK(evalsha(client, "return 0") == "0");
+  CHECK(evalsha(client, "return 'old'") == "\"old\"");
+  CHECK(evalsha(client, "return 0") == no_script);
   CHECK(evalsha(client, "return 'loaded'") == "\"loaded\"");
 }
 
