@@ -20,12 +20,17 @@ def check_restart(cluster, group, keys):
 
 
 def test_replaced_values_do_not_add_up(cluster):
-    group = cluster.start(limit_memory(cluster.add_group("a"), 1 << 30))
+    group = limit_memory(cluster.add_group("a"), 1 << 30)
+    for node in group:  # the peak must not include the freed pages that jemalloc keeps for a while
+        node.wrapper += ["env", "MALLOC_CONF=dirty_decay_ms:0"]
+    cluster.start(group)
     write_bitmaps(group[0])
     assert transact(group[0], [command("BITOP", "AND", "tmp", "a", "b"), command("BITCOUNT", "tmp")] * 12) == [12_500_001, 1] * 12
     assert replace_bitmap_in_scripts(group[1]) == [1] * 90
     check_restart(cluster, group, keys=3)
-    assert max(node.take_peak() for node in group) < 200 * MB
+    peak = max(node.take_peak() for node in group)
+    print(f"peak {peak // MB} MB")
+    assert peak < 200 * MB
 
 
 def write_until_refused(node, prefix, accepted):
