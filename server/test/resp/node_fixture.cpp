@@ -32,6 +32,8 @@ void node_fixture::receive(client from, std::string bytes, bool is_at_end) {
 
 std::function<void()> node_fixture::receive_later(client from, std::string bytes, bool is_at_end) {
   sockets_.arrived[from] += bytes.size();
+  if (is_at_end)
+    sockets_.gone.insert(from);
   return [this, input = resp::socket_read{from, std::move(bytes), is_at_end}]() mutable {
     sockets_.reading.erase(input.client);
     on_socket_event(std::move(input));
