@@ -177,6 +177,8 @@ running_server::running_server(server_arguments args, disk::serving_node node, p
   const auto queues = queue_limits_for(process_memory_limit());
   transport_.limit_send_queues(queues.send_queue);
   sockets_.set_budget(*process_gauges().budget);
+  if (arguments_.clients.certificates.is_required())
+    sockets_.expect_certificates();
   listen_for_peers();
   listen_for_clients();
   transport_.set_identity({identity_.cluster_name, identity_.self, arguments_.clients.name});

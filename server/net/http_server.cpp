@@ -114,8 +114,7 @@ class http_server::http_connection : public std::enable_shared_from_this<http_co
     if (!is_public && is_loopback_ && !is_local_host(view(parsed[http::field::host])))
       return send_error("403 Forbidden", "Invalid Host header: use localhost (DNS rebinding protection).");
     if (!is_public && !is_loopback_ && !is_authorized(parsed))
-      return send_error("401 Unauthorized",
-                        "Authenticate as a user that may run INFO, or present a client certificate.");
+      return refuse_unauthorized();
     if (parsed.method() != http::verb::get)
       return send_error("405 Method Not Allowed", "Only GET is supported.");
     if (!found)
@@ -125,6 +124,16 @@ class http_server::http_connection : public std::enable_shared_from_this<http_co
 
   bool is_authorized(const request& parsed) const {
     return server_.accepts(view(parsed[http::field::authorization]), stream_->peer_common_name());
+  }
+
+  void refuse_unauthorized() {
+    const bool lacks_certificate = server_.certificates_.is_required() && !stream_->peer_common_name();
+    if (lacks_certificate)
+      server_.handshakes_.log_missing_certificate(*stream_);
+    send_error("401 Unauthorized",
+               lacks_certificate
+                   ? "A client certificate is required, because tls-auth-clients is yes."
+                   : "Authenticate as a user that may run INFO, or present a client certificate.");
   }
 
   void send_error(std::string_view status, std::string_view reason) {

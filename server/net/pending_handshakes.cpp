@@ -41,17 +41,26 @@ void pending_handshakes::start(asio::ip::tcp::socket accepted, asio::ssl::contex
   auto on_finished = [this, id, from, port, done = std::move(on_done)](std::unique_ptr<stream> established,
                                                                        boost::system::error_code error) {
     sockets_.erase(id);
-    established ? done(std::move(established)) : log_failure(from, port, error);
+    if (established)
+      done(std::move(established));
+    else if (!is_disconnection(error))
+      log_failure(from, port, describe_handshake_error(error));
   };
   sockets_[id] = accept_tls(std::move(accepted), tls, std::move(on_finished));
 }
 
+void pending_handshakes::log_missing_certificate(stream& client) {
+  boost::system::error_code error;
+  const auto port = client.socket().local_endpoint(error).port();
+  const auto from = client.socket().remote_endpoint(error);
+  if (!error)
+    log_failure(from, port, "the client has sent no certificate, but tls-auth-clients is yes");
+}
+
 void pending_handshakes::log_failure(const asio::ip::tcp::endpoint& from, std::uint16_t port,
-                                     boost::system::error_code error) {
-  if (is_disconnection(error))
-    return;
-  const auto failure = fmt::format("on port {} failed: {}", port, describe_handshake_error(error));
-  if (log_limiter_.admit(from.address().to_string() + failure, std::chrono::steady_clock::now()))
+                                     const std::string& reason) {
+  const auto failure = fmt::format("on port {} failed: {}", port, reason);
+  if (log_ && log_limiter_.admit(from.address().to_string() + failure, std::chrono::steady_clock::now()))
     log_(fmt::format("TLS handshake with {} {}", format_endpoint(from), failure));
 }
 

@@ -27,9 +27,11 @@ class pending_handshakes {
   std::size_t size() const { return sockets_.size(); }
   /// Closes the oldest handshake, so that idle ones cannot lock out new connections. Requires size() > 0.
   void evict_oldest();
+  /// Logs a client that lacks a required certificate. Its handshake completes, so that it can be told why.
+  void log_missing_certificate(stream& client);
 
  private:
-  void log_failure(const asio::ip::tcp::endpoint& from, std::uint16_t port, boost::system::error_code error);
+  void log_failure(const asio::ip::tcp::endpoint& from, std::uint16_t port, const std::string& reason);
 
   logger log_;
   log_limiter log_limiter_;

@@ -87,6 +87,8 @@ void tcp_sockets::add(std::unique_ptr<stream> accepted, resp::service service) {
   const auto now = std::chrono::system_clock::now().time_since_epoch();
   const auto id = ids_.next(std::chrono::duration_cast<std::chrono::microseconds>(now));
   const auto name = accepted->peer_common_name();
+  if (expects_certificates_ && !name)
+    handshakes_.log_missing_certificate(*accepted);
   events_.emplace_back(resp::socket_opened{id, address_of(accepted->socket(), false),
                                            address_of(accepted->socket(), true), service, name.has_value(),
                                            name.value_or("")});

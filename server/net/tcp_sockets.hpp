@@ -29,6 +29,8 @@ class tcp_sockets : public resp::client_sockets {
   /// Limits the TLS handshakes, of which the front end does not know.
   /// @param budget  must outlive this object
   void set_budget(store::memory_budget& budget) { budget_ = &budget; }
+  /// From now on, logs the clients without a certificate. The front end refuses them.
+  void expect_certificates() { expects_certificates_ = true; }
   void stop_listening() { listeners_.clear(); }
 
   /// Starts the requested reads, and returns the events since the last call. Call when the actors are idle:
@@ -58,6 +60,7 @@ class tcp_sockets : public resp::client_sockets {
   store::memory_budget* budget_ = &store::memory_budget::unlimited();
   std::size_t grown_inputs_ = 0; ///< the sockets whose read buffer is not the small one
   bool has_logged_accept_error_ = false;
+  bool expects_certificates_ = false;
   std::vector<std::unique_ptr<listener>> listeners_;
   pending_handshakes handshakes_{warn_};
   std::unordered_map<resp::client_id, std::shared_ptr<open_socket>> sockets_;

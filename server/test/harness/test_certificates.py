@@ -114,3 +114,20 @@ def test_every_port_logs_a_refused_certificate_once_and_a_port_scan_never(cluste
             await_log(node, f"on port {port} failed: the other end does not use TLS")
         reasons = re.findall(rf"TLS handshake with 127\.0\.0\.1:\d+ on port {port} failed: (.*)", node.output())
         assert reasons == ["certificate verify failed: certificate has expired", "the other end does not use TLS"]
+
+
+def test_a_client_without_a_required_certificate_is_logged_once(cluster, ca, pair):
+    sentinel = cluster.reserve_port()
+    node, peer = pair
+    node.arguments += [*ca.client_port_options(), "--tls-auth-clients", "yes", "--sentinel-port", sentinel]
+    peer.start()
+    await_log(node.start(), "redis-cli")
+    context = ssl.create_default_context(cafile=ca / "ca.pem")
+    context.check_hostname = False
+    for port in (node.port, sentinel):
+        for _ in range(5):
+            with context.wrap_socket(socket.create_connection((node.host, port), timeout=30)) as client:
+                assert client.recv(100).startswith(b"-DENIED")
+        line = rf"TLS handshake with 127\.0\.0\.1:\d+ on port {port} failed: the client has sent no certificate"
+        await_log(node, line)
+        assert len(re.findall(line, node.output())) == 1
