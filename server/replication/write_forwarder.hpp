@@ -16,8 +16,8 @@ class write_forwarder {
   void add_own(cluster::operation write) {
     outbox_.add({requesters::node{}, 0, std::move(write)}, context_.now());
   }
-  /// Sends a write to the leader once, for a removed node, which has no session. The write may be lost or
-  /// duplicated.
+  /// Sends a write to the leader once. It needs no session, which a removed node lacks. The write may be lost
+  /// or duplicated.
   void send_without_session(cluster::operation write);
   /// Whether an entry of this node may still be lost.
   bool is_awaiting_leader() const { return outbox_.has_in_flight() || session_ == session_state::opening; }

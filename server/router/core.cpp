@@ -173,6 +173,8 @@ void core::handle(cluster::from_peer& received) {
 void core::handle(const cluster::notice_received& received) {
   const overloaded dispatch{
       [&](const cluster::status_report& report) {
+        if (report.is_draining.value && !monitor_.is_draining(received.from))
+          preference_.on_peer_draining(received.from);
         if (monitor_.on_report(received.from, received.address, report))
           on_status_changed();
         if (received.from == context_.soft_state.leader)

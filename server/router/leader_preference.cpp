@@ -64,6 +64,12 @@ std::string leader_preference::explain(const resp::cluster_status& status, wall_
   return fmt::format("{}", fmt::join(reasons, "; "));
 }
 
+void leader_preference::on_peer_draining(replica_id peer) {
+  if (const auto* const node = context_.state.cluster().find(peer))
+    if (const auto reset = preference_in(context_.state).backoff_reset(node->name))
+      writes_.add_own(cluster::by_node(cluster::change_settings{{*reset}}));
+}
+
 std::string leader_preference::session_of(const member& node) const {
   const auto* const known = context_.state.cluster().find(node.name);
   return known == nullptr ? std::string() : known->session;

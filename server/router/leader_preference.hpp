@@ -24,6 +24,9 @@ class leader_preference {
   std::string explain(const resp::cluster_status& status, wall_time log_time) const;
   /// Makes all nodes prove their health again: the last leader may have stepped down because it has stalled.
   void on_leader_changed() { healthy_.clear(); }
+  /// Resets the backoff of a peer that has begun to drain, so that planned restarts do not count as crashes.
+  /// Every node proposes that, because the peer may be the leader.
+  void on_peer_draining(replica_id peer);
   /// Ends the transfers of this node, which would compete with that of its shutdown.
   void on_shutdown() { is_shutting_down_ = true; }
 

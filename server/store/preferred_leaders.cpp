@@ -62,6 +62,12 @@ wall_time preferred_leaders::backoff_end(std::string_view name) const {
   return std::max(earliest, later_by(times.front(), transfer_window));
 }
 
+std::optional<cluster::setting> preferred_leaders::backoff_reset(std::string_view name) const {
+  if (std::ranges::count(names_, name) == 0 || read_times(transfers_setting(name)).empty())
+    return std::nullopt;
+  return cluster::setting{transfers_setting(name), ""};
+}
+
 bool preferred_leaders::allows(const cluster::request_transfer& transfer) const {
   return is_from_operator(transfer) || (std::ranges::count(names_, transfer.name) > 0 &&
                                         cluster_.time() >= std::max(pause_end(), backoff_end(transfer.name)));

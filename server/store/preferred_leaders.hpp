@@ -6,6 +6,8 @@
 #include "server/cluster/cluster_state.hpp"
 #include "server/store/replicated_settings.hpp"
 
+#include <optional>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -26,6 +28,8 @@ class preferred_leaders {
   wall_time pause_end() const;
   /// Returns the time until which earlier transfers to this listed node rule out another.
   wall_time backoff_end(std::string_view name) const;
+  /// Returns the change that forgets the transfers to this node, or nullopt if none is recorded.
+  std::optional<cluster::setting> backoff_reset(std::string_view name) const;
 
   /// Whether a transfer may begin now. That of an operator always may.
   bool allows(const cluster::request_transfer& transfer) const;

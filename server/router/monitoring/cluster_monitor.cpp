@@ -410,6 +410,11 @@ void cluster_monitor::update(const actors::disk_space& space) {
   local_report_.disk_index.value = space.stored;
 }
 
+bool cluster_monitor::is_draining(replica_id id) const {
+  const auto peer = peers_.find(id);
+  return peer != peers_.end() && peer->second.report.is_draining.value;
+}
+
 void cluster_monitor::update(const client_stats& stats) {
   local_report_.clients = stats.clients;
   local_report_.commands = stats.commands;

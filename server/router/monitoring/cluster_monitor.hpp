@@ -39,6 +39,8 @@ class cluster_monitor {
   std::string observed_address(replica_id id) const;
   /// The memory limit in a member's last report, if there is a report.
   std::optional<std::uint64_t> memory_limit_of(replica_id id) const;
+  /// Whether the peer's last report says that it is draining or shutting down.
+  bool is_draining(replica_id id) const;
   /// Whether the member may be running. False only if the leader does not hear it either, because this node
   /// may have just started.
   bool may_be_running(replica_id id) const;

@@ -24,7 +24,7 @@ def write_until_it_leads(preferred, other):
 def test_the_preferred_node_leads_again_after_a_restart(cluster):
     other, _, preferred = cluster.start(cluster.add_group("a", "--preferred-leaders", "a3"))
     write_until_it_leads(preferred, other)
-    for stop in preferred.stop, preferred.kill:
+    for stop in [preferred.stop] * 4 + [preferred.kill]:
         stop()
         cluster.wait("the reason", lambda: "not the preferred one: a3 is unreachable" in cluster.admin("status", other.address, check=False).stdout)
         preferred.start()

@@ -239,7 +239,7 @@ def test_files_whose_log_exhausts_the_old_release_start_with_the_same_memory(clu
     cluster.compare_checksums(group[0])
 
 
-def test_commands_change_their_effects_only_with_the_cluster_version(cluster, upgrade):
+def test_commands_change_their_effects_only_in_an_upgraded_group(cluster, upgrade):
     def keeps_used_script(leader):
         cluster.make_leader(leader)
         for line in "SADD a x y", "SMOVE a b x", "MSET c 1 d 1 e 1 f 1", "RENAME c d", "BITFIELD e SET u8 0 49", "GETEX f PXAT 1":
@@ -259,7 +259,7 @@ def test_commands_change_their_effects_only_with_the_cluster_version(cluster, up
     assert keeps_used_script(new)
 
 
-def test_a_scan_continues_on_a_node_of_the_other_release(upgrade):
+def test_a_scan_continues_on_any_node_of_a_mixed_group(upgrade):
     new, old, _ = upgrade.start_old_group("a")
     new.stop()
     upgrade.start_as("new", new)
