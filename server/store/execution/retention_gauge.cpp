@@ -66,7 +66,9 @@ void retention_gauge::free_deleted_data(const database& db, arg_span args) {
   constexpr std::size_t elements_per_step = 64;
   // A deleted copy of a string shares its pages until it is freed.
   const auto max_bytes = tolerated_bytes - static_cast<std::int64_t>(max_page_copies(db, args));
-  for (auto& queue = state_.shared.lazy_free; !queue.empty() && heap_growth() > max_bytes;)
+  // Without a gauge, as when troupe-admin replays a log, only freeing everything is safe.
+  const bool has_gauge = heap_before_ != 0 || heap_growth() != 0;
+  for (auto& queue = state_.shared.lazy_free; !queue.empty() && (!has_gauge || heap_growth() > max_bytes);)
     queue.drain(elements_per_step);
 }
 

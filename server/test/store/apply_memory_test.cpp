@@ -136,6 +136,11 @@ TEST_CASE_FIXTURE(node_with_large_values, "apply memory: replaced values do not 
   }
 }
 
+TEST_CASE_FIXTURE(node_with_large_values, "apply memory: replaced values do not add up without a gauge") {
+  state.set_gauges({});
+  CHECK(check_peaks(lines(12, as_script({"BITOP AND tmp a b"}))) < 2'500'000);
+}
+
 TEST_CASE_FIXTURE(node_with_large_values, "apply memory: a deleted copy does not make a write copy pages") {
   std::string touch_pages = "BITFIELD a";
   for (int offset = 0; offset < 8'000'000; offset += 100'000)
