@@ -97,7 +97,7 @@ void restart_check::load_credentials() {
   for (const auto& [role, period] : credentials(next_arguments_, silent).validity()) {
     if (period.begin <= now && now <= period.end)
       first_expiry = std::min(first_expiry, period.end);
-    else if (role.ends_with("_ca")) // the file may have further CAs, which expire later
+    else if (role != "client") // it may be unused, because loading has verified the peer's chain
       first_expiry = std::min(first_expiry, now + 60);
     else
       throw usage_error(fmt::format("the {} certificate is valid only from {} to {}", role,

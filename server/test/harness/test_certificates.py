@@ -78,6 +78,8 @@ def test_nodes_start_with_an_expired_certificate_that_no_chain_needs(cluster, ca
     for file in (ca / "a1.pem", ca / "ca.pem"):
         file.write_text(file.read_text() + (ca / "127.0.0.1.pem").read_text())
     cluster.start(pair)
+    time.sleep(4)  # the nodes check whether they could restart
+    assert "may not come back" not in pair[0].output()
 
 
 def test_a_node_waits_for_a_certificate_that_is_about_to_become_valid(ca, pair):
