@@ -13,7 +13,13 @@
 namespace troupe::cluster {
 
 /// What a running node has found to be unfit for its next start.
-enum class restart_obstacle : std::uint8_t { none, data_directory, configuration, credentials };
+enum class restart_obstacle : std::uint8_t {
+  none,
+  data_directory,
+  configuration,
+  credentials,
+  client_certificate
+};
 
 constexpr std::string_view to_string(restart_obstacle obstacle) {
   switch (obstacle) {
@@ -25,8 +31,16 @@ constexpr std::string_view to_string(restart_obstacle obstacle) {
     return "configuration";
   case restart_obstacle::credentials:
     return "certificates or password file";
+  case restart_obstacle::client_certificate:
+    return "certificate for clients";
   }
   return "environment"; // a later release may know more
+}
+
+/// Completes a sentence that begins with the node.
+constexpr std::string_view consequence_of(restart_obstacle obstacle) {
+  return obstacle == restart_obstacle::client_certificate ? "would restart, but clients may refuse it"
+                                                          : "may not come back after a restart";
 }
 
 /// The status that each node broadcasts once per second.

@@ -10,13 +10,55 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <filesystem>
+#include <memory>
+#include <optional>
 #include <system_error>
 #include <utility>
 
 namespace troupe::app {
 
 namespace {
+
+/// Ends the reading of a file without a verdict.
+struct reading_abandoned {};
+
+using read_callback = std::function<void(std::size_t bytes)>;
+
+class observed_file final : public disk::file {
+ public:
+  observed_file(std::unique_ptr<disk::file> inner, read_callback on_read)
+      : inner_(std::move(inner)), on_read_(std::move(on_read)) {}
+
+  std::string read(std::uint64_t offset, std::size_t bytes) const override {
+    auto data = inner_->read(offset, bytes);
+    on_read_(data.size());
+    return data;
+  }
+  void write(std::uint64_t offset, std::string_view bytes) override { inner_->write(offset, bytes); }
+  void sync() override { inner_->sync(); }
+
+ private:
+  std::unique_ptr<disk::file> inner_;
+  read_callback on_read_;
+};
+
+/// A directory whose open files call a function after each read.
+class observed_directory final : public disk::posix_file_system {
+ public:
+  observed_directory(const std::string& path, read_callback on_read)
+      : posix_file_system(path, access::unlocked), on_read_(std::move(on_read)) {}
+
+  std::unique_ptr<disk::file> open(const std::string& name) override {
+    try {
+      return std::make_unique<observed_file>(posix_file_system::open(name), on_read_);
+    } catch (const disk::disk_error&) { // compaction, or a lack of descriptors, is no damage
+      throw reading_abandoned{};
+    }
+  }
+
+ private:
+  read_callback on_read_;
+};
 
 /// Reads a file from an offset to its end, through a small buffer.
 class sequential_reader {
@@ -48,14 +90,17 @@ bool has_only_zeros(std::string_view bytes) {
 }
 
 /// Returns the offset of the first record whose checksum is wrong; see `disk::write_record`.
-std::optional<std::uint64_t> find_damaged_record(const disk::file& segment) {
+std::optional<std::uint64_t> find_damaged_record(const disk::file& segment, bool is_active) {
+  // The active segment is read again and again, so most of its unwritten part is skipped.
+  const std::uint64_t max_zeros = is_active ? 256 << 10 : UINT64_MAX;
   for (sequential_reader in(segment, disk::segment_header_bytes);;) {
     const auto offset = in.offset();
     auto bytes = in.take(2 * sizeof(std::uint32_t));
     if (has_only_zeros(bytes)) { // the unwritten part
-      while (!bytes.empty() && has_only_zeros(bytes))
-        bytes = in.take(SIZE_MAX);
-      return bytes.empty() ? std::nullopt : std::optional(offset);
+      for (; !bytes.empty() && in.offset() - offset < max_zeros; bytes = in.take(SIZE_MAX))
+        if (!has_only_zeros(bytes))
+          return offset;
+      return std::nullopt;
     }
     encoding::reader frame(bytes);
     std::size_t left = frame.raw<std::uint32_t>();
@@ -86,10 +131,10 @@ segment_start read_segment_start(disk::file_system& files, std::uint64_t number)
   return {header, std::get<disk::base_record>(*first)};
 }
 
-void check_file_contents(disk::file_system& files, const std::string& name) {
+void check_file_contents(disk::file_system& files, const std::string& name, bool is_active) {
   if (const auto number = disk::segment_number(name)) {
     read_segment_start(files, *number);
-    if (const auto offset = find_damaged_record(*files.open(name)))
+    if (const auto offset = find_damaged_record(*files.open(name), is_active))
       throw disk::disk_error(fmt::format("{}: at byte {}: damaged record", files.path_of(name), *offset));
   } else if (!disk::snapshot_file::open(files, name)) {
     throw disk::disk_error(files.path_of(name) + ": is damaged");
@@ -140,7 +185,7 @@ std::string file_stamp(const std::string& path) {
                      status.st_ctim.tv_nsec);
 }
 
-void directory_check::run(bool has_snapshot) {
+void directory_check::run(bool has_snapshot) const {
   check_access(path_, R_OK | W_OK | X_OK);
   disk::posix_file_system files(path_, disk::posix_file_system::access::unlocked);
   disk::read_identity(files);
@@ -154,42 +199,51 @@ void directory_check::run(bool has_snapshot) {
     throw disk::disk_error(files.path_of("") + ": the snapshot is missing");
   const auto active_segment = check_segment_chain(files, names);
   check_access(files.path_of(active_segment), W_OK);
-
-  std::erase_if(files_, [&](const auto& file) { return !std::ranges::binary_search(names, file.first); });
-  for (const auto& name : names)
+  for (const auto& name : names) {
     if (disk::segment_number(name) || disk::snapshot_position(name))
-      files_.try_emplace(name);
-  read_due_files(files, active_segment);
-  for (const auto& [name, file] : files_)
-    if (file.is_damaged)
-      throw disk::disk_error(file.error);
+      check_access(files.path_of(name), R_OK);
+    if (const auto known = files_.find(name); known != files_.end() && known->second.is_damaged)
+      throw disk::disk_error(known->second.error);
+  }
 }
 
 /// A file that has changed is due once it has stopped changing, or after a minute.
-void directory_check::read_due_files(disk::file_system& files, const std::string& active_segment) {
-  const auto now = clock::now();
+void directory_check::read_due_files(const pause_function& pause) try {
+  allowed_bytes_ = std::min(allowed_bytes_ + bytes_per_second, max_burst_bytes);
+  const auto names = disk::posix_file_system(path_, disk::posix_file_system::access::unlocked).list();
+  std::erase_if(files_, [&](const auto& file) { return !std::ranges::binary_search(names, file.first); });
+  std::string active_segment;
   std::multimap<clock::time_point, std::string> due;
-  for (auto& [name, file] : files_) {
-    const auto previous = std::exchange(file.stamp, file_stamp(files.path_of(name)));
-    const bool is_ready = file.stamp == previous || now >= file.read_at + std::chrono::minutes(1);
+  for (const auto& name : names) {
+    if (disk::segment_number(name))
+      active_segment = name;
+    else if (!disk::snapshot_position(name))
+      continue;
+    auto& file = files_[name];
+    const auto previous = std::exchange(file.stamp, file_stamp(path_ + '/' + name));
+    const bool is_ready = file.stamp == previous || clock::now() >= file.read_at + std::chrono::minutes(1);
     if (!file.error.empty() || (file.stamp != file.read_stamp && is_ready))
       due.emplace(file.read_at, name);
   }
-  constexpr std::chrono::seconds max_credit{16};
-  paused_until_ = std::max(paused_until_, now - max_credit);
   for (const auto& [read_at, name] : due)
-    if (paused_until_ <= now)
-      read_file(files, name, name == active_segment);
+    read_file(name, name == active_segment, pause);
+} catch (const reading_abandoned&) {
+  return; // the next call has a current list of files
+} catch (const std::exception&) {
+  return; // `run` reports a directory that cannot be listed
 }
 
-void directory_check::read_file(disk::file_system& files, const std::string& name, bool is_active) {
-  constexpr std::uintmax_t bytes_per_ms = 4'000;
+void directory_check::read_file(const std::string& name, bool is_active, const pause_function& pause) {
+  observed_directory files(path_, [&](std::size_t bytes) {
+    allowed_bytes_ -= static_cast<std::int64_t>(bytes);
+    for (; allowed_bytes_ < 0; allowed_bytes_ += bytes_per_second)
+      if (!pause() || file_stamp(path_ + '/' + name).empty()) // a removed file takes space while it is open
+        throw reading_abandoned{};
+  });
   auto& file = files_.at(name);
   std::string error;
   try {
-    paused_until_ +=
-        std::chrono::milliseconds(std::filesystem::file_size(files.path_of(name)) / bytes_per_ms);
-    check_file_contents(files, name);
+    check_file_contents(files, name, is_active);
   } catch (const std::runtime_error& failure) {
     error = failure.what();
   }

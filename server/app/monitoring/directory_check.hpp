@@ -1,11 +1,12 @@
 #pragma once
 // Looks for damage in the data directory of a running node, which otherwise reads it only when it starts.
 
-#include "actors/disk/file_system.hpp"
-
 #include <chrono>
+#include <cstdint>
+#include <functional>
 #include <map>
 #include <string>
+#include <utility>
 
 namespace troupe::app {
 
@@ -18,29 +19,36 @@ class directory_check {
  public:
   explicit directory_check(std::string path) : path_(std::move(path)) {}
 
-  /// Checks that all files are there, and reads those that are due. The node changes them meanwhile, so only
-  /// an error that the next call repeats is real.
+  /// Checks that all files are there, and that none was damaged when it was read. The node changes them
+  /// meanwhile, so only an error that the next call repeats is real.
   /// @param has_snapshot  the node has taken or loaded one
   /// @throws disk_error
-  void run(bool has_snapshot);
+  void run(bool has_snapshot) const;
+
+  /// Waits for a second, and may call `run`. Returns false to stop the reading.
+  using pause_function = std::function<bool()>;
+  /// Reads the files that have changed, with pauses that limit the rate. Call it once per second.
+  void read_due_files(const pause_function& pause);
 
  private:
   using clock = std::chrono::steady_clock;
 
   struct known_file {
-    std::string stamp;      ///< at the last call of `run`
+    std::string stamp;      ///< at the last call of `read_due_files`
     std::string read_stamp; ///< when it was last read
     clock::time_point read_at = clock::now();
     std::string error; ///< of the last reading
     bool is_damaged = false;
   };
 
-  void read_due_files(disk::file_system& files, const std::string& active_segment);
-  void read_file(disk::file_system& files, const std::string& name, bool is_active);
+  static constexpr std::int64_t bytes_per_second = 4'000'000;
+  static constexpr std::int64_t max_burst_bytes = 16 * bytes_per_second;
+
+  void read_file(const std::string& name, bool is_active, const pause_function& pause);
 
   std::string path_;
-  std::map<std::string, known_file> files_; ///< the segments and snapshots
-  clock::time_point paused_until_;          ///< limits the rate of reading
+  std::map<std::string, known_file> files_;      ///< the segments and snapshots
+  std::int64_t allowed_bytes_ = max_burst_bytes; ///< until the next pause
 };
 
 } // namespace troupe::app

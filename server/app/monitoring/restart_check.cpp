@@ -42,18 +42,28 @@ restart_check::restart_check(const server_arguments& arguments, const actors::ho
   thread_ = std::jthread([this](const std::stop_token& stop) { run(stop); });
 }
 
-/// Reports only what it finds twice in a row, because a file may be in the middle of being replaced.
 void restart_check::run(const std::stop_token& stop) {
-  for (finding previous, reported; sleep_unless_stopped(stop, std::chrono::seconds(1));) {
-    const auto found = find_obstacle();
-    if (std::exchange(previous, found) != found || std::exchange(reported, found) == found)
-      continue;
-    if (found == finding{})
-      host_.log(actors::log_level::info, "this node can restart again");
-    else
-      host_.log(actors::log_level::warning, "this node may not come back after a restart: " + found.reason);
-    obstacle_ = found.obstacle;
-  }
+  // Reading a large file takes minutes, so the other checks run in its pauses.
+  const auto pause = [&] {
+    report(find_obstacle());
+    return sleep_unless_stopped(stop, std::chrono::seconds(1));
+  };
+  for (bool is_running = sleep_unless_stopped(stop, std::chrono::seconds(1)); is_running;
+       is_running = !stop.stop_requested() && pause())
+    if (directory_)
+      directory_->read_due_files(pause);
+}
+
+/// Reports only what it gets twice in a row, because a file may be in the middle of being replaced.
+void restart_check::report(const finding& found) {
+  if (std::exchange(previous_, found) != found || std::exchange(reported_, found) == found)
+    return;
+  if (found == finding{})
+    host_.log(actors::log_level::info, "this node can restart again");
+  else
+    host_.log(actors::log_level::warning,
+              fmt::format("this node {}: {}", consequence_of(found.obstacle), found.reason));
+  obstacle_ = found.obstacle;
 }
 
 restart_check::finding restart_check::find_obstacle() {
@@ -68,8 +78,7 @@ restart_check::finding restart_check::find_obstacle() {
     if (!next_arguments_.config_path.empty())
       next_arguments_ = parse_again(next_arguments_.command_line);
     checking = cluster::restart_obstacle::credentials;
-    load_credentials();
-    return {};
+    return check_credentials();
   } catch (const disk::log_damaged& damage) {
     return {checking, damage.evidence()};
   } catch (const std::exception& error) {
@@ -88,7 +97,7 @@ bool restart_check::are_options_due() {
 }
 
 /// Open connections outlast a certificate, so a node with an expired one works until it restarts.
-void restart_check::load_credentials() {
+restart_check::finding restart_check::check_credentials() {
   ERR_clear_error(); // Asio would report what an earlier attempt left behind
   actors::host silent;
   silent.log = [](actors::log_level, const std::string&) {};
@@ -100,10 +109,12 @@ void restart_check::load_credentials() {
     else if (role != "client") // it may be unused, because loading has verified the peer's chain
       first_expiry = std::min(first_expiry, now + 60);
     else
-      throw usage_error(fmt::format("the {} certificate is valid only from {} to {}", role,
-                                    format_unix_seconds(period.begin), format_unix_seconds(period.end)));
+      return {cluster::restart_obstacle::client_certificate,
+              fmt::format("{}: valid only from {} to {}", next_arguments_.tls.value().certificate,
+                          format_unix_seconds(period.begin), format_unix_seconds(period.end))};
   }
   valid_until_ = first_expiry;
+  return {};
 }
 
 } // namespace troupe::app

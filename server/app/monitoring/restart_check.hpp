@@ -29,16 +29,19 @@ class restart_check {
   };
 
   void run(const std::stop_token& stop);
+  void report(const finding& found);
   finding find_obstacle();
   /// Whether the configuration and the credentials must be loaded again.
   bool are_options_due();
-  void load_credentials();
+  finding check_credentials();
 
   const actors::host& host_;
   server_arguments next_arguments_; ///< what the next start would get
   std::optional<directory_check> directory_;
   std::string option_stamps_;    ///< of the files that the options name
   std::int64_t valid_until_ = 0; ///< when the first certificate expires, in Unix seconds; 0 after a failure
+  finding previous_;
+  finding reported_;
   std::atomic<bool> has_snapshot_ = false;
   std::atomic<cluster::restart_obstacle> obstacle_ = cluster::restart_obstacle::none;
   std::jthread thread_;

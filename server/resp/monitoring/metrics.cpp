@@ -159,11 +159,10 @@ void add_cluster(metrics_writer& out, const cluster_status& status) {
   per_node(
       out.gauge("snapshot_verification_failed", "Whether the node's last snapshot failed its verification."),
       [](const auto& member) { return member.last_report.has_invalid_snapshot.value ? 1 : 0; });
-  per_node(
-      out.gauge("restart_unsafe", "Whether the node has found that it may not come back after a restart."),
-      [](const auto& member) {
-        return member.last_report.obstacle.value == cluster::restart_obstacle::none ? 0 : 1;
-      });
+  per_node(out.gauge("restart_unsafe", "Whether the node has found a file that is unfit for its next start."),
+           [](const auto& member) {
+             return member.last_report.obstacle.value == cluster::restart_obstacle::none ? 0 : 1;
+           });
   per_node(out.gauge("lag_entries",
                      "Estimated number of applied entries by which the node trails the most advanced node."),
            [](const auto& member) { return member.lag; });

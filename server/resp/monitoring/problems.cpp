@@ -63,7 +63,7 @@ void add_member_problems(const cluster_status::member& member, std::vector<probl
   if (member.last_report.has_invalid_snapshot.value)
     add("cannot shorten its log: its snapshot has failed its verification");
   if (const auto obstacle = member.last_report.obstacle.value; obstacle != cluster::restart_obstacle::none)
-    add(fmt::format("may not come back after a restart: see its log about its {}", to_string(obstacle)));
+    add(fmt::format("{}: see its log about its {}", consequence_of(obstacle), to_string(obstacle)));
 }
 
 /// Errors can have a cause that the status does not show, such as one write that is too large for the memory

@@ -94,6 +94,10 @@ def test_a_bad_certificate_for_clients_costs_no_vote(cluster, ca, pair, defect, 
     await_log(pair[0].start(), f"warning: TLS handshakes with clients may fail.*{reason}")
     pair[1].start()
     cluster.wait("a write", lambda: pair[1].call("SET", "key", "value"))
+    if "end" in defect:
+        cluster.wait("the warning", lambda: "a1 would restart, but clients may refuse it" in
+                     cluster.admin("status", pair[1].address, check=False).stdout)
+    assert "may not come back" not in pair[0].output()
 
 
 def test_every_port_logs_a_refused_certificate_once_and_a_port_scan_never(cluster, ca, pair):

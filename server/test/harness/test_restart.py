@@ -1,6 +1,7 @@
 """A node that is `healthy` comes back after a restart."""
 import os
 import time
+from pathlib import Path
 
 import pytest
 
@@ -68,6 +69,25 @@ def test_snapshots_and_compaction_are_not_taken_for_damage(cluster):
         time.sleep(0.05)
     time.sleep(5)
     assert WARNING not in node.output()
+
+
+def test_a_large_snapshot_is_read_slowly_and_delays_neither_a_warning_nor_a_shutdown(cluster):
+    [node] = cluster.start(cluster.add_group("a", "--retention=0", numbers=[1]))
+    node.call("SET", 0, os.urandom(10_000_000))
+    for key in range(1, 30):
+        node.call("COPY", 0, key)
+
+    def bytes_read():
+        return int(Path(f"/proc/{node.child.pid}/io").read_text().split()[1])
+    before, began = bytes_read(), time.monotonic()
+    node.call("SAVE", timeout=60)
+    time.sleep(5)
+    assert 10e6 < bytes_read() - before < 70e6 + 4e6 * (time.monotonic() - began)
+    began = time.monotonic()
+    (node.data / "identity").unlink()
+    await_warning(cluster, node, node, "data directory")
+    node.stop()
+    assert time.monotonic() - began < 20
 
 
 def test_status_reports_options_that_prevent_a_start(cluster):
