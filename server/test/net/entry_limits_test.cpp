@@ -2,6 +2,7 @@
 
 #include "actors/disk/record.hpp"
 #include "server/actors/server.hpp"
+#include "server/cluster/shards/handover.hpp"
 #include "server/peer/frame_reader.hpp"
 #include "server/resp/limits.hpp"
 #include "server/test/store/keyspace_fixture.hpp"
@@ -59,6 +60,45 @@ TEST_CASE("format limits: a peer takes a frame of 64 MB, which exceeds every app
     reader.commit(asio::buffer_copy(reader.prepare(), asio::buffer(&length, sizeof length)));
     reader.next(peer::max_frame_bytes);
     CHECK(reader.error().empty() == (excess == 0));
+  }
+}
+
+TEST_CASE("format limits: a chunk that is too large to decompress travels uncompressed") {
+  for (const std::size_t excess : {0U, 1U}) {
+    const snapshot_chunk chunk{
+        {1}, {1}, {1}, {1}, {replica_id{0}}, {}, 0, std::string((1 << 20) + excess, 'x')};
+    std::string bytes, error;
+    peer::append_frame(bytes, peer::raft_frame{chunk});
+    CHECK((bytes.size() < chunk.data.size()) == (excess == 0));
+    CHECK(peer::decode_frame(std::string_view(bytes).substr(sizeof(peer::frame_length)), error).has_value());
+  }
+}
+
+TEST_CASE("format limits: a peer takes the highest term and index, and no higher ones") {
+  for (const std::uint64_t excess : {0U, 1U}) {
+    const auto high = (std::uint64_t{1} << 62U) - 1 + excess;
+    for (const auto& chunk : {snapshot_chunk{{high}, {1}, {1}, {1}, {replica_id{0}}, {}, 0, "x"},
+                              snapshot_chunk{{1}, {1}, {high}, {1}, {replica_id{0}}, {}, 0, "x"}})
+      CHECK(validate_message(chunk).empty() == (excess == 0));
+  }
+}
+
+TEST_CASE("format limits: a shard's status has at most 4 MB, and the entry that records it 8 MB") {
+  const auto pad = [](const auto& whole, std::vector<cluster::shard_node>& nodes, std::size_t bytes) {
+    nodes.resize(bytes / 1'000);
+    auto missing = bytes - encoding::encoded_size(whole);
+    for (auto& node : nodes)
+      missing -= node.host.assign(std::min<std::size_t>(missing, 1'000), 'h').size();
+    REQUIRE(encoding::encoded_size(whole) == bytes);
+  };
+  for (const std::size_t excess : {0U, 1U}) {
+    cluster::shard_status status{{1}, {1}, {.name = "a"}};
+    status.state.directory.push_back({"b"});
+    pad(status, status.state.directory[0].nodes, (4 << 20) + excess);
+    CHECK(cluster::is_valid(cluster::shard_message(status)) == (excess == 0));
+    cluster::shard_knowledge other{{"a"}};
+    pad(other, other.sender.nodes, (8 << 20) + excess);
+    CHECK(cluster::is_valid(cluster::shard_change(cluster::learn_slots{other})) == (excess == 0));
   }
 }
 

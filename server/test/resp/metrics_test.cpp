@@ -184,12 +184,18 @@ TEST_CASE("metrics: each node has its own samples, with an escaped label") {
   status.members[1].name = "b\"\\";
   status.members[1].is_reachable = status.members[1].is_leader = true;
   status.members[1].lag = 8;
+  status.members[0].last_report.has_invalid_snapshot.value = true;
+  status.members[1].last_report.obstacle.value = cluster::restart_obstacle::configuration;
   status.members[1].traffic = {.sent_messages = 5, .round_trip = 2ms};
   status.sync_latency.add(1ms);
   fixture.report_status();
   const auto text = resp::metrics(fixture.server);
   CHECK(value_of(text, R"(troupe_peer_up{node="b\"\\"})") == "1");
   CHECK(value_of(text, R"(troupe_is_leader{node="alpha"})") == "0");
+  CHECK(value_of(text, R"(troupe_snapshot_verification_failed{node="alpha"})") == "1");
+  CHECK(value_of(text, R"(troupe_snapshot_verification_failed{node="b\"\\"})") == "0");
+  CHECK(value_of(text, R"(troupe_restart_unsafe{node="alpha"})") == "0");
+  CHECK(value_of(text, R"(troupe_restart_unsafe{node="b\"\\"})") == "1");
   CHECK(value_of(text, R"(troupe_lag_entries{node="b\"\\"})") == "8");
   CHECK(value_of(text, R"(troupe_peer_sent_messages_total{node="b\"\\"})") == "5");
   CHECK(value_of(text, R"(troupe_peer_sent_messages_total{node="alpha"})") == "");

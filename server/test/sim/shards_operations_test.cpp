@@ -94,6 +94,13 @@ TEST_CASE_FIXTURE(operated_shards,
   check_move_refused("max-slot-move-bytes");
   check_move_refused("3300");
   CHECK(move(source, target, 3301) == ok);
+
+  const std::string error = move(source, target);
+  const auto bytes = std::stoull(error.substr(error.find("holds ") + 6));
+  for (const auto limit : {bytes - 1, bytes}) {
+    REQUIRE(call(source, "CONFIG SET max-slot-move-bytes " + std::to_string(limit)) == ok);
+    CHECK((move(source, target) == ok) == (limit == bytes));
+  }
 }
 
 TEST_CASE_FIXTURE(operated_shards, "shards: a slot does not move to a shard without room") {

@@ -1,5 +1,6 @@
 // A node verifies its own snapshot before that replaces anything.
 
+#include "actors/disk/record.hpp"
 #include "actors/disk/snapshot_file.hpp"
 #include "server/test/sim/server_fixture.hpp"
 
@@ -45,6 +46,12 @@ TEST_CASE_FIXTURE(picky_cluster,
   CHECK(reports_failure(node_a));
   CHECK(reports_failure(node_b));
   CHECK(errors == 1);
+  const auto kept = copy_disk(node_a).list();
+  CHECK(std::ranges::count_if(kept, disk::is_staged_snapshot) == 1); // the rejected one
+  CHECK(std::ranges::any_of(kept, [&](const std::string& name) {
+    const auto last = disk::snapshot_position(name);
+    return last && last->index == verified;
+  }));
 
   for (int n = 0; n < 40; ++n) // several snapshots become due on each node
     REQUIRE(put("filler", std::string(500, 'x')));

@@ -1,9 +1,11 @@
 // The loader accepts whatever commands can build. docs/internals/format_limits.md lists the limits.
 
+#include "server/cluster/shards/shard_validation.hpp"
 #include "server/sim/command_generator.hpp"
 #include "server/store/acl/rules.hpp"
 #include "server/store/dispatch/commands.hpp"
 #include "server/store/rdb/input.hpp"
+#include "server/store/rdb/payload.hpp"
 #include "server/store/slots/chunk_format.hpp"
 #include "server/test/store/slots_fixture.hpp"
 
@@ -318,6 +320,92 @@ TEST_CASE("format limits: the target of a move takes the largest chunk and eleme
     CHECK(staging_error(5, snapshot_items("list", "", 0, 2, "a", (128U << 20U) - 4 + excess)).empty() ==
           (excess == 0));
   }
+}
+
+TEST_CASE("format limits: commands keep scripts and function names as unique as the loader requires") {
+  keyspace_fixture node;
+  const auto loads = [&node](const char* library, const char* function) {
+    const auto code =
+        fmt::format("#!lua name={}\nredis.register_function('{}', function() end)", library, function);
+    return !node.execute({"FUNCTION", "LOAD", "REPLACE", code}).starts_with('-');
+  };
+  CHECK(loads("a", "f"));
+  CHECK(loads("a", "F"));
+  CHECK_FALSE(loads("b", "f"));
+  CHECK(loads("b", "g"));
+  CHECK(node.execute({"EVAL", "return redis.call('INCR', 'k')", "0"}) == ":1\r\n");
+  CHECK(node.execute({"SCRIPT", "LOAD", "return redis.call('INCR', 'k')"}).starts_with("$40"));
+  require_loadable(node);
+  CHECK(verdict_on_records(snapshot_items("script", 0, "s", "", "script", 1, "s", ""))
+            .ends_with("duplicate script"));
+  CHECK(verdict_on_records(snapshot_items("library", "a", "", "", 1, "F", 0, 0) +
+                           snapshot_items("library", "b", "", "", 1, "f", 0, 0))
+            .ends_with("duplicate function"));
+}
+
+TEST_CASE("format limits: entries set exactly the member ids and clock offsets that the loader takes") {
+  const auto accepts = [](replica_id last, const cluster::operation& op) {
+    cluster::cluster_state state({last});
+    const auto reply = state.apply({{}, 0, op}).value().reply;
+    std::string bytes;
+    state.write_snapshot(bytes);
+    CHECK_FALSE(cluster::cluster_state::parser().read(bytes, true));
+    return !reply.starts_with('-');
+  };
+  const auto loads = [](std::int64_t offset, int last_id) {
+    return !cluster::cluster_state::parser().read(
+        "cluster 3\n" + snapshot_items(0, offset, 5, last_id, 0) + "state\n", true);
+  };
+  for (const int excess : {0, 1}) {
+    const replica_id last{static_cast<std::uint16_t>(65'533 + excess)};
+    CHECK(accepts(last, cluster::add_member{"new", "", 5, last}) == (excess == 0));
+    CHECK(accepts(last, cluster::replace_member{last, ""}) == (excess == 0));
+    CHECK(loads(0, last.value + 1) == (excess == 0));
+    const std::int64_t ms = std::chrono::milliseconds(std::chrono::years(100'000)).count() + excess;
+    for (const auto offset : {ms, -ms}) {
+      CHECK(accepts(last, cluster::set_clock_offset{offset}) == (excess == 0));
+      CHECK(loads(offset, 0) == (excess == 0));
+    }
+  }
+}
+
+TEST_CASE("format limits: a shard loads its fullest directory and its longest texts") {
+  slots::shard node("own", {0, 16'383});
+  cluster::shard_knowledge other{{std::string(1'024, 'n')}};
+  while (other.directory.size() < 1'023)
+    other.directory.push_back({fmt::format("{:04}", other.directory.size())});
+  node.must(cluster::add_shard{other});
+  REQUIRE(node.info().directory.size() == 1'024);
+  CHECK(node.change(cluster::add_shard{{{"z"}}}).reply == "-ERR The directory of shards is full\r\n");
+  node.must(cluster::start_move{0, other.sender.name});
+  node.must(cluster::cancel_move{node.last_index, cluster::to_valid_text(std::string(1'025, 'r'))});
+  node.restart();
+  auto fuller = node.info(), longer = node.info();
+  fuller.directory.push_back({"z"});
+  longer.last_cancelled.reason += 'r';
+  CHECK_FALSE(fuller.is_valid());
+  CHECK_FALSE(longer.is_valid());
+}
+
+TEST_CASE("format limits: the dialect of Redis lowers a field's expiry time to what its reader takes") {
+  constexpr std::int64_t latest = (std::int64_t{1} << 48) - 1;
+  for (const auto ms : {latest - 1, latest, latest + 1}) {
+    keyspace_fixture node;
+    REQUIRE(node.run(fmt::format("HSETEX k PXAT {} FIELDS 1 f v", ms)) == "1");
+    std::string payload;
+    for (const auto& entry : node.state.state().databases[0].items())
+      payload = store::rdb::encode_payload(entry.value->value, store::rdb::dialect::redis);
+    REQUIRE(node.execute({"RESTORE", "copy", "0", payload}) == "+OK\r\n");
+    CHECK(node.run("HPEXPIRETIME copy FIELDS 1 f") == fmt::format("[{}]", std::min(ms, latest)));
+  }
+}
+
+TEST_CASE("format limits: an RDB value may expand to its limit, and no further") {
+  store::meter usage;
+  store::rdb::input in(std::string_view("x"), usage);
+  in.byte();
+  CHECK_NOTHROW(in.check_value_size((128 << 20) + 4'096));
+  CHECK_THROWS(in.check_value_size((128 << 20) + 4'097));
 }
 
 TEST_CASE("format limits: the verifier and the loader agree on each changed byte of every encoding") {

@@ -200,6 +200,7 @@ TEST_CASE("RDB: a corrupt payload gets an error that names the key, and changes 
       {"0f" + node_hex + "01 0100 00", "below its last entry"},
       {"0f 02" + node_hex.substr(2) + node_hex.substr(2), "ascending order"},
       {"13" + node_hex + "01 0101 0101 0000 00 00", "entries added"},
+      {"13" + node_hex + "01 0101 0101 0000 81c000000000000001 00", "entries added"},
       {group_hex + "00", "no consumer"},
       {group_hex + "01 0163" + time_hex + "02" + id_hex + id_hex, "two consumers"},
       {"1a" + node_hex + "01 0101 0101 0000 01 00 0505 01 0170 01", "ends unexpectedly"},
@@ -207,6 +208,8 @@ TEST_CASE("RDB: a corrupt payload gets an error that names the key, and changes 
       {"1c 00", "unsupported type 28"},
   };
   dump_fixture keys;
+  const auto most_added = from_hex("13" + node_hex + "01 0101 0101 0000 81c000000000000000 00");
+  CHECK(keys.run_with("RESTORE k 0 %", sealed(most_added)) == "OK");
   keys.run("SET k old");
   for (const auto& example : cases) {
     const auto& [hex, problem] = example;
