@@ -91,7 +91,7 @@ void expire_generic(command_context& ctx, time_unit unit, time_base base) {
   const auto expires_at = to_expire_time(ctx, ctx.integer_arg(2), unit, base);
   const auto* const stored = ctx.db().find(ctx[1]);
   const bool is_set = stored && flags.allow(stored->expires_at, expires_at);
-  if (is_set)
+  if (is_set && stored->expires_at != expires_at) // a pipeline may repeat one time after each of its pops
     set_held_expiry(ctx, ctx[1], expires_at);
   if (is_set && expires_at <= ctx.now())
     ctx.db().erase(ctx[1]);

@@ -163,6 +163,7 @@ TEST_CASE("held pops: they expire with their key, once the cluster version allow
   const example examples[] = {
       {{"EXPIRE jobs 4", "pop", "wait"}, "0 -2", "1 -1"},
       {{"pop", "EXPIRE jobs 4", "wait"}, "0 -2", "1 -1"},
+      {{"EXPIRE jobs 4", "pop", "EXPIRE jobs 4", "wait"}, "0 -2", "1 -1"},
       {{"pop", "EXPIRE jobs -1"}, "0 -2", "1 -1"},
       {{"pop", R"x(EVAL "redis.call('expire', 'jobs', 4)" 0)x", "wait"}, "0 -2", "1 -1"},
       {{"EXPIRE jobs 4", "pop", "LPOP jobs 3"}, "1 4", "1 -1"},
