@@ -404,7 +404,6 @@ void running_server::drain_clients(stop_reason reason) {
   if (drain_reason_)
     return;
   drain_reason_ = reason;
-  sockets_.stop_listening();
   server_->drain();
 }
 

@@ -72,7 +72,7 @@ const resp::settings& waiting_node::listen(server_arguments& arguments) {
 }
 
 void waiting_node::begin_drain() {
-  sockets_.stop_listening();
+  sockets_.stop_accepting();
   drain_deadline_ = std::min(drain_deadline_, monotonic_now() + std::chrono::seconds(1));
 }
 

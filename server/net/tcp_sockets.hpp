@@ -31,7 +31,7 @@ class tcp_sockets : public resp::client_sockets {
   void set_budget(store::memory_budget& budget) { budget_ = &budget; }
   /// From now on, logs the clients without a certificate. The front end refuses them.
   void expect_certificates() { expects_certificates_ = true; }
-  void stop_listening() { listeners_.clear(); }
+  void stop_accepting() override { listeners_.clear(); }
 
   /// Starts the requested reads, and returns the events since the last call. Call when the actors are idle:
   /// reading late saves system calls, because a client that has its reply may have sent more by then.

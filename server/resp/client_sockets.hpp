@@ -77,6 +77,8 @@ class client_sockets {
   virtual void half_close(client_id client) = 0;
   /// Must be called once for every opened socket. Discards a write in progress.
   virtual void close(client_id client) = 0;
+  /// Closes the listening ports. Connections that have been accepted may still be reported.
+  virtual void stop_accepting() {}
   /// The current `maxclients`. The sockets may accept a few more connections, so that these get an error.
   virtual void set_max_clients(std::size_t /*count*/) {}
 };

@@ -57,8 +57,9 @@ void frontend::on_event(const socket_opened& socket) {
   clients_.emplace(socket.client, client{server, added});
   if (const auto error = server.clients().check_admission(added))
     server.clients().refuse(added, *error);
-  else if (is_draining_)
+  else if (is_draining_ && !closer_.awaits_workers())
     server.clients().end_input(added);
+  added.input.ends_at_pop = is_draining_;
 }
 
 void frontend::on_event(const socket_read& input) {
@@ -86,7 +87,7 @@ void frontend::on_event(const socket_written& completion) {
 }
 
 /// Keeps the connection of a client that has left until the end of its input, so that all commands that have
-/// arrived run. The later writes fail too, which discards their replies.
+/// arrived run. Their replies are discarded.
 void frontend::on_write_failed(client& writer) {
   auto& connection = writer.connection;
   if (connection.requests.is_exporting() || connection.requests.is_blocked() ||
@@ -146,7 +147,7 @@ void frontend::on_response(store_reply& reply) {
       receiver->has_popped = true;
       pops_.track(reply.key, held->id);
     } else {
-      pops_.give_back(held->id);
+      pops_.give_back(reply.key.client, held->id);
     }
   }
   if (!receiver_counts_.empty())
@@ -155,6 +156,8 @@ void frontend::on_response(store_reply& reply) {
       receiver == nullptr || receiver->connection.is_closed()) {
     data_.clients().on_late_reply(reply.key);
     sentinel_.clients().on_late_reply(reply.key);
+    if (receiver == nullptr && !data_.clients().awaits_late_reply(reply.key.client))
+      pops_.end_returns(reply.key.client);
   } else {
     on_reply(receiver->server, receiver->connection, reply.key.ticket,
              {std::move(reply.bytes), std::move(reply.outcome)});
@@ -217,7 +220,8 @@ void frontend::on_response(const request_blocked& blocked) {
 
 void frontend::on_response(const request_abandoned& abandoned) {
   if (auto* const receiver = find(abandoned.key.client))
-    on_abandoned(receiver->connection, abandoned.key.ticket);
+    on_abandoned(receiver->connection, abandoned.key.ticket,
+                 abandoned.had_data && sockets_.has_peer_closed(abandoned.key.client));
 }
 
 void frontend::on_response(const export_chunk& chunk) {
@@ -326,6 +330,8 @@ void frontend::flush() {
   pops_.check_hold_times();
   closer_.advance();
   do {
+    if (is_draining_ && is_accepting_ && !closer_.awaits_workers())
+      stop_accepting();
     run_deferred(data_);
     if (!sentinel_.connections().empty())
       run_deferred(sentinel_);
@@ -372,12 +378,21 @@ void frontend::remove(client& finished) {
   closer_.close_socket(finished.connection, finished.is_reading, finished.has_popped);
   finished.server.remove(finished.connection);
   clients_.erase(id);
+  if (!data_.clients().awaits_late_reply(id))
+    pops_.end_returns(id);
   backend_.wake(id); // another round, in which the clients that wait for its memory can go on
 }
 
 void frontend::begin_drain() {
   is_draining_ = true;
   closer_.begin_shutdown();
+}
+
+/// Not before the workers are done, because one may need a new connection to record its job, and ask the
+/// Sentinel port where to open it.
+void frontend::stop_accepting() {
+  is_accepting_ = false;
+  sockets_.stop_accepting();
   for (const auto& [id, connection] : sentinel_.connections()) {
     sentinel_.clients().end_input(*connection);
     backend_.wake(id);

@@ -38,7 +38,7 @@ class frontend {
   void on_peer_message(replica_id from, cluster::client_message& message);
   /// See `user_directory::set_node_password`. Clients stay logged in, as after CONFIG SET requirepass.
   void set_node_password(std::string_view password);
-  /// Stops reading from all clients, also from those that connect later. Workers first confirm their pops.
+  /// Stops accepting clients and reading from them, as soon as the workers have confirmed their pops.
   void begin_drain();
   /// Sends the new requests, writes output, requests input, and closes finished connections.
   void flush();
@@ -101,6 +101,7 @@ class frontend {
   void flush_peers();
   void flush(client_id id);
   void remove(client& finished);
+  void stop_accepting();
 
   client_sockets& sockets_;
   request_sink sink_;
@@ -119,6 +120,7 @@ class frontend {
   /// Counted in status updates, so that the time for which the process was paused does not count.
   std::chrono::seconds time_cut_off_{0};
   bool is_draining_ = false;
+  bool is_accepting_ = true;
 };
 
 } // namespace troupe::resp

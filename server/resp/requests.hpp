@@ -140,6 +140,7 @@ struct request_blocked {
 /// client must not get the nil that follows as its `store_reply`.
 struct request_abandoned {
   cluster::request_key key;
+  bool had_data = false; ///< the command would not have blocked
   TROUPE_CODED_FIELDS("request_abandoned", 9, key);
 };
 

@@ -156,6 +156,11 @@ void client_list::on_late_reply(cluster::request_key key) {
     closed_bytes_ -= answered.mapped();
 }
 
+bool client_list::awaits_late_reply(client_id id) const {
+  const auto found = closed_requests_.lower_bound({id, 0});
+  return found != closed_requests_.end() && found->first.client == id;
+}
+
 void client_list::disconnect(connection& client, client_limit limit) {
   if (client.is_closed())
     return;

@@ -71,6 +71,8 @@ class client_list {
   void close(connection& client);
   /// The reply to a request of a closed client has arrived. It may belong to another port.
   void on_late_reply(cluster::request_key key);
+  /// Whether the router still has a request of a closed connection.
+  bool awaits_late_reply(client_id id) const;
   /// Closes because of a limit, and counts and logs that. Does nothing if the client is closed already.
   void disconnect(connection& client, client_limit limit);
   /// Only counts and logs, for a client that gets an error before its connection closes.

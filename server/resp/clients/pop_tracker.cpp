@@ -43,7 +43,8 @@ void pop_tracker::check_socket(const connection& client, reply_list& replies) {
   if (buffered_end == replies.begin())
     return;
   if (sockets_.has_peer_closed(client.id())) {
-    std::for_each(replies.begin(), buffered_end, [this](const auto& reply) { give_back(reply.id); });
+    std::for_each(replies.begin(), buffered_end,
+                  [this](const auto& reply) { give_back(reply.client, reply.id); });
     replies.erase(replies.begin(), buffered_end);
     return;
   }
@@ -73,14 +74,14 @@ void pop_tracker::take_written(const connection& client, reply_list& replies) {
 void pop_tracker::give_back_unsent(client_id client) {
   if (const auto replies = unsent_.extract(client))
     for (const auto& reply : replies.mapped())
-      give_back(reply.id);
+      give_back(reply.client, reply.id);
 }
 
 void pop_tracker::after_writes(monotonic_micros now) {
   for (auto& reply : written_) {
     reply.held_until = now + hold_time;
     if (now - reply.checked_at.value() > max_write_time && sockets_.has_peer_closed(reply.client)) {
-      give_back(reply.id);
+      give_back(reply.client, reply.id);
     } else if (reply.has_client_left) {
       confirm(reply.id);
     } else {
@@ -132,12 +133,12 @@ void pop_tracker::on_closing(const connection& client) {
   const bool has_left = has_sent_quit(client) || sockets_.has_peer_closed(client.id());
   if (const auto replies = unconfirmed_.extract(client.id()))
     for (const auto& reply : replies.mapped())
-      has_left ? confirm(reply.id) : give_back(reply.id);
+      has_left ? confirm(reply.id) : give_back(reply.client, reply.id);
   for (auto& reply : written_)
     if (reply.client == client.id() && has_left)
       reply.has_client_left = true;
     else if (reply.client == client.id())
-      give_back(reply.id);
+      give_back(reply.client, reply.id);
   std::erase_if(written_, [&](const auto& reply) { return reply.client == client.id() && !has_left; });
 }
 
@@ -154,15 +155,36 @@ void pop_tracker::confirm(cluster::pop_id id) {
   submit_at_ = std::min(submit_at_, node_.now() + max_confirmation_delay);
 }
 
-void pop_tracker::give_back(cluster::pop_id id) {
-  unsubmitted_.returned.push_back(id);
-  submit_at_ = node_.now();
+void pop_tracker::give_back(client_id client, cluster::pop_id id) {
+  auto& returns = returning_[client];
+  returns.ids.push_back(id);
+  returns.held_until = node_.now() + hold_time;
+  next_check_at_ = std::min(next_check_at_, returns.held_until);
+}
+
+void pop_tracker::end_returns(client_id client) {
+  if (const auto returns = returning_.extract(client)) {
+    const auto& ids = returns.mapped().ids;
+    unsubmitted_.returned.insert(unsubmitted_.returned.end(), ids.begin(), ids.end());
+    submit_at_ = node_.now();
+  }
+}
+
+void pop_tracker::return_overdue() {
+  for (auto next = returning_.begin(); next != returning_.end();) {
+    const auto& [client, returns] = *next++;
+    if (node_.now() >= returns.held_until)
+      end_returns(client);
+    else
+      next_check_at_ = std::min(next_check_at_, returns.held_until);
+  }
 }
 
 void pop_tracker::submit() {
   if (submit_at_ == no_deadline || (node_.now() < submit_at_ && !node_.has_requests()))
     return;
   submit_at_ = no_deadline;
+  std::ranges::sort(unsubmitted_.returned);
   while (!unsubmitted_.confirmed.empty() || !unsubmitted_.returned.empty()) {
     const auto& op = in_flight_[++last_ticket_] = {take_last_ids(unsubmitted_.confirmed),
                                                    take_last_ids(unsubmitted_.returned)};

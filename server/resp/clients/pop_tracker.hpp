@@ -29,7 +29,10 @@ class pop_tracker {
   void track(cluster::request_key key, cluster::pop_id id) {
     unsent_[key.client].push_back({key.client, key.ticket, id});
   }
-  void give_back(cluster::pop_id id);
+  void give_back(client_id client, cluster::pop_id id);
+  /// Call when a client has gone, and all its requests have ended. Only pops that return together keep their
+  /// order, so `give_back` collects them until then, or until none has been added for `hold_time`.
+  void end_returns(client_id client);
   /// Call whenever no write to the client is in progress: before each write, and after it.
   void on_writable(const connection& client) {
     if (!unsent_.empty())
@@ -48,10 +51,12 @@ class pop_tracker {
   /// Begins the wait for the confirmation of the replies that have just been written.
   /// @param now  read after the writes
   void after_writes(monotonic_micros now);
-  /// Confirms the replies whose `hold_time` is over, and wakes their clients.
+  /// Settles the pops whose `hold_time` is over, and wakes their clients.
   void check_hold_times() {
-    if (node_.now() >= next_check_at_)
-      confirm_overdue();
+    if (node_.now() < next_check_at_)
+      return;
+    confirm_overdue();
+    return_overdue();
   }
 
   /// Submits what has been confirmed or returned, if it is due or other requests are about to leave.
@@ -62,7 +67,8 @@ class pop_tracker {
   monotonic_micros next_deadline() const { return std::min(submit_at_, next_check_at_); }
   /// Whether the log knows the fate of all replies that have left their connection.
   bool is_idle() const {
-    return written_.empty() && unconfirmed_.empty() && submit_at_ == no_deadline && in_flight_.empty();
+    return written_.empty() && unconfirmed_.empty() && returning_.empty() && submit_at_ == no_deadline &&
+           in_flight_.empty();
   }
 
  private:
@@ -80,6 +86,10 @@ class pop_tracker {
     bool has_client_left = false;    ///< it has closed the connection before `after_writes`
   };
   using reply_list = std::deque<tracked_reply>; ///< in the order of their tickets
+  struct collected_returns {
+    std::vector<cluster::pop_id> ids;
+    monotonic_micros held_until{0};
+  };
 
   void advance(const connection& client);
   /// Returns the buffered replies if the client has left, and otherwise notes that it was still there.
@@ -89,6 +99,7 @@ class pop_tracker {
   template <class Predicate>
   void confirm_while(std::vector<tracked_reply>& replies, Predicate matches);
   void confirm_overdue();
+  void return_overdue();
   void confirm(cluster::pop_id id);
 
   backend& node_;
@@ -96,6 +107,7 @@ class pop_tracker {
   std::unordered_map<client_id, reply_list> unsent_;            ///< no list is empty
   std::vector<tracked_reply> written_;                          ///< until `after_writes`
   std::map<client_id, std::vector<tracked_reply>> unconfirmed_; ///< the oldest first; no list is empty
+  std::map<client_id, collected_returns> returning_;            ///< until `end_returns`
   monotonic_micros next_check_at_ = no_deadline;                ///< of their hold times
   cluster::settle_pops unsubmitted_;
   monotonic_micros submit_at_ = no_deadline;

@@ -56,6 +56,8 @@ class role_change_closer {
   /// @param has_popped  it was sent held elements. A reset would lose those for good, so it takes the third
   ///   step in every topology
   void close_socket(const connection& client, bool is_reading, bool has_popped);
+  /// Whether the other connections are still served for the sake of a worker.
+  bool awaits_workers() const { return !workers_.empty(); }
   /// Whether a worker is still served, or its socket is in the third step. A shutdown waits for that.
   bool has_worker() const;
   /// For input that belongs to no connection.

@@ -57,6 +57,7 @@ struct client_input {
   gate_progress progress;
   turn_state turn = turn_state::none;
   bool awaits_room = false; ///< the next command is in the queue of `backpressure::may_run`
+  bool ends_at_pop = false; ///< it has connected during a shutdown, which leaves no time for a new job
 
   /// Whether a command is waiting for CLIENT PAUSE to end.
   bool is_paused() const { return wait == wait_reason::unpause; }
@@ -108,7 +109,7 @@ struct client_output {
   std::vector<registered_command*> executed; ///< by EXEC; the statistics count them with the next reply
   std::uint64_t last_executed_ticket = 0;
   std::optional<monotonic_micros> above_soft_limit_since;
-  bool is_undeliverable = false; ///< a write has failed, because the client has left
+  bool is_undeliverable = false; ///< the client has left, and has missed a reply
 
   bool has_output() const { return buffer.has_output(); }
   /// The size of all unsent replies, including the buffer that is being written to the socket.
@@ -174,9 +175,9 @@ struct connection {
   bool is_subscriber_mode() const { return session.protocol == protocol::resp2 && !subscriptions.is_empty(); }
   /// Whether the client waits for Pub/Sub or MONITOR messages.
   bool is_listener() const { return is_monitor || !subscriptions.is_empty(); }
-  /// Whether CLIENT REPLY suppresses the reply to the current command.
+  /// Whether the current command gets no reply, because of CLIENT REPLY or because the client has left.
   bool is_reply_suppressed() const {
-    return session.reply_off || output.skipped == client_output::skip::current;
+    return session.reply_off || output.is_undeliverable || output.skipped == client_output::skip::current;
   }
 
   /// In bytes, without the messages that it shares with other clients.

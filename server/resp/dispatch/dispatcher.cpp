@@ -4,6 +4,7 @@
 #include "server/resp/dispatch/gates.hpp"
 #include "server/resp/dispatch/pending_requests.hpp"
 #include "server/resp/text.hpp"
+#include "server/store/execution/redelivery.hpp"
 
 #include <fmt/format.h>
 
@@ -102,17 +103,21 @@ void run_local(server_state& server, connection& client, registered_command& com
     server.monitors().show(client, command.info(), args);
 }
 
-/// Whether the command has no effect but its reply, which the client can no longer receive.
-bool is_futile(const connection& client, const store::command_info& command) {
-  return client.output.is_undeliverable && command.has(store::command_flag::readonly) &&
-         !command.has(store::command_flag::blocking);
+/// Whether the command has no effect but its reply, if that cannot be delivered. A blocking command still
+/// decides whether the pipeline goes on.
+bool is_futile(const settings& config, const store::command_info& command, arg_span args) {
+  return !command.has(store::command_flag::blocking) &&
+         (command.has(store::command_flag::readonly) ||
+          store::is_always_held(command, args, config.redelivered_keys));
 }
 
 void run_command(server_state& server, connection& client, registered_command& command, arg_span args) {
   client.usage.last_command = &command;
   if (is_local(command.info()))
     run_local(server, client, command, args);
-  else if (!is_futile(client, command.info()))
+  else if (client.input.ends_at_pop && store::is_holdable_pop(command.info()))
+    client.close_after_reply();
+  else if (!client.output.is_undeliverable || !is_futile(server.settings(), command.info(), args))
     submit_command(server, client, command, args);
   end_command(client, &command);
 }

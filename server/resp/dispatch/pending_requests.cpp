@@ -225,13 +225,16 @@ void on_blocked(server_state& server, connection& client) {
     client.requests.last = request_state::blocked;
     show_once(server.monitors(), client, *client.output.replies.find(client.last_key().ticket));
   }
-  if (!client.is_open()) // the command was still buffered when the input ended
+  if (!client.is_open() || client.output.is_undeliverable) // it was still buffered when the client left
     server.clients().end_input(client);
   server.clients().report_memory(client);
 }
 
-void on_abandoned(connection& client, std::uint64_t ticket) {
-  client.close_after_reply();
+void on_abandoned(connection& client, std::uint64_t ticket, bool runs_rest) {
+  if (runs_rest) // after a half-close, the client would take the next reply for this one
+    client.output.is_undeliverable = true;
+  else
+    client.close_after_reply();
   client.output.replies.find(ticket)->is_suppressed = true;
 }
 

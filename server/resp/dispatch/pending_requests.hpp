@@ -41,7 +41,8 @@ void on_activity(server_state& server, connection& client, std::uint64_t ticket,
 /// See `request_blocked`.
 void on_blocked(server_state& server, connection& client);
 /// See `request_abandoned`. As in Redis, the commands behind a blocked one do not run.
-void on_abandoned(connection& client, std::uint64_t ticket);
+/// @param runs_rest  the client has left, and the command would not have blocked
+void on_abandoned(connection& client, std::uint64_t ticket, bool runs_rest);
 void on_export_chunk(server_state& server, connection& client, const export_chunk& chunk);
 /// Sends the replies that `await_effect` has deferred, and that are known now.
 void check_awaited_effects(server_state& server);

@@ -89,8 +89,12 @@ void blocked_requests::on_result(cluster::request_key key, store::result result,
     return finish(request, std::move(result));
   responses_.add_events(result.events);
   // A request that has blocked goes back into its queue, which knows whether there is enough for it.
-  if (result.status == store::blocking_status::has_data && !request.has_blocked() && !request.unblocked)
-    return attempt(request, blocking_phase::first_attempt);
+  if (result.status == store::blocking_status::has_data && !request.has_blocked()) {
+    if (!request.unblocked)
+      return attempt(request, blocking_phase::first_attempt);
+    if (request.unblocked == end_reason::abandoned)
+      return finish(request, end_reason::abandoned);
+  }
   if (!result.resolved.empty())
     request.command = std::move(result.resolved);
   block(request, now);
@@ -126,7 +130,7 @@ void blocked_requests::finish(waiter& request, store::result result) {
 
 void blocked_requests::finish(waiter& request, end_reason reason) {
   if (reason == end_reason::abandoned)
-    responses_.add_abandoned(request.key);
+    responses_.add_abandoned(request.key, !request.has_blocked());
   finish(request, reason == end_reason::unblocked_with_error
                       ? store::result::error("UNBLOCKED client unblocked via CLIENT UNBLOCK")
                       : nil_result());
@@ -149,10 +153,14 @@ void blocked_requests::unblock(cluster::request_key key, end_reason reason) {
 }
 
 void blocked_requests::abandon_attempt(cluster::request_key key) {
-  if (const auto found = waiters_.find(key); found != waiters_.end())
-    finish(found->second, end_reason::abandoned);
-  else // it was cancelled
-    responses_.add_result(key, nil_result());
+  const auto found = waiters_.find(key);
+  if (found == waiters_.end()) // it was cancelled
+    return responses_.add_result(key, nil_result());
+  auto& request = found->second;
+  if (request.has_blocked())
+    return finish(request, end_reason::abandoned);
+  request.unblocked = end_reason::abandoned;
+  attempt(request, blocking_phase::probe); // whether it would block, after the client's earlier writes
 }
 
 void blocked_requests::cancel(cluster::request_key key) {

@@ -46,6 +46,7 @@ class blocked_requests {
   /// Ends a request. One with an attempt in flight ends only if that finds nothing.
   void unblock(cluster::request_key key, end_reason reason);
   /// Ends a request instead of executing the attempt that `take_attempts` has returned for it.
+  /// One that has not blocked yet is probed first, for `request_abandoned::had_data`.
   void abandon_attempt(cluster::request_key key);
   void cancel(cluster::request_key key);
   /// Sets the mode of CLIENT PAUSE, which holds back the retries of the commands that it covers.

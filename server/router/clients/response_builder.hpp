@@ -34,7 +34,9 @@ class response_builder {
   void add_error(cluster::request_key key, std::string_view message);
   void add_barrier_ended(bool is_passed);
   void add_blocked(cluster::request_key key);
-  void add_abandoned(cluster::request_key key) { add(resp::request_abandoned{key}, 0); }
+  void add_abandoned(cluster::request_key key, bool had_data) {
+    add(resp::request_abandoned{key, had_data}, 0);
+  }
   void add_remote_script(const resp::remote_script& script);
   void add_chunk(resp::export_chunk chunk);
   void add_abort(resp::export_aborted failure);

@@ -1,5 +1,6 @@
 #include "server/store/execution/redelivery.hpp"
 
+#include "server/store/dispatch/commands.hpp"
 #include "server/store/types/collections.hpp"
 
 #include <algorithm>
@@ -86,6 +87,20 @@ return_result return_elements(keyspace_data& state, const held_pop& pop) {
 
 } // namespace
 } // namespace redelivery
+
+bool is_holdable_pop(const command_info& command) {
+  constexpr std::array<std::string_view, 12> names{"lpop",    "rpop",     "lmpop",    "zpopmin",
+                                                   "zpopmax", "zmpop",    "blpop",    "brpop",
+                                                   "blmpop",  "bzpopmin", "bzpopmax", "bzmpop"};
+  return std::ranges::find(names, display_name(command)) != names.end();
+}
+
+bool is_always_held(const command_info& command, arg_span args, std::string_view patterns) {
+  return is_holdable_pop(command) &&
+         std::ranges::all_of(key_positions(command, args), [&](std::size_t position) {
+           return redelivery::matches_any(patterns, args[position]);
+         });
+}
 
 void hold_pop(command_context& ctx, std::string_view key, pop_end end, std::size_t count) {
   auto& state = ctx.state();

@@ -9,6 +9,11 @@
 
 namespace troupe::store {
 
+/// Whether `redeliver-pops` covers the command.
+bool is_holdable_pop(const command_info& command);
+/// Whether the command is such a pop, and all its keys match the patterns.
+bool is_always_held(const command_info& command, arg_span args, std::string_view patterns);
+
 /// Call just before popping up to `count` elements of a list or a sorted set. If the key matches, and the
 /// command is in no script or transaction, this holds a copy of them, and the outcome becomes `pop_held`.
 void hold_pop(command_context& ctx, std::string_view key, pop_end end, std::size_t count);

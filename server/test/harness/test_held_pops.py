@@ -1,4 +1,5 @@
 """What confirms a pop under `redeliver-pops`, on real sockets."""
+import threading
 import time
 import urllib.request
 
@@ -52,4 +53,17 @@ def test_a_shutdown_waits_for_a_silent_worker(cluster, node):
     with node.connect() as worker:
         worker.call("LPOP", "jobs")
         node.stop()
+    assert length_after_start(cluster, node) == 0
+
+
+def test_a_worker_can_record_its_job_on_a_new_connection_during_a_shutdown(cluster, node):
+    stopping = threading.Thread(target=node.stop)
+    with node.connect() as worker:
+        worker.call("LPOP", "jobs")
+        stopping.start()
+        time.sleep(0.3)
+        assert "draining client requests" in node.output()
+        with node.connect() as recorder:
+            assert recorder.call("HSET", "unacked", "job", 1) == 1
+    stopping.join()
     assert length_after_start(cluster, node) == 0

@@ -157,6 +157,20 @@ TEST_CASE_FIXTURE(worker_fixture, "held pops: a shutdown waits until the confirm
   CHECK(held_count() == 0);
 }
 
+TEST_CASE_FIXTURE(worker_fixture,
+                  "held pops: during a shutdown, a new connection can record a job, but take none") {
+  send(second, "LPOP jobs");
+  drain();
+  const auto recorder = connect(), taker = connect();
+  CHECK(send(taker, "PING;BRPOP jobs 0;PING") == "PONG");
+  CHECK(is_closed(taker));
+  CHECK(send(recorder, "HSET unacked a 1") == "1");
+  receive(second, "", true);
+  CHECK(is_closed(recorder));
+  CHECK(is_closed(connect()));
+  CHECK(queue_length() == "1");
+}
+
 TEST_CASE_FIXTURE(worker_fixture, "held pops: a shutdown does not reset the connection of a worker") {
   send(second, "LPOP jobs");
   drain();

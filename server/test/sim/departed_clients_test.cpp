@@ -99,6 +99,31 @@ TEST_CASE_FIXTURE(queue_cluster, "a pipeline of a client that has left takes no 
   CHECK(call(elect(), "LLEN plain") == ":200\r\n");
 }
 
+TEST_CASE_FIXTURE(queue_cluster, "a pipeline of a client that has left keeps the order of a held queue") {
+  std::string push = "RPUSH held";
+  for (int n = 0; n < 600; ++n)
+    push += " " + std::to_string(n);
+  REQUIRE(call(elect(), "CONFIG SET redeliver-pops held") == "+OK\r\n");
+  REQUIRE(call(elect(), push) == ":600\r\n");
+  REQUIRE(call(elect(), "RPUSH plain a b") == ":2\r\n");
+  const auto before = call(elect(), "LRANGE held 0 -1");
+  send_and_leave("LPOP held", 1'000, "RPOP held\r\nLMPOP 2 plain held LEFT");
+  CHECK(call(elect(), "LRANGE held 0 -1") == before);
+  CHECK(call(elect(), "LLEN plain") == ":1\r\n");
+  CHECK(call(follower(), "INFO commandstats").find("cmdstat_rpop") == std::string::npos);
+}
+
+TEST_CASE_FIXTURE(queue_cluster, "a pipeline of a client that has left ends only where it would block") {
+  REQUIRE(call(elect(), "RPUSH jobs a") == ":1\r\n");
+  send_and_leave("INCR n", 700, "BLPOP jobs 0\r\nINCR n\r\nBLPOP none 0\r\nINCR n");
+  CHECK(get("n") == "701");
+  send_and_leave("BLMOVE jobs taken LEFT LEFT 0\r\nINCR n", 2, "PING");
+  CHECK(get("n") == "703");
+  CHECK(call(elect(), "LLEN jobs") == ":1\r\n");
+  send_and_leave("DEL jobs", 1, "BLPOP jobs 0\r\nINCR n");
+  CHECK(get("n") == "703");
+}
+
 TEST_CASE_FIXTURE(queue_cluster, "a pipeline of a client that has left skips the remaining reads") {
   send_and_leave("STRLEN k", 1'000, "LLEN none\r\nINCR n");
   CHECK(get("n") == "1");
