@@ -289,6 +289,7 @@ void server_cluster::reset_peer_connection(replica_id from, replica_id to) {
 
 void server_cluster::silence_peer_connection(replica_id from, replica_id to) {
   controlled_node(from);
+  find(to);
   if (running(to) && running(from))
     peers_.links.at(from)->silence_connection(to);
 }

@@ -207,7 +207,8 @@ void directory_check::run(bool has_snapshot) const {
   }
 }
 
-/// A file that has changed is due once it has stopped changing, or after a minute.
+/// A file that has changed is due once it has stopped changing, or after a minute. A segment must rest for
+/// longer, because a node that takes a write every few seconds would otherwise read it all the time.
 void directory_check::read_due_files(const pause_function& pause) try {
   allowed_bytes_ = std::min(allowed_bytes_ + bytes_per_second, max_burst_bytes);
   const auto names = disk::posix_file_system(path_, disk::posix_file_system::access::unlocked).list();
@@ -220,8 +221,12 @@ void directory_check::read_due_files(const pause_function& pause) try {
     else if (!disk::snapshot_position(name))
       continue;
     auto& file = files_[name];
-    const auto previous = std::exchange(file.stamp, file_stamp(path_ + '/' + name));
-    const bool is_ready = file.stamp == previous || clock::now() >= file.read_at + std::chrono::minutes(1);
+    const auto now = clock::now();
+    if (const auto stamp = file_stamp(path_ + '/' + name); std::exchange(file.stamp, stamp) != stamp)
+      file.changed_at = now;
+    const std::chrono::seconds quiet_period(disk::segment_number(name) ? 10 : 1);
+    const bool is_ready =
+        now >= std::min(file.changed_at + quiet_period, file.read_at + std::chrono::minutes(1));
     if (!file.error.empty() || (file.stamp != file.read_stamp && is_ready))
       due.emplace(file.read_at, name);
   }

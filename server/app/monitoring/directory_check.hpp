@@ -36,6 +36,7 @@ class directory_check {
   struct known_file {
     std::string stamp;      ///< at the last call of `read_due_files`
     std::string read_stamp; ///< when it was last read
+    clock::time_point changed_at;
     clock::time_point read_at = clock::now();
     std::string error; ///< of the last reading
     bool is_damaged = false;
