@@ -199,6 +199,9 @@ TEST_CASE("a view is dropped if its copies would make a trial fail, but not earl
   CHECK(!view->is_abandoned());
   for (int key = 0; key < 300; ++key)
     node.run(fmt::format("SETBIT {} 0 0", key));
+  view.reset();
+  while (node.state.free_step()) { // the trial would otherwise reuse the memory of the first view's copies
+  }
   view = node.state.take_snapshot();
   CHECK(node.run(multi(changes)).starts_with("[0 0"));
   CHECK(view->is_abandoned());
