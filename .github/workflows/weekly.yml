@@ -30,6 +30,8 @@ jobs:
           - TROUPE_JOBS=1 scripts/survival --node-size 1280 'ulimit/*'
           - scripts/job-queues --rate 25 sidekiq celery rq bullmq
           - scripts/job-queues --through sentinel --kills 0 --pauses 0 --transfers 15 --restarts 15
+          - scripts/harness test_addresses.py test_certificates.py test_held_pops.py test_restart.py
+          - scripts/harness test_links.py test_preferred_leaders.py test_valkey.py
           - scripts/upgrade
           - scripts/bench speed --rounds 1 --seconds 0.2
           - scripts/package
