@@ -1,4 +1,5 @@
 #include "actors/disk/log_history.hpp"
+#include "actors/disk/posix_file_system.hpp"
 #include "server/admin/backup.hpp"
 #include "server/admin/backup_directory.hpp"
 #include "server/admin/entry_summary.hpp"
@@ -260,8 +261,8 @@ void add_recover_command(CLI::App& app, int& status) {
                     "list all writes that would be left out, and write nothing");
   command->add_flag("--force", arguments->force, "use what is readable of a damaged directory");
   command->footer(
-      "TO lacks that write and all later ones. It is a backup: the first node of a new cluster, which "
-      "the others join with empty directories. --retention decides how far back FROM reaches.");
+      "TO lacks that write and all later ones. It is a backup: use it with troupe-admin restore, "
+      "and start no node on it. --retention decides how far back FROM reaches.");
   command->callback([arguments, &status] { status = run_recover(*arguments); });
 }
 
