@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <utility>
 
 namespace troupe::testkit {
@@ -147,9 +148,17 @@ bool virtual_log::has_background_work() const {
 /// Simulates the disk threads, which write snapshots and remove segments between the log's batches.
 void virtual_log::schedule_background_work() {
   constexpr duration step_latency = std::chrono::milliseconds(10);
-  if (has_background_work() && !std::exchange(is_background_work_scheduled_, true))
-    cluster_.schedule_for(node_.id, cluster_.now() + step_latency + node_.storage.latency,
-                          [this] { do_background_work(); });
+  if (!has_background_work() || std::exchange(is_background_work_scheduled_, true))
+    return;
+  // The latency is read again each second, so that the work resumes when a stalled disk recovers.
+  const auto wait = [this, earliest = cluster_.now() + step_latency](const auto& again) -> void {
+    const auto due = std::max(cluster_.now(), earliest + node_.storage.latency);
+    if (const auto next_check = cluster_.now() + std::chrono::seconds(1); next_check < due)
+      cluster_.schedule_for(node_.id, next_check, [again] { again(again); });
+    else
+      cluster_.schedule_for(node_.id, due, [this] { do_background_work(); });
+  };
+  wait(wait);
 }
 
 void virtual_log::do_background_work() {

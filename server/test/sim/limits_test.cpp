@@ -268,6 +268,17 @@ TEST_CASE("limits: BGSAVE takes a snapshot on its own node, also without new wri
   CHECK(cluster.snapshot_index(node_a) == log_index{});
 }
 
+TEST_CASE("limits: a snapshot that began on a stalled disk finishes when that recovers") {
+  loaded_cluster cluster;
+  cluster.set_storage_latency(node_b, 1h);
+  CHECK(cluster.call(node_b, "BGSAVE") == "+Background saving started\r\n");
+  cluster.run_for(3s);
+  CHECK(cluster.info(node_b, "rdb_bgsave_in_progress") == "1");
+  cluster.set_storage_latency(node_b, 1ms);
+  cluster.run_for(3s);
+  CHECK(cluster.info(node_b, "rdb_bgsave_in_progress") == "0");
+}
+
 TEST_CASE("limits: a snapshot finishes although every write would drop its view") {
   loaded_cluster cluster(
       {.min_view_allowance = 0, .snapshot_after_bytes = 2'000, .snapshot_chunk_bytes = 200});
