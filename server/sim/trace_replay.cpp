@@ -102,7 +102,7 @@ bool is_unverifiable(const replay::observation& op, std::string_view reply) {
          (store::is_read_only(operation) || reply == "*-1\r\n" || reply.starts_with('-'));
 }
 
-/// Infers a server's initial members: the nodes that open a session before the first join.
+/// Infers a server's initial members: the nodes that open a session before the first join or rejoin.
 std::vector<replica_id> initial_members_of(const std::vector<raft::entry_ptr>& log) {
   std::set<replica_id> members;
   for (const auto& entry : log) {
@@ -111,7 +111,8 @@ std::vector<replica_id> initial_members_of(const std::vector<raft::entry_ptr>& l
       continue;
     if (const auto* const open = std::get_if<cluster::open_session>(&payload->operation))
       members.insert(open->member);
-    if (std::holds_alternative<cluster::add_member>(payload->operation))
+    if (std::holds_alternative<cluster::add_member>(payload->operation) ||
+        std::holds_alternative<cluster::replace_member>(payload->operation))
       break;
   }
   return members.empty() ? std::vector{replica_id{1}} : std::vector(members.begin(), members.end());
@@ -164,8 +165,11 @@ class server_records {
       if (record.type == "committed" && record.to == "router")
         add_entries(parse(record.content));
     }
+    std::set<request_id> logged;
+    for (const auto& [index, ids] : entry_ids)
+      logged.insert(ids.begin(), ids.end());
     for (auto& op : observations)
-      complete(op);
+      complete(op, logged.contains(op.id));
   }
 
   std::vector<replay::observation> observations;
@@ -206,10 +210,15 @@ class server_records {
       log[next_entry_++] = std::make_shared<raft::entry>(std::move(entry));
     }
   }
-  static void complete(replay::observation& op) {
+  static void complete(replay::observation& op, bool is_logged) {
     if (!op.details.has_value()) // the trace is damaged
       op.details = replay::server_request{0, cluster::run_command{op.command}};
-    if (op.reply && is_unverifiable(op, *op.reply)) {
+    if (!op.reply)
+      return;
+    // The client's node can refuse a write without an entry, for example for lack of space.
+    const bool is_refused =
+        !is_logged && op.reply->starts_with('-') && !store::is_read_only(request_of(op).operation);
+    if (is_refused || is_unverifiable(op, *op.reply)) {
       op.reply.reset();
       op.return_time = replay::observation::never_returned;
     }

@@ -38,4 +38,14 @@ TEST_CASE("the other tools name the command of troupe-server-tools that takes th
   check_referral({TROUPE_CHECK, "live", "--help"}, 3);
 }
 
+TEST_CASE("the trace of a correct run with refused writes or a rejoin is linearizable") {
+  const temp_directory dir;
+  for (const auto* const seed : {"1", "3", "4"}) {
+    run_process(
+        dir, {TROUPE_SERVER_TOOLS, "chaos", "--seed", seed, "--runs", "1", "--for", "0.5", "--trace", "t"});
+    const auto result = run_process(dir, {TROUPE_SERVER_TOOLS, "trace", "t"});
+    CHECK_MESSAGE(result.status == 0, result.out);
+  }
+}
+
 } // namespace troupe::test::tools_test
