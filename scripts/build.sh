@@ -9,9 +9,11 @@
 # If CI is set, warnings are errors.
 # shellcheck shell=sh
 
-base_packages="g++ cmake ninja-build libcaf-dev rapidjson-dev libcli11-dev libfmt-dev libxxhash-dev libboost-dev \
-libisal-dev libzstd-dev zlib1g-dev"
-server_packages="libspdlog-dev liblzf-dev libssl-dev liblua5.1-0-dev libjemalloc-dev redis-tools"
+base_libraries="libcaf-dev rapidjson-dev libcli11-dev libfmt-dev libxxhash-dev libboost-dev libisal-dev libzstd-dev \
+zlib1g-dev"
+server_libraries="libspdlog-dev liblzf-dev libssl-dev liblua5.1-0-dev libjemalloc-dev"
+base_packages="g++ cmake ninja-build $base_libraries"
+server_packages="$server_libraries redis-tools"
 test_packages="doctest-dev librapidcheck-dev python3"
 parts="server tests"
 root=$(cd "$(dirname "$0")/.." && pwd)
