@@ -223,6 +223,14 @@ TEST_CASE("golden: the directory and the backup of 0.2.0 are refused untouched, 
   CHECK(digest() == before);
 }
 
+void accept_kept_copy(const server_process& node, int slot) {
+  await([&] {
+    const auto shard = info_value(node.port(), "shard_name");
+    return redis_client(node.port()).call(fmt::format("CLUSTER SETSLOT {} NODE {} FORCE", slot, shard)) ==
+           "+OK";
+  });
+}
+
 TEST_CASE("golden: the data directories and backups of releases since 0.3.0 are still read") {
   int releases = 0;
   for (const auto& release : std::filesystem::directory_iterator(TROUPE_TEST_DIR "/golden")) {
@@ -246,6 +254,8 @@ TEST_CASE("golden: the data directories and backups of releases since 0.3.0 are 
       std::filesystem::copy(home / name, node.data_dir(), std::filesystem::copy_options::recursive);
       node.start({"--name", "alpha", "--topology", golden.ends_with("-shard") ? "sharded" : "standalone"});
       REQUIRE_MESSAGE(node.port() != 0, node.lines.back());
+      if (const auto file = golden + "/kept-slot.txt"; std::filesystem::exists(file))
+        accept_kept_copy(node, std::stoi(contents_of(file)));
       await([&] { return redis_client(node.port()).call("EXISTS absent") == ":0"; });
       redis_client client(node.port());
       client.send(contents_of(golden + "/requests.txt") + "QUIT\n");
