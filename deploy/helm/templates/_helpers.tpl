@@ -125,11 +125,6 @@ imagePullPolicy: {{ .Values.image.pullPolicy }}
 {{ include "troupe.restrictedContainer" . }}
 {{- end }}
 
-{{/* The program of `backup`, `verify` and `restore`, for a shell. `image.tag` may still name 0.3.0, which has no troupe-admin. */}}
-{{- define "troupe.admin" -}}
-`command -v troupe-admin || echo troupe-server`
-{{- end }}
-
 {{/* The fields of a container that runs rclone, except for `args` and `volumeMounts`. */}}
 {{- define "troupe.rcloneContainer" -}}
 image: {{ quote .Values.rclone.image }}

@@ -80,7 +80,7 @@ spec:
                   fi
                   rm -rf .incomplete
                   mkdir .incomplete
-                  {{ include "troupe.admin" . }} backup {{ include "troupe.clientHost" . }}:6379 .incomplete/backup \
+                  troupe-admin backup {{ include "troupe.clientHost" . }}:6379 .incomplete/backup \
                     {{- if .Values.clientTLS.existingSecret }}
                     --tls-ca /run/troupe/tls/ca.crt \
                     {{- end }}

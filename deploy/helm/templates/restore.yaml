@@ -105,16 +105,15 @@ spec: {{- include "troupe.claimSpec" .root.Values.storage | nindent 2 }}
 {{- end }}
 {{- $exists := `[ -d "$BACKUP" ] || { echo "There is no backup named $BACKUP."; ls; exit 1; }` }}
 {{- $fits := `[ ! -d "$BACKUP/shard-0" ] || { echo "$BACKUP is a backup of shards. Restore it into a sharded release."; exit 1; }` }}
-{{- $admin := include "troupe.admin" $ }}
-{{- $restore := printf `%s restore "$BACKUP" /var/lib/troupe/data` $admin }}
+{{- $restore := `troupe-admin restore "$BACKUP" /var/lib/troupe/data` }}
 {{- $part := "" }}
 {{- if $.Values.shards }}
 {{- $part = print "shard-" $index }}
 {{- $fits = printf `[ -d "$BACKUP/shard-0" ] || { echo "$BACKUP is not a backup of shards."; exit 1; }; [ ! -d "$BACKUP/shard-%d" ] || { echo "Raise shards. $BACKUP has:" "$BACKUP"/shard-*; exit 1; }` (len $groups) }}
 {{- /* The shards that the set lacks start empty. */}}
-{{- $restore = printf `[ ! -d "$BACKUP/%s" ] || %s restore "$BACKUP/%s" /var/lib/troupe/data` $part $admin $part }}
+{{- $restore = printf `[ ! -d "$BACKUP/%s" ] || troupe-admin restore "$BACKUP/%s" /var/lib/troupe/data` $part $part }}
 {{- end }}
-{{- $verify := printf `%s; %s; %s verify "$BACKUP"` $exists $fits $admin }}
+{{- $verify := printf `%s; %s; troupe-admin verify "$BACKUP"` $exists $fits }}
 {{- if not $statefulSet }}
 {{- /* Under `helm template`, the check above sees no StatefulSet. */}}
 {{- $verify = printf `! getent hosts %s || { echo "Stop the pods first."; exit 1; }; %s` (include "troupe.podDomain" $) $verify }}
