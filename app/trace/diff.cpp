@@ -61,8 +61,6 @@ exit_status diff(const diff_options& options) {
   const auto header_b = header_of(text_b, options.path_b);
   const auto lines_a = lines_of(text_a);
   const auto lines_b = lines_of(text_b);
-  if (const auto run_a = describe_run(header_a), run_b = describe_run(header_b); run_a != run_b)
-    fmt::print("traces are from different runs: A is {}, B is {}\n", run_a, run_b);
   std::size_t i = 1; // skip the headers, whose commands may differ
   while (i < lines_a.size() && i < lines_b.size() && lines_a[i] == lines_b[i])
     ++i;
@@ -70,6 +68,8 @@ exit_status diff(const diff_options& options) {
     fmt::print("traces are identical ({} events)\n", i - 1);
     return success;
   }
+  if (const auto run_a = describe_run(header_a), run_b = describe_run(header_b); run_a != run_b)
+    fmt::print("traces are from different runs: A is {}, B is {}\n", run_a, run_b);
   fmt::print("traces diverge at line {}, after {} identical events\n", i + 1, i - 1);
   for (auto before = i > context_lines ? i - context_lines : 1; before < i; ++before)
     fmt::print("    {}\n", format_line(lines_a[before], header_a.start_time));
