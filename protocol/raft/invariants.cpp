@@ -223,7 +223,9 @@ std::optional<std::string> invariant_checker::check_leader_contact(const core& n
       before.acked = *acked;
       is_newer = true;
     }
-  if (is_newer || node.last_leader_contact() <= before.last_leader_contact)
+  // A message with invalid content, such as a snapshot that cannot be loaded, is contact but gets no
+  // response.
+  if (is_newer || output.input_error || node.last_leader_contact() <= before.last_leader_contact)
     return std::nullopt;
   return fmt::format("stale messages are not leader contact: {} recorded contact with {}, but had already "
                      "acknowledged message {} of term {}",

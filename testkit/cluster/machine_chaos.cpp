@@ -15,6 +15,7 @@ namespace {
 /// Distinct from the streams in chaos/schedule.cpp.
 constexpr std::uint64_t command_rng_stream = 208;
 constexpr std::size_t max_shrink_reruns = 500;
+constexpr std::size_t confirming_reruns = 5;
 constexpr std::size_t max_report_line_bytes = 200;
 
 /// The course replica's schedule for this seed, with another state machine and other commands.
@@ -50,6 +51,17 @@ chaos_failure make_failure(const chaos::schedule& plan, const chaos::run_result&
   return {plan.seed, keep, violation, std::move(report)};
 }
 
+/// Everything else in a run is deterministic, so only the state machine can change its result.
+void blame_nondeterminism(const chaos::schedule& plan, chaos::run_result& failed) {
+  constexpr std::string_view invariant = "deterministic state machine";
+  for (std::size_t i = 0; i < confirming_reruns && failed.violated_invariant() != invariant; ++i)
+    if (const auto again = chaos::run_schedule(plan);
+        again.hash != failed.hash || again.violated_invariant() != failed.violated_invariant())
+      failed.violations.front() =
+          fmt::format("{}: the same run has different results, so a replay may pass. One was: {}", invariant,
+                      failed.violations.front());
+}
+
 /// Keeps the result of the last rerun that failed, because a state machine that is not deterministic might
 /// pass if it ran once more.
 chaos_failure shrink_failure(const chaos::schedule& plan, chaos::run_result failed) {
@@ -62,6 +74,7 @@ chaos_failure shrink_failure(const chaos::schedule& plan, chaos::run_result fail
     return violated;
   };
   const auto shrunk = chaos::shrink(plan, invariant, rerun, max_shrink_reruns);
+  blame_nondeterminism(shrunk.schedule, failed);
   return make_failure(shrunk.schedule, failed);
 }
 

@@ -326,9 +326,30 @@ std::vector<std::string> networked_cluster::find_violations() {
       result.insert(result.begin(), std::move(*violation));
       return result;
     }
-  for (auto& violation : replay::check(observations, log, *settings().make_state()))
+  const auto replayed = settings().make_state();
+  for (auto& violation : replay::check(observations, log, *replayed))
     result.push_back(std::move(violation));
+  if (result.empty())
+    if (auto violation = compare_with_replay(*replayed))
+      result.push_back(std::move(*violation));
   return result;
+}
+
+/// The replicas apply an entry at almost the same real time, and so do the instances of `check_machine`. Only
+/// a comparison between the two shows the use of a coarse clock.
+std::optional<std::string> networked_cluster::compare_with_replay(state_machine& replayed) {
+  const auto entries = committed().size();
+  for (auto id : ids()) {
+    if (!running(id) || find(id).is_suspended(node_thread::router) ||
+        core(id).commit_index().value != entries)
+      continue;
+    if (troupe::checksum(state(id).inner()) == troupe::checksum(replayed))
+      break; // the others agree with this one
+    return fmt::format(
+        "state matches the log: {} has applied {} entries, and differs from a later replay of them",
+        to_string(id), entries);
+  }
+  return std::nullopt;
 }
 
 } // namespace troupe::testkit

@@ -77,6 +77,7 @@ class networked_cluster : public replica_cluster {
   void schedule_retry(request_number request_no, duration delay);
   void on_reply(const json::envelope& reply);
   std::vector<std::string> find_violations();
+  std::optional<std::string> compare_with_replay(state_machine& replayed);
   replica_id random_replica();
   instant next_timestamp();
   bool is_read(const command& cmd) const;

@@ -17,8 +17,10 @@ virtual_node& virtual_cluster::find(replica_id id, call_name call) {
 actors::node& virtual_cluster::running_node(replica_id id, call_name call) const {
   const auto& node = find(id, call);
   if (!node.actors())
-    throw_usage_error(call, fmt::format("{} is {}", to_string(id),
-                                        node.process ? "waiting to join its cluster" : "not running"));
+    throw_usage_error(
+        call,
+        fmt::format("{} is {}{}", to_string(id), node.process ? "waiting to join its cluster" : "not running",
+                    violations_.empty() ? "" : "; the first violation is " + violations_.front()));
   return *node.actors();
 }
 

@@ -127,6 +127,52 @@ std::string violation_of() {
   return testkit::run_chaos(lease_chaos<Defect>()).value_or(testkit::chaos_failure{}).violation;
 }
 
+/// Stands in for a real clock, which a state machine must not read. It ticks after every `readings_per_tick`.
+struct outside_clock {
+  std::uint64_t read() { return readings++ / readings_per_tick; }
+  std::uint64_t readings_per_tick = 1;
+  std::uint64_t readings = 0;
+};
+
+/// Every write stores the time of an outside clock, and returns nothing.
+struct stamp : small_state_machine<stamp> {
+  static inline outside_clock clock;
+  bool is_read(const command&) const override { return false; }
+  std::string read(const command&, wall_time) override { return ""; }
+  std::string apply(const command&, const apply_context&) override {
+    time = clock.read();
+    return "";
+  }
+  void save(std::string& out) const { write_number(out, time); }
+  void load(snapshot_parser& in) { time = in.number(); }
+  std::uint64_t time = 0;
+};
+
+/// Once it has applied a write, its `save` throws, or else its `load`.
+template <bool ThrowsInSave>
+struct throwing_snapshots : small_state_machine<throwing_snapshots<ThrowsInSave>> {
+  bool is_read(const command&) const override { return false; }
+  std::string read(const command&, wall_time) override { return ""; }
+  std::string apply(const command&, const apply_context&) override { return std::to_string(++writes); }
+  void save(std::string& out) const {
+    if (ThrowsInSave && writes > 0)
+      throw std::runtime_error("oops");
+    write_number(out, writes);
+  }
+  void load(snapshot_parser& in) {
+    if (in.number() > 0)
+      throw std::runtime_error("oops");
+  }
+  std::uint64_t writes = 0;
+};
+
+template <class Machine>
+std::string violation_under_writes() {
+  const auto failure = testkit::run_chaos(
+      {.make_state = make<Machine>, .make_command = [](random_source&) { return command{"WRITE"}; }});
+  return failure.value_or(testkit::chaos_failure{}).violation;
+}
+
 /// Its snapshots show the state when they are written, instead of when they were taken.
 struct lazy_cell : state_machine {
   struct writer : snapshot_writer {
@@ -286,6 +332,57 @@ TEST_CASE("state machine: chaos names the defect of a faulty one") {
   CHECK(violation_of<defect::unloaded_counter>().ends_with("trailing data"));
   CHECK(violation_of<defect::mutating_read>().starts_with("reads do not change the state: TOKEN"));
   CHECK(violation_of<defect::throws>().starts_with("state machine does not throw: ACQUIRE"));
+}
+
+TEST_CASE("state machine: chaos says which snapshot function throws") {
+  CHECK(violation_under_writes<throwing_snapshots<true>>().starts_with("state machine does not throw: "));
+  CHECK(violation_under_writes<throwing_snapshots<false>>() ==
+        "state machine does not throw: loading a snapshot after WRITE: oops");
+}
+
+TEST_CASE("state machine: chaos blames a clock neither on snapshots nor on Raft") {
+  for (const std::uint64_t readings_per_tick : {2U, 50U, 500U}) {
+    stamp::clock = {.readings_per_tick = readings_per_tick};
+    const auto violation = violation_under_writes<stamp>();
+    CHECK_MESSAGE(violation.starts_with("deterministic state machine: "), violation);
+  }
+}
+
+TEST_CASE("state machine: verify finds a clock that ticks before the replay, or during it") {
+  stamp::clock = {.readings_per_tick = 1'000};
+  testkit::test_cluster cluster({.make_state = make<stamp>});
+  cluster.execute({"WRITE"});
+  cluster.run_for(1s);
+  CHECK(cluster.verify() == no_violations);
+  stamp::clock.readings = 1'000;
+  CHECK(cluster.verify().at(0).starts_with("state matches the log: 0000 has applied"));
+  for (const std::uint64_t readings_before_tick : {1U, 2U}) {
+    stamp::clock.readings = 1'000 - readings_before_tick;
+    CHECK(cluster.verify().at(0).starts_with("deterministic state machine: after WRITE"));
+  }
+}
+
+TEST_CASE("state machine: a snapshot that a follower cannot load breaks no rule of Raft") {
+  testkit::test_cluster cluster(
+      {.router = {.snapshot_after_bytes = 1}, .make_state = make<leases<defect::unloaded_counter>>});
+  const replica_id late{static_cast<std::uint16_t>((cluster.elect().value + 1) % 3)};
+  cluster.crash(late);
+  cluster.run_for(10s);
+  for (int i = 0; i < 20; ++i)
+    cluster.execute({"ACQUIRE", std::string(1'000, 'x')});
+  cluster.start(late);
+  cluster.run_for(5s);
+  REQUIRE(cluster.commit_index(late) < cluster.commit_index(cluster.elect()));
+  CHECK(cluster.violations() == no_violations);
+  CHECK(cluster.verify().at(0).ends_with("trailing data"));
+}
+
+TEST_CASE("state machine: a call on a replica that has stopped says why") {
+  testkit::test_cluster cluster({.make_state = make<leases<defect::throws>>});
+  const auto leader = cluster.elect();
+  cluster.execute({"ACQUIRE", "a"});
+  cluster.execute({"ACQUIRE", "a"}, 1s);
+  CHECK_THROWS_WITH(cluster.state(leader), doctest::Contains("already held"));
 }
 
 TEST_CASE("state machine: a failure is shrunk, and its seed replays it") {

@@ -24,6 +24,20 @@ struct contract_violation : std::runtime_error {
   using std::runtime_error::runtime_error;
 };
 
+/// Returns the result of `call`. If the state machine throws, the violation says what it was doing.
+template <class Call>
+auto naming_errors(std::string_view activity, const command& cmd, Call call) {
+  try {
+    return call();
+  } catch (const contract_violation&) {
+    throw;
+  } catch (const std::exception& error) {
+    throw contract_violation(fmt::format("state machine does not throw: {}{}{}: {}", activity,
+                                         activity.empty() ? "" : " ", printable(to_string(cmd)),
+                                         error.what()));
+  }
+}
+
 /// Behaves like the original instance, and compares the two others with it.
 class compared_machines final : public state_machine {
  public:
@@ -31,11 +45,12 @@ class compared_machines final : public state_machine {
       : make_state_(make_state), original_(make_state()), twin_(make_state()), restored_(make_state()),
         snapshot_(serialize(*original_)) {}
 
-  bool is_read(const command& cmd) const override { return original_->is_read(cmd); }
+  bool is_read(const command& cmd) const override {
+    return naming_errors("is_read of", cmd, [&] { return original_->is_read(cmd); });
+  }
   std::string read(const command& cmd, wall_time now) override {
     auto reply = run_on_all(cmd, [&](state_machine& machine) { return machine.read(cmd, now); });
-    if (is_snapshot_current_ && snapshot_.size() <= snapshot_budget_bytes &&
-        serialize(*original_) != snapshot_)
+    if (is_snapshot_current_ && snapshot_.size() <= snapshot_budget_bytes && save(*original_) != snapshot_)
       throw contract_violation(
           fmt::format("reads do not change the state: {} changes the snapshot", last_command()));
     return reply;
@@ -54,32 +69,40 @@ class compared_machines final : public state_machine {
   }
   void load_snapshot(raft::snapshot_reader& parsed) override { original_->load_snapshot(parsed); }
 
-  std::string last_command() const { return printable(to_string(last_command_)); }
-
  private:
+  std::string last_command() const { return printable(to_string(last_command_)); }
+  std::string save(state_machine& machine) const {
+    return naming_errors("saving a snapshot after", last_command_, [&] { return serialize(machine); });
+  }
+
+  /// The twin runs last. If a clock ticks meanwhile, it differs too, and the snapshot is not blamed.
   template <class Run>
   std::string run_on_all(const command& cmd, Run run) {
     last_command_ = cmd;
-    auto reply = run(*original_);
-    if (const auto other = run(*twin_); other != reply)
+    const auto run_on = [&](state_machine& machine) {
+      return naming_errors("", cmd, [&] { return run(machine); });
+    };
+    auto reply = run_on(*original_);
+    const auto restored_reply = run_on(*restored_);
+    if (const auto other = run_on(*twin_); other != reply)
       throw contract_violation(
           fmt::format("deterministic state machine: {} returns {}, but {} on a second instance",
                       last_command(), quote(reply), quote(other)));
-    if (const auto other = run(*restored_); other != reply)
+    if (restored_reply != reply)
       throw contract_violation(
           fmt::format("complete snapshots: {} returns {}, but {} on an instance that has loaded a snapshot",
-                      last_command(), quote(reply), quote(other)));
+                      last_command(), quote(reply), quote(restored_reply)));
     return reply;
   }
 
   void check_snapshots() {
-    finish_open_snapshot();
+    naming_errors("saving a snapshot after", last_command_, [&] { finish_open_snapshot(); });
     budget_ = 0;
-    snapshot_ = serialize(*original_);
-    if (serialize(*twin_) != snapshot_)
+    snapshot_ = save(*original_);
+    if (save(*twin_) != snapshot_)
       fail("deterministic state machine", "a second instance saves a different snapshot");
-    restore(serialize(*restored_));
-    if (serialize(*restored_) != snapshot_)
+    naming_errors("loading a snapshot after", last_command_, [&] { restore(save(*restored_)); });
+    if (save(*restored_) != snapshot_)
       fail("complete snapshots", "an instance that has loaded a snapshot saves a different one");
     open_snapshot_ = original_->take_snapshot();
   }
@@ -133,8 +156,6 @@ std::optional<std::string> check_machine(const std::vector<observation>& observa
     check(observations, log, machines); // wrong replies are the business of the caller's own replay
   } catch (const contract_violation& violation) {
     return violation.what();
-  } catch (const std::exception& error) {
-    return fmt::format("state machine does not throw: {}: {}", machines.last_command(), error.what());
   }
   return std::nullopt;
 }

@@ -141,9 +141,10 @@ class chaos_run {
       if (cluster_.running(id)) {
         result_.terms = std::max(result_.terms, cluster_.core(id).term().value);
         result_.committed = std::max(result_.committed, cluster_.core(id).commit_index().value);
-        monitor_.hash.add(
-            'e', cluster_.now(), id,
-            fmt::format("{} {}", cluster_.core(id).commit_index().value, cluster_.checksum(id)));
+        const auto checksum =
+            result_.passed() ? cluster_.checksum(id) : 0; // a faulty state machine may throw
+        monitor_.hash.add('e', cluster_.now(), id,
+                          fmt::format("{} {}", cluster_.core(id).commit_index().value, checksum));
       }
     result_.hash = monitor_.hash.value();
     if (recorder_)
