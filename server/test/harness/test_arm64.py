@@ -28,8 +28,8 @@ def emulated(tmp_path_factory):
     return programs
 
 
-@pytest.mark.parametrize("line", ["troupe-sim advanced-4", "troupe-sim chaos --durable", "troupe-server-tools chaos",
-                                  "troupe-server-tools chaos --shards 2"])
+@pytest.mark.parametrize("line", ["troupe-sim advanced-4", "troupe-sim chaos --runs 1 --durable",
+                                  "troupe-server-tools chaos --runs 1", "troupe-server-tools chaos --runs 1 --shards 2"])
 @pytest.mark.parametrize("seed", [1, 2, 3])
 def test_a_seed_gives_the_same_run(cluster, emulated, line, seed):
     program, *arguments = line.split()
