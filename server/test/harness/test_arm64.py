@@ -1,4 +1,5 @@
 """Compares the ARM64 tarball, under qemu-user, with the native programs. `scripts/package --arm64 --try` runs this."""
+import itertools
 import os
 import shlex
 import shutil
@@ -28,21 +29,24 @@ def emulated(tmp_path_factory):
     return programs
 
 
-@pytest.mark.parametrize("line", ["troupe-sim advanced-4", "troupe-sim chaos --runs 1 --durable",
-                                  "troupe-server-tools chaos --runs 1", "troupe-server-tools chaos --runs 1 --shards 2"])
+@pytest.mark.parametrize("line", ["troupe-sim advanced-4 --trace FILE", "troupe-sim chaos --runs 1 --durable --trace FILE",
+                                  "troupe-server-tools chaos --runs 1 --trace FILE",
+                                  "troupe-server-tools chaos --runs 1 --shards 2 --verbose"])
 @pytest.mark.parametrize("seed", [1, 2, 3])
 def test_a_seed_gives_the_same_run(cluster, emulated, line, seed):
-    program, *arguments = line.split()
+    file = cluster.directory / "run.jsonl"
+    program, *arguments = [file if word == "FILE" else word for word in line.split()]
 
-    def traces_of(programs):
-        cluster.run(programs / program, *arguments, "--seed", seed, "--trace", cluster.directory / "run.jsonl")
-        traces = {file: file.read_bytes() for file in cluster.directory.glob("run*.jsonl")}
-        for file in traces:
-            file.unlink()
-        return traces
-    native = traces_of(cluster.programs)
-    are_equal = traces_of(emulated) == native  # too long for pytest's diff
-    assert native and are_equal
+    def events_of(programs):
+        file.unlink(missing_ok=True)
+        output = cluster.run(programs / program, *arguments, "--seed", seed).stdout
+        if file in arguments:
+            return file.read_bytes().splitlines()
+        return [event for event in output.splitlines() if "real time" not in event]
+    native = events_of(cluster.programs)
+    assert len(native) > 100
+    for expected, actual in itertools.zip_longest(native, events_of(emulated)):
+        assert actual == expected
 
 
 def writes_of_all_types(prefix):
