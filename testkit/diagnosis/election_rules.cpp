@@ -11,9 +11,14 @@ namespace {
 
 using namespace std::chrono_literals;
 
-bool has_led(const raft_run& run, replica_id replica, std::int64_t term) {
+bool has_won(const raft_run& run, replica_id replica, std::int64_t term) {
   const auto found = run.candidacies.find({term, replica});
-  return found != run.candidacies.end() && found->second.leads_from() != never;
+  return found != run.candidacies.end() && run.has_won(found->second);
+}
+
+bool has_sent_appends(const raft_run& run, replica_id replica, std::int64_t term) {
+  const auto found = run.candidacies.find({term, replica});
+  return found != run.candidacies.end() && found->second.first_append;
 }
 
 /// The term in which a put was acknowledged, if a leader did that.
@@ -39,7 +44,7 @@ breach double_vote(const raft_run& run, const ballot& first, const ballot& secon
   const auto name_of = [&](const ballot& item) {
     return item.choice() == voter ? "itself" : to_string(item.choice());
   };
-  const bool both_lead = has_led(run, first.choice(), term) && has_led(run, second.choice(), term);
+  const bool both_lead = has_won(run, first.choice(), term) && has_won(run, second.choice(), term);
   finding found{rule::double_vote,
                 voter,
                 fmt::format("{} voted for {} and for {} in term {}.", to_string(voter), name_of(first),
@@ -107,7 +112,7 @@ breach leader_without_majority(const raft_run& run, const candidacy& leader,
   }
   auto deed = sending(append, "acts as the leader");
   (found.evidence.empty() ? deed : found.evidence.back()).shows_code = true;
-  if (leader.term > 0 && has_led(run, leader.replica, leader.term - 1)) {
+  if (leader.term > 0 && has_sent_appends(run, leader.replica, leader.term - 1)) {
     found.summary += " It had led the term before.";
     deed.shows_code = found.evidence.empty() || append.sent - found.evidence.back().at > 1ms;
   }
@@ -207,7 +212,7 @@ breach vote_for_stale_log(const raft_run& run, const vote& cast, const advantage
   found.evidence.push_back(arrival(*cast.request, "is asked by " + to_string(candidate)));
   found.evidence.push_back(decision(*cast.grant, "votes for it"));
   return {std::move(found), [=, &run](put_index lost) {
-            return has_led(run, candidate, *cast.request->term) && cast.grant->is_delivered() &&
+            return has_won(run, candidate, *cast.request->term) && cast.grant->is_delivered() &&
                    run.may_have(voter, lost, cast.grant->sent) &&
                    !run.may_have(candidate, lost, cast.request->sent);
           }};
@@ -376,7 +381,7 @@ check_result check_stale_term_accepted(const raft_run& run) {
 check_result check_votes_ignored(const raft_run& run) {
   check_result result;
   for (const auto& [key, winner] : run.candidacies) {
-    if (winner.majority_at == never)
+    if (winner.majority_at == never || !run.has_won(winner))
       continue;
     ++result.occasions;
     if (const auto* next = winner.first_append ? nullptr : needless_campaign(run, winner))

@@ -68,22 +68,35 @@ finding break_down_messages(const raft_run& run) {
           {sending(*examples[usual], fmt::format("sends the first of {} {}", counts[usual], usual))}};
 }
 
-/// What had become of a request that was never completed.
+/// How far the appends have taken a put. Precondition: one of them shows it.
+std::string fate_of_entry(const raft_run& run, put_index put, instant end) {
+  std::set<replica_id> reached;
+  for (const auto& item : run.sent_between(run.first_appends[put]->sent, end))
+    if (item.part == role::append && item.is_delivered() && item.body->carries(put))
+      reached.insert({item.from, item.to});
+  if (reached.size() >= run.observed.majority())
+    return "sent on to a majority, but not answered";
+  return run.who_may_have(put, end).size() < run.observed.majority()
+             ? "logged by a leader that did not reach a majority, and never redirected"
+             : "sent on in an append, but not answered";
+}
+
+/// The last that was seen of a request that was never completed. The messages cannot show why.
 std::string fate_of(const raft_run& run, const operation& request, instant end) {
   const auto& last = request.attempts.back().request;
   if (request.attempts.size() > 1 && end - last.sent < 100ms)
     return "still being retried at the end";
+  if (!run.observed.is_running(last.to, last.sent))
+    return "sent to a dead or paused replica";
   if (!run.observed.is_running(last.to, last.sent + 100ms))
-    return "sent to a replica just before it died";
+    return "sent to a replica just before it stopped running";
   const auto put = request.is_put ? run.observed.put_of(request.value) : std::nullopt;
-  if (put && run.shows_values && run.first_appends[*put])
-    return run.who_may_have(*put, end).size() >= run.observed.majority()
-               ? "sent on to a majority, but not answered"
-               : "logged by a leader that did not reach a majority, and never redirected";
-  if (!run.known.has_term(role::append))
-    return "delivered, but not answered";
-  return run.leadership_of(last.to, last.sent) ? "kept or dropped by a leader"
-                                               : "kept or dropped by a replica that did not lead";
+  if (put && run.first_appends[*put])
+    return fate_of_entry(run, *put, end);
+  if (!last.is_delivered())
+    return "never delivered";
+  return run.leadership_of(last.to, last.sent) ? "delivered to a leader, but not answered"
+                                               : "delivered, but not answered";
 }
 
 std::string explain_unanswered(const raft_run& run, const course::run_stats& stats) {
@@ -106,7 +119,7 @@ std::string explain_failures(const raft_run& run, const course::run_stats& stats
     for (const auto& item : request.attempts)
       if (item.result == attempt::answer::fail)
         ++senders[item.leader == no_replica        ? "named no leader"
-                  : item.leader == item.reply.from ? "came from a replica that claimed to lead"
+                  : item.leader == item.reply.from ? "named their own sender as the leader"
                                                    : "named another replica as the leader"];
   return fmt::format("{} are `fail` replies: {}.", stats.fails, largest_of(senders));
 }

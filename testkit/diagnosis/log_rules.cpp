@@ -308,7 +308,7 @@ check_result check_read_by_deposed_leader(const raft_run& run) {
     const candidacy* former = nullptr;
     const candidacy* current = nullptr;
     for (const auto& [key, leader] : run.candidacies)
-      if (leader.leads_from() <= get.sent)
+      if (leader.leads_from() <= get.sent && run.has_won(leader))
         former = std::exchange(current, &leader);
     return former && former->replica == get.to && current->replica != get.to &&
            run.arrived_between(get.to, current->leads_from(), get.arrival).empty();

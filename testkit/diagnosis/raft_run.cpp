@@ -217,6 +217,11 @@ const candidacy* raft_run::leadership_of(replica_id replica, instant time) const
   return found != candidacies.end() && found->second.leads_from() <= time ? &found->second : nullptr;
 }
 
+bool raft_run::has_won(const candidacy& campaign) const {
+  return campaign.first_append || (campaign.majority_at != never &&
+                                   leadership_of(campaign.replica, campaign.majority_at) == &campaign);
+}
+
 std::optional<std::int64_t> raft_run::term_of(const raft_message& append) const {
   const auto* leader = append.term ? nullptr : leadership_of(append.from, append.sent);
   return leader ? leader->term : append.term;

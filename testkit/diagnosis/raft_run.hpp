@@ -69,6 +69,8 @@ class raft_run {
   const term_claim* term_of(replica_id replica, instant time) const;
   /// The term that the replica led at that time, as far as its own messages show, or null.
   const candidacy* leadership_of(replica_id replica, instant time) const;
+  /// Whether the candidate has sent appends, or has had a majority's votes before it left the term.
+  bool has_won(const candidacy& campaign) const;
   /// An append's term, or else the one that its sender led.
   std::optional<std::int64_t> term_of(const raft_message& append) const;
 

@@ -67,16 +67,20 @@ class written_run {
     send(replica, client, "ok", fmt::format(R"("MID":"G","value":"{}")", value));
   }
 
-  /// The names of the broken rules. The one that has led to the get's answer is followed by `!`.
-  std::string verdict() const {
+  diagnosis::analysis analyze(const course::scenario& scenario = {}, course::run_stats stats = {}) const {
     const auto protocol = diagnosis::parse_protocol(R"({
       "vote_request": [{"type": "ask", "term": "term"}], "vote": [{"type": "vote", "term": "term"}],
       "append": [{"type": "append", "term": "term", "entries": "entries"}],
       "append_ack": [{"type": "accepted", "term": "term"}]})",
                                                     "test");
-    course::run_stats stats;
+    stats.elapsed = now_.since_start;
     stats.first_failure = {course::failure_kind::wrong_value, no_replica, "", now_, "G"};
-    const auto result = diagnosis::analyze({5, messages_, {}}, protocol, {}, stats);
+    return diagnosis::analyze({5, messages_, {}}, protocol, scenario, stats);
+  }
+
+  /// The names of the broken rules. The one that has led to the get's answer is followed by `!`.
+  std::string verdict() const {
+    const auto result = analyze();
     CHECK_FALSE(result.unchecked.contains(diagnosis::rule::vote_for_stale_log));
     std::string text;
     for (const auto& found : result.findings)
@@ -173,6 +177,62 @@ TEST_CASE_FIXTURE(first_term,
   CHECK(verdict().empty());
   send(2, 0, "accepted", 1);
   CHECK(verdict() == "stale-term-accepted");
+}
+
+TEST_CASE_FIXTURE(first_term, "rules: a replica has led a term only if it has sent appends in it") {
+  bool has_led = false;
+  SUBCASE("it adopts the next term as a leader") {
+    elect(1, 2, {2, 3});
+    offer(1, 2, 2, "");
+    has_led = true;
+  }
+  SUBCASE("its votes arrive in the next term") {
+    for (const int voter : {2, 3})
+      send(1, voter, "ask", 2);
+    send(1, 4, "ask", 3);
+    for (const int voter : {2, 3})
+      send(voter, 1, "vote", 2);
+  }
+  offer(1, 3, 2, "");
+  REQUIRE(verdict() == "leader-without-majority");
+  CHECK(analyze().findings.front().summary.ends_with("It had led the term before.") == has_led);
+}
+
+TEST_CASE_FIXTURE(first_term, "rules: a candidate may ignore the votes of a term that it has left") {
+  for (const int term : {2, 4}) {
+    for (const int voter : {2, 3})
+      send(1, voter, "ask", term);
+    send(1, 4, "ask", term + 1);
+    for (const int voter : {2, 3})
+      send(voter, 1, "vote", term);
+    wait();
+  }
+  send(1, 4, "ask", 6);
+  CHECK(verdict().empty());
+}
+
+TEST_CASE_FIXTURE(written_run, "grades: an unanswered put is followed only as far as the messages show it") {
+  elect(0, 1, {1, 2, 3, 4});
+  put(0, "newvalue");
+  std::string fate;
+  SUBCASE("no append shows it") { fate = "1 delivered to a leader, but not answered"; }
+  SUBCASE("one peer gets it") {
+    offer(0, 1, 1, "newvalue");
+    send(0, 2, "append", R"("term":1,"entries":["might-be-any-encoded-entry"])");
+    fate = "1 sent on in an append, but not answered";
+  }
+  SUBCASE("two peers get it") {
+    replicate(0, 1, {1, 2}, "newvalue");
+    fate = "1 sent on to a majority, but not answered";
+  }
+  course::scenario scenario;
+  scenario.benchmarks.emplace();
+  course::run_stats stats;
+  stats.puts = stats.puts_unanswered = 1;
+  std::string text;
+  for (const auto& grade : analyze(scenario, stats).grades)
+    text += grade.text;
+  CHECK_MESSAGE(text.find(fate) != text.npos, text);
 }
 
 TEST_CASE("rules: any bytes can be read as a message") {
