@@ -126,6 +126,7 @@ analysis analyze(const transcript& run, const protocol& known, const course::sce
   const raft_run interpreted(run, known);
   const failure_link failure(interpreted, stats);
   analysis result;
+  result.known = known;
   for (const auto& item : checks) {
     if (const auto reason = missing_input(interpreted, item.inputs); !reason.empty()) {
       result.unchecked[item.id] = reason;

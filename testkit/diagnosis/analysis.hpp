@@ -24,6 +24,7 @@ struct analysis {
   std::map<rule, std::size_t> occasions; ///< how often each rule was put to the test
   std::map<rule, std::string> unchecked; ///< the reason for each rule whose inputs are unknown
   std::vector<grade_explanation> grades;
+  protocol known; ///< by which the messages were read
 };
 
 analysis analyze(const transcript& run, const protocol& known, const course::scenario& scenario,

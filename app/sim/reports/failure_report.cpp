@@ -65,8 +65,9 @@ annotated_trace trace_of(const process_outcome& outcome, const trace::header& he
   }
   memory_sink buffer;
   trace::recorder recorder(buffer);
-  const auto ids = outcome.recording.write_trace(
-      recorder, failure, outcome.recording.start() + outcome.result.stats.elapsed, links);
+  const auto ids =
+      outcome.recording.write_trace(recorder, outcome.result.analysis.known, failure,
+                                    outcome.recording.start() + outcome.result.stats.elapsed, links);
   for (std::size_t i = 0; i < ids.size(); ++i)
     result.notes.findings[i].event = ids[i];
   result.text = format(header) + trace::print(buffer.records());

@@ -275,6 +275,7 @@ diagnosis::analysis analyze(const run_recording& recording, const course::scenar
                             const course::run_stats& stats, const process_settings& settings) {
   if (!recording.has_all_messages()) {
     diagnosis::analysis nothing;
+    nothing.known = settings.protocol;
     for (const auto& rule : diagnosis::all_rules())
       nothing.unchecked[rule.id] = "the messages did not fit into memory";
     return nothing;

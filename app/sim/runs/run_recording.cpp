@@ -10,6 +10,23 @@
 
 namespace troupe::sim {
 
+namespace {
+
+/// The name of a message's role; empty if it has none.
+std::string_view role_of(const diagnosis::protocol& known, replica_id from, replica_id to,
+                         std::string_view bytes) {
+  if (course::is_client(from) || course::is_client(to))
+    return {};
+  diagnosis::message item;
+  item.from = from;
+  item.to = to;
+  item.body = std::make_shared<const diagnosis::message_body>(diagnosis::read_body(bytes));
+  const auto part = known.interpret(item).part;
+  return part == diagnosis::role::other ? "" : to_string(part);
+}
+
+} // namespace
+
 void run_recording::add(bounded_list& list, entry item) {
   item.number = ++count_;
   list.bytes += sizeof item + item.text.size();
@@ -34,6 +51,7 @@ void run_recording::add_output(replica_id replica, output_stream stream, std::st
 }
 
 std::vector<std::uint64_t> run_recording::write_trace(trace::recorder& recorder,
+                                                      const diagnosis::protocol& known,
                                                       const std::optional<course::failure>& failure,
                                                       instant end,
                                                       const std::vector<diagnosis::exhibit>& evidence) const {
@@ -53,7 +71,8 @@ std::vector<std::uint64_t> run_recording::write_trace(trace::recorder& recorder,
     if (item->at < begin)
       continue;
     if (item->to)
-      tracer.record_message({item->from, *item->to, item->text, item->label, item->at, item->arrival});
+      tracer.record_message({item->from, *item->to, item->text, item->label, item->at, item->arrival,
+                             role_of(known, item->from, *item->to, item->text)});
     else
       tracer.record_note(item->label, item->from, item->text, item->at);
     for (std::size_t i = 0; i < evidence.size(); ++i)

@@ -6,6 +6,7 @@
 #include "app/sim/system/child_process.hpp"
 #include "testkit/course/simulation.hpp"
 #include "testkit/diagnosis/finding.hpp"
+#include "testkit/diagnosis/protocol.hpp"
 
 #include <deque>
 #include <iosfwd>
@@ -29,7 +30,7 @@ class run_recording {
 
   /// Writes everything in the order of time, then the failure, and ends the trace.
   /// Returns the id of each exhibit's record. The last is the cause of a failure that is a broken rule.
-  std::vector<std::uint64_t> write_trace(trace::recorder& recorder,
+  std::vector<std::uint64_t> write_trace(trace::recorder& recorder, const diagnosis::protocol& known,
                                          const std::optional<course::failure>& failure, instant end,
                                          const std::vector<diagnosis::exhibit>& evidence = {}) const;
   /// The result refers to this recording.

@@ -36,6 +36,8 @@ std::string content_of(const observed_message& message, const message_fields& fi
       text_member("leader", fields.leader);
     if (fields.term)
       writer.member("term", *fields.term);
+    if (!message.role.empty())
+      writer.member("role", message.role);
     if (fields.value && has_client)
       text_member("value", *fields.value);
     if (fields.expected && has_client)

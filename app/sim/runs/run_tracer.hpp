@@ -19,6 +19,7 @@ struct observed_message {
   std::string_view outcome; ///< see trace::network_event::outcome
   instant sent;
   instant arrival = never; ///< `never` if it is dropped, or if the time is not known
+  std::string_view role{}; ///< in the replicas' protocol, such as `append`; empty if it was not recognized
 };
 
 class run_tracer {

@@ -28,20 +28,22 @@ class scripted_run : private trace::sink {
 
   static replica_id id(int number) { return {static_cast<std::uint16_t>(number)}; }
 
-  void send_bytes(int from, int to, std::string_view bytes, std::string_view outcome = "sent") {
+  void send_bytes(int from, int to, std::string_view bytes, std::string_view outcome = "sent",
+                  std::string_view role = "") {
     const trace::context_scope scope({});
     step();
-    tracer.record_message({id(from), id(to), bytes, outcome, now, outcome == "sent" ? now + delay : never});
+    tracer.record_message(
+        {id(from), id(to), bytes, outcome, now, outcome == "sent" ? now + delay : never, role});
   }
 
-  /// Sends a message of the course.
+  /// Sends a message of the course. Only the type `append` is recognized.
   /// @param members  JSON, without braces
   void send(int from, int to, std::string_view type, std::string_view members,
             std::string_view outcome = "sent") {
     send_bytes(from, to,
                fmt::format(R"({{"src":"{}","dst":"{}","type":"{}",{}}})", to_string(id(from)),
                            to_string(id(to)), type, members),
-               outcome);
+               outcome, type == "append" ? type : "");
   }
 
   /// Sends a message of Maelstrom.

@@ -166,6 +166,51 @@ TEST_CASE("explanation: two replicas claim one term") {
   check_explanation(run, {"0000 and 0001 both claimed to lead term 1"});
 }
 
+TEST_CASE("explanation: a message of an unknown role shows only that its sender named itself") {
+  cluster_with_value run;
+  SUBCASE("and not even that counts if the appends are known") {
+    run.send(3, 2, "x", R"("leader":"0003","term":1)");
+    run.read_wrongly(0, "");
+    check_explanation(run, {"(leader of term 1)"}, {"0003"});
+  }
+  SUBCASE("if the appends are unknown") {
+    scripted_run unknown;
+    unknown.put(0, "P", "newvalue");
+    unknown.reply(0, "P");
+    unknown.send(0, 2, "x", R"("leader":"0000","term":1)");
+    unknown.send(3, 2, "x", R"("leader":"0003","term":1)");
+    unknown.get(0, "G", "");
+    unknown.fail("wrong value: x", "G");
+    check_explanation(unknown, {"0003 named itself leader in term 1"}, {"to lead", "leader of"});
+  }
+}
+
+TEST_CASE("explanation: the network heals only if it was partitioned") {
+  cluster_with_value run;
+  run.fault("part_hard 0001 0002 0003");
+  SUBCASE("before the faults end") {
+    run.fault("part_end");
+    run.fault("all faults end");
+    run.read_wrongly(0, "");
+    check_explanation(run, {"the network healed at 0.008000 s."});
+  }
+  SUBCASE("when the faults end") {
+    run.fault("all faults end");
+    run.fault("part_end");
+    run.read_wrongly(0, "");
+    check_explanation(run, {"the network healed at 0.008000 s."});
+  }
+}
+
+TEST_CASE("explanation: tells what became of a leader between the write and the answer") {
+  cluster_with_value run;
+  run.append(1, 2, {2});
+  run.note("crash", 1);
+  run.append(2, 3, {3});
+  run.read_wrongly(2, "");
+  check_explanation(run, {"0001 began to lead term 2", "0001 was killed", "0002 began to lead term 3"});
+}
+
 TEST_CASE("explanation: tells the course's rule from linearizability") {
   cluster_with_value run;
   run.put(0, "P", "newvalue");
@@ -263,10 +308,10 @@ TEST_CASE("explanation: a leader replicates a value, but never answers") {
     }
     run.fail("no progress: x");
     run.reply(0, "P"); // too late
-    check_explanation(run,
-                      {"1 got no reply", "Only 0000 claimed to lead term 1", "5 of 5 replicas had its value",
-                       "0000 kept sending old values to 0001, 0002 and 0003, but not to 0004",
-                       R"(0001 got "newvalue" 7 times)", "success=true"});
+    check_explanation(run, {"1 got no reply", "Only 0000 claimed to lead term 1",
+                            "5 of 5 replicas had received its value",
+                            "0000 kept sending old values to 0001, 0002 and 0003, but not to 0004",
+                            R"(0001 got "newvalue" 7 times)", "success=true"});
   }
   SUBCASE("and raises an exception") {
     run.note("output", 0, "KeyError: 7");
@@ -274,6 +319,16 @@ TEST_CASE("explanation: a leader replicates a value, but never answers") {
     run.fail("no progress: x");
     check_explanation(run, {"0000 printed: KeyError: 7"}, {"kept sending"});
   }
+}
+
+TEST_CASE("explanation: a stall names the dead replicas") {
+  scripted_run run;
+  run.note("crash", 3);
+  run.note("crash", 4);
+  run.put(0, "P", "newvalue");
+  run.append(0, 1, {1, 2}, "newvalue");
+  run.fail("no progress: x");
+  check_explanation(run, {"0003 and 0004 were dead", "which left 3 of 5 replicas; a majority is 3"});
 }
 
 TEST_CASE("explanation: names the last message of a replica that died or hung") {

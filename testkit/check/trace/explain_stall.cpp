@@ -48,6 +48,17 @@ class period_explainer {
     return facts;
   }
 
+  /// Says who was dead. Precondition: no replica died or restarted within the period.
+  void name_dead(std::vector<fact>& facts) const {
+    auto dead = run_.replicas;
+    std::erase_if(dead, [&](const auto& replica) { return !run_.is_down(replica, from_); });
+    if (!dead.empty())
+      facts.push_back(
+          {fmt::format("{} {} dead all that time, which left {} of {} replicas; a majority is {}.",
+                       list_phrase(dead), dead.size() == 1 ? "was" : "were",
+                       run_.replicas.size() - dead.size(), run_.replicas.size(), run_.majority())});
+  }
+
   /// Adds what became of the writes.
   void follow_writes(std::vector<fact>& facts) const {
     if (const auto* write = unanswered_write())
@@ -103,14 +114,14 @@ class period_explainer {
     if (leaders_.empty())
       return {fmt::format("No replica claimed to lead in a message to a peer{}.", rise)};
     const auto& last = *leaders_.back();
-    const auto claim =
-        fmt::format("claimed to lead{} from {} to {}", last.term ? fmt::format(" term {}", *last.term) : "",
-                    at(last.first->begin), at(std::min(last.last->begin, until_)));
+    const auto claim = fmt::format("{} from {} to {}", claim_phrase(last, "claimed"), at(last.first->begin),
+                                   at(std::min(last.last->begin, until_)));
     if (leaders_.size() == 1)
       return {fmt::format("Only {} {}{}.", last.replica, claim, rise), last.first->id};
-    return {
-        fmt::format("There were {} leaders{}; the last, {}, {}.", leaders_.size(), rise, last.replica, claim),
-        last.first->id};
+    const auto count = last.is_only_named
+                           ? fmt::format("Replicas named themselves leader in {} periods", leaders_.size())
+                           : fmt::format("There were {} leaders", leaders_.size());
+    return {fmt::format("{}{}; the last, {}, {}.", count, rise, last.replica, claim), last.first->id};
   }
 
   fact traffic() const {
@@ -151,7 +162,7 @@ class period_explainer {
       if (message->received <= until_ && holders.insert(message->record->to).second)
         last = std::max(last, message->received);
     const auto fate = holders.size() == 1 ? std::string("no peer received its value")
-                                          : fmt::format("{} of {} replicas had its value by {}",
+                                          : fmt::format("{} of {} replicas had received its value by {}",
                                                         holders.size(), run_.replicas.size(), at(last));
     facts.push_back(
         {fmt::format("{}'s {} of {} reached {} at {}, and {}, but the client got no reply.", request.from,
@@ -240,6 +251,7 @@ std::vector<fact> explain_stall(const observed_run& run, const trace_record& vio
   const period_explainer period(run, from, violation.begin);
   auto facts = period.summary(fmt::format("From {} to {}, with no new fault", time_phrase(run, from),
                                           time_phrase(run, violation.begin)));
+  period.name_dead(facts);
   period.follow_writes(facts);
   return facts;
 }

@@ -43,7 +43,9 @@ class value_explainer : private value_evidence {
   /// `0002 (leader of term 3)`, or `0002 (leader of term 3, through 0001)` if 0001 is a proxy.
   std::string sender_phrase(const trace_record& origin) const {
     std::string role;
-    if (const auto* claim = run.leadership_of(origin.from, origin.begin))
+    if (const auto* claim = run.leadership_of(origin.from, origin.begin); claim && claim->is_only_named)
+      role = "which " + claim_phrase(*claim, "");
+    else if (claim)
       role = claim->term ? fmt::format("leader of term {}", *claim->term) : "leader";
     else if (const auto* latest = run.last_with_term(origin.from, origin.begin))
       role = fmt::format("in term {}", *latest->term);
@@ -69,13 +71,12 @@ class value_explainer : private value_evidence {
   }
 
   /// The simulator's note is an event's name, followed by the replicas on the larger side.
-  std::string partition_phrase(const std::string& note) const {
+  std::set<std::string> cut_off_by(const std::string& note) const {
     std::set<std::string> outside;
     for (const auto& replica : run.replicas)
       if (note.find(replica) == note.npos)
         outside.insert(replica);
-    return outside.size() == run.replicas.size() ? "the network healed"
-                                                 : "a partition cut off " + list_phrase(outside);
+    return outside.size() == run.replicas.size() ? std::set<std::string>() : outside;
   }
 
   std::string spread_phrase() const {
@@ -167,7 +168,13 @@ class value_explainer : private value_evidence {
                           request_phrase(*witness), result_phrase(*witness), origin));
   }
 
-  /// What happened to the two replicas, and to the network, between the write and the answer.
+  bool leads_between(const std::string& replica, std::int64_t from, std::int64_t until) const {
+    return std::ranges::any_of(run.leaderships, [&](const leadership& claim) {
+      return claim.replica == replica && claim.last->begin >= from && claim.first->begin <= until;
+    });
+  }
+
+  /// What happened to the two replicas, to the leaders and to the network between the write and the answer.
   void tell_interlude() {
     const auto* write = is_only_incorrect ? source : missed;
     if (!write)
@@ -184,13 +191,16 @@ class value_explainer : private value_evidence {
         {"crash", "was killed"}, {"start", "restarted"}, {"pause", "was paused"}, {"resume", "resumed"}};
     for (const auto& [replica, notes] : run.lifecycle)
       for (const auto* change : notes)
-        if (replica == writer || replica == answerer)
+        if (replica == writer || replica == answerer || leads_between(replica, since, answer.begin))
           note(change, replica + ' ' + verbs.at(change->event));
-    for (const auto* fault : run.partitions)
-      note(fault, partition_phrase(fault->text));
+    for (bool is_split = false; const auto* fault : run.partitions) {
+      const auto outside = cut_off_by(fault->text);
+      if (is_split || !outside.empty()) // the end of all faults is noted even if there was none
+        note(fault, outside.empty() ? "the network healed" : "a partition cut off " + list_phrase(outside));
+      is_split = !outside.empty();
+    }
     for (const auto& claim : run.leaderships)
-      note(claim.first, fmt::format("{} began to lead{}", claim.replica,
-                                    claim.term ? fmt::format(" term {}", *claim.term) : ""));
+      note(claim.first, claim.replica + ' ' + claim_phrase(claim, "began"));
     if (events.empty())
       return;
     std::ranges::stable_sort(events, {}, [](const auto& event) { return event.first->begin; });
@@ -213,8 +223,10 @@ class value_explainer : private value_evidence {
   void tell_rival_leaders() {
     if (const auto claims = rivals())
       add(*claims->second->first,
-          fmt::format("{} and {} both claimed to lead term {}, from {} and from {}.", claims->first->replica,
-                      claims->second->replica, *claims->first->term, at(claims->first->first->begin),
+          fmt::format("{} and {} both {} term {}, from {} and from {}.", claims->first->replica,
+                      claims->second->replica,
+                      claims->second->is_only_named ? "named themselves leader in" : "claimed to lead",
+                      *claims->first->term, at(claims->first->first->begin),
                       at(claims->second->first->begin)));
   }
 
@@ -247,7 +259,7 @@ class value_explainer : private value_evidence {
     std::vector<std::string> clauses;
     const auto* later = successor();
     if (later)
-      clauses.push_back(fmt::format("{} had begun to lead term {}", later->replica, *later->term));
+      clauses.push_back(fmt::format("{} had {}", later->replica, claim_phrase(*later, "begun")));
     if (const auto peers = partitioned_peers(); run.replicas.size() - peers.size() < run.majority())
       clauses.push_back(fmt::format("a partition had cut {} off from {}, and so from a majority", answerer,
                                     list_phrase(peers)));

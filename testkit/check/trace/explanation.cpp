@@ -109,6 +109,12 @@ std::string count_phrase(std::size_t count, const std::string& noun) {
   return fmt::format("{} {}{}", count, noun, count == 1 ? "" : "s");
 }
 
+std::string claim_phrase(const leadership& claim, const std::string& verb) {
+  if (claim.is_only_named)
+    return "named itself leader" + (claim.term ? fmt::format(" in term {}", *claim.term) : "");
+  return verb + " to lead" + (claim.term ? fmt::format(" term {}", *claim.term) : "");
+}
+
 std::string message_phrase(const trace_record& record) {
   const auto content = parse(record.content);
   const auto members = describe_body(content);

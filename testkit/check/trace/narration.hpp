@@ -28,6 +28,9 @@ std::string list_phrase(const std::vector<std::string>& items);
 std::string list_phrase(const std::set<std::string>& items);
 /// `1 request`, `2 requests`.
 std::string count_phrase(std::size_t count, const std::string& noun);
+/// `began to lead term 3` if `verb` is `began`. A claim that no append backs is worded as what was seen:
+/// `named itself leader in term 3`.
+std::string claim_phrase(const leadership& claim, const std::string& verb);
 /// A message's type and the beginning of its members.
 std::string message_phrase(const trace_record& record);
 

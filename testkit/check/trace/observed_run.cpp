@@ -23,11 +23,15 @@ bool type_contains(const trace_record& record, std::initializer_list<std::string
   return std::ranges::any_of(parts, [&](std::string_view part) { return type.find(part) != type.npos; });
 }
 
-/// Some candidates name themselves as the leader, and some former leaders still do in their replies. Most of
-/// Maelstrom's nodes name nobody, but only a leader sends entries.
-bool claims_to_lead(const peer_traffic& message) {
+bool is_append(const peer_traffic& message) { return message.role == "append"; }
+
+/// A guess for a run whose appends were not recognized. Some candidates name themselves as the leader, and
+/// some former leaders still do in their replies. Most of Maelstrom's nodes name nobody, but only a leader
+/// sends entries.
+bool seems_to_lead(const peer_traffic& message) {
   const auto& record = *message.record;
-  if (type_contains(record, {"vot", "elect", "ballot", "candida", "_res", "resp", "reply", "_ok", "ack"}))
+  if (!message.role.empty() ||
+      type_contains(record, {"vot", "elect", "ballot", "candida", "_res", "resp", "reply", "_ok", "ack"}))
     return false;
   return message.leader.empty() ? type_contains(record, {"append", "heartbeat"}) &&
                                       message.body.find("in_reply_to") == message.body.npos
@@ -35,8 +39,10 @@ bool claims_to_lead(const peer_traffic& message) {
 }
 
 std::vector<leadership> find_leaderships(const std::vector<peer_traffic>& messages) {
-  const bool has_terms =
-      std::ranges::any_of(messages, [](const auto& sent) { return sent.term.has_value(); });
+  const bool has_appends = std::ranges::any_of(messages, is_append);
+  const auto claims_to_lead = has_appends ? is_append : seems_to_lead;
+  const bool has_terms = std::ranges::any_of(
+      messages, [&](const auto& sent) { return sent.term && (!has_appends || is_append(sent)); });
   std::vector<leadership> found;
   std::map<std::string, std::size_t> latest; // by replica
   for (const auto& message : messages) {
@@ -47,7 +53,7 @@ std::vector<leadership> find_leaderships(const std::vector<peer_traffic>& messag
     if (is_first || found[position->second].term != message.term ||
         (!has_terms && record->begin - found[position->second].last->begin > max_leader_silence_ns)) {
       position->second = found.size();
-      found.push_back({record->from, message.term, record, record});
+      found.push_back({record->from, message.term, record, record, !has_appends && !message.leader.empty()});
     }
     found[position->second].last = record;
   }
@@ -60,6 +66,7 @@ peer_traffic read_traffic(const trace_record& record) {
   message.record = &record;
   message.body = content["body"].text;
   message.leader = content["leader"].text;
+  message.role = content["role"].text;
   if (content.has("term"))
     message.term = content["term"].number();
   for (const auto& item : content["carries"].items)

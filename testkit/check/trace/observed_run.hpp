@@ -20,6 +20,7 @@ struct peer_traffic {
   const trace_record* record = nullptr;
   std::string body;
   std::string leader; ///< as the sender claims it; empty if it does not
+  std::string role;   ///< as the simulator has recognized it, such as `append`; empty if it has not
   std::optional<std::uint64_t> term;
   std::vector<std::string> carries;
   /// The earliest time at which the receiver can have read it, which is not during a pause.
@@ -32,6 +33,8 @@ struct leadership {
   std::optional<std::uint64_t> term;   ///< unknown if no message of the run has one
   const trace_record* first = nullptr; ///< the first and the last message with this claim
   const trace_record* last = nullptr;
+  /// Whether it rests on the messages' `leader` alone, which may be stale, and not on appends.
+  bool is_only_named = false;
 };
 
 /// Refers to the timeline, which must outlive it. All lists are in the order of time.
