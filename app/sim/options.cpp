@@ -56,7 +56,8 @@ std::string check_executable(const fs::path& path) {
   if (!fs::exists(path, error))
     throw usage_error(fmt::format("{}: no such replica executable (set one with --replica)", path.string()));
   if (fs::is_directory(path, error) || access(path.c_str(), X_OK) != 0)
-    throw usage_error(fmt::format("{}: the replica is not executable", path.string()));
+    throw usage_error(fmt::format("{}: the replica is not executable{}", path.string(),
+                                  fs::is_directory(path, error) ? "" : " (try chmod +x)"));
   check_first_line(path);
   return fs::absolute(path).string();
 }
@@ -107,8 +108,8 @@ void add_replica_options(CLI::App& app, options& opts) {
   app.add_option("--replica", opts.replica_argument,
                  "Run processes of this executable, such as your own replica");
   app.add_option("--transport", opts.transport,
-                 "datagram (4730kvstore), stream (Unix sockets, as used by 3700kvstore), seqpacket (its "
-                 "predecessor), or maelstrom (a lin-kv node, on standard input and output)")
+                 "datagram (UDP), stream or seqpacket (Unix sockets), or maelstrom (a lin-kv node, on "
+                 "standard input and output). The replica's file name does not tell which; diagnose finds it")
       ->capture_default_str()
       ->check(CLI::IsMember(std::vector<std::string>(transport_names.begin(), transport_names.end())));
   app.add_option("--protocol", opts.protocol_argument,

@@ -199,4 +199,31 @@ TEST_CASE("a bad tier and a missed rate get their causes") {
   CHECK(contains(leaderless.out, "The cause is votes-ignored"));
 }
 
+TEST_CASE("only the sender of appends is called a leader, whatever the field `leader` says") {
+  const temp_directory dir;
+  const auto replica = link_replica(dir, "variant.py", "never-commits+names-itself+renamed");
+  const auto result = simulate(dir, {"--replica", replica, "simple-1", "--seed", "1"});
+  CHECK_MESSAGE(contains(result.out, "  Only 000"), result.out);
+}
+
+TEST_CASE("diagnose does not acquit a replica whose failures no rule explains") {
+  const temp_directory dir;
+  const auto verdict_of = [&](const std::string& bug) {
+    const auto result = diagnose(dir, link_replica(dir, "variant.py", bug), {"--only", "survey"});
+    REQUIRE_MESSAGE(rules_in(result, "violation").empty(), result.out);
+    CHECK_FALSE(contains(result.out, "No violation was found."));
+    CHECK(contains(result.out, "--shrink"));
+    return result.out;
+  };
+  CHECK(contains(verdict_of("keeps-first-value"), "still has a bug"));
+  CHECK(contains(verdict_of("never-commits"), "still fails"));
+}
+
+TEST_CASE("a finding of several runs says that its figures are from one") {
+  const temp_directory dir;
+  const auto result =
+      diagnose(dir, link_replica(dir, "variant.py", "stale-redirects"), {"--only", "crash-4,advanced-2"});
+  CHECK_MESSAGE(contains(result.out, "in 2 runs. In advanced-2:"), result.out);
+}
+
 } // namespace troupe::test::diagnose_test

@@ -275,7 +275,7 @@ TEST_CASE("bad input is rejected with a one-line error") {
   expect_rejected(dir, {"--replica", replica, "--runs", "0", good}, "--runs");
   expect_rejected(dir, {"--replica", replica, "--jobs", "0", good}, "--jobs");
   expect_rejected(dir, {"--replica", dir / "none", good}, dir / "none" + ": no such replica executable");
-  expect_rejected(dir, {"--replica", good, good}, good + ": the replica is not executable");
+  expect_rejected(dir, {"--replica", good, good}, good + ": the replica is not executable (try chmod +x)");
   expect_rejected(dir, {"--replica", "/", good}, "/: the replica is not executable");
   expect_rejected(dir, {"--replica", replica, "--json", "/no/such/folder/x", good},
                   "/no/such/folder/x: No such file");

@@ -103,10 +103,12 @@ std::string format_findings(const diagnosis_report& report, bool colour) {
   std::string text;
   for (std::size_t number = 0; const auto& item : report.findings) {
     const auto& found = item.example.finding;
-    text += fmt::format("\n{}{}. {}: {}, {} in {}{}\n{}{}{}  replay: {}\n", colour ? "\033[1m" : "", ++number,
-                        is_violation(found.broken) ? "Violation" : "Advice", title_of(found.broken),
-                        app::pluralize(found.count, "time"),
-                        app::pluralize(runs_with(report, found.broken, false).size(), "run"),
+    const auto runs = runs_with(report, found.broken, false).size();
+    // The count is of all runs, but the figures below it are of one.
+    const auto scope = runs > 1 ? fmt::format(". In {}:", report.runs[item.run].name) : "";
+    text += fmt::format("\n{}{}. {}: {}, {} in {}{}{}\n{}{}{}  replay: {}\n", colour ? "\033[1m" : "",
+                        ++number, is_violation(found.broken) ? "Violation" : "Advice", title_of(found.broken),
+                        app::pluralize(found.count, "time"), app::pluralize(runs, "run"), scope,
                         colour ? "\033[0m" : "", format_finding(item.example), format_reach(report, item),
                         item.files, report.runs[item.run].replay);
   }
@@ -143,6 +145,21 @@ std::string format_course(const diagnosis_report& report, bool colour) {
   return results.empty() ? "" : '\n' + format_table(summarize(results), colour) + format_grades(results);
 }
 
+/// For failed runs without any violation. A correct Raft can miss a demand of the course, so only a history
+/// that is not linearizable is called a bug.
+std::string format_unexplained(const diagnosis_report& report) {
+  const bool has_bug = std::ranges::any_of(report.runs, [](const auto& run) {
+    const auto& failure = run.result.stats.first_failure;
+    return failure && failure->kind == course::failure_kind::not_linearizable;
+  });
+  return paragraph(
+      fmt::format("The replica {} that no rule explains. Read what happened under \"Failed runs\", and open "
+                  "the pages. To reduce a failure to a few requests, run a failed scenario of the course, or "
+                  "`troupe-sim chaos`, with --shrink.",
+                  has_bug ? "still has a bug" : "still fails for a reason"),
+      0);
+}
+
 std::string format_verdict(const diagnosis_report& report) {
   std::vector<std::string_view> violations;
   std::vector<std::string_view> advice;
@@ -153,8 +170,10 @@ std::string format_verdict(const diagnosis_report& report) {
       std::ranges::count_if(report.runs, [](const auto& run) { return !run.result.verdict.passed(); });
   auto text = fmt::format("\n{}{} of {} failed.\n", report.is_interrupted ? "Interrupted. So far, " : "",
                           failed, app::pluralize(report.runs.size(), "run"));
-  text += violations.empty() ? "No violation was found.\n"
-                             : paragraph(fmt::format("Violations: {}.", fmt::join(violations, ", ")), 0);
+  if (!violations.empty())
+    text += paragraph(fmt::format("Violations: {}.", fmt::join(violations, ", ")), 0);
+  else
+    text += failed > 0 ? format_unexplained(report) : "No violation was found.\n";
   return advice.empty() ? text : text + paragraph(fmt::format("Advice: {}.", fmt::join(advice, ", ")), 0);
 }
 

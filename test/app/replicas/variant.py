@@ -41,6 +41,9 @@ BUGS = {
     "counts-refusals": [(MAY_VOTE, 'if self.term > 1: self.send(message["src"], "vote", term=self.term, success=False)\n        el' + MAY_VOTE),
                         ('"vote", term=self.term)', '"vote", term=self.term, success=True)')],
     "compares-lengths": [('message["last_entry"] >= self.last_entry()', 'message["last_entry"][1] >= self.last_entry()[1]')],
+    # No rule covers these.
+    "never-commits": [(COMMIT, "index = 0")],
+    "keeps-first-value": [('self.values[request["key"]] = request["value"]', 'self.values.setdefault(request["key"], request["value"])')],
 }
 
 
@@ -103,6 +106,7 @@ LEGAL = {
                   ("# A sender with an older", 'if message["term"] < self.term and message["type"] == "append": '
                    'self.send(message["src"], "append_reply", term=self.term, success=False, log_ok=True, index=1) #')],
     "numbered-phases": with_pre_votes("request_vote", "vote") + on_the_wire("number_phase", "read_phase"),
+    "names-itself": [('"leader": self.leader,', '"leader": self.leader if "MID" in fields else self.id,')],
     "renamed": on_the_wire("rename_with(ALIASES)", "rename_with(NAMES)"),
 }
 
