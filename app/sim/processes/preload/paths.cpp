@@ -94,8 +94,11 @@ long location::resolve(int directory, std::string_view path, last_link link) {
     const auto name = before(rest, rest.find('/'));
     const auto tail = from(rest, name.size());
     rest = from(tail, tail.find_first_not_of('/'));
-    if ((name == "." || name == "..") && !exists((target = actual_).append("/")))
-      return -ENOTDIR;
+    if (name == "." || name == "..") {
+      target = actual_;
+      if (!exists(target.append("/")))
+        return -ENOTDIR;
+    }
     if (name == "..")
       go_up_to(visible().empty() ? 0 : visible().rfind('/'));
     if (name.empty() || name == "." || name == "..")
