@@ -10,6 +10,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <iterator>
 #include <stdexcept>
 
 namespace troupe::testkit {
@@ -22,6 +23,18 @@ constexpr std::uint64_t network_rng_stream = 104;
 
 /// A client's backoff after a `fail` reply.
 constexpr duration fail_backoff = std::chrono::milliseconds(100);
+
+replay::observation observation_of(const tracked_request& tracked) {
+  replay::observation operation;
+  operation.id = {to_string(tracked.client), tracked.mid};
+  operation.command = tracked.command;
+  operation.call_time = tracked.sent_at.since_start.count();
+  if (tracked.replied_at) {
+    operation.return_time = tracked.replied_at->since_start.count();
+    operation.reply = tracked.reply->value;
+  }
+  return operation;
+}
 
 } // namespace
 
@@ -303,29 +316,22 @@ std::vector<std::string> networked_cluster::verify() {
 }
 
 std::vector<std::string> networked_cluster::find_violations() {
-  compare_replicas();
-  auto result = violations();
   const auto& log = committed();
-  if (std::find(log.begin(), log.end(), nullptr) != log.end())
-    return result; // part of the log is known only as a snapshot and cannot be replayed
+  const bool is_replayable =
+      std::count(log.begin(), log.end(), nullptr) == 0; // else a part is known only as a snapshot
   std::vector<replay::observation> observations;
-  observations.reserve(requests_.size());
-  for (const auto& tracked : requests_) {
-    auto& operation = observations.emplace_back();
-    operation.id = {to_string(tracked.client), tracked.mid};
-    operation.command = tracked.command;
-    operation.call_time = tracked.sent_at.since_start.count();
-    if (tracked.replied_at) {
-      operation.return_time = tracked.replied_at->since_start.count();
-      operation.reply = tracked.reply->value;
-    }
-  }
+  std::ranges::transform(requests_, std::back_inserter(observations), observation_of);
   // A faulty state machine comes first, because it is the cause of the replicas' disagreements.
-  if (settings().wire == wire_format::binary)
+  if (is_replayable && settings().wire == wire_format::binary)
     if (auto violation = replay::check_machine(observations, log, settings().make_state)) {
+      auto result = violations();
       result.insert(result.begin(), std::move(*violation));
       return result;
     }
+  compare_replicas();
+  auto result = violations();
+  if (!is_replayable)
+    return result;
   const auto replayed = settings().make_state();
   for (auto& violation : replay::check(observations, log, *replayed))
     result.push_back(std::move(violation));

@@ -335,7 +335,8 @@ TEST_CASE("state machine: chaos names the defect of a faulty one") {
 }
 
 TEST_CASE("state machine: chaos says which snapshot function throws") {
-  CHECK(violation_under_writes<throwing_snapshots<true>>().starts_with("state machine does not throw: "));
+  CHECK(violation_under_writes<throwing_snapshots<true>>() ==
+        "state machine does not throw: saving a snapshot after WRITE: oops");
   CHECK(violation_under_writes<throwing_snapshots<false>>() ==
         "state machine does not throw: loading a snapshot after WRITE: oops");
 }
