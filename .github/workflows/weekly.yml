@@ -35,6 +35,7 @@ jobs:
           - scripts/upgrade
           - scripts/bench speed --rounds 1 --seconds 0.2
           - scripts/package
+          - scripts/package --arm64 --try
     uses: ./.github/workflows/run.yml
     with: {command: "${{ matrix.command }}"}
   languages: # Debian 12's Go is too old

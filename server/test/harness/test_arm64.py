@@ -14,7 +14,8 @@ MATH_SCRIPT = """
     local x = tonumber(ARGV[1])
     for i, y in ipairs{math.exp(x), math.sin(x), math.log(x), x ^ 1.7, x * x + x, x % 0.3, math.random(), 0 / 0} do
       redis.call('HSET', KEYS[1], i, tostring(y))
-    end"""
+    end
+    return 1"""
 
 
 @pytest.fixture(scope="module")
@@ -49,12 +50,12 @@ def test_a_seed_gives_the_same_run(cluster, emulated, line, seed):
         assert actual == expected
 
 
-def writes_of_all_types(prefix):
+def writes_of_all_types(prefix, payload):
     """Every case has keys of its own, so that its result stays part of the checksum."""
     for kind in TYPES:
         for number, (setup, line) in enumerate(cases_of(kind)):
             if not line.startswith(("FLUSH", "SWAPDB", "BL", "BR", "BZ")) and "BLOCK" not in line:
-                special = {"''": "", **{key: f"{prefix}:{kind}:{number}:{key}" for key in "AB"}}
+                special = {"''": "", "PAYLOAD": payload, **{key: f"{prefix}:{kind}:{number}:{key}" for key in "AB"}}
                 yield from ([special.get(word, word) for word in words.split()] for words in [*setup, line])
 
 
@@ -85,18 +86,20 @@ def floating_point_cases(prefix, random):
 
 
 def replies_of(node, commands):
-    """An error reply is represented by its text."""
-    replies = []
+    """An error reply is represented by its text. Every command must have an effect or a result in some of its cases."""
+    replies, useful = [], set()
     with node.connect() as connection:
         for first in range(0, len(commands), 500):
             batch = commands[first:first + 500]
             connection.send([command(*words) for words in batch])
-            for _ in batch:
+            for name, *_ in batch:
                 try:
                     replies.append(connection.link.read_response())
+                    useful.update([name] if replies[-1] else [])
                 except Refusal as error:
                     assert str(error).startswith(("ERR", "WRONGTYPE", "NOGROUP", "BUSY")), f"{node}: {error}"
                     replies.append(str(error))
+    assert useful == {name for name, *_ in commands}
     return replies
 
 
@@ -124,10 +127,11 @@ def test_an_emulated_node_agrees_with_native_ones(cluster, emulated):
     cluster.start(group)
     arm.call("CONFIG", "SET", "max-request-time-ms", 60_000)
     assert [node.info("os").split()[-1] for node in group] == ["x86_64", "x86_64", "aarch64"]
-    reads = []
+    native.call("ZADD", "dumped", 0.1, "a", "inf", "b")
+    payload, reads = arm.call("DUMP", "dumped"), []
     for leader in native, arm:
         cluster.make_leader(leader)
-        writes = list(writes_of_all_types(leader))
+        writes = list(writes_of_all_types(leader, payload))
         for case_writes, case_reads in floating_point_cases(leader, cluster.random):
             writes += case_writes
             reads += case_reads
