@@ -59,7 +59,10 @@ endfunction()
 troupe_test_helper(failing_chaos app/failing_chaos.cpp troupe_sim_program)
 
 # Replicas for virtual time. They lack troupe_options, because a sanitized program runs only on real time.
+# CMake has one PCH extension for all languages, which a C compiler of another family would overwrite.
+set(pch_extension ${CMAKE_PCH_EXTENSION})
 enable_language(C)
+set(CMAKE_PCH_EXTENSION ${pch_extension})
 find_package(Threads REQUIRED)
 add_executable(c_probe app/replicas/probe.c)
 target_compile_options(c_probe PRIVATE -O2 -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)
