@@ -51,7 +51,8 @@ TEST_CASE("the cluster stays available while a minority is paused or crashed") {
                          {"type": "resume", "time": 6}, {"type": "crash_leader", "time": 7})");
   INFO(result.out, result.err);
   CHECK(result.status == 0);
-  // Only requests sent to a leader just before its crash may go unanswered.
+  // Only requests sent to a replica just before its crash, or while it was paused until then, may go
+  // unanswered.
   for (const auto& request : result.run()["unanswered"].GetArray())
     CHECK(request["killed_after"].IsDouble());
   CHECK(result.run()["fails"].GetUint64() == 0);

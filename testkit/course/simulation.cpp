@@ -440,13 +440,15 @@ course::scenario simulation::as_replayed() const {
   return replayed;
 }
 
-/// Annotates the unanswered requests whose replica was killed before it had time to answer.
+/// Annotates the unanswered requests whose replica was killed. A paused replica has no time to answer.
 void simulation::annotate_unanswered() {
   constexpr duration time_to_answer = std::chrono::milliseconds(500);
   for (auto& request : log_.stats.unanswered) {
-    const auto killed_at = find(request.replica)->killed_at;
-    if (killed_at <= start_ + request.sent + time_to_answer)
-      request.killed_after = killed_at - (start_ + request.sent);
+    const auto& receiver = *find(request.replica);
+    const auto sent = start_ + request.sent;
+    request.is_replica_killed = receiver.state == peer_state::killed;
+    if (request.is_replica_killed && receiver.stopped_at <= sent + time_to_answer)
+      request.killed_after = receiver.killed_at - sent;
   }
 }
 

@@ -139,6 +139,7 @@ class simulation {
     bool paused = false;
     bool is_started = false; ///< has said hello, connected or answered `init` at least once
     instant killed_at = never;
+    instant stopped_at = never;     ///< since when it has been paused or killed, without running in between
     std::vector<deliver> held = {}; ///< while it is paused
     instant last_sent = {};
     instant first_ignored = never;    ///< the first request since `last_sent`
@@ -180,7 +181,7 @@ class simulation {
   bool fail_on_invalid_leader(event_type type, instant now);
   std::vector<replica_id> kill_replica(std::optional<replica_id> victim, bool force, instant now,
                                        action_list& actions);
-  std::vector<replica_id> pause_replica(std::optional<replica_id> victim, action_list& actions);
+  std::vector<replica_id> pause_replica(std::optional<replica_id> victim, instant now, action_list& actions);
   std::vector<replica_id> resume_all(instant now, action_list& actions);
   std::vector<replica_id> start_partition(event_type type);
   void forget_leader();

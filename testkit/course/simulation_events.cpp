@@ -52,9 +52,9 @@ std::vector<replica_id> simulation::apply_event(const event& event, instant now,
     return kill_replica(non_leader_to_kill(view(), event_rng_), type == event_type::crash_non_leader, now,
                         actions);
   case event_type::pause_leader:
-    return pause_replica(leader_to_kill(view()), actions);
+    return pause_replica(leader_to_kill(view()), now, actions);
   case event_type::pause_non_leader:
-    return pause_replica(non_leader_to_kill(view(), event_rng_), actions);
+    return pause_replica(non_leader_to_kill(view(), event_rng_), now, actions);
   case event_type::resume:
     return resume_all(now, actions);
   case event_type::restart:
@@ -115,6 +115,7 @@ std::vector<replica_id> simulation::kill_replica(std::optional<replica_id> victi
   auto& peer = *find(*victim);
   peer.state = peer_state::killed;
   peer.killed_at = now;
+  peer.stopped_at = std::min(peer.stopped_at, now);
   for (const auto& message : std::exchange(peer.held, {}))
     consume(message, "dead");
   actions.emplace_back(kill{*victim, force || !is_course()});
@@ -122,9 +123,11 @@ std::vector<replica_id> simulation::kill_replica(std::optional<replica_id> victi
   return {*victim};
 }
 
-std::vector<replica_id> simulation::pause_replica(std::optional<replica_id> victim, action_list& actions) {
+std::vector<replica_id> simulation::pause_replica(std::optional<replica_id> victim, instant now,
+                                                  action_list& actions) {
   if (!victim || std::exchange(find(*victim)->paused, true))
     return {};
+  find(*victim)->stopped_at = now;
   actions.emplace_back(freeze{*victim});
   return {*victim};
 }
@@ -133,6 +136,7 @@ std::vector<replica_id> simulation::resume_all(instant now, action_list& actions
   std::vector<replica_id> targets;
   for (auto& peer : peers_)
     if (std::exchange(peer.paused, false) && is_alive(peer.id)) {
+      peer.stopped_at = never;
       actions.emplace_back(thaw{peer.id});
       for (auto& message : std::exchange(peer.held, {}))
         deliver_now(std::move(message), now, actions);

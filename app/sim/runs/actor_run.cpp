@@ -177,7 +177,7 @@ class actor_run {
     if (!has_quorum()) // the scenario may have killed a majority
       return;
     for (const auto& request : stats.unanswered)
-      if (!request.killed_after) // a request may be lost with the replica that received it
+      if (!request.is_replica_killed) // a replica without a leader holds requests, which are lost with it
         stats.violations.push_back(
             fmt::format("every request eventually completes: {} from {} to {} got no reply", request.mid,
                         to_string(request.client), to_string(request.replica)));

@@ -52,6 +52,28 @@ TEST_CASE("virtual run: only requests sent just before a kill get no reply") {
   }
 }
 
+TEST_CASE("virtual run: a request may be lost with a replica that could not answer for a long time") {
+  using enum course::event_type;
+  auto scenario = course::load_scenario("crash-1");
+  for (const auto fault : {pause_non_leader, part_hard}) {
+    CAPTURE(to_string(fault));
+    scenario.events = {{fault, 1s}, {crash_non_leader, 5s}, {resume, 6s}, {part_end, 6s}};
+    std::size_t lost_long_before_kill = 0;
+    for (std::uint64_t seed = 1; seed <= 40; ++seed) {
+      CAPTURE(seed);
+      const auto run = run_with_seed(scenario, seed);
+      CHECK(run.stats.violations.empty());
+      for (const auto& request : run.stats.unanswered) {
+        const bool is_early = request.sent < scenario.start_wait + 4s;
+        lost_long_before_kill += is_early ? 1 : 0;
+        if (is_early) // the kill is the explanation only if the replica has not run since
+          CHECK(request.killed_after.has_value() == (fault == pause_non_leader));
+      }
+    }
+    CHECK(lost_long_before_kill > 0);
+  }
+}
+
 TEST_CASE("virtual run: a seed produces the same history on every platform") {
   const auto scenario = course::load_scenario("advanced-4");
   const auto run = run_with_seed(scenario, 42);
