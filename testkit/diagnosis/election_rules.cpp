@@ -150,6 +150,8 @@ bool may_be_as_new(const raft_run& run, const raft_message& request, put_index p
   return std::ranges::any_of(run.arrived_between(request.from, {}, request.sent), [&](const auto* item) {
     if (item->part != role::append) // a snapshot need not show a value that was overwritten
       return item->part == role::other && !item->body->puts.empty() && item->sent >= origin.sent;
+    if (run.was_refused(*item))
+      return false;
     const auto other = run.term_of(*item);
     if (other != term)
       return !other || other > term;
@@ -201,7 +203,7 @@ breach vote_for_stale_log(const raft_run& run, const vote& cast, const advantage
       rule::vote_for_stale_log,
       voter,
       fmt::format("{0} voted for {1} in term {2}, although it had the put of {3} from term {4}, and {1} "
-                  "had received neither that entry nor a later one.",
+                  "had neither that entry nor a later one.",
                   to_string(voter), to_string(candidate), *cast.request->term, value, *run.term_of(append)),
       {},
       put.key};
@@ -209,6 +211,12 @@ breach vote_for_stale_log(const raft_run& run, const vote& cast, const advantage
     found.evidence.push_back(arrival(append, fmt::format("gets {} from {}", value, to_string(append.from))));
   found.evidence.push_back(append.from == voter ? sending(append, "replicates " + value)
                                                 : decision(*ahead.held->proof, "accepts it"));
+  const auto offers = run.arrived_between(candidate, put.first_sent(), cast.request->sent);
+  if (const auto offer =
+          std::ranges::find_if(offers, [&](const auto* item) { return item->body->carries(ahead.put); });
+      offer != offers.end())
+    found.evidence.push_back(
+        arrival(**offer, fmt::format("gets {} from an old leader, and does not accept it", value)));
   found.evidence.push_back(arrival(*cast.request, "is asked by " + to_string(candidate)));
   found.evidence.push_back(decision(*cast.grant, "votes for it"));
   return {std::move(found), [=, &run](put_index lost) {
@@ -219,16 +227,6 @@ breach vote_for_stale_log(const raft_run& run, const vote& cast, const advantage
 }
 
 // ---- stale-term-accepted
-
-/// Whether the receiver had left the append's term before it can have read the append. A term below the
-/// sender's own may be that of an entry.
-bool is_stale(const raft_run& run, const raft_message& append) {
-  if (append.part != role::append || !append.term || !append.is_delivered())
-    return false;
-  const auto* receiver = run.term_of(append.to, append.arrival - 1ns);
-  const auto* sender = run.term_of(append.from, append.sent);
-  return receiver && sender && receiver->term > *append.term && sender->term == *append.term;
-}
 
 /// Some correct replicas tell an old leader of their term with a reply that looks like any other.
 bool only_reports_term(const raft_message& ack, const raft_message& append, const term_claim& claim) {
@@ -354,11 +352,11 @@ check_result check_stale_term_accepted(const raft_run& run) {
   const auto answers_stale = [&](const raft_message& ack) {
     const auto appends = run.requests_of(ack, window);
     return !appends.empty() &&
-           std::ranges::all_of(appends, [&](const auto* item) { return is_stale(run, *item); });
+           std::ranges::all_of(appends, [&](const auto* item) { return run.is_stale(*item); });
   };
   check_result result;
   for (const auto& item : run.messages) {
-    if (is_stale(run, item)) {
+    if (run.is_stale(item)) {
       auto reply = item; // one that the receiver could send at once
       std::swap(reply.from, reply.to);
       reply.sent = item.arrival;

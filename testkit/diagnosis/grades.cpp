@@ -95,8 +95,9 @@ std::string fate_of(const raft_run& run, const operation& request, instant end) 
     return fate_of_entry(run, *put, end);
   if (!last.is_delivered())
     return "never delivered";
-  return run.leadership_of(last.to, last.sent) ? "delivered to a leader, but not answered"
-                                               : "delivered, but not answered";
+  const auto* leader = run.leadership_of(last.to, last.sent);
+  return leader && leader->first_append ? "delivered to a leader, but not answered"
+                                        : "delivered, but not answered";
 }
 
 std::string explain_unanswered(const raft_run& run, const course::run_stats& stats) {

@@ -221,7 +221,8 @@ breach ack_before_majority(const raft_run& run, put_index put, const std::vector
                 request.key};
   std::set<replica_id> quoted{ok.from};
   for (const auto& item : run.sent_between(request.first_sent(), ok.sent))
-    if (item.arrival <= ok.sent && item.body->carries(put) && quoted.insert(item.to).second)
+    if (item.arrival <= ok.sent && item.body->carries(put) && !run.was_refused(item) &&
+        quoted.insert(item.to).second)
       found.evidence.push_back(arrival(item, "gets it from " + to_string(item.from)));
   if (const auto inputs = run.arrived_between(ok.from, request.attempts.back().request.sent, ok.sent);
       !inputs.empty())

@@ -227,6 +227,30 @@ std::optional<std::int64_t> raft_run::term_of(const raft_message& append) const 
   return leader ? leader->term : append.term;
 }
 
+/// A term below the sender's own may be that of an entry.
+bool raft_run::is_stale(const raft_message& append) const {
+  if (append.part != role::append || !append.term || !append.is_delivered())
+    return false;
+  const auto* receiver = term_of(append.to, append.arrival - 1ns);
+  const auto* sender = term_of(append.from, append.sent);
+  return receiver && sender && receiver->term > *append.term && sender->term == *append.term;
+}
+
+bool raft_run::was_refused(const raft_message& append) const {
+  if (!known.has(role::append_ack) || !is_stale(append))
+    return false;
+  const auto window = std::max<duration>(reply_window(), 100ms);
+  for (const auto& reply : sent_between(append.arrival, never)) {
+    if (reply.from != append.to)
+      continue;
+    if (observed.time_awake(reply.from, append.arrival, reply.sent) > window)
+      break;
+    if (reply.to == append.from && (reply.part == role::append_ack || reply.part == role::other))
+      return false;
+  }
+  return true;
+}
+
 // ---- where a put can be
 
 bool raft_run::is_new_in_term(put_index put, const raft_message& append) const {
@@ -272,7 +296,8 @@ bool raft_run::may_have(replica_id replica, put_index put, instant time) const {
     if (!item.body->carries(put) && (known_since > item.sent || !may_carry(item, put)))
       continue;
     lower(times.stored[item.from.value], item.sent);
-    lower(times.stored[item.to.value], item.arrival);
+    if (item.arrival < times.stored[item.to.value] && !was_refused(item))
+      times.stored[item.to.value] = item.arrival;
     lower(times.known[item.to.value], item.arrival);
   }
   return times.stored[replica.value] <= time;

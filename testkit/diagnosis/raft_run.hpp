@@ -73,12 +73,16 @@ class raft_run {
   bool has_won(const candidacy& campaign) const;
   /// An append's term, or else the one that its sender led.
   std::optional<std::int64_t> term_of(const raft_message& append) const;
+  /// Whether the receiver had left the append's term before it can have read the append.
+  bool is_stale(const raft_message& append) const;
+  /// Whether the append is stale, and its receiver has sent nothing that may acknowledge it.
+  bool was_refused(const raft_message& append) const;
 
   /// Whether the put's entry is of the append's term: its sender was the first to replicate it, and cannot
   /// have logged it in an earlier term. Precondition: the append shows the put.
   bool is_new_in_term(put_index put, const raft_message& append) const;
   /// Whether the put can have been in the replica's log by then. It can be in any message that is not fully
-  /// decoded, once the sender knows of it.
+  /// decoded, once the sender knows of it. A refused append does not count.
   bool may_have(replica_id replica, put_index put, instant time) const;
   std::vector<replica_id> who_may_have(put_index put, instant time) const;
 

@@ -145,6 +145,29 @@ TEST_CASE_FIXTURE(first_term, "rules: a value that arrives after the election do
   CHECK(verdict() == "vote-for-stale-log!");
 }
 
+TEST_CASE_FIXTURE(first_term,
+                  "rules: a candidate has the value of a stale append only if it has accepted it") {
+  store(0, 1, {1, 2}, "newvalue");
+  elect(3, 2, {4});
+  offer(0, 1, 3, "newvalue");
+  std::string expected = "vote-for-stale-log!";
+  SUBCASE("it ignores the append") {}
+  SUBCASE("it accepts the append") {
+    wait();
+    offer(0, 1, 3, "newvalue");
+    send(3, 0, "accepted", 1);
+    expected = "stale-term-accepted read-before-commit!";
+  }
+  SUBCASE("its reply is not understood") {
+    send(3, 0, "unknown", 2);
+    expected = "";
+  }
+  elect(3, 3, {2, 4});
+  ask(3);
+  answer(3, "oldvalue");
+  CHECK(verdict() == expected);
+}
+
 TEST_CASE_FIXTURE(first_term, "rules: an answer is not stale if another order of the requests explains it") {
   elect(1, 2, {2, 3});
   SUBCASE("the get was sent first") {
@@ -215,7 +238,11 @@ TEST_CASE_FIXTURE(written_run, "grades: an unanswered put is followed only as fa
   elect(0, 1, {1, 2, 3, 4});
   put(0, "newvalue");
   std::string fate;
-  SUBCASE("no append shows it") { fate = "1 delivered to a leader, but not answered"; }
+  SUBCASE("the winner never acts as the leader") { fate = "1 delivered, but not answered"; }
+  SUBCASE("no append shows it") {
+    offer(0, 1, 1, "");
+    fate = "1 delivered to a leader, but not answered";
+  }
   SUBCASE("one peer gets it") {
     offer(0, 1, 1, "newvalue");
     send(0, 2, "append", R"("term":1,"entries":["might-be-any-encoded-entry"])");
