@@ -96,8 +96,8 @@ class Server(Process):
     """Any program that speaks the Redis protocol."""
 
     def __init__(self, cluster, name, arguments):
+        self.host, self.port = "127.0.0.1", cluster.reserve_port()  # may fail, so before the cluster knows of it
         super().__init__(cluster, name, arguments)
-        self.host, self.port = "127.0.0.1", cluster.reserve_port()
 
     @property
     def address(self):
