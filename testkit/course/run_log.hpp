@@ -88,10 +88,9 @@ struct unanswered_request {
   std::string key;
   replica_id replica;
   duration sent{0}; ///< since the start of the run
-  /// Time from the send until the replica was killed, if it ran for at most half a second in between. A few
-  /// microseconds mean that no implementation could have replied.
+  /// Time from the send until the replica was killed, if it was killed within half a second, or paused
+  /// from then until the kill. A few microseconds mean that no implementation could have replied.
   std::optional<duration> killed_after;
-  bool is_replica_killed = false; ///< at any time
 };
 
 /// A progress message for the simulator's log.

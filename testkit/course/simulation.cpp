@@ -446,8 +446,7 @@ void simulation::annotate_unanswered() {
   for (auto& request : log_.stats.unanswered) {
     const auto& receiver = *find(request.replica);
     const auto sent = start_ + request.sent;
-    request.is_replica_killed = receiver.state == peer_state::killed;
-    if (request.is_replica_killed && receiver.stopped_at <= sent + time_to_answer)
+    if (receiver.state == peer_state::killed && receiver.stopped_at <= sent + time_to_answer)
       request.killed_after = receiver.killed_at - sent;
   }
 }

@@ -174,25 +174,21 @@ class actor_run {
       stats.violations.push_back(fmt::format("linearizability: {}", checked.counterexample->message));
     else if (checked.verdict == history::verdict::unknown)
       stats.violations.push_back(fmt::format("linearizability: unknown: {}", checked.unknown_reason));
-    if (!has_quorum()) // the scenario may have killed a majority
-      return;
+    // A replica without a leader holds its requests, and they are lost if it is killed.
     for (const auto& request : stats.unanswered)
-      if (!request.is_replica_killed) // a replica without a leader holds requests, which are lost with it
+      if (has_quorum(request.replica))
         stats.violations.push_back(
             fmt::format("every request eventually completes: {} from {} to {} got no reply", request.mid,
                         to_string(request.client), to_string(request.replica)));
   }
 
-  /// Whether some running replica can reach a majority.
-  bool has_quorum() const {
+  /// Whether the replica runs, and can reach a majority.
+  bool has_quorum(replica_id replica) const {
     const auto ids = simulation_.replicas();
     const auto is_active = [this](replica_id id) { return cluster_.running(id) && !cluster_.paused(id); };
-    return std::any_of(ids.begin(), ids.end(), [&](replica_id a) {
-      const auto reachable = std::count_if(ids.begin(), ids.end(), [&](replica_id b) {
-        return is_active(a) && is_active(b) && !simulation_.separated(a, b);
-      });
-      return static_cast<std::size_t>(reachable) > ids.size() / 2;
-    });
+    const auto reachable = std::ranges::count_if(
+        ids, [&](replica_id other) { return is_active(other) && !simulation_.separated(replica, other); });
+    return is_active(replica) && static_cast<std::size_t>(reachable) > ids.size() / 2;
   }
 
   void finish() {

@@ -57,7 +57,7 @@ TEST_CASE("virtual run: a request may be lost with a replica that could not answ
   auto scenario = course::load_scenario("crash-1");
   for (const auto fault : {pause_non_leader, part_hard}) {
     CAPTURE(to_string(fault));
-    scenario.events = {{fault, 1s}, {crash_non_leader, 5s}, {resume, 6s}, {part_end, 6s}};
+    scenario.events = {{fault, 0s}, {crash_non_leader, 5s}, {resume, 6s}, {part_end, 6s}};
     std::size_t lost_long_before_kill = 0;
     for (std::uint64_t seed = 1; seed <= 40; ++seed) {
       CAPTURE(seed);
@@ -71,6 +71,18 @@ TEST_CASE("virtual run: a request may be lost with a replica that could not answ
       }
     }
     CHECK(lost_long_before_kill > 0);
+  }
+}
+
+TEST_CASE("virtual run: a replica that is cut off or paused until the end need not answer") {
+  using enum course::event_type;
+  auto scenario = course::load_scenario("crash-1");
+  for (const auto fault : {pause_leader, part_hard}) {
+    CAPTURE(to_string(fault));
+    scenario.events = {{fault, scenario.lifetime - 2s}};
+    const auto run = run_with_seed(scenario, 1);
+    CHECK_FALSE(run.stats.unanswered.empty());
+    CHECK(run.stats.violations.empty());
   }
 }
 
