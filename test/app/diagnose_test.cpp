@@ -1,6 +1,7 @@
 // Tests `troupe-sim diagnose` with the planted bugs and the legal variants of replicas/variant.py.
 
 #include "test/app/sim_support.hpp"
+#include "test/support/sanitizers.hpp"
 
 #include <csignal>
 #include <doctest/doctest.h>
@@ -110,7 +111,9 @@ TEST_CASE("diagnose accepts encoded entries, and says what it cannot check then"
   check_planted("ack-before-majority+encoded", "long-old-log", "ack-before-majority");
 }
 
-TEST_CASE("diagnose exercises every rule on troupe-replica, with each transport, and finds no violation") {
+// A sanitized replica runs on real time, where this would take half an hour.
+TEST_CASE("diagnose exercises every rule on troupe-replica, with each transport, and finds no violation" *
+          doctest::skip(is_sanitized)) {
   for (const auto* transport : {"datagram", "stream", "seqpacket"}) {
     const temp_directory dir;
     const auto result = diagnose(dir, TROUPE_REPLICA, {"--transport", transport});

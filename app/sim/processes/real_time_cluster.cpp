@@ -220,9 +220,12 @@ class real_time_cluster final : public process_cluster {
   }
 
   static void ask_to_exit(replica_process& replica, int signal_number) {
+    // A stopped process cannot handle SIGTERM. SIGCONT goes first, because it would cancel the stop that
+    // LeakSanitizer waits for during the exit.
+    if (signal_number != SIGKILL)
+      replica.process->signal(SIGCONT);
     replica.process->signal(signal_number);
     disconnect(replica);
-    replica.process->signal(SIGCONT); // a stopped process cannot handle SIGTERM
   }
 
   /// Keeps draining the replica's output, because it may be blocked on a full pipe.
