@@ -55,6 +55,8 @@ TEST_CASE("virtual run: only requests sent just before a kill get no reply") {
 TEST_CASE("virtual run: a request may be lost with a replica that could not answer for a long time") {
   using enum course::event_type;
   auto scenario = course::load_scenario("crash-1");
+  scenario.lifetime = 9s;
+  scenario.requests = 150;
   for (const auto fault : {pause_non_leader, part_hard}) {
     CAPTURE(to_string(fault));
     scenario.events = {{fault, 0s}, {crash_non_leader, 5s}, {resume, 6s}, {part_end, 6s}};

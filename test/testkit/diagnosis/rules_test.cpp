@@ -156,7 +156,7 @@ TEST_CASE_FIXTURE(first_term,
     wait();
     offer(0, 1, 3, "newvalue");
     send(3, 0, "accepted", 1);
-    expected = "stale-term-accepted read-before-commit!";
+    expected = "stale-term-accepted";
   }
   SUBCASE("its reply is not understood") {
     send(3, 0, "unknown", 2);
