@@ -78,6 +78,11 @@ foreach(example bank lost_leader own_actor_system split)
   troupe_test_helper(example_${example} ../docs/examples/${example}.cpp troupe_testkit)
   add_test(NAME "example ${example}" COMMAND example_${example})
 endforeach()
+# TSan misses the synchronization of ordinary CAF actors, because the packaged library is not instrumented. To check
+# this example for races, run it with a CAF that was built with TSan.
+if(TROUPE_SANITIZE MATCHES "thread" AND CAF_VERSION VERSION_LESS 1)
+  set_tests_properties("example own_actor_system" PROPERTIES ENVIRONMENT TSAN_OPTIONS=report_bugs=0)
+endif()
 
 # One test per drill file.
 file(GLOB drills CONFIGURE_DEPENDS drills/*.txt)
