@@ -4,7 +4,7 @@ project(troupe VERSION 0.5.0 LANGUAGES CXX
 
 option(TROUPE_BUILD_SERVER "Build server/ (needs Lua, OpenSSL, LibLZF, jemalloc and spdlog)" ON)
 option(TROUPE_BUILD_TESTS "Build the tests" ${PROJECT_IS_TOP_LEVEL})
-option(TROUPE_FAST_REBUILDS "Use precompiled headers, and ccache and a faster linker if they are installed" OFF)
+option(TROUPE_FAST_REBUILDS "Use precompiled headers, and a faster linker if one is installed" OFF)
 option(TROUPE_WERROR "Treat warnings as errors" OFF)
 option(TROUPE_FUZZ "Build the libFuzzer targets (needs clang)" OFF)
 set(TROUPE_SANITIZE "" CACHE STRING "Sanitizers, as for -fsanitize= (for example address,undefined)")

@@ -1,9 +1,9 @@
 # The release from which scripts/upgrade and scripts/kubernetes upgrade. Sourced after build.sh.
 # shellcheck shell=bash disable=SC2034,SC2154
 
-old_release=0.4.0
-old_commit=31695d28ea178ee931914a3a452b0fecf100ffa9
-old_cluster_version=4
+old_release=0.5.0
+old_commit=5c531b43d0df465fe5d9c0901f4d4e26d35f509a
+old_cluster_version=5
 new_cluster_version=$(sed -n 's/.* latest_cluster_version = \([0-9]*\);$/\1/p' "$root/server/cluster/versions.hpp")
 : "${new_cluster_version:?cannot be read from the sources}"
 
@@ -16,6 +16,20 @@ extract_old_release() {
   fi
   mkdir -p "$1"
   git -C "$root" archive "$old_commit" "${@:2}" | tar -x -C "$1"
+}
+
+# Builds its programs once, unless TROUPE_OLD_BIN names them, and describes it to the harness in the environment.
+provide_old_release() {
+  local tree=$root/build/troupe-$old_release
+  if [[ -z ${TROUPE_OLD_BIN:-} && ! (-x $tree/build/release/bin/troupe-server && -x $tree/build/release/bin/troupe-admin) ]]; then
+    ensure_packages
+    extract_old_release "$tree" ||
+      { echo "$0: cannot fetch release $old_release. Build it elsewhere, and set TROUPE_OLD_BIN." >&2 && exit 1; }
+    # A later compiler may warn about code that can no longer be changed.
+    CI='' CAF_ROOT='' root=$tree build release troupe-admin troupe-server
+  fi
+  TROUPE_OLD_BIN=$(realpath "${TROUPE_OLD_BIN:-$tree/build/release/bin}")
+  export TROUPE_OLD_BIN TROUPE_CLUSTER_VERSIONS="$old_cluster_version $new_cluster_version"
 }
 
 # Whether an upgrade to this tree raises the cluster version. Only then is it ever too late to go back.

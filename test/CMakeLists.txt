@@ -4,7 +4,6 @@
 troupe_library(troupe_test_support
   SOURCES
     support/main.cpp
-    fuzz/replay.cpp
     support/process.cpp
     support/temp_directory.cpp
   PUBLIC doctest::doctest)
@@ -42,6 +41,7 @@ troupe_test_sources(test_testkit checkers testkit/check/*.cpp app/trace/*_test.c
 troupe_test_sources(test_testkit cluster PRECOMPILE caf
   actors/trace/*.cpp ../app/replica/tracing.cpp app/trace/*.cpp testkit/cluster/*.cpp testkit/cluster/drills/*.cpp
   fuzz/*_fuzz.cpp)
+target_sources(test_testkit PRIVATE fuzz/replay.cpp)
 
 # End-to-end tests of the programs.
 troupe_test(test_programs IO_BOUND

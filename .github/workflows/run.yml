@@ -16,14 +16,14 @@ jobs:
       options: --privileged # scripts/faults creates network namespaces and mounts
     env:
       CXX: ${{ inputs.compiler }}
-      CMAKE_CXX_COMPILER_LAUNCHER: ccache
       CCACHE_DIR: /tmp/ccache
-      CCACHE_SLOPPINESS: pch_defines,time_macros,include_file_mtime,include_file_ctime
       DEBIAN_FRONTEND: noninteractive
     steps:
       - run: apt-get update -qq && apt-get install -y -qq --no-install-recommends ca-certificates ccache git
       - if: inputs.compiler == 'clang++'
         run: apt-get install -y -qq clang
+      - if: contains(inputs.command, '--marked') # for Valkey
+        uses: mamba-org/setup-micromamba@v2
       - uses: actions/checkout@v4
         with: {fetch-depth: 100} # scripts/lint --recent needs the recent history
       - uses: actions/cache@v4

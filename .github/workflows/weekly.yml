@@ -23,6 +23,7 @@ jobs:
           - TROUPE_READ_CONSISTENCY=lease scripts/faults 600
           - scripts/faults --limits 600
           - scripts/faults --shards 600 5461
+          - scripts/faults --lose-shard 30
           # A control group of version 2 can limit its children only if it has no processes of its own.
           - >-
             mkdir /sys/fs/cgroup/init && xargs -n 1 </sys/fs/cgroup/cgroup.procs >/sys/fs/cgroup/init/cgroup.procs || true;
@@ -30,9 +31,7 @@ jobs:
           - TROUPE_JOBS=1 scripts/survival --node-size 1280 'ulimit/*'
           - scripts/job-queues --rate 25 sidekiq celery rq bullmq
           - scripts/job-queues --through sentinel --kills 0 --pauses 0 --transfers 15 --restarts 15
-          - scripts/harness test_addresses.py test_certificates.py test_held_pops.py test_restart.py
-          - scripts/harness test_links.py test_preferred_leaders.py test_valkey.py
-          - scripts/upgrade
+          - scripts/harness --marked # includes the tests of scripts/upgrade
           - scripts/bench speed --rounds 1 --seconds 0.2
           - scripts/package
           - scripts/package --arm64 --try

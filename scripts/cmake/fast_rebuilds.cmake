@@ -1,15 +1,26 @@
-# What TROUPE_FAST_REBUILDS, and so the `dev` preset, adds to a build, besides precompiled headers.
-if(NOT TROUPE_FAST_REBUILDS)
-  return()
-endif()
-
+# Uses ccache if it is installed, and with TROUPE_FAST_REBUILDS, as in the `dev` preset, a faster linker.
 find_program(CCACHE_PROGRAM ccache)
 mark_as_advanced(CCACHE_PROGRAM)
-if(CCACHE_PROGRAM AND NOT CMAKE_CXX_COMPILER_LAUNCHER)
+if(CCACHE_PROGRAM AND PROJECT_IS_TOP_LEVEL AND NOT CMAKE_CXX_COMPILER_LAUNCHER)
   # Without these settings, ccache skips every file that uses a precompiled header.
-  set(CMAKE_CXX_COMPILER_LAUNCHER ${CMAKE_COMMAND} -E env CCACHE_SLOPPINESS=pch_defines,time_macros CCACHE_DEPEND=1
-      ${CCACHE_PROGRAM})
-  add_compile_options("$<$<CXX_COMPILER_ID:Clang>:SHELL:-Xclang -fno-pch-timestamp>")
+  set(ccache_settings CCACHE_SLOPPINESS=pch_defines,time_macros)
+  add_compile_options("$<$<COMPILE_LANG_AND_ID:CXX,Clang>:SHELL:-Xclang -fno-pch-timestamp>")
+  if(CMAKE_UNITY_BUILD)
+    # Checkouts in different folders share their results. A unity source has absolute paths, so only its preprocessed
+    # form can match.
+    list(APPEND ccache_settings CCACHE_BASEDIR=${PROJECT_SOURCE_DIR} CCACHE_NOHASHDIR=1)
+    add_compile_options(-fmacro-prefix-map=${PROJECT_SOURCE_DIR}/=)
+    if(CMAKE_BUILD_TYPE MATCHES "^Rel") # see precompile.cmake
+      add_compile_options($<$<COMPILE_LANG_AND_ID:CXX,GNU>:-fpch-preprocess>)
+    endif()
+  else()
+    list(APPEND ccache_settings CCACHE_DEPEND=1)
+  endif()
+  set(CMAKE_CXX_COMPILER_LAUNCHER ${CMAKE_COMMAND} -E env ${ccache_settings} ${CCACHE_PROGRAM})
+endif()
+
+if(NOT TROUPE_FAST_REBUILDS)
+  return()
 endif()
 
 include(CheckLinkerFlag)

@@ -1,10 +1,10 @@
-# Precompiled third-party headers, for the `release` and `dev` presets. The lint presets have none, so they notice a
+# Precompiled third-party headers, for `dev` and the optimized presets. The lint presets have none, so they notice a
 # missing include.
 #
 # A compiler accepts a precompiled header only if it was built with the same options. That includes the optimization
 # level, because GCC derives machine options from it. So each header exists once per level, in targets that otherwise
 # have only the options that all targets have.
-if(TROUPE_FAST_REBUILDS OR (CMAKE_UNITY_BUILD AND CMAKE_BUILD_TYPE STREQUAL Release))
+if(TROUPE_FAST_REBUILDS OR (CMAKE_UNITY_BUILD AND CMAKE_BUILD_TYPE MATCHES "^Rel"))
   set(troupe_precompiled_headers ON)
 endif()
 
@@ -31,10 +31,10 @@ endfunction()
 # troupe_reuse_precompiled(<target> <headers>): uses the variant of the headers for the target's optimization level.
 function(troupe_reuse_precompiled target headers)
   get_target_property(options ${target} COMPILE_OPTIONS)
-  if(CMAKE_BUILD_TYPE STREQUAL Release)
+  if(CMAKE_BUILD_TYPE MATCHES "^Rel")
     if("-O0" IN_LIST options)
       string(APPEND headers -O0)
-    elseif(options MATCHES "-O1") # possibly in a generator expression
+    elseif(CMAKE_BUILD_TYPE STREQUAL Release AND options MATCHES "-O1") # possibly in a generator expression
       string(APPEND headers -O1)
     endif()
   endif()

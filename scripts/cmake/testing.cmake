@@ -31,7 +31,8 @@ endfunction()
 # troupe_test(<name> LIBRARIES <target>... [RUNS <program>...] [UNIT] [IO_BOUND])
 #
 # Adds a test program; troupe_test_sources adds its sources. Each test case is registered with CTest separately.
-# RUNS: programs that the tests start. The path of troupe-sim is in the macro TROUPE_SIM, and so on.
+# RUNS: programs that the tests start. The path of troupe-sim is in the macro TROUPE_SIM, and so on. Such tests also
+# get this folder in TROUPE_TEST_DIR.
 # UNIT: the tests are part of `scripts/test units`.
 # IO_BOUND: the tests mostly wait for child processes, so they use one CTest slot instead of two. scripts/test provides
 # two slots per core.
@@ -95,7 +96,10 @@ function(troupe_test_sources program group)
   get_target_property(libraries ${program} LINK_LIBRARIES)
   get_target_property(definitions ${program} COMPILE_DEFINITIONS)
   target_link_libraries(${objects} PRIVATE ${libraries})
-  target_compile_definitions(${objects} PRIVATE ${definitions})
+  get_target_property(runs ${program} MANUALLY_ADDED_DEPENDENCIES)
+  if(runs) # the definitions are absolute paths, with which ccache cannot share a result between checkouts
+    target_compile_definitions(${objects} PRIVATE ${definitions})
+  endif()
   if(arg_OPTIMIZE AND CMAKE_BUILD_TYPE STREQUAL Release)
     target_compile_options(${objects} PRIVATE -O1)
     troupe_precompile(${objects} ${arg_PRECOMPILE})
@@ -120,7 +124,7 @@ endfunction()
 # troupe_fuzz(<name> <library>...)
 #
 # With TROUPE_FUZZ, builds the fuzzer fuzz_<name> from fuzz/<name>_fuzz.cpp. scripts/fuzz runs it, with <name>.dict if
-# present. The same source in a test program replays the corpus: see test/fuzz/fuzz.hpp.
+# present. The same source in a test program replays the corpus, with test/fuzz/replay.cpp: see test/fuzz/fuzz.hpp.
 function(troupe_fuzz name)
   if(TROUPE_FUZZ)
     add_executable(fuzz_${name} fuzz/${name}_fuzz.cpp)

@@ -18,6 +18,7 @@ troupe_test_sources(test_server_resources all app/resources_test.cpp)
 # In-process clusters of servers and shards.
 troupe_test(test_server_sim LIBRARIES troupe_server_sim troupe_rdb_reader)
 troupe_test_sources(test_server_sim all PRECOMPILE caf sim/*.cpp fuzz/*_fuzz.cpp)
+target_sources(test_server_sim PRIVATE ${PROJECT_SOURCE_DIR}/test/fuzz/replay.cpp)
 
 # End-to-end tests of the programs.
 troupe_test(test_server_programs IO_BOUND

@@ -9,7 +9,7 @@ import tempfile
 
 import pytest
 
-from cluster import Cluster
+from cluster import ROOT, Cluster
 
 os.environ.setdefault("TROUPE_SEED", str(random.randrange(10**9)))  # parallel workers inherit it
 
@@ -45,6 +45,15 @@ def pytest_configure(config):
 def pytest_generate_tests(metafunc):
     if "run" in metafunc.fixturenames:
         metafunc.parametrize("run", range(metafunc.config.option.runs))
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_collection_modifyitems(items):
+    """Marks the tests that need a program which CI lacks, by their fixtures, and moves the longest tests to the front."""
+    for item in items:
+        for name in {"old_release", "valkey"} & set(item.fixturenames):
+            item.add_marker(name)
+    items.sort(key=lambda item: not item.get_closest_marker("starts_first"))
 
 
 @pytest.hookimpl(hookwrapper=True)
@@ -86,3 +95,18 @@ def cluster(request, new_cluster):
 @pytest.fixture(scope="session")
 def options(pytestconfig):
     return pytestconfig.option
+
+
+@pytest.fixture
+def old_release():
+    """The directory with the programs of the previous release."""
+    assert "TROUPE_OLD_BIN" in os.environ, "this test needs the previous release: run scripts/harness --marked"
+    return pathlib.Path(os.environ["TROUPE_OLD_BIN"]).resolve()
+
+
+@pytest.fixture
+def valkey(cluster):
+    """A running Valkey."""
+    program = os.environ.get("VALKEY_SERVER") or ROOT / "build/valkey/bin/valkey-server"
+    assert shutil.which(program), "this test needs Valkey: run scripts/harness --marked"
+    return cluster.start_redis("valkey", "--hz", 500, program=program)  # its timeouts end only at a tick

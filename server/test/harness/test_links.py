@@ -1,8 +1,6 @@
-"""Slow and silent links between real nodes. With TROUPE_OLD_BIN, also between this release and the previous one."""
+"""Slow and silent links between real nodes, also between this release and the previous one."""
 import contextlib
 import itertools
-import os
-import pathlib
 import time
 
 import pytest
@@ -15,13 +13,11 @@ MAX_ELECTION_SECONDS = 1.3  # with the default --election-timeout
 SLOT = 3300  # that of {b}
 
 
-def start_behind_relay(cluster, old=()):
-    """Returns a relay and three nodes, of which the first leads. Those at the positions in `old` run the previous release."""
-    if old and "TROUPE_OLD_BIN" not in os.environ:
-        pytest.skip("TROUPE_OLD_BIN is not set")
+def start_behind_relay(cluster, programs=None):
+    """Returns a relay and three nodes, of which the first leads. `programs` gives some positions another release."""
     group = cluster.add_group("a")
-    for position in old:
-        group[position].programs = pathlib.Path(os.environ["TROUPE_OLD_BIN"]).resolve()
+    for position, directory in (programs or {}).items():
+        group[position].programs = directory
     relay = Relay(cluster, group)
     cluster.start(group)
     cluster.make_leader(group[0])
@@ -120,20 +116,19 @@ def test_a_write_that_is_too_slow_gets_one_error(cluster, origin):
         cluster.wait(f"a write through {node}", lambda: node.call("SET", "small", "later"), seconds=40)
 
 
-@pytest.mark.parametrize("old", [(), (1,)], ids=["same release", "one old node"])
-def test_silent_connections_are_replaced(cluster, old):
-    relay, group = start_behind_relay(cluster, old)
+@pytest.mark.parametrize("is_mixed", [False, pytest.param(True, marks=pytest.mark.old_release)], ids=["same release", "one old node"])
+def test_silent_connections_are_replaced(cluster, request, is_mixed):
+    relay, group = start_behind_relay(cluster, {1: request.getfixturevalue("old_release")} if is_mixed else {})
     silence_open_connections(relay, itertools.combinations(group, 2))
     began = time.monotonic()
     for node in group:
-        if node.programs == cluster.programs:  # release 0.4.0 never dials again
-            cluster.wait(f"a write through {node}", lambda: node.call("SET", "small", "later"), seconds=15)
+        cluster.wait(f"a write through {node}", lambda: node.call("SET", "small", "later"), seconds=15)
     cluster.say(f"writes succeed after {time.monotonic() - began:.1f} s")
 
 
-@pytest.mark.parametrize("old", [(0,), (1,)], ids=["old sender", "old receiver"])
-def test_a_slow_frame_finishes_between_releases(cluster, old):
-    relay, (leader, slow, _) = start_behind_relay(cluster, old)
+@pytest.mark.parametrize("old", [0, 1], ids=["old sender", "old receiver"])
+def test_a_slow_frame_finishes_between_releases(cluster, old_release, old):
+    relay, (leader, slow, _) = start_behind_relay(cluster, {old: old_release})
     relay.slow(leader, slow, 2 * MBIT)  # twelve seconds, in which no echo returns
     with without_election([leader]):
         leader.call("SET", "large", cluster.random.randbytes(3 * MB))

@@ -32,6 +32,7 @@ def test_the_preferred_node_leads_again_after_a_restart(cluster):
     assert "preferred" not in cluster.admin("status", other.address, check=False).stdout
 
 
+@pytest.mark.starts_first
 @pytest.mark.parametrize("period", [None, 13], ids=["whenever it leads", "every 13 s"])
 def test_a_node_in_a_crash_loop_gets_at_most_three_transfers(cluster, period):
     other, _, preferred = group = cluster.start(cluster.add_group("a"))

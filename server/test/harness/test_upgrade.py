@@ -1,12 +1,11 @@
 """Rolling upgrades from the previous release. scripts/upgrade builds it, and describes it in the environment."""
 import contextlib
 import os
-import pathlib
 import time
 
 import pytest
 
-from client import Refusal, command
+from client import command
 from survival.attacks import limit_memory, replace_bitmap_in_scripts, write_bitmaps
 from workloads import LongStrings, Writer, any_tag_of, owns_tag, scripts_after_eviction
 
@@ -14,9 +13,9 @@ from workloads import LongStrings, Writer, any_tag_of, owns_tag, scripts_after_e
 class Upgrade:
     """The steps of an upgrade. A release is "old" or "new"."""
 
-    def __init__(self, cluster):
+    def __init__(self, cluster, old_release):
         self.cluster = cluster
-        self.programs = {"old": pathlib.Path(os.environ["TROUPE_OLD_BIN"]).resolve(), "new": cluster.programs}
+        self.programs = {"old": old_release, "new": cluster.programs}
         self.old_version, self.new_version = os.environ["TROUPE_CLUSTER_VERSIONS"].split()
         self.strings = self.writer = self.checker = None
 
@@ -171,8 +170,8 @@ class Upgrade:
 
 
 @pytest.fixture
-def upgrade(cluster):
-    return Upgrade(cluster)
+def upgrade(cluster, old_release):
+    return Upgrade(cluster, old_release)
 
 
 def write_all_files(upgrade, node, peer):
@@ -215,31 +214,23 @@ def test_the_old_release_runs_on_the_files_of_the_new(cluster, upgrade):
         assert old.call("ACL", "LIST") == users
 
 
-def test_files_whose_log_exhausts_the_old_release_start_with_the_same_memory(cluster, upgrade):
-    if upgrade.old_version != "4":
-        pytest.skip("only 0.4.0 has this defect")
+def test_files_whose_log_replaces_large_values_start_with_the_same_memory(cluster, upgrade):
     group = limit_memory(cluster.add_group("a"), 1 << 30)
     for node in group:
-        upgrade.launch("old", node, may_exit=True)
+        upgrade.launch("old", node)
     cluster.await_group(group)
     write_bitmaps(group[0])
-    with pytest.raises(OSError):
-        replace_bitmap_in_scripts(cluster.leader(group))
+    replace_bitmap_in_scripts(cluster.leader(group))
     for node in group:
         node.kill()
     for node in group:
-        upgrade.launch("old", node, may_exit=True)
-    cluster.wait("a majority to crash again", lambda: sum(node.is_running() for node in group) < 2)
-    assert sum("(out of memory)" in node.output() for node in group) >= 2
-    for node in group:
-        node.kill()
         upgrade.launch("new", node)
     for node, key in zip(group, ["a", "b", "tmp"]):
         assert cluster.wait(f"{node} to serve", lambda: node.call("BITPOS", key, 1)) == 100_000_000
     cluster.compare_checksums(group[0])
 
 
-def test_commands_change_their_effects_only_in_an_upgraded_group(cluster, upgrade):
+def test_commands_have_the_same_effects_in_a_mixed_group(cluster, upgrade):
     def keeps_used_script(leader):
         cluster.make_leader(leader)
         for line in "SADD a x y", "SMOVE a b x", "MSET c 1 d 1 e 1 f 1", "RENAME c d", "BITFIELD e SET u8 0 49", "GETEX f PXAT 1":
@@ -251,7 +242,7 @@ def test_commands_change_their_effects_only_in_an_upgraded_group(cluster, upgrad
     new, *others = upgrade.start_old_group("a")
     new.stop()
     upgrade.start_as("new", new)
-    assert keeps_used_script(new) == keeps_used_script(others[0]) == (int(upgrade.old_version) >= 5)
+    assert keeps_used_script(new) and keeps_used_script(others[0])
     for node in others:
         node.stop()
         upgrade.start_as("new", node)
@@ -288,20 +279,18 @@ def return_after_expiry(cluster, node, key):
     return [member.call("LLEN", key) for member in node.group]
 
 
-def test_held_pops_expire_only_in_an_upgraded_group(cluster, upgrade):
+def test_held_pops_expire_throughout_the_upgrade_of_a_group(cluster, upgrade):
     group = upgrade.start_old_group("a")
     group[0].call("CONFIG", "SET", "redeliver-pops", "*")
     group[0].call("SETRANGE", "long", 1_000_000, "x")
-    for node, version, length in zip(group, [upgrade.old_version] * 2 + [upgrade.new_version], [1, 1, 0]):
+    for node, version in zip(group, [upgrade.old_version] * 2 + [upgrade.new_version]):
         node.stop()
         upgrade.start_as("new", node)
         node.await_info("raft_cluster_version", version)
-        assert return_after_expiry(cluster, node, f"queue:{node}") == [length] * 3
+        assert return_after_expiry(cluster, node, f"queue:{node}") == [0] * 3
 
 
-def test_files_with_a_string_that_the_old_release_cannot_load_start_with_the_same_memory(cluster, upgrade):
-    if upgrade.old_version != "4":
-        pytest.skip("only release 0.4.0 has this defect")
+def test_files_with_the_longest_string_start_with_the_same_memory(cluster, upgrade):
     group = cluster.add_group("a")
     for node in group:
         node.programs, node.wrapper = upgrade.programs["old"], ["prlimit", f"--data={1200 << 20}"]
@@ -316,8 +305,6 @@ def test_files_with_a_string_that_the_old_release_cannot_load_start_with_the_sam
     for node in group:
         node.stop()
     for node in group:
-        assert node.start(may_exit=True).await_exit() != 0 and "string too long" in node.output()
-    for node in group:
         upgrade.launch("new", node)
     for node in group:
         assert cluster.wait(f"the data on {node}", lambda: node.call("MGET", "before", "after")) == [b"1", b"2"]
@@ -327,9 +314,7 @@ def test_files_with_a_string_that_the_old_release_cannot_load_start_with_the_sam
     cluster.await_health(leader)
 
 
-def test_mixed_shards_refuse_the_longest_string_alike(cluster, upgrade):
-    if upgrade.old_version != "4":
-        pytest.skip("only release 0.4.0 refuses it")
+def test_mixed_shards_accept_the_longest_string_alike(cluster, upgrade):
     [source] = cluster.start(cluster.add_group("a", "--topology=sharded", "--maxmemory=2gb", numbers=[1]))
     target, *_ = upgrade.start_old_group("b", "--topology=sharded", "--maxmemory=2gb")
     cluster.join_shards([source.group], [target.group])
@@ -338,9 +323,8 @@ def test_mixed_shards_refuse_the_longest_string_alike(cluster, upgrade):
     cluster.make_leader(target)
     source.call("CONFIG", "SET", "max-slot-move-bytes", "1gb", "max-request-time-ms", 60_000)
     source.call("BITFIELD", "k", "SET", "u8", 2**32 - 6, 1)
-    with pytest.raises(Exception, match="string too long"):
-        source.call("CLUSTER", "SETSLOT", source.call("CLUSTER", "KEYSLOT", "k"), "MIGRATING", target.call("CLUSTER", "MYID"))
-    assert source.call("STRLEN", "k") == 2**29 + 1
+    source.call("CLUSTER", "SETSLOT", source.call("CLUSTER", "KEYSLOT", "k"), "MIGRATING", target.call("CLUSTER", "MYID"))
+    assert cluster.wait("the string", lambda: target.call("STRLEN", "k")) == 2**29 + 1
     cluster.compare_checksums(target)
 
 
@@ -351,22 +335,14 @@ def test_a_group_is_upgraded_under_load(upgrade):
         upgrade.finish(*group)
 
 
-def test_a_group_prefers_a_leader_only_after_its_upgrade(cluster, upgrade):
-    first, second, third = upgrade.start_old_group("a")
-    third.arguments += ["--preferred-leaders", first.name]
-    for node in third, second:
-        node.stop()
-        upgrade.start_as("new", node)
-        with upgrade.leading(node), pytest.raises(Refusal, match="preferred-leaders can be set only when all members support it"):
-            node.call("CONFIG", "SET", "preferred-leaders", node.name)
-    cluster.wait("the warning", lambda: "--preferred-leaders takes effect once all members support it" in third.output())
-    assert third.call("CONFIG", "GET", "preferred-leaders")[1] == b""
-    cluster.compare_checksums(first)
-    first.stop()
-    upgrade.start_as("new", first)
-    first.await_info("raft_leader", first.name)
-    cluster.compare_checksums(first)
-    upgrade.go_back_too_late(second)
+def test_a_mixed_group_prefers_a_leader_of_either_release(cluster, upgrade):
+    old, _, new = upgrade.start_old_group("a")
+    new.stop()
+    upgrade.start_as("new", new)
+    for preferred in old, new, old:
+        new.call("CONFIG", "SET", "preferred-leaders", preferred.name)
+        preferred.await_info("raft_leader", preferred.name)
+    cluster.compare_checksums(old)
 
 
 def test_shards_are_upgraded_under_load(cluster, upgrade):

@@ -1,6 +1,5 @@
-"""Compares a node with Valkey 9, which VALKEY_SERVER names. By default, it is the one that scripts/bench installs."""
+"""Compares a node with Valkey 9."""
 import contextlib
-import os
 import socket
 import ssl
 import struct
@@ -8,18 +7,10 @@ import struct
 import pytest
 
 from client import Refusal, command
-from cluster import ROOT
 from workloads import scripts_after_eviction
 from write_commands import TYPES, cases_of, commands_of
 
 CALL = "return redis.call(unpack(ARGV))"
-
-
-@pytest.fixture
-def valkey(cluster):
-    program = os.environ.get("VALKEY_SERVER") or ROOT / "build/valkey/bin/valkey-server"
-    assert os.path.exists(program), "run: micromamba create -p build/valkey -c conda-forge valkey-server"
-    return cluster.start_redis("valkey", "--hz", 500, program=program)  # its timeouts end only at a tick
 
 
 @pytest.fixture
