@@ -29,6 +29,8 @@ struct replica_setup {
   std::size_t commit_window_bytes = commit_queue::default_window_bytes;
 };
 
+/// The four actors of one replica. If one ends before `stop`, for any reason, all do, and `host.fatal` is
+/// called.
 class replica : public node {
  public:
   /// Spawns and starts the four actors, on a loop or in a `caf::actor_system`. The storage and the transports
@@ -42,17 +44,23 @@ class replica : public node {
   /// Delivers a message from a replica in the same process, without validation.
   void receive(raft::received message);
   /// Delivers requests from clients in the same process. The replies go to the `client_port`.
+  /// @throws std::invalid_argument, and delivers nothing, if a command is empty
   void receive(std::vector<client_request> requests);
+
+  /// Steps the clock that timestamps entries forward, for simulators. That clock starts at `host.wall_clock`,
+  /// and then follows the monotonic clock. The course's protocol has none. Not thread-safe.
+  void advance_log_clock(std::chrono::milliseconds amount);
 
   const replica_handles& handles() const { return *handles_; }
   /// See `inspect`.
   const actors::router& router() const { return inspect<actors::router>(actor_kind::router); }
 
  private:
-  replica(spawner where, replica_setup& setup, std::unique_ptr<state_machine> state,
+  replica(spawner where, replica_setup& setup, std::unique_ptr<exactly_once> state,
           std::shared_ptr<replica_handles> handles);
 
   std::shared_ptr<replica_handles> handles_;
+  std::optional<std::chrono::microseconds> log_origin_; ///< see `set_log_clock`
 };
 
 } // namespace troupe::actors

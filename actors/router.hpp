@@ -22,7 +22,7 @@ namespace troupe::actors {
 class router : public actor_base<router_actor, replica_handles> {
  public:
   router(caf::actor_config& config, handles_ptr<replica_handles> actors, replica_id self,
-         std::unique_ptr<state_machine> state, router_options options, host node_host);
+         std::unique_ptr<exactly_once> machine, router_options options, host node_host);
   const char* name() const override { return "router"; }
   behavior_type make_behavior() override;
 

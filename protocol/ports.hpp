@@ -16,6 +16,8 @@ class peer_link {
   /// Sends to one peer, or broadcasts if `to` is `no_replica`. Never blocks. May drop the message, since Raft
   /// retransmits.
   virtual void send(replica_id to, peer_message message) = 0;
+  /// Whether this is the course's protocol, which carries no log time, and only messages of limited size.
+  virtual bool is_course_protocol() const { return false; }
 };
 
 /// Carries replies to clients.

@@ -5,15 +5,20 @@
 #include "protocol/snapshot_format.hpp"
 #include "protocol/state_machine.hpp"
 
+#include <stdexcept>
+#include <type_traits>
 #include <utility>
 
 namespace troupe {
 
-/// `class counter : public small_state_machine<counter>` must provide `is_read`, `apply`, `read`, a default
-/// constructor, and:
+/// `class counter : public small_state_machine<counter>` must provide `is_read`, `apply`, `read`, move
+/// assignment, and:
 ///
 ///   void save(std::string& out) const;   // appends the state with write_text and write_number
-///   void load(snapshot_parser& in);      // called on a new counter; reports errors with in.fail()
+///   void load(snapshot_parser& in);      // replaces the state; reports errors with in.fail()
+///
+/// `load` is called on a new object from the replica's `make_state`, which is then moved into the live one.
+/// So it finds what the constructor was given, and must discard any initial contents.
 ///
 /// Equal states must produce identical snapshots, so use ordered containers.
 template <class Machine>
@@ -24,8 +29,18 @@ class small_state_machine : public state_machine {
     static_cast<const Machine&>(*this).save(snapshot->data);
     return snapshot;
   }
+  std::unique_ptr<raft::snapshot_reader>
+  make_snapshot_reader_with(const state_machine_factory& make_state) const final {
+    return std::make_unique<reader>(make_state());
+  }
+  /// Loads into a default-constructed object, for a caller that has no factory.
+  /// @throws std::logic_error if there is no default constructor
   std::unique_ptr<raft::snapshot_reader> make_snapshot_reader() const final {
-    return std::make_unique<reader>();
+    if constexpr (std::is_default_constructible_v<Machine>)
+      return std::make_unique<reader>(std::make_unique<Machine>());
+    else
+      throw std::logic_error(
+          "make_snapshot_reader needs a default constructor; call make_snapshot_reader_with");
   }
   void load_snapshot(raft::snapshot_reader& parsed) final {
     static_cast<Machine&>(*this) = std::move(dynamic_cast<reader&>(parsed).machine);
@@ -47,6 +62,8 @@ class small_state_machine : public state_machine {
   };
 
   struct reader : raft::snapshot_reader {
+    explicit reader(std::unique_ptr<state_machine> fresh)
+        : owner(std::move(fresh)), machine(dynamic_cast<Machine&>(*owner)) {}
     std::optional<std::string> read(std::string_view chunk, bool is_last) override {
       in.feed(chunk, is_last);
       if (!is_last)
@@ -57,7 +74,8 @@ class small_state_machine : public state_machine {
       return in.error();
     }
     snapshot_parser in;
-    Machine machine;
+    std::unique_ptr<state_machine> owner;
+    Machine& machine;
   };
 };
 

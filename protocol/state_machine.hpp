@@ -50,6 +50,11 @@ struct apply_context {
   const request_id& request;
 };
 
+class state_machine;
+/// Creates a state machine in its initial state. A replica calls it when it starts, and whenever it parses a
+/// snapshot, possibly on several threads at once.
+using state_machine_factory = std::function<std::unique_ptr<state_machine>()>;
+
 /// Executes the commands of clients. Implementations must be deterministic. State and replies may depend only
 /// on the commands and their apply_context, not on clocks, randomness, addresses or the iteration order of
 /// unordered containers.
@@ -65,10 +70,14 @@ class state_machine : public snapshottable {
   /// Executes a read-only command against the applied state.
   /// @param now  current log time, used for TTLs; 0: the time of the last entry
   virtual std::string read(const command& cmd, wall_time now) = 0;
-};
 
-/// Creates a state machine in its initial state.
-using state_machine_factory = std::function<std::unique_ptr<state_machine>()>;
+  /// Like `make_snapshot_reader`, for a parser that needs a new state machine to load into. Replicas call
+  /// this one, with the factory that has created this object.
+  virtual std::unique_ptr<raft::snapshot_reader>
+  make_snapshot_reader_with(const state_machine_factory&) const {
+    return make_snapshot_reader();
+  }
+};
 
 /// Hashes a snapshot. Equal for equal states, on every platform. Linear in the size of the state.
 std::uint64_t checksum(snapshot_writer& snapshot);

@@ -138,7 +138,7 @@ std::size_t wire_bytes(const raft::payload& payload);
 std::size_t wire_bytes(const client_request& request);
 
 /// Adjusts the Raft options so that every append_request and snapshot chunk fits into one message of the
-/// transport.
+/// transport, and limits a snapshot to 1 GiB.
 raft::options fit_to_transport(raft::options options, const limits& transport);
 
 /// Size of `text` as a JSON string, including the quotes.

@@ -60,6 +60,7 @@ raft::options fit_to_transport(raft::options options, const limits& transport) {
     options.entry_size = wire_bytes;
   options.max_append_bytes = transport.max_datagram_bytes - append_overhead_bytes;
   options.max_chunk_bytes = (transport.max_datagram_bytes - snapshot_overhead_bytes) / 4 * 3;
+  options.max_snapshot_bytes = std::min(options.max_snapshot_bytes, std::size_t{1} << 30);
   return options;
 }
 

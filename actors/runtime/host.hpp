@@ -4,6 +4,7 @@
 #include "actors/trace/fwd.hpp"
 #include "protocol/types.hpp"
 
+#include <chrono>
 #include <cstdio>
 #include <cstdlib>
 #include <functional>
@@ -26,8 +27,9 @@ enum class log_level { error, warning, info, debug };
 /// Services of the hosting process: logging, fatal errors, clocks and tracing. Any actor may use them.
 struct host {
   std::function<void(log_level, const std::string&)> log = [](log_level, const std::string&) {};
-  /// Called once, with the reason, on an invariant violation or storage failure. The replica must not
-  /// continue. By default, this prints the reason and aborts the process.
+  /// Called with the reason when the node cannot continue, as after an exception or a storage failure. It
+  /// runs on an actor's thread, and must not throw. By default, it prints the reason and aborts the process.
+  /// It may return to a `replica`, which calls it only once, and stops all its actors.
   std::function<void(const std::string&)> fatal = [](const std::string& reason) {
     std::fprintf(stderr, "fatal: %s\n", reason.c_str());
     std::abort();
@@ -36,8 +38,12 @@ struct host {
   /// Records every message that an actor handles. Null disables tracing.
   trace::recorder* recorder = nullptr;
   replica_id self{}; ///< labels trace records; set by the replica
-  /// This machine's wall clock. Only a server reads it.
-  std::function<wall_time()> wall_clock = [] { return wall_time{}; };
+  /// This machine's wall clock. It rounds up, so that the TTL after an EXPIREAT never appears longer than
+  /// the client intended.
+  std::function<wall_time()> wall_clock = [] {
+    using namespace std::chrono;
+    return wall_time{ceil<milliseconds>(system_clock::now().time_since_epoch()).count()};
+  };
   /// A monotonic clock that keeps running while the machine is suspended. Only a server reads it, for leases.
   /// Null: the actors' clock does that too.
   std::function<instant()> boot_clock = nullptr;

@@ -38,6 +38,9 @@ class spawner {
   spawner(loop_scheduler& loop) : system_(&loop_scheduler::shared_system()), loop_(&loop) {}
   spawner(caf::actor_system& system) : system_(&system) {}
 
+  /// The time on the scheduler's clock.
+  instant now() const { return loop_ ? loop_->now() : instant{system_->clock().now().time_since_epoch()}; }
+
   /// Constructs `Actor(config, args...)`, and returns its handle.
   template <class Actor, class... Args>
   auto spawn(Args&&... args) const {

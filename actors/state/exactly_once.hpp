@@ -19,16 +19,15 @@ namespace troupe::actors {
 /// reply.
 ///
 /// The cache holds the last `max_cached_per_client` replies for each of the `max_clients` most recently
-/// active clients. A request that is retried after eviction executes again, so clients must not retry that
-/// late.
+/// active clients. Older replies move to the overflow, which all clients share. A request that is retried
+/// after eviction from that executes again, so clients must not retry that late.
 class exactly_once : public snapshottable {
  public:
-  static constexpr std::size_t max_cached_per_client = reply_cache::capacity;
+  static constexpr std::size_t max_cached_per_client = 1'024;
   static constexpr std::size_t max_clients = 10'000;
-  static constexpr std::size_t max_cached_reply_bytes = router_options{}.max_cached_reply_bytes;
 
-  explicit exactly_once(std::unique_ptr<state_machine> inner,
-                        std::size_t max_reply_bytes = max_cached_reply_bytes);
+  /// @param make_state  called now, and possibly for each snapshot that is loaded
+  explicit exactly_once(state_machine_factory make_state, const router_options& limits = {});
   exactly_once(const exactly_once&) = delete; // writers refer to this object
   exactly_once& operator=(const exactly_once&) = delete;
 
@@ -65,12 +64,20 @@ class exactly_once : public snapshottable {
   class reader;
 
   session_list::iterator make_session(std::string_view client);
+  void push_reply(session& to, reply_cache::entry added);
+  reply_cache::entry pop_reply(session& from);
+  void add_to_overflow(std::string_view client, reply_cache::entry evicted);
+  const reply_cache& overflow() const { return overflow_.front().replies; }
 
+  state_machine_factory make_state_;
   std::unique_ptr<state_machine> inner_;
   std::size_t max_reply_bytes_;
+  std::size_t max_overflow_bytes_;
   wall_time time_;        ///< of the last request that was not a duplicate
   session_list sessions_; ///< least recently used first
   session_index index_;
+  /// One session, whose MIDs include the client. It is in a list so that it can be retired like the others.
+  session_list overflow_{1};
   std::vector<writer*> writers_; ///< those that have not serialized all sessions yet
   /// Evicted or replaced sessions. Writers may still refer to them; afterwards they are freed lazily.
   session_list retired_;

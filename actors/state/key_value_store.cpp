@@ -51,6 +51,7 @@ void key_value_store::save(std::string& out) const {
 }
 
 void key_value_store::load(snapshot_parser& in) {
+  values_.clear();
   in.expect(snapshot_header);
   for (auto remaining = in.number(); remaining > 0 && !in.stopped(); --remaining) {
     const auto key = in.text();

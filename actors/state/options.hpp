@@ -4,7 +4,9 @@
 #include "protocol/raft/snapshot_reader.hpp"
 #include "protocol/types.hpp"
 
+#include <algorithm>
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 
 namespace troupe::actors {
@@ -35,9 +37,19 @@ struct router_options {
   std::size_t snapshot_after_bytes = snapshot_options{}.snapshot_after_bytes;
   std::size_t snapshot_chunk_bytes = snapshot_options{}.snapshot_chunk_bytes;
   /// The largest reply that is cached. The retry of a write with a larger reply gets `ok` without the reply.
-  /// Otherwise a few clients that swap one large value would make every replica store it thousands of times.
   /// Must be equal on all replicas.
-  std::size_t max_cached_reply_bytes = 1'024;
+  std::size_t max_cached_reply_bytes = SIZE_MAX;
+  /// The memory for replies beyond the last 1,024 of each of 10,000 clients. A write is applied again if it
+  /// is retried after its reply has left this overflow too. The default holds about 450,000 short replies.
+  /// Must be equal on all replicas.
+  std::size_t reply_overflow_bytes = 64 << 20;
 };
+
+/// Caps the cached replies at 1 KiB, as a replica does that speaks the course's protocol. Otherwise a few
+/// clients that swap one large value would make every replica store it thousands of times.
+constexpr router_options for_course_protocol(router_options options) {
+  options.max_cached_reply_bytes = std::min<std::size_t>(options.max_cached_reply_bytes, 1'024);
+  return options;
+}
 
 } // namespace troupe::actors

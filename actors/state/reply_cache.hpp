@@ -1,5 +1,5 @@
 #pragma once
-// The replies to one client's most recent requests (Raft thesis 6.3).
+// The replies to recent requests (Raft thesis 6.3).
 
 #include <cstddef>
 #include <deque>
@@ -10,11 +10,9 @@
 
 namespace troupe::actors {
 
-/// A bounded FIFO queue of replies, indexed by message id (MID).
+/// A FIFO queue of replies, indexed by message id (MID).
 class reply_cache {
  public:
-  static constexpr std::size_t capacity = 1'024;
-
   struct entry {
     std::string mid;
     std::optional<std::string> reply; ///< absent if it was too large to cache
@@ -27,19 +25,22 @@ class reply_cache {
   reply_cache& operator=(reply_cache&&) = default;
 
   std::size_t size() const { return queue_.size(); }
-  bool is_full() const { return queue_.size() == capacity; }
+  /// Estimates the memory of the entries. Equal on all platforms.
+  std::size_t bytes() const { return bytes_; }
   /// Index 0 is the oldest. Precondition: index < size().
   const entry& operator[](std::size_t index) const { return queue_[index]; }
-  /// Returns nullptr on a miss. Valid until the next `add`.
+  /// Returns nullptr on a miss. Valid until that entry is removed.
   const entry* find(std::string_view mid) const;
-  /// Adds an entry, evicting the oldest if the cache is full. The caller sets its reply.
-  /// Precondition: find(mid) is null.
-  entry& add(std::string_view mid);
+  /// Adds the newest entry. Precondition: `find` does not know its MID.
+  void push(entry added);
+  /// Removes and returns the oldest entry. Precondition: size() > 0.
+  entry pop();
 
  private:
   std::deque<entry> queue_;
   /// For lookups only: its iteration order is not deterministic.
   std::unordered_map<std::string_view, const entry*> index_;
+  std::size_t bytes_ = 0;
 };
 
 } // namespace troupe::actors

@@ -101,7 +101,7 @@ std::string replay_command(int argc, char** argv, std::uint64_t seed) {
 
 std::optional<replica_arguments> parse_arguments(int argc, char** argv) {
   raft::options raft;
-  actors::router_options router;
+  actors::router_options router{.reply_overflow_bytes = 0}; // the course's retries have new MIDs
   raft.seed = std::random_device{}();
   auto timeouts = timing_of(raft);
   std::vector<std::string> args;

@@ -42,6 +42,7 @@ class bank : public troupe::small_state_machine<bank> {
     }
   }
   void load(troupe::snapshot_parser& in) {
+    balances_.clear();
     for (auto remaining = in.number(); remaining > 0 && !in.stopped(); --remaining) {
       const std::string account(in.text());
       balances_[account] = in.number();

@@ -71,7 +71,8 @@ struct options {
   entry_size_fn entry_size = encoded_bytes;
   /// The limit on the entries of one append: the transport's message limit minus the envelope.
   std::size_t max_append_bytes = 65'507 - 512;
-  /// Allows entries larger than max_append_bytes, each sent in an append of its own; 0: not allowed.
+  /// Allows entries larger than max_append_bytes, each sent in an append of its own. 0: the core allows
+  /// none, but an `actors::replica` takes max_uncommitted_bytes, unless it speaks the course's protocol.
   std::size_t max_entry_bytes = 0;
   /// The flow control window per follower.
   std::size_t max_inflight_messages = 64;
@@ -89,7 +90,7 @@ struct options {
   /// A limit on a snapshot chunk below max_append_bytes, as for a transport whose encoding expands it.
   std::size_t max_chunk_bytes = SIZE_MAX;
   /// The largest snapshot that a follower accepts.
-  std::size_t max_snapshot_bytes = std::size_t{1} << 30;
+  std::size_t max_snapshot_bytes = SIZE_MAX;
   /// The rate limit per follower in bytes per second, for a snapshot and for entries that `transfer_window`
   /// lets through. It protects other traffic, and spreads the reads over many steps. 0: unlimited.
   std::size_t snapshot_rate = 0;

@@ -33,11 +33,6 @@ actors::host make_host(const server_arguments& args) {
     clock_gettime(CLOCK_BOOTTIME, &time);
     return instant{std::chrono::seconds(time.tv_sec) + std::chrono::nanoseconds(time.tv_nsec)};
   };
-  // Round up, so that the TTL after an EXPIREAT never appears longer than the client intended.
-  host.wall_clock = [] {
-    using namespace std::chrono;
-    return wall_time{ceil<milliseconds>(system_clock::now().time_since_epoch()).count()};
-  };
   return host;
 }
 

@@ -37,7 +37,8 @@ using reply_summaries = std::vector<std::string>;
 struct router_fixture : actor_fixture {
   explicit router_fixture(router_options options = {}) : actor(spawn_router(options)) {}
   const router& spawn_router(router_options options) {
-    spawn<router>(&replica_handles::router, self, std::make_unique<key_value_store>(), options, host());
+    spawn<router>(&replica_handles::router, self,
+                  std::make_unique<exactly_once>(make_key_value_store, course_limits), options, host());
     return implementation_of<router>(handles().router);
   }
 

@@ -17,13 +17,13 @@
 #else
 #include <doctest/doctest.h>
 #define TROUPE_FUZZ_TARGET(name, function)                                                                   \
-  TEST_CASE("fuzz_corpus_" name) { replay_corpus(TROUPE_TEST_DIR "/fuzz/corpus/" name, function); }
+  TEST_CASE("fuzz_corpus_" name) { replay_corpus(name, function); }
 #endif
 
 namespace troupe::test {
 
-/// Passes each file of the folder to the target. Fails the test if there is none.
-void replay_corpus(const char* folder, void (*target)(const std::uint8_t* data, std::size_t size));
+/// Passes each file of fuzz/corpus/<name> to the target. Fails the test if there is none.
+void replay_corpus(const char* name, void (*target)(const std::uint8_t* data, std::size_t size));
 
 /// Aborts on failure, so that the fuzzer saves the input.
 inline void require(bool condition, const char* description) {

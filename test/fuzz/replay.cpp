@@ -6,7 +6,8 @@
 
 namespace troupe::test {
 
-void replay_corpus(const char* folder, void (*target)(const std::uint8_t* data, std::size_t size)) {
+void replay_corpus(const char* name, void (*target)(const std::uint8_t* data, std::size_t size)) {
+  const auto folder = std::string(TROUPE_TEST_DIR "/fuzz/corpus/") + name;
   const std::set<std::filesystem::path> files(std::filesystem::directory_iterator(folder), {});
   REQUIRE(!files.empty());
   for (const auto& file : files) {

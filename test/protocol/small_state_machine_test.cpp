@@ -46,6 +46,24 @@ TEST_CASE("a small state machine round-trips through a chunked snapshot") {
   CHECK(checksum(original) != expected);
 }
 
+TEST_CASE("a small state machine needs neither a default constructor nor a copy constructor") {
+  struct constant : small_state_machine<constant> {
+    explicit constant(const char* text) : value(std::make_unique<std::string>(text)) {}
+    bool is_read(const command&) const override { return true; }
+    std::string apply(const command&, const apply_context&) override { return ""; }
+    std::string read(const command&, wall_time) override { return *value; }
+    void save(std::string&) const {}
+    void load(snapshot_parser&) {}
+    std::unique_ptr<std::string> value;
+  };
+  constant live("live");
+  const auto reader = live.make_snapshot_reader_with([] { return std::make_unique<constant>("new"); });
+  CHECK_FALSE(reader->read("", true));
+  live.load_snapshot(*reader);
+  CHECK(live.read({}, {}) == "new");
+  CHECK_THROWS_AS(live.make_snapshot_reader(), std::logic_error);
+}
+
 TEST_CASE("a small state machine rejects truncated snapshots and trailing data") {
   register_machine machine;
   const auto text = take_snapshot(machine);

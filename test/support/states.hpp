@@ -9,8 +9,11 @@
 
 namespace troupe::test {
 
-inline actors::exactly_once empty_state() {
-  return actors::exactly_once(std::make_unique<actors::key_value_store>());
+/// The reply cache of troupe-replica.
+inline constexpr auto course_limits = actors::for_course_protocol({.reply_overflow_bytes = 0});
+
+inline actors::exactly_once empty_state(const actors::router_options& limits = course_limits) {
+  return actors::exactly_once(actors::make_key_value_store, limits);
 }
 
 template <class State>

@@ -1,10 +1,12 @@
 #include "testkit/cluster/machine_chaos.hpp"
 
 #include "protocol/quote.hpp"
+#include "testkit/cluster/chaos/random_values.hpp"
 #include "testkit/cluster/chaos/shrink.hpp"
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <stdexcept>
 #include <utility>
 
@@ -14,9 +16,29 @@ namespace {
 
 /// Distinct from the streams in chaos/schedule.cpp.
 constexpr std::uint64_t command_rng_stream = 208;
+constexpr std::uint64_t log_clock_rng_stream = 209;
 constexpr std::size_t max_shrink_reruns = 500;
 constexpr std::size_t confirming_reruns = 5;
 constexpr std::size_t max_report_line_bytes = 200;
+
+/// Lets minutes to months of log time pass in half of the runs, whose requests span at most 20 s. The steps
+/// of one run have one scale, so that a lease of any length is seen both shortly before and after its end.
+void add_log_clock_steps(chaos::schedule& plan) {
+  using namespace std::chrono_literals;
+  random_source rng(plan.seed, log_clock_rng_stream);
+  if (rng.bernoulli(0.5))
+    return;
+  const auto longest = chaos::one_of<duration>(rng, {2min, 20min, 3h, 48h, 30 * 24h});
+  for (auto count = 1 + rng.below(chaos::one_of<std::uint64_t>(rng, {3, 10, 30})); count > 0; --count) {
+    chaos::fault step;
+    step.number = plan.faults.size();
+    step.kind = chaos::fault_kind::log_clock_step;
+    step.at = chaos::uniform(rng, 0s, plan.fault_phase);
+    step.skew = std::chrono::ceil<std::chrono::milliseconds>(chaos::uniform(rng, 1s, longest));
+    plan.faults.push_back(std::move(step));
+  }
+  std::ranges::stable_sort(plan.faults, {}, &chaos::fault::at);
+}
 
 /// The course replica's schedule for this seed, with another state machine and other commands.
 chaos::schedule make_schedule(const chaos_options& options, std::uint64_t seed) {
@@ -26,6 +48,7 @@ chaos::schedule make_schedule(const chaos_options& options, std::uint64_t seed) 
   // The state may have any size. In the schedule's tiny chunks, a large one would look like a stall.
   plan.setup.router.snapshot_chunk_bytes = actors::router_options{}.snapshot_chunk_bytes;
   plan.setup.raft.max_append_bytes = plan.setup.raft.max_inflight_bytes;
+  add_log_clock_steps(plan);
   random_source rng(seed, command_rng_stream);
   auto make_command = options.make_command; // NOLINT(performance-unnecessary-copy-initialization): has state
   for (auto& request : plan.requests)

@@ -11,6 +11,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <set>
 #include <stdexcept>
 
 namespace troupe::testkit {
@@ -55,7 +56,7 @@ networked_cluster::networked_cluster(cluster_setup options)
                        .transport = options.transport,
                        .make_state = options.make_state,
                        .wire = options.wire}),
-      rng_(options.seed, client_rng_stream), max_command_bytes_(options.raft.max_uncommitted_bytes),
+      rng_(options.seed, client_rng_stream), raft_options_(options.raft),
       checks_datagrams_(options.wire == wire_format::course_json && !options.sends_any_command),
       machine_(settings().make_state()),
       network_(options.replicas, virtual_network::traffic::datagrams, {options.seed, network_rng_stream},
@@ -143,9 +144,15 @@ std::string networked_cluster::mid_of(request_number request_no) { return fmt::f
 void networked_cluster::validate(const client_request& request, call_name call) const {
   const auto& cmd = request.command;
   check_usage(!cmd.empty(), "a command must have a name", call);
-  if (const auto bytes = raft::encoded_bytes(encode_request(request)); bytes > max_command_bytes_)
-    throw_usage_error(call, fmt::format("the command {} takes {} bytes, but raft.max_uncommitted_bytes is {}",
-                                        quote(cmd[0]), bytes, max_command_bytes_));
+  const auto bytes = raft::encoded_bytes(encode_request(request));
+  const auto reject = [&](std::string_view option, std::size_t limit) {
+    throw_usage_error(call, fmt::format("the command {} takes {} bytes, but raft.{} is {}", quote(cmd[0]),
+                                        bytes, option, limit));
+  };
+  if (bytes > raft_options_.max_uncommitted_bytes)
+    reject("max_uncommitted_bytes", raft_options_.max_uncommitted_bytes);
+  if (raft_options_.max_entry_bytes > 0 && bytes > raft_options_.entry_size_limit())
+    reject("max_entry_bytes", raft_options_.max_entry_bytes);
   if (!checks_datagrams_)
     return;
   check_usage(std::ranges::all_of(cmd.args(), is_utf8), "wire_format::course_json carries only UTF-8", call);
@@ -332,6 +339,10 @@ std::vector<std::string> networked_cluster::find_violations() {
   auto result = violations();
   if (!is_replayable)
     return result;
+  if (auto violation = find_late_retry()) { // the replay would blame the replies that follow from it
+    result.insert(result.begin(), std::move(*violation));
+    return result;
+  }
   const auto replayed = settings().make_state();
   for (auto& violation : replay::check(observations, log, *replayed))
     result.push_back(std::move(violation));
@@ -339,6 +350,28 @@ std::vector<std::string> networked_cluster::find_violations() {
     if (auto violation = compare_with_replay(*replayed))
       result.push_back(std::move(*violation));
   return result;
+}
+
+/// Finds a write that has entered the log again after the replicas had evicted its reply.
+std::optional<std::string> networked_cluster::find_late_retry() const {
+  if (requests_.size() <= actors::exactly_once::max_cached_per_client)
+    return std::nullopt;
+  auto limits = settings().router;
+  if (settings().wire == wire_format::course_json)
+    limits = actors::for_course_protocol(limits);
+  actors::exactly_once replayed(settings().make_state, limits);
+  std::set<request_id> applied;
+  for (const auto& entry : committed()) {
+    const auto request = decode_request(*entry);
+    if (!request)
+      continue;
+    if (!applied.insert(request->id).second && !replayed.find_applied(request->id))
+      return fmt::format("applied exactly once: {} of {} was retried after the replicas had evicted its "
+                         "reply; raise the option router.reply_overflow_bytes",
+                         request->id.mid, request->id.client);
+    replayed.apply(request->command, {entry->index, entry->term, entry->time, request->id});
+  }
+  return std::nullopt;
 }
 
 /// The replicas apply an entry at almost the same real time, and so do the instances of `check_machine`. Only

@@ -77,13 +77,14 @@ class networked_cluster : public replica_cluster {
   void schedule_retry(request_number request_no, duration delay);
   void on_reply(const json::envelope& reply);
   std::vector<std::string> find_violations();
+  std::optional<std::string> find_late_retry() const;
   std::optional<std::string> compare_with_replay(state_machine& replayed);
   replica_id random_replica();
   instant next_timestamp();
   bool is_read(const command& cmd) const;
 
   random_source rng_;
-  std::size_t max_command_bytes_;
+  raft::options raft_options_;
   bool checks_datagrams_;
   std::unique_ptr<state_machine> machine_; ///< only used to classify commands as reads or writes
   virtual_network network_;

@@ -21,9 +21,9 @@
 namespace troupe::testkit {
 
 struct replica_settings {
-  actors::router_options router{};
-  json::limits transport{}; ///< for `course_json`
-  bool needs_hello = false; ///< whether replicas send `hello` at startup
+  actors::router_options router{.reply_overflow_bytes = 0}; ///< as in troupe-replica
+  json::limits transport{};                                 ///< for `course_json`
+  bool needs_hello = false;                                 ///< whether replicas send `hello` at startup
   /// Creates the replicated state machine.
   state_machine_factory make_state = actors::make_key_value_store;
   wire_format wire = wire_format::course_json;
@@ -42,6 +42,8 @@ class replica_cluster : public virtual_cluster {
   /// Schedules a delivery. The message is lost if the replica is down at that time, or if it is paused and
   /// its socket buffer is full.
   void deliver(replica_id to, std::string bytes, instant when);
+  /// Steps the clocks that timestamp entries forward, also those of later starts. No timeout notices that.
+  void advance_log_clocks(std::chrono::milliseconds amount);
 
   // ---- inspection, between steps. These throw unless the replica is running.
 
@@ -74,6 +76,7 @@ class replica_cluster : public virtual_cluster {
   replica_settings settings_;
   send_hook on_send_;
   request_checker requests_;
+  std::chrono::milliseconds log_clock_steps_{0}; ///< their sum
 };
 
 } // namespace troupe::testkit

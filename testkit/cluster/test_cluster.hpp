@@ -41,8 +41,7 @@ class virtual_disk;
 enum class wire_format {
   /// The protocol of troupe-replica. It carries only UTF-8, in datagrams of limited size, and no log time.
   course_json,
-  /// Carries any bytes, and the log time. Replicas cache replies of any size, and accept entries up to
-  /// `raft::options::max_uncommitted_bytes`.
+  /// Carries any bytes, and the log time. Replicas have the same limits as in an application's actor system.
   binary,
 };
 
@@ -69,7 +68,8 @@ struct cluster_options {
   std::string trace_file{};
 };
 
-/// When a client repeats a request. Replicas apply it only once.
+/// When a client repeats a request. Replicas apply it only once, unless so many writes lie in between that
+/// their replies exceed `router.reply_overflow_bytes`. `verify` then says so.
 struct retry_policy {
   /// After this long without a reply, the client resends it to a random replica. 0: never. Otherwise from 100
   /// us to one day.

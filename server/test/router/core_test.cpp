@@ -169,7 +169,9 @@ struct reading_follower {
     return replies_in(node.step({}, cluster::from_peer{{2}, cluster::read_index_response{id, {}}}));
   }
 
-  actors::host host{.log = [](actors::log_level, const std::string&) {}, .fatal = nullptr};
+  actors::host host{.log = [](actors::log_level, const std::string&) {},
+                    .fatal = nullptr,
+                    .wall_clock = [] { return wall_time{}; }};
   router::core node;
   std::uint64_t request_id = 0;
 };

@@ -7,12 +7,9 @@
 
 #include <fmt/format.h>
 
-#include <deque>
-
 namespace troupe::test::exactly_once_test {
 
 using actors::exactly_once;
-using actors::reply_cache;
 
 namespace {
 
@@ -51,7 +48,7 @@ TEST_CASE("equal MIDs of different clients are different requests") {
 }
 
 TEST_CASE("a large reply is not cached") {
-  const std::string longest(exactly_once::max_cached_reply_bytes, 'v');
+  const std::string longest(1'024, 'v');
   auto state = empty_state();
   apply(state, {{"00F1", "1"}, {"SET", "k", longest}});
   apply(state, {{"00F1", "2"}, {"SET", "longer", longest + "v"}});
@@ -64,27 +61,45 @@ TEST_CASE("a large reply is not cached") {
 }
 
 TEST_CASE("the reply cache keeps only the most recent requests") {
-  reply_cache cache;
-  std::deque<std::string> expected;
-  for (std::size_t i = 0; i < 5 * reply_cache::capacity; ++i) {
-    const auto mid = std::to_string(i * i * 7'919 % 1'000'003) + std::string(i % 23, '-') + std::to_string(i);
-    REQUIRE(cache.find(mid) == nullptr);
-    cache.add(mid).reply = std::to_string(i);
-    expected.push_back(mid);
-    if (expected.size() > reply_cache::capacity) {
-      CHECK(cache.find(expected.front()) == nullptr);
-      expected.pop_front();
+  const std::string value(10'000, 'v');
+  for (const std::size_t in_overflow : {0U, 9U}) {
+    auto state = empty_state({.reply_overflow_bytes = (in_overflow + 1) * value.size()});
+    apply(state, {{"quiet", "1"}, {"SET", "k", value}});
+    const auto kept = exactly_once::max_cached_per_client + in_overflow;
+    for (std::size_t i = 0; i < 3 * kept; ++i)
+      apply(state, {{"busy", std::to_string(i)}, {"CAS", "k", "other", "new"}});
+    for (std::size_t i = 0; i < 3 * kept; ++i) {
+      const auto* const found = state.find_applied({"busy", std::to_string(i)});
+      REQUIRE((found != nullptr) == (i >= 2 * kept));
+      REQUIRE((!found || found->reply == value));
     }
-    REQUIRE(cache.size() == expected.size());
-    if (i % 101 != 0 && i > 20)
-      continue;
-    for (std::size_t n = 0; n < expected.size(); ++n) {
-      const auto number = i + 1 - expected.size() + n;
-      REQUIRE(cache[n].mid == expected[n]);
-      const auto* const found = cache.find(expected[n]);
-      REQUIRE(found != nullptr);
-      CHECK(found->reply == std::to_string(number));
-    }
+    CHECK(state.find_applied({"quiet", "1"}));
+    CHECK_FALSE(state.find_applied({"bus", "y" + std::to_string(2 * kept)}));
+  }
+}
+
+TEST_CASE("a snapshot has the overflow as it was, while that is evicted or replaced") {
+  auto state = empty_state({.reply_overflow_bytes = 5'000});
+  auto write_next = [&state, mid = 0]() mutable {
+    apply(state, {{"00F1", std::to_string(mid++)}, {"APPEND", "k", "x"}});
+  };
+  for (int i = 0; i < 1'100; ++i)
+    write_next();
+  const auto snapshot = snapshot_data(state);
+  const auto checksum = state.checksum();
+  for (const std::size_t chunk_bytes : {1U, 7U, 1'000U}) {
+    const auto writer = state.take_snapshot();
+    const auto delayed = state.take_snapshot();
+    std::string text, delayed_text;
+    while (!writer->write_chunk(text, chunk_bytes))
+      write_next();
+    const auto reader = state.make_snapshot_reader();
+    REQUIRE(!read_in_chunks(*reader, text, chunk_bytes).has_value());
+    state.load_snapshot(*reader);
+    CHECK(state.checksum() == checksum);
+    CHECK(state.find_applied({"00F1", "70"}));
+    CHECK(delayed->write_chunk(delayed_text, 2 * snapshot.size()));
+    CHECK(delayed_text == snapshot);
   }
 }
 

@@ -12,6 +12,7 @@
 #include <cstdlib>
 #include <map>
 #include <memory>
+#include <set>
 #include <stdexcept>
 #include <string>
 #include <utility>
@@ -194,6 +195,88 @@ struct lazy_cell : state_machine {
   cell inner;
 };
 
+/// A lease of `Seconds`, with a bug where it expires: it counts the expiries in a member that it does not
+/// save.
+template <std::uint64_t Seconds>
+struct long_lease : small_state_machine<long_lease<Seconds>> {
+  bool is_read(const command&) const override { return false; }
+  std::string read(const command&, wall_time) override { return ""; }
+  std::string apply(const command&, const apply_context& ctx) override {
+    if (const auto now_ms = static_cast<std::uint64_t>(ctx.time.ms); now_ms >= expiry_ms)
+      expiries += std::exchange(expiry_ms, now_ms + Seconds * 1'000) > 0 ? 1 : 0;
+    return std::to_string(expiries);
+  }
+  void save(std::string& out) const { write_number(out, expiry_ms); }
+  void load(snapshot_parser& in) { expiry_ms = in.number(); }
+  std::uint64_t expiry_ms = 0;
+  int expiries = 0;
+};
+
+/// Sells its initial stock, one item for each write. Its settings come from `make_state`, and are not saved.
+struct shop : small_state_machine<shop> {
+  struct settings {
+    bool saves_sales = true;
+    bool replaces_stock = true;
+    std::size_t item_bytes = 1;
+  };
+  static state_machine_factory with(const settings& chosen) {
+    return [shared = std::make_shared<settings>(chosen)] {
+      auto made = std::make_unique<shop>();
+      made->config = shared;
+      made->stock = {std::string(shared->item_bytes, 'a'), std::string(shared->item_bytes, 'b')};
+      return made;
+    };
+  }
+  bool is_read(const command&) const override { return false; }
+  std::string read(const command&, wall_time) override { return ""; }
+  std::string apply(const command&, const apply_context&) override {
+    if (!stock.empty())
+      stock.erase(stock.begin());
+    return std::to_string(++sales);
+  }
+  void save(std::string& out) const {
+    write_number(out, config->saves_sales ? sales : 0);
+    write_number(out, stock.size());
+    for (const auto& item : stock)
+      write_text(out, item);
+  }
+  void load(snapshot_parser& in) {
+    if (!config || sales > 0)
+      return in.fail("not a new object from make_state");
+    sales = in.number();
+    if (config->replaces_stock)
+      stock.clear();
+    for (auto remaining = in.number(); remaining > 0 && !in.stopped(); --remaining)
+      stock.emplace(in.text());
+  }
+  std::shared_ptr<settings> config;
+  std::set<std::string> stock;
+  std::uint64_t sales = 0;
+};
+
+/// Appends to the key `k`, and loses the reply. Retries that after other writes from this many clients.
+void retry_append_late(testkit::test_cluster& cluster, std::size_t writes, std::size_t clients) {
+  const auto leader = cluster.elect();
+  cluster.network().cut_one_way(leader, testkit::first_client);
+  const auto append =
+      cluster.submit({"APPEND", "k", "x"}, testkit::first_client, leader, {.retry_after = 0s});
+  cluster.run_for(1s);
+  cluster.heal();
+  for (std::size_t i = 0; i < writes; ++i) {
+    cluster.submit({"SET", "other", "v"},
+                   {static_cast<std::uint16_t>(testkit::first_client.value + i % clients)}, leader);
+    cluster.run_for(1ms);
+  }
+  for (const auto id : cluster.ids()) {
+    cluster.crash(id);
+    cluster.start(id);
+  }
+  REQUIRE_FALSE(cluster.request(append).replied_at);
+  cluster.resend(append, cluster.elect());
+  cluster.run_for(1s);
+  REQUIRE(cluster.request(append).replied_at);
+}
+
 } // namespace
 
 // ---- time
@@ -310,7 +393,86 @@ TEST_CASE("state machine: a command that cannot be replicated is rejected at onc
   CHECK(cluster.verify() == no_violations);
 }
 
+TEST_CASE("state machine: a command above a lower limit on entries is rejected at once") {
+  testkit::test_cluster cluster({.raft = {.max_entry_bytes = 100'000}});
+  CHECK_THROWS_WITH(cluster.put("k", std::string(100'000, 'x')),
+                    doctest::Contains("raft.max_entry_bytes is 100000"));
+  CHECK(cluster.put("k", std::string(99'000, 'x')));
+}
+
+// ---- retries
+
+TEST_CASE("state machine: a write is applied once, though many writes or clients precede its retry") {
+  for (const auto wire : {testkit::wire_format::binary, testkit::wire_format::course_json})
+    for (const auto& [writes, clients] : {std::pair{1'100U, 1U}, {3'000U, 1U}, {10'100U, 10'100U}}) {
+      testkit::test_cluster cluster({.router = {.snapshot_after_bytes = 1}, .wire = wire});
+      retry_append_late(cluster, writes, clients);
+      CHECK(cluster.get("k") == "x");
+      CHECK(cluster.verify() == no_violations);
+    }
+}
+
+TEST_CASE("state machine: verify names a retry that came after its reply was evicted") {
+  testkit::test_cluster cluster({.router = {.reply_overflow_bytes = 1'000}});
+  retry_append_late(cluster, 1'100, 1);
+  CHECK(cluster.get("k") == "xx");
+  REQUIRE(cluster.verify().size() == 1);
+  CHECK(cluster.verify().front().starts_with("applied exactly once: M0 of C000 was retried after"));
+}
+
+// ---- loading
+
+TEST_CASE("state machine: a snapshot is loaded into a new object from make_state") {
+  testkit::test_cluster cluster({.router = {.snapshot_after_bytes = 1}, .make_state = shop::with({})});
+  const auto leader = cluster.elect();
+  const replica_id late{static_cast<std::uint16_t>((leader.value + 1) % 3)};
+  cluster.execute({"SELL"});
+  cluster.run_for(1s);
+  cluster.isolate({late});
+  cluster.run_for(10s);
+  for (int i = 0; i < 20; ++i)
+    cluster.execute({"SELL", std::string(1'000, 'x')});
+  REQUIRE(cluster.core(leader).log().base_index() > cluster.core(late).log().last_index());
+  cluster.heal();
+  cluster.start(cluster.crash_leader());
+  cluster.run_for(10s);
+  for (const auto id : cluster.ids())
+    CHECK(dynamic_cast<shop&>(cluster.state(id)).sales == 21);
+  CHECK(cluster.verify() == no_violations);
+}
+
+TEST_CASE("state machine: verify finds a forgotten member, and initial contents that survive a load") {
+  const auto violation_with = [](const shop::settings& settings) {
+    testkit::test_cluster cluster({.make_state = shop::with(settings)});
+    cluster.execute({"SELL"});
+    cluster.execute({"SELL"});
+    return cluster.verify().at(0);
+  };
+  CHECK(
+      violation_with({.saves_sales = false}).starts_with(R"(complete snapshots: SELL returns "2", but "1")"));
+  for (const std::size_t item_bytes : {1U, 100'000U})
+    CHECK(violation_with({.replaces_stock = false, .item_bytes = item_bytes})
+              .ends_with("replace any initial contents"));
+}
+
 // ---- chaos
+
+TEST_CASE("state machine: chaos lets long leases expire, and shrinks and replays the steps of the clock") {
+  for (const auto make_state :
+       {make<long_lease<60>>, make<long_lease<3'600>>, make<long_lease<30 * 86'400>>}) {
+    testkit::chaos_options options{.make_state = make_state,
+                                   .make_command = [](random_source&) { return command{"ACQUIRE"}; }};
+    const auto failure = testkit::run_chaos(options);
+    REQUIRE(failure);
+    CAPTURE(failure->report);
+    CHECK(failure->violation.starts_with("complete snapshots: ACQUIRE"));
+    CHECK(failure->report.find("advance the log time by") != std::string::npos);
+    CHECK(std::ranges::count(failure->report, '\n') < 10);
+    options.seed = failure->seed;
+    options.keep = failure->keep;
+    CHECK(testkit::run_chaos(options).value().report == failure->report);
+  }
+}
 
 TEST_CASE("state machine: chaos does not accuse a correct one") {
   auto options = lease_chaos<defect::none>();

@@ -69,6 +69,12 @@ class compared_machines final : public state_machine {
   }
   void load_snapshot(raft::snapshot_reader& parsed) override { original_->load_snapshot(parsed); }
 
+  /// Checks the snapshots of the final state, which `apply` skips if the state is large.
+  void finish() {
+    if (!is_snapshot_current_)
+      check_snapshots();
+  }
+
  private:
   std::string last_command() const { return printable(to_string(last_command_)); }
   std::string save(state_machine& machine) const {
@@ -103,7 +109,8 @@ class compared_machines final : public state_machine {
       fail("deterministic state machine", "a second instance saves a different snapshot");
     naming_errors("loading a snapshot after", last_command_, [&] { restore(save(*restored_)); });
     if (save(*restored_) != snapshot_)
-      fail("complete snapshots", "an instance that has loaded a snapshot saves a different one");
+      fail("complete snapshots", "an instance that has loaded a snapshot saves a different one; loading must "
+                                 "restore all that was saved, and replace any initial contents");
     open_snapshot_ = original_->take_snapshot();
   }
 
@@ -120,7 +127,7 @@ class compared_machines final : public state_machine {
 
   void restore(std::string_view data) {
     restored_ = make_state_();
-    const auto reader = restored_->make_snapshot_reader();
+    const auto reader = restored_->make_snapshot_reader_with(make_state_);
     const auto chunk_bytes = data.size() / snapshot_chunks + 1;
     do {
       const auto chunk = data.substr(0, chunk_bytes);
@@ -154,6 +161,7 @@ std::optional<std::string> check_machine(const std::vector<observation>& observa
   compared_machines machines(make_state);
   try {
     check(observations, log, machines); // wrong replies are the business of the caller's own replay
+    machines.finish();
   } catch (const contract_violation& violation) {
     return violation.what();
   }

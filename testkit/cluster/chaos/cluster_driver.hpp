@@ -23,7 +23,7 @@ class node_driver {
   /// A printable form of a message that was passed to that hook.
   virtual std::string describe_message(replica_id from, replica_id to, std::string_view bytes) const = 0;
 
-  /// Injects a membership change, or an event that only servers know.
+  /// Injects a membership change, or an event that only this kind of node knows.
   virtual void inject(const fault& spec, const std::vector<replica_id>& targets) = 0;
   /// Called whenever a fault begins or ends.
   virtual void on_faults_changed(bool /*is_any_active*/) {}

@@ -17,7 +17,8 @@ using namespace std::chrono_literals;
 bool is_event(fault_kind kind) {
   using enum fault_kind;
   return kind == transfer || kind == membership || kind == reconnect || kind == corruption ||
-         kind == rollback || kind == upgrade || kind == unmount || kind == copy || kind == silence;
+         kind == rollback || kind == upgrade || kind == unmount || kind == copy || kind == silence ||
+         kind == log_clock_step;
 }
 
 } // namespace

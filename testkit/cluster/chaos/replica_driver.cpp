@@ -28,7 +28,9 @@ class replica_driver final : public cluster_driver, private node_driver {
     cluster_.submit(request.command, request.client, request.to, request.retry);
   }
   void inject(const fault& spec, const std::vector<replica_id>& targets) override {
-    if (const auto leader = cluster_.leader(); leader && !cluster_.paused(*leader))
+    if (spec.kind == fault_kind::log_clock_step)
+      cluster_.advance_log_clocks(spec.skew);
+    else if (const auto leader = cluster_.leader(); leader && !cluster_.paused(*leader))
       cluster_.try_reconfigure(*leader, with_role(cluster_.members(*leader), targets, spec.role));
   }
 

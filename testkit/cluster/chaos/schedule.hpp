@@ -39,9 +39,14 @@ enum class fault_kind {
   unmount,       ///< a majority runs with empty directories for a while, and then gets its own back
   copy,          ///< further servers start from copies of running members' directories
   silence,       ///< open peer connections accept bytes and discard them; new ones work
+  // Only in `run_chaos`:
+  log_clock_step, ///< log time leaps ahead on all replicas, while their timers go on as before
 };
+/// The number of kinds that `generate_schedule` and `--faults` know.
 inline constexpr std::size_t fault_kind_count = 24;
-constexpr bool is_server_only(fault_kind kind) { return kind > fault_kind::membership; }
+constexpr bool is_server_only(fault_kind kind) {
+  return kind > fault_kind::membership && kind != fault_kind::log_clock_step;
+}
 
 /// Returns the name used by `--faults`: the enumerator with hyphens, such as `one-way`.
 std::string_view to_string(fault_kind kind);
@@ -77,7 +82,7 @@ struct fault {
   /// For membership: the targets' new role. A server that is to be a learner loses its disk and joins again;
   /// one without a role is removed and replaced.
   member_role role = member_role::voter;
-  std::chrono::milliseconds skew{0};         ///< for clock_jump and startup_clock: ahead of true time
+  std::chrono::milliseconds skew{0};         ///< for the faults of clocks: how far ahead
   node_thread thread = node_thread::clients; ///< for stall
 };
 

@@ -154,6 +154,8 @@ std::string describe(const fault& spec) {
   case fault_kind::membership:
     return fmt::format("{}: the leader {}", text,
                        describe(spec.role, spec.targets_leader ? "itself" : join_ids(spec.targets)));
+  case fault_kind::log_clock_step:
+    return fmt::format("{}: advance the log time by {:.3f} s", text, in_seconds(spec.skew));
   case fault_kind::loss:
     text += fmt::format(": drop {:.1f} % ", 100 * spec.probability);
     break;
