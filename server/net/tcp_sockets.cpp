@@ -114,10 +114,19 @@ void tcp_sockets::start_read(resp::client_id client) {
       asio::buffer(socket->input),
       [this, client, socket](boost::system::error_code error, std::size_t bytes) {
         socket->has_input_ended = error.failed();
+        log_timeout(client, *socket, error);
         events_.emplace_back(resp::socket_read{client, socket->input.substr(0, bytes), error.failed()});
         if (bytes == small_buffer_bytes && bytes == socket->input.size() && sockets_.contains(client))
           grow_input(*socket);
       });
+}
+
+/// Logs that the kernel has given up a connection with unsent replies. It tells either the read or the write.
+void tcp_sockets::log_timeout(resp::client_id client, const open_socket& socket,
+                              const boost::system::error_code& error) {
+  if (error && error == asio::error::timed_out && !socket.output.bytes().empty())
+    warn_(fmt::format("disconnected client id={}: it has read no reply for {} minutes", client,
+                      keepalive_timeout.count()));
 }
 
 /// A pending read keeps its buffer while the client is idle, so the more sockets have grown, the less they
@@ -143,6 +152,7 @@ bool tcp_sockets::write(resp::client_id client, resp::output_chunk& chunk) {
   socket->output = std::move(chunk);
   socket->stream->write_all(asio::buffer(socket->output.bytes()) + written,
                             [this, client, socket](boost::system::error_code error, std::size_t) {
+                              log_timeout(client, *socket, error);
                               std::string().swap(socket->output.owned);
                               socket->output.shared.reset();
                               socket->has_write_failed = error.failed();

@@ -51,6 +51,7 @@ class tcp_sockets : public resp::client_sockets {
   void on_accept(asio::ip::tcp::socket socket, resp::service service, asio::ssl::context* tls);
   void add(std::unique_ptr<stream> accepted, resp::service service);
   void start_read(resp::client_id client);
+  void log_timeout(resp::client_id client, const open_socket& socket, const boost::system::error_code& error);
   void grow_input(open_socket& socket);
   std::size_t& count_of(resp::service service) { return counts_[static_cast<std::size_t>(service)]; }
 

@@ -14,6 +14,7 @@ troupe_library(troupe_resp INSTALL
     clients/client_list.cpp
     clients/monitor_feed.cpp
     clients/pop_tracker.cpp
+    clients/read_ahead.cpp
     clients/role_change_closer.cpp
     clients/statistics.cpp
     commands/acl_commands.cpp

@@ -67,12 +67,39 @@ void frontend::on_event(const socket_read& input) {
   if (reader == nullptr)
     return closer_.on_late_input(input);
   reader->is_reading = false;
-  if (!input.bytes.empty())
-    receive(reader->server, reader->connection, input.bytes);
-  if (reader->has_popped)
-    pops_.on_input(reader->connection, input.is_at_end);
-  if (input.is_at_end)
-    reader->server.clients().end_input(reader->connection);
+  reader->has_read_end = input.is_at_end;
+  auto& connection = reader->connection;
+  if (!connection.is_open()) {
+    if (!reader->is_writing) // otherwise the input is no sign that the client has read its reply
+      pass_input(*reader, input.bytes);
+  } else if (connection.input.backlog.is_empty() && (input.bytes.empty() || !connection.output.is_full())) {
+    pass_input(*reader, input.bytes);
+  } else {
+    connection.input.backlog.append(input.bytes);
+    connection.usage.last_used_at = backend_.now();
+    reader->server.clients().report_memory(connection);
+  }
+}
+
+/// Processes the next input, which comes from the socket or from the backlog.
+void frontend::pass_input(client& reader, std::string_view bytes) {
+  const bool is_at_end = reader.has_read_end && reader.connection.input.backlog.is_empty();
+  if (!bytes.empty())
+    receive(reader.server, reader.connection, bytes);
+  if (reader.has_popped)
+    pops_.on_input(reader.connection, is_at_end);
+  if (is_at_end)
+    reader.server.clients().end_input(reader.connection);
+}
+
+/// A backlog yields one piece for each event, as a socket does, so a long one does not delay other clients.
+void frontend::pass_backlogs() {
+  for (const auto id : std::exchange(backlog_readers_, {}))
+    if (auto* const reader = find(id)) {
+      if (reader->connection.wants_input())
+        pass_input(*reader, reader->connection.input.backlog.take_piece());
+      backend_.wake(id);
+    }
 }
 
 void frontend::on_event(const socket_written& completion) {
@@ -329,6 +356,8 @@ void frontend::flush_peers() {
 void frontend::flush() {
   pops_.check_hold_times();
   closer_.advance();
+  if (!backlog_readers_.empty())
+    pass_backlogs();
   do {
     if (is_draining_ && is_accepting_ && !closer_.awaits_workers())
       stop_accepting();
@@ -364,11 +393,31 @@ void frontend::flush(client_id id) {
   const bool is_finished = connection.is_closed() || (!woken->is_writing && connection.is_finished());
   if (is_finished && !closer_.awaits_confirmation(connection))
     return remove(*woken);
-  if (!woken->is_reading &&
-      (is_finished || (connection.wants_input() && woken->server.backpressure().may_read(connection)))) {
+  if ((request_input(*woken) || is_finished) && !woken->is_reading) {
     woken->is_reading = true;
     sockets_.read(id);
   }
+}
+
+/// Schedules the next piece of the client's backlog, if that is due. Returns whether to read its socket.
+bool frontend::request_input(client& reader) {
+  auto& connection = reader.connection;
+  auto& backlog = connection.input.backlog;
+  if (connection.wants_input()) {
+    if (backlog.is_empty())
+      return !reader.is_reading && reader.server.backpressure().may_read(connection);
+    if (reader.server.backpressure().may_read(connection))
+      backlog_readers_.insert(connection.id());
+    return false;
+  }
+  if (connection.is_open())
+    return connection.output.is_full() && reader.server.read_ahead().may_read(connection) &&
+           !reader.has_read_end;
+  // The input of a closing connection is discarded. A client that could not send it might never read the
+  // rest.
+  if (!std::exchange(backlog, {}).is_empty())
+    reader.server.clients().report_memory(connection);
+  return reader.is_writing && !reader.has_read_end;
 }
 
 void frontend::remove(client& finished) {

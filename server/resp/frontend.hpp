@@ -8,6 +8,7 @@
 
 #include <functional>
 #include <memory>
+#include <set>
 #include <unordered_map>
 #include <vector>
 
@@ -27,6 +28,8 @@ class frontend {
   /// Also ends CLIENT PAUSE and closes idle clients. Call at `next_deadline`, and once per second.
   void update_time(monotonic_micros now);
   monotonic_micros next_deadline() const {
+    if (!backlog_readers_.empty())
+      return backend_.now();
     return std::min({data_.next_deadline(), sentinel_.next_deadline(), backend_.barriers().next_deadline(),
                      closer_.next_deadline(), pops_.next_deadline()});
   }
@@ -60,7 +63,8 @@ class frontend {
     output_chunk chunk{}; ///< reused for each write
     bool is_reading = false;
     bool is_writing = false;
-    bool has_popped = false; ///< it has had a reply with held elements
+    bool has_read_end = false; ///< the socket has no more input, but the backlog may
+    bool has_popped = false;   ///< it has had a reply with held elements
   };
 
   /// The reply to PUBLISH or SPUBLISH. The store does not know the subscribers, so the client's node writes
@@ -74,6 +78,8 @@ class frontend {
   void on_event(const socket_opened& socket);
   void on_event(const socket_read& input);
   void on_event(const socket_written& completion);
+  void pass_input(client& reader, std::string_view bytes);
+  void pass_backlogs();
   void on_write_failed(client& writer);
   void on_response(store_reply& reply);
   void on_response(const request_blocked& blocked);
@@ -100,6 +106,7 @@ class frontend {
   void send_requests();
   void flush_peers();
   void flush(client_id id);
+  bool request_input(client& reader);
   void remove(client& finished);
   void stop_accepting();
 
@@ -113,7 +120,8 @@ class frontend {
   role_change_closer closer_{data_.settings(), backend_, data_.clients(), sockets_, pops_};
   std::unordered_map<client_id, client> clients_;
   std::vector<client_id> woken_;
-  store::user_table_ptr checked_users_;         ///< that the logins were last checked against
+  std::set<client_id> backlog_readers_; ///< the next `flush` passes a piece of their backlog to their parser
+  store::user_table_ptr checked_users_; ///< that the logins were last checked against
   std::vector<receiver_count> receiver_counts_; ///< for the next reply
   router_settings sent_settings_;
   std::optional<node_endpoint> announced_primary_;

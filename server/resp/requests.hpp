@@ -53,6 +53,14 @@ struct cancel_request {
   TROUPE_CODED_FIELDS("cancel_request", 5, key);
 };
 
+/// Stops or resumes serving the pending reads of a client with much unread output. They do not time out
+/// meanwhile. A paused client has no blocking command, and sends no request.
+struct pause_reads {
+  std::uint64_t client = 0;
+  bool is_paused = true;
+  TROUPE_CODED_FIELDS("pause_reads", 42, client, is_paused);
+};
+
 /// SCRIPT KILL or FUNCTION KILL, if this node runs no script.
 struct kill_request {
   cluster::request_key key;
@@ -91,7 +99,7 @@ struct snapshot_request {
 /// A `store_request` blocks if its operation is a `run_command` in the phase `first_attempt`.
 using request = std::variant<cluster::store_request, status_request, read_barrier_request, trace_request,
                              unblock_request, cancel_request, kill_request, export_request, continue_export,
-                             snapshot_request, shard_request, abandon_request>;
+                             snapshot_request, shard_request, abandon_request, pause_reads>;
 
 /// The commands that CLIENT PAUSE holds back.
 enum class pause_mode : std::uint8_t { none, writes, all };

@@ -24,6 +24,8 @@ void server_state::check_timeouts() {
   }
   if (now() >= backpressure_.next_deadline())
     backpressure_.on_tick();
+  if (now() >= read_ahead_.next_deadline())
+    read_ahead_.on_tick();
   if (now() - sampled_at_ < std::chrono::seconds(1))
     return;
   recorder_.update_rates(now() - std::exchange(sampled_at_, now()));

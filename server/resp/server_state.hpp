@@ -7,6 +7,7 @@
 #include "server/resp/clients/backpressure.hpp"
 #include "server/resp/clients/barrier_waiters.hpp"
 #include "server/resp/clients/monitor_feed.hpp"
+#include "server/resp/clients/read_ahead.hpp"
 #include "server/resp/tracking/tracking.hpp"
 
 namespace troupe::resp {
@@ -33,7 +34,8 @@ class server_state {
   void check_timeouts();
   monotonic_micros next_deadline() const {
     return std::min({pause_ == pause_mode::none ? monotonic_micros::max() : paused_until_,
-                     peers_.next_deadline(), tracking_.next_deadline(), backpressure_.next_deadline()});
+                     peers_.next_deadline(), tracking_.next_deadline(), backpressure_.next_deadline(),
+                     read_ahead_.next_deadline()});
   }
   monotonic_micros now() const { return backend_.now(); }
   unix_micros unix_time() const { return backend_.unix_time(); }
@@ -54,6 +56,7 @@ class server_state {
   client_list& clients() { return clients_; }
   const client_list::by_id& connections() const { return clients_.all(); }
   resp::backpressure& backpressure() { return backpressure_; }
+  resp::read_ahead& read_ahead() { return read_ahead_; }
   monitor_feed& monitors() { return monitors_; }
   resp::barrier_waiters& barrier_waiters() { return barrier_waiters_; }
   pubsub& channels() { return channels_; }
@@ -94,6 +97,7 @@ class server_state {
   statistics_recorder recorder_{settings_, backend_};
   client_list clients_{settings_, backend_, recorder_};
   resp::backpressure backpressure_{settings_, backend_, clients_};
+  resp::read_ahead read_ahead_{settings_, backend_, clients_};
   monitor_feed monitors_{backend_, clients_};
   resp::barrier_waiters barrier_waiters_{settings_, backend_, clients_};
   pubsub channels_{clients_};

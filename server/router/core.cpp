@@ -57,6 +57,7 @@ void core::handle(resp::request_batch& batch) {
       [&](const resp::unblock_request& request) { clients_.unblock(request); },
       [&](const resp::abandon_request& request) { clients_.abandon(request.key); },
       [&](const resp::cancel_request& request) { clients_.cancel(request.key); },
+      [&](const resp::pause_reads& request) { clients_.pause_reads(request); },
       [&](const resp::export_request& request) { clients_.start_export(request); },
       [&](const resp::continue_export& request) { clients_.exports().resume(request.key); },
       [&](const resp::kill_request& request) { scripts_.forward_kill(request); },

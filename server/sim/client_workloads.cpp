@@ -104,21 +104,26 @@ task run_disconnect(conversation self) {
 /// The server must reject the command by its length header, because the body is never sent.
 task run_oversized(conversation self) {
   redis_client client(self.context.cluster, self.node);
-  client.send_bytes(fmt::format("*2\r\n$3\r\nGET\r\n${}\r\n", resp::max_command_bytes));
+  client.send_bytes(fmt::format("*2\r\n$3\r\nGET\r\n${}\r\n", resp::max_protocol_bulk_bytes + 1));
   client.send_bytes({});
   const auto replies = co_await client.replies();
   if (!replies[0].empty() && (!replies[0].starts_with("-ERR Protocol error") || !replies[1].empty()))
     self.context.cluster.add_violation("an oversized command closes the connection");
 }
 
+/// Sends a whole pipeline before it reads, as most libraries do. Its output is full long before that.
 task run_slow_reader(conversation self) {
   constexpr int commands = 60;
   auto& cluster = self.context.cluster;
   redis_client client(cluster, self.node);
   for (int n = 0; n < commands; ++n)
     client.send({"COMMAND"}); // a short request with a large reply
+  const std::string text(4 * resp::large_request_bytes, 'x');
+  const auto echo = client.send({"ECHO", text});
   client.flush();
-  co_await delay(cluster, 100ms);
+  do
+    co_await delay(cluster, 100ms);
+  while (cluster.sockets().is_sending(client.id()));
   redis_client observer(cluster, self.node);
   observer.send({"CLIENT", "LIST", "ID", std::to_string(client.id())});
   const auto listed = co_await observer.replies();
@@ -130,8 +135,11 @@ task run_slow_reader(conversation self) {
   if (listed[0].find("id=") != std::string::npos &&
       (bytes < 0 || bytes > 2 * std::int64_t{resp::output_soft_limit}))
     cluster.add_violation(fmt::format("client output buffers are bounded: a client has {} bytes", bytes));
-  if (self.rng.bernoulli(0.2))
-    co_await client.replies();
+  if (!self.rng.bernoulli(0.2))
+    co_return;
+  const auto replies = co_await client.replies();
+  if (replies[echo].starts_with('$') && replies[echo] != fmt::format("${}\r\n{}\r\n", text.size(), text))
+    cluster.add_violation("input that is read ahead stays intact: ECHO returns another text");
 }
 
 } // namespace troupe::testkit::chaos

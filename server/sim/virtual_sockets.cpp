@@ -8,8 +8,10 @@ namespace troupe::testkit {
 
 namespace {
 
-/// What the kernels on both sides buffer of a server's output. Small, so that ordinary replies can fill it.
+/// What the kernels on both sides buffer in one direction. Small, so that ordinary replies can fill it.
 constexpr std::size_t socket_buffer_bytes = 4 << 10;
+/// The most that one read returns, as with real sockets.
+constexpr std::size_t max_read_bytes = 64 << 10;
 
 } // namespace
 
@@ -50,8 +52,13 @@ void virtual_sockets::send(client_id client, std::string_view bytes) {
     connection.arrived_bytes += data.size();
     complete_operations(client);
   };
+  connection.unread_input_bytes += bytes.size();
   if (connection.is_connected && !network_.send(connection.to_server, "commands", bytes, deliver))
     reset(client);
+}
+
+bool virtual_sockets::is_sending(client_id client) const {
+  return is_connected(client) && find(client).unread_input_bytes > socket_buffer_bytes;
 }
 
 std::string virtual_sockets::receive(client_id client) {
@@ -172,7 +179,9 @@ void virtual_sockets::complete_operations(client_id client) {
   if (!connection.is_reading || (input.empty() && !connection.has_input_ended))
     return;
   connection.is_reading = false;
-  const auto size = !input.empty() && rng_.bernoulli(0.2) ? 1 + rng_.below(input.size()) : input.size();
+  const auto available = std::min(input.size(), max_read_bytes);
+  const auto size = available > 0 && rng_.bernoulli(0.2) ? 1 + rng_.below(available) : available;
+  connection.unread_input_bytes -= size;
   resp::socket_read event{client, input.substr(0, size), input.empty()};
   input.erase(0, size);
   report(std::move(event));

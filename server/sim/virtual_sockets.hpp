@@ -26,6 +26,8 @@ class virtual_sockets final : private resp::client_sockets {
   client_id connect(replica_id node, const std::string& host = "10.0.1.1");
   /// Sends bytes, unless the connection has ended.
   void send(client_id client, std::string_view bytes);
+  /// Whether a blocking `send` would not have returned yet, because the server has not read enough.
+  bool is_sending(client_id client) const;
   /// Returns the bytes that have arrived since the last call.
   std::string receive(client_id client);
   /// False once nothing more will arrive.
@@ -66,6 +68,7 @@ class virtual_sockets final : private resp::client_sockets {
     std::string* recorded_output = nullptr;
     // The client's end.
     bool is_connected = false;
+    std::size_t unread_input_bytes = 0; ///< sent, and not yet read by the server
     std::string output{};
     std::function<void()> on_readable{};
   };

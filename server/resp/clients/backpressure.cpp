@@ -22,12 +22,10 @@ bool is_small_request(const connection& client, arg_span args) {
 // ---- how much memory there is
 
 void backpressure::read_budget() {
-  // Turns begin this far from the reserve, so that half-read requests alone do not reach it.
-  constexpr std::size_t headroom = 4 * max_command_bytes;
   memory_at_reading_ = clients_.memory();
-  is_budget_short_ =
-      memory_at_reading_ >= large_request_bytes &&
-      node_.budget().level_after(headroom + clients_.in_flight_bytes()) != store::memory_level::ok;
+  is_budget_short_ = memory_at_reading_ >= large_request_bytes &&
+                     node_.budget().level_after(request_headroom_bytes + clients_.in_flight_bytes()) !=
+                         store::memory_level::ok;
 }
 
 bool backpressure::is_short() const {
@@ -147,10 +145,7 @@ void backpressure::refuse_overdue_requests() {
     auto* const client = take_waiting_reader();
     if (client == nullptr || !has_large_partial_request(*client))
       continue;
-    client->input.parser.discard_command();
-    client->transaction.flag_dirty();
-    client->output.begin_command();
-    clients_.add_error(*client, store::no_memory_error);
+    client->input.parser.discard_command(store::no_memory_error);
     clients_.report_memory(*client);
   }
 }

@@ -13,9 +13,11 @@ std::size_t evictable_bytes(const connection& client) {
   return client.memory_usage() - client.in_flight_bytes();
 }
 
-/// A client that is only about to log in holds less.
+/// Clients that have not logged in go first, and those that send without reading. One that is only about to
+/// log in holds less.
 bool is_evicted_first(const connection& client) {
-  return client.login.must_log_in() && evictable_bytes(client) > retained_buffer_bytes;
+  return client.has_large_backlog() ||
+         (client.login.must_log_in() && evictable_bytes(client) > retained_buffer_bytes);
 }
 
 } // namespace
@@ -94,8 +96,16 @@ void client_list::complete(connection& client, pending_reply& pending, cluster::
     for (const auto& message : ready.followed_by)
       client.output.buffer.append(message);
   });
+  if (client.output.buffer.bytes() >= read_pause_bytes && client.output.replies.data_replies() > 0 &&
+      !client.requests.holds_input())
+    set_reads_paused(client, true);
   if (reply_bytes > 0) // the end of an export adds nothing
     check_output_limits(client, reply_bytes);
+}
+
+void client_list::set_reads_paused(connection& client, bool are_paused) {
+  if (std::exchange(client.requests.are_reads_paused, are_paused) != are_paused)
+    node_.submit(pause_reads{client.id(), are_paused});
 }
 
 void client_list::add_error(connection& client, std::string_view error) {
@@ -107,6 +117,9 @@ void client_list::add_error(connection& client, std::string_view error) {
 void client_list::take_output(connection& client, output_chunk& chunk) {
   auto& output = client.output;
   output.buffer.next_chunk(chunk);
+  if (client.requests.are_reads_paused &&
+      output.buffer.bytes() < output_soft_limit) // before the next command
+    set_reads_paused(client, false);
   if (output.above_soft_limit_since && output.bytes() < output_limit_of(client).soft_bytes)
     output.above_soft_limit_since.reset();
   recorder_.counters().output_bytes += chunk.bytes().size();
@@ -143,6 +156,8 @@ void client_list::close(connection& client) {
   if (client.requests.is_in_blocking_command() || client.requests.is_exporting() || may_be_withheld)
     node_.submit(cancel_request{client.last_key()});
   client.requests.last = request_state::pipelined;
+  set_reads_paused(client, false);
+  client.input.backlog = {};
   client.input.wait = wait_reason::none;
   client.phase = connection_phase::closed;
   client.output.buffer.discard();
@@ -223,7 +238,8 @@ void client_list::count_memory(connection& client) {
   own_memory_ += client.reported_bytes;
   in_flight_bytes_ -= std::exchange(client.reported_in_flight_bytes, client.in_flight_bytes());
   in_flight_bytes_ += client.reported_in_flight_bytes;
-  const bool has_input = !client.is_closed() && !client.login.must_log_in();
+  const bool has_input = client.input.parser.memory() > 0 && !client.is_closed() &&
+                         !client.login.must_log_in() && !client.output.is_full();
   input_bytes_ -= std::exchange(client.reported_input_bytes, has_input ? client.input.parser.memory() : 0);
   input_bytes_ += client.reported_input_bytes;
 }
@@ -240,7 +256,7 @@ void client_list::report_memory(connection& client) {
     check_budget();
 }
 
-/// The largest client that has not logged in, or else the largest of all. Null if none holds anything.
+/// The largest client that `is_evicted_first`, or else the largest of all. Null if none holds anything.
 template <class IsSpared>
 connection* client_list::find_victim(IsSpared is_spared) const {
   connection* victim = nullptr;

@@ -93,7 +93,8 @@ class client_list {
   std::size_t memory() const { return own_memory_ + closed_bytes_ + messages_.bytes(); }
   /// The part of that which is in requests that will end by themselves.
   std::size_t in_flight_bytes() const { return in_flight_bytes_ + closed_bytes_; }
-  /// The part that waiting can reduce: those requests, and the input of the clients that have logged in.
+  /// The part that waiting can reduce: those requests, and the input of the clients that have logged in and
+  /// read their replies.
   std::size_t request_bytes() const { return in_flight_bytes() + input_bytes_; }
   /// Disconnects idle clients, and slow readers whose output no longer grows. Call once per second.
   void check_timeouts();
@@ -104,6 +105,7 @@ class client_list {
   const output_limit& output_limit_of(const connection& client) const {
     return client.is_listener() ? settings_.pubsub_output : settings_.normal_output;
   }
+  void set_reads_paused(connection& client, bool are_paused);
   void check_output_limits(connection& client, std::size_t reply_bytes);
   void check_soft_limit(connection& client);
   void count_memory(connection& client);

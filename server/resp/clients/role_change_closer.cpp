@@ -22,7 +22,8 @@ bool is_popping(const connection& client) {
 }
 
 bool is_between_requests(const connection& client) {
-  return client.input.parser.buffered_bytes() == 0 && !client.transaction.is_open();
+  return client.input.parser.buffered_bytes() == 0 && client.input.backlog.is_empty() &&
+         !client.transaction.is_open();
 }
 
 } // namespace

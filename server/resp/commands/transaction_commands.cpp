@@ -71,6 +71,8 @@ void exec(local_context& ctx) {
     return ctx.reply.error("EXECABORT Transaction discarded because of previous errors.");
   }
   const auto txn = std::exchange(client.transaction, {});
+  if (txn.is_unguarded())
+    return ctx.reply.append({"*-1\r\n", cluster::outcomes::transaction_aborted{}});
   for (const auto& queued : txn.commands())
     client.output.executed.push_back(queued.command);
   if (!txn.needs_store() && !uses_settings(txn)) {
@@ -100,8 +102,12 @@ void exec(local_context& ctx) {
 /// Records the key versions from the store's reply, and replaces that reply with OK.
 void record_versions(connection& client, const troupe::command& keys, cluster::typed_reply& reply) {
   const auto* const found = std::get_if<cluster::outcomes::key_versions>(&reply.outcome);
-  if (found == nullptr)
-    return;
+  if (found == nullptr) {
+    // The syntax has been checked, so a generic error here is one of the store's limits.
+    const auto* const failure = cluster::failure_of(reply.outcome);
+    return failure == nullptr || failure->code == "ERR" ? client.transaction.flag_unguarded()
+                                                        : client.transaction.on_watch_failed(*failure);
+  }
   for (std::size_t n = 0; n < keys.size(); ++n)
     client.transaction.watch(client.session.database, keys[n], found->versions.at(n));
   reply = cluster::typed_reply::ok();
@@ -114,8 +120,10 @@ bool lacks_versions(const cluster::typed_reply& reply) {
 
 /// Reads the version of each key, for EXEC to compare. An absent key needs a write to get a version.
 void watch(local_context& ctx) {
-  if (!ctx.client.transaction.can_watch(ctx.args.subspan(1)))
+  if (!ctx.client.transaction.can_watch(ctx.args.subspan(1))) {
+    ctx.client.transaction.flag_unguarded();
     return ctx.reply.error("ERR Too many keys are watched: the limit is 16 MB");
+  }
   const troupe::command keys(ctx.args.subspan(1));
   const auto record = [&client = ctx.client, keys](cluster::typed_reply& reply) {
     record_versions(client, keys, reply);
@@ -149,8 +157,8 @@ constexpr store::command_info table[] = {
      "", "Begins a transaction: commands are queued until EXEC."},
     {"UNWATCH", 1, unwatch, noscript | loading | stale | fast | allow_busy, no_keys, "transactions", "",
      "Forgets the watched keys."},
-    {"WATCH", -2, watch, noscript | loading | stale | fast | allow_busy | no_multi, keys_from(1, RO),
-     "transactions", "key [key ...]", "Aborts the next EXEC if any of the keys changes."},
+    {"WATCH", -2, watch, noscript | loading | stale | fast | allow_busy | no_multi | guards_transaction,
+     keys_from(1, RO), "transactions", "key [key ...]", "Aborts the next EXEC if any of the keys changes."},
 };
 
 } // namespace

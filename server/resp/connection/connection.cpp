@@ -59,9 +59,9 @@ bool connection::wants_input() const {
 std::size_t connection::own_memory() const {
   if (is_closed())
     return 0;
-  return input.parser.memory() + session.bytes() + transaction.memory() + subscriptions.bytes() +
-         requests.partial_reply.bytes() + output.replies.request_bytes() + output.replies.ready_bytes() +
-         output.buffer.own_memory();
+  return input.parser.memory() + input.backlog.memory() + session.bytes() + transaction.memory() +
+         subscriptions.bytes() + requests.partial_reply.bytes() + output.replies.request_bytes() +
+         output.replies.ready_bytes() + output.buffer.own_memory();
 }
 
 /// Clients parse the fields that have no meaning here, such as `fd` and `rbs`, so these have fixed values.
@@ -83,8 +83,8 @@ std::string describe_client(const connection& client, monotonic_micros now) {
       seconds(client.usage.connected_at), seconds(client.usage.last_used_at), client_flag_letters(client),
       client.session.database, subscription_count(subscription_kind::channel),
       subscription_count(subscription_kind::pattern), subscription_count(subscription_kind::shard_channel),
-      queued, txn.watched_count(), client.input.parser.buffered_bytes(), txn.bytes(),
-      client.output.replies.size(), client.output.bytes(), client.memory_usage(),
+      queued, txn.watched_count(), client.input.parser.buffered_bytes() + client.input.backlog.bytes(),
+      txn.bytes(), client.output.replies.size(), client.output.bytes(), client.memory_usage(),
       client.output.has_output() ? "rw" : "r",
       client.usage.last_command == nullptr ? "NULL" : store::display_name(client.usage.last_command->info()),
       client.login.user().name, client.session.tracking.reported_redirect(),

@@ -3,6 +3,7 @@
 // nothing: `client_list` closes it and adds to its output, and dispatch/ runs its commands.
 
 #include "server/resp/access/login.hpp"
+#include "server/resp/connection/input_backlog.hpp"
 #include "server/resp/connection/output_buffer.hpp"
 #include "server/resp/connection/partial_reply.hpp"
 #include "server/resp/connection/reply_queue.hpp"
@@ -51,6 +52,7 @@ enum class turn_state : unsigned char { none, waiting, reading };
 /// The commands that have not run yet.
 struct client_input {
   resp::parser parser;
+  input_backlog backlog;                ///< follows what the parser has
   bool has_unparsed = false;            ///< the parser may hold commands that have not been dispatched
   wait_reason wait = wait_reason::none; ///< why a gate holds back the next command
   bool is_repeated = false;             ///< the next command has been dispatched before
@@ -83,6 +85,7 @@ struct client_requests {
   /// For MONITOR: what the scripts of the command that is being completed have called, by position.
   std::vector<store::command_executed> script_calls;
   bool has_timed_out_write = false; ///< the last write got -TIMEOUT, so it may not be stored anywhere
+  bool are_reads_paused = false;    ///< see `pause_reads`
 
   /// Whether the next command must wait for the last request.
   bool holds_input() const { return last != request_state::pipelined; }
@@ -112,6 +115,8 @@ struct client_output {
   bool is_undeliverable = false; ///< the client has left, and has missed a reply
 
   bool has_output() const { return buffer.has_output(); }
+  /// Whether the client must read before its next command can run.
+  bool is_full() const { return buffer.bytes() >= output_soft_limit && !buffer.is_held(); }
   /// The size of all unsent replies, including the buffer that is being written to the socket.
   std::size_t bytes() const { return buffer.bytes() + replies.ready_bytes() + replies.shared_bytes(); }
   /// The part of `bytes` that is in shared messages.
@@ -168,8 +173,14 @@ struct connection {
   bool is_finished() const;
   /// False while too many commands are pending or too much output is unread, or while a command waits.
   bool can_process_input() const;
-  /// Whether to read the socket.
+  /// Whether to pass more input to the parser.
   bool wants_input() const;
+  /// Whether the client has gone on sending, although its output is full.
+  bool has_large_backlog() const { return input.backlog.bytes() >= large_request_bytes && output.is_full(); }
+  /// What `client-query-buffer-limit` applies to.
+  std::size_t unexecuted_bytes() const {
+    return input.parser.buffered_bytes() + input.backlog.bytes() + transaction.bytes();
+  }
 
   /// Whether the client is restricted to Pub/Sub commands (RESP2 only).
   bool is_subscriber_mode() const { return session.protocol == protocol::resp2 && !subscriptions.is_empty(); }
@@ -185,7 +196,8 @@ struct connection {
   std::size_t memory_usage() const { return own_memory() + output.shared_bytes(); }
   /// The part of `own_memory` that replies will free, but closing the connection would not.
   std::size_t in_flight_bytes() const {
-    return is_closed() || requests.is_blocked() ? 0 : output.replies.request_bytes();
+    return is_closed() || requests.is_blocked() || requests.are_reads_paused ? 0
+                                                                             : output.replies.request_bytes();
   }
 };
 

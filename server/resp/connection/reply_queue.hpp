@@ -33,6 +33,7 @@ struct pending_reply {
   bool tracks_reads = false;  ///< for CLIENT TRACKING
   bool may_be_stale = false;  ///< see `store_request`
   bool is_monitored = false;  ///< MONITOR has shown the command
+  bool returns_data = false;  ///< see `expect_data`
 };
 
 /// Each command gets the next ticket, starting at 1.
@@ -57,6 +58,13 @@ class reply_queue {
 
   /// The reference is valid until the next `push` or `pop_ready`.
   pending_reply& push(std::size_t request_size);
+  /// Notes that the reply may have stored data, and so any size.
+  void expect_data(pending_reply& pending) {
+    pending.returns_data = true;
+    ++data_replies_;
+  }
+  /// How many such replies are in the queue.
+  std::size_t data_replies() const { return data_replies_; }
   /// Returns null unless the ticket awaits its reply.
   pending_reply* find(std::uint64_t ticket);
   void complete(pending_reply& pending, cluster::typed_reply&& reply);
@@ -72,6 +80,7 @@ class reply_queue {
       auto& pending = slots_[head_];
       ready_bytes_ -= pending.reply.bytes.size();
       request_bytes_ -= pending.request_bytes;
+      data_replies_ -= pending.returns_data ? 1 : 0;
       consume(pending);
       std::string().swap(pending.reply.bytes);
       if (!pending.followed_by.empty())
@@ -89,6 +98,7 @@ class reply_queue {
   std::size_t head_ = 0;
   std::uint64_t first_ticket_ = 1;
   std::size_t request_bytes_ = 0;
+  std::size_t data_replies_ = 0;
   std::size_t ready_bytes_ = 0;
   std::size_t shared_bytes_ = 0;
   std::size_t estimated_reply_bytes_ = initial_reply_estimate; ///< a decaying maximum of recent reply sizes

@@ -48,7 +48,14 @@ void transaction::watch(int database, std::string_view key, std::uint64_t versio
     watched_bytes_ += key.size() + overhead_bytes;
 }
 
+void transaction::on_watch_failed(const cluster::outcomes::failed& failure) {
+  constexpr std::string_view codes_of_redis[] = {"ERR", "NOAUTH", "NOPERM", "MOVED", "CROSSSLOT"};
+  if (std::ranges::count(codes_of_redis, failure.code) == 0)
+    flag_unguarded();
+}
+
 void transaction::unwatch() {
+  is_unguarded_ = false;
   watched_.clear();
   watched_bytes_ = 0;
 }

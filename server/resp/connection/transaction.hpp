@@ -2,6 +2,7 @@
 // A client's MULTI state: the queued commands and the watched keys.
 
 #include "server/cluster/log_payload.hpp"
+#include "server/cluster/outcome.hpp"
 #include "server/resp/node/dispatch_table.hpp"
 
 #include <cstdint>
@@ -47,6 +48,12 @@ class transaction {
   bool can_watch(arg_span keys) const;
   /// If a key is watched twice, the first version is kept, since the key may have changed in between.
   void watch(int database, std::string_view key, std::uint64_t version);
+  /// Makes EXEC return nil, as if a watched key had changed, because a WATCH has failed that Redis would have
+  /// accepted. Some libraries ignore the reply to WATCH. Lasts as long as a watched key would.
+  void flag_unguarded() { is_unguarded_ = true; }
+  bool is_unguarded() const { return is_unguarded_; }
+  /// Calls `flag_unguarded`, unless WATCH fails in this way in Redis too.
+  void on_watch_failed(const cluster::outcomes::failed& failure);
   void unwatch();
   std::size_t watched_count() const { return watched_.size(); }
 
@@ -62,6 +69,7 @@ class transaction {
  private:
   bool is_open_ = false;
   bool is_dirty_ = false;
+  bool is_unguarded_ = false;
   std::size_t bytes_ = 0; ///< of the queued commands
   std::vector<queued_command> commands_;
   std::size_t argument_count_ = 0;

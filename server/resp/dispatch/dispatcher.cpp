@@ -56,6 +56,15 @@ verdict reject_unknown(client_list& clients, connection& client, arg_span args, 
   return verdict::reject;
 }
 
+/// Answers a command whose arguments the parser has not kept.
+void reject_skipped(server_state& server, connection& client, std::string_view name, std::string_view error) {
+  auto* const command = server.commands().find(name);
+  if (command != nullptr && command->info().has(store::command_flag::guards_transaction))
+    client.transaction.flag_unguarded();
+  client.output.begin_command();
+  reject_command(server.clients(), client, command, error);
+}
+
 void postpone_command(connection& client, wait_reason reason) {
   client.input.wait = reason == wait_reason::query ? wait_reason::none : reason;
   client.input.is_repeated = true;
@@ -64,7 +73,9 @@ void postpone_command(connection& client, wait_reason reason) {
 
 void queue_command(client_list& clients, connection& client, registered_command& command, arg_span args) {
   if (!client.transaction.add(command, args))
-    return reject_command(clients, client, &command, "ERR The transaction is too long: the limit is 16 MB");
+    return reject_command(
+        clients, client, &command,
+        "ERR The transaction is too long: the limit is 16 MB. Split it, or pipeline without MULTI.");
   end_command(client, nullptr);
   clients.complete(client, clients.add_pending(client), {"+QUEUED\r\n"});
 }
@@ -137,6 +148,8 @@ verdict dispatch(server_state& server, connection& client, arg_span args) {
   const bool is_queued = client.transaction.is_open() && !attempt.has(store::command_flag::not_queued);
   const auto result = is_queued ? pass_gates_to_queue(attempt) : pass_gates_to_run(attempt);
   progress.has_status = false;
+  if (result == verdict::reject && attempt.has(store::command_flag::guards_transaction))
+    client.transaction.on_watch_failed(cluster::outcomes::failed(attempt.error));
   if (result == verdict::wait)
     postpone_command(client, attempt.reason);
   else if (result == verdict::reject)
@@ -155,6 +168,8 @@ void process_input(server_state& server, connection& client) {
     const auto command = parser.next(!client.login.must_log_in());
     if (!command)
       client.input.has_unparsed = false;
+    else if (const auto refusal = parser.take_refusal(); !refusal.empty())
+      reject_skipped(server, client, command->front(), refusal);
     else if (dispatch(server, client, *command) == verdict::wait)
       parser.put_back();
   }

@@ -109,8 +109,7 @@ verdict request_size(command_attempt& attempt) {
   if (const auto limit = attempt.server.settings().client_memory_limit(); limit > 0 && kept > limit)
     return attempt.reject("OOM Waiting for these keys would take more memory than maxmemory-clients.");
   const auto needed = execution_memory(attempt) + kept;
-  const bool fits = needed <= always_allowed_bytes ||
-                    attempt.server.node().budget().level_after(needed) < store::memory_level::critical;
+  const bool fits = needed <= always_allowed_bytes || attempt.server.read_ahead().make_room(needed);
   return fits ? verdict::run : attempt.reject(store::no_memory_error);
 }
 
@@ -118,6 +117,13 @@ verdict room_in_flight(command_attempt& attempt) {
   return attempt.server.backpressure().may_run(attempt.client, attempt.info(), attempt.args)
              ? verdict::run
              : attempt.wait_for(wait_reason::retry);
+}
+
+/// Only plain reads can be paused if the replies turn out to be large; see `read_pause_bytes`.
+verdict room_for_replies(command_attempt& attempt) {
+  const bool may_run = attempt.client.output.replies.data_replies() < max_data_replies_before_write ||
+                       (attempt.has(command_flag::readonly) && !attempt.has(command_flag::blocking));
+  return may_run ? verdict::run : attempt.wait_for(wait_reason::retry);
 }
 
 /// How a command, or the transaction of EXEC, may write.
@@ -263,8 +269,9 @@ verdict in_order(command_attempt& attempt) {
 constexpr auto common = in_order<subscriber_mode, arity, check_access, loading, busy_script,
                                  require_current_users, password_hashing, single_database>;
 constexpr auto to_queue = in_order<common, allowed_in_transaction, memory>;
-constexpr auto to_run = in_order<common, room_in_flight, request_size, client_pause, earlier_replies,
-                                 subscriber_counts, committed_messages, owned_slots, current_status>;
+constexpr auto to_run =
+    in_order<common, room_for_replies, room_in_flight, request_size, client_pause, earlier_replies,
+             subscriber_counts, committed_messages, owned_slots, current_status>;
 
 } // namespace
 } // namespace gates

@@ -21,6 +21,12 @@ bool accepts_stale_reply(const settings& config, const connection& client, const
          !info.has(store::command_flag::admin) && client.transaction.watched_count() == 0;
 }
 
+/// Whether the reply can contain stored data.
+bool may_return_data(const store::command_info& info, arg_span args) {
+  return info.has(store::command_flag::readonly) ||
+         (info.cost.counter ? info.cost.counter(args) : info.cost.elements) > 0;
+}
+
 /// @param pending  that of the client's latest command
 void send_to_store(backend& node, const connection& client, pending_reply& pending,
                    cluster::operation&& operation, bool needs_status = false) {
@@ -102,6 +108,8 @@ void submit_command(server_state& server, connection& client, registered_command
   auto& pending =
       server.clients().add_pending(client, &command, run.command, can_block ? blocking_memory(args) : 0);
   pending.tracks_reads = client.session.tracking.tracks_next_command();
+  if (may_return_data(info, args))
+    client.output.replies.expect_data(pending);
   pending.may_be_stale = run.phase == cluster::blocking_phase::non_blocking &&
                          accepts_stale_reply(server.settings(), client, info);
   send_to_store(server.node(), client, pending, std::move(operation));
@@ -116,6 +124,7 @@ void submit(local_context& ctx, cluster::operation operation, reply_hook hook, b
                                                    troupe::command(ctx.args), operation_memory(operation));
   pending.tracks_reads = client.session.tracking.tracks_next_command();
   pending.hook = std::move(hook);
+  client.output.replies.expect_data(pending);
   send_to_store(ctx.server.node(), client, pending, std::move(operation), needs_status);
 }
 

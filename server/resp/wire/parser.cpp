@@ -11,6 +11,11 @@ namespace troupe::resp {
 
 namespace {
 
+constexpr std::string_view long_command_error = "ERR The command is too long: the limit is 16 MB. Split it "
+                                                "into several commands; APPEND can build a longer string.";
+constexpr std::string_view wide_command_error =
+    "ERR The command has too many arguments: the limit is 1048576. Split it into several commands.";
+
 bool is_space(char c) { return c == ' ' || (c >= '\t' && c <= '\r') || c == '\0'; }
 
 int hex_digit(char c) {
@@ -98,16 +103,28 @@ std::optional<arg_span> parser::next(bool is_authenticated) {
       break;
     if (mode_ == mode::collecting)
       return args_;
-    if (std::exchange(mode_, mode::collecting) == mode::scanning)
-      put_back();
+    if (std::exchange(mode_, mode::collecting) == mode::discarding)
+      return args_ = {unquoted_};
+    put_back();
   }
   return std::nullopt;
 }
 
 void parser::put_back() { offset_ = searched_ = begin_; }
 
-void parser::discard_command() {
+/// Keeps only the name of the current command, if that has arrived.
+void parser::begin_discarding(std::string_view refusal) {
+  constexpr std::size_t max_kept_bytes = 32;
+  auto text = missing_args_ < arg_count_ ? input_.substr(begin_) : std::string_view();
+  for (int headers = 0; headers < 2 && !text.empty(); ++headers) // the count, and the name's length
+    text.remove_prefix(text.find('\r') + 2);
+  std::string(text.substr(0, std::min(text.find('\r'), max_kept_bytes))).swap(unquoted_);
   mode_ = mode::discarding;
+  refusal_ = refusal;
+}
+
+void parser::discard_command(std::string_view refusal) {
+  begin_discarding(refusal);
   skip_bulk_bytes();
   buffer_remaining();
 }
@@ -141,32 +158,40 @@ bool parser::read_multibulk_header(bool is_authenticated) {
   if (!header)
     return false;
   const auto count = store::parse_integer(header->text.substr(1));
-  if (!count || *count > static_cast<std::int64_t>(max_args))
+  if (!count || *count > static_cast<std::int64_t>(max_protocol_args))
     return fail("invalid multibulk length", count.has_value());
   if (!is_authenticated && *count > static_cast<std::int64_t>(max_unauthenticated_args))
     return fail("unauthenticated multibulk length", true);
   offset_ = header->next;
-  missing_args_ = static_cast<std::size_t>(std::max<std::int64_t>(*count, 0));
+  missing_args_ = arg_count_ = static_cast<std::size_t>(std::max<std::int64_t>(*count, 0));
+  return true;
+}
+
+/// Reads the length of an argument, such as `$3`. A command that is too large only for Troupe is skipped,
+/// because after a closed connection many libraries would repeat the commands before it.
+inline bool parser::read_bulk_header(bool is_authenticated) {
+  const auto header = read_line('\r', "too big bulk count string");
+  if (!header)
+    return false;
+  if (header->text.empty() || header->text.front() != '$')
+    return fail(std::string("expected '$', got '") + input_[offset_] + "'");
+  const auto length = store::parse_integer(header->text.substr(1));
+  if (!length || *length < 0 || std::cmp_greater(*length, max_bulk_bytes_))
+    return fail("invalid bulk length", length.value_or(0) > 0);
+  if (!is_authenticated && std::cmp_greater(*length, max_unauthenticated_arg_bytes))
+    return fail("unauthenticated bulk length", true);
+  offset_ = header->next;
+  bulk_length_ = static_cast<std::size_t>(*length);
+  const bool is_long = command_bytes_ + *bulk_length_ > max_command_bytes;
+  if ((is_long || (arg_count_ > max_args && missing_args_ < arg_count_)) && mode_ != mode::discarding)
+    begin_discarding(is_long ? long_command_error : wide_command_error);
   return true;
 }
 
 bool parser::read_args(bool is_authenticated) {
   while (missing_args_ > 0) {
-    if (!bulk_length_) {
-      const auto header = read_line('\r', "too big bulk count string");
-      if (!header)
-        return false;
-      if (header->text.empty() || header->text.front() != '$')
-        return fail(std::string("expected '$', got '") + input_[offset_] + "'");
-      const auto length = store::parse_integer(header->text.substr(1));
-      if (!length || *length < 0 ||
-          *length > static_cast<std::int64_t>(std::min(max_bulk_bytes_, max_command_bytes - command_bytes_)))
-        return fail("invalid bulk length", length.value_or(0) > 0);
-      if (!is_authenticated && *length > static_cast<std::int64_t>(max_unauthenticated_arg_bytes))
-        return fail("unauthenticated bulk length", true);
-      offset_ = header->next;
-      bulk_length_ = static_cast<std::size_t>(*length);
-    }
+    if (!bulk_length_ && !read_bulk_header(is_authenticated))
+      return false;
     if (mode_ == mode::discarding)
       skip_bulk_bytes();
     constexpr std::size_t line_end = 2; // CRLF, which Redis does not verify either

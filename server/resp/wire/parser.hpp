@@ -8,6 +8,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 namespace troupe::resp {
@@ -30,16 +31,22 @@ class parser {
   /// `bytes` must stay valid until `buffer_remaining`, which must be called before the next `feed`.
   void feed(std::string_view bytes);
 
-  /// `proto-max-bulk-len`.
-  void set_max_bulk_bytes(std::size_t bytes) { max_bulk_bytes_ = bytes; }
+  /// Sets `proto-max-bulk-len`. Exceeding it is a protocol error only if it is below its default.
+  void set_max_bulk_bytes(std::size_t bytes) {
+    max_bulk_bytes_ = bytes < max_command_bytes ? bytes : max_protocol_bulk_bytes;
+  }
 
-  /// Returns the next command, which is never empty; nullopt if it is incomplete or after an error.
+  /// Returns the next command, which is never empty; nullopt if it is incomplete or after an error. Of a
+  /// command that was skipped, it returns only the name, and `take_refusal` has the reply.
   /// @param is_authenticated  if false, stricter size limits apply
   std::optional<arg_span> next(bool is_authenticated);
   /// Makes `next` return the last command again.
   void put_back();
   /// Frees the incomplete command, and skips the rest of it. Precondition: `partial_command_bytes() > 0`.
-  void discard_command();
+  /// @param refusal  the error that answers it; must outlive the parser
+  void discard_command(std::string_view refusal);
+  /// Returns the error for the command that `next` has just returned, or nothing if that can run.
+  std::string_view take_refusal() { return std::exchange(refusal_, {}); }
 
   /// The protocol error in Redis's wording, or empty. Parsing stops at the first error.
   const std::string& error() const { return error_; }
@@ -70,6 +77,8 @@ class parser {
 
   bool begin_command(bool is_authenticated);
   bool read_args(bool is_authenticated);
+  bool read_bulk_header(bool is_authenticated);
+  void begin_discarding(std::string_view refusal);
   void skip_bulk_bytes();
   bool read_inline();
   bool split(std::string_view text);
@@ -89,11 +98,13 @@ class parser {
 
   mode mode_ = mode::collecting;
   std::vector<std::string_view> args_;
-  std::string unquoted_;                   ///< storage for the arguments of an inline command
-  std::size_t missing_args_ = 0;           ///< in the current command
+  std::string unquoted_;      ///< storage for the arguments of an inline command, or a skipped name
+  std::size_t arg_count_ = 0; ///< of the current command
+  std::size_t missing_args_ = 0;
   std::optional<std::size_t> bulk_length_; ///< set once the next argument's header has been read
   std::size_t command_bytes_ = 0;
-  std::size_t max_bulk_bytes_ = max_command_bytes;
+  std::size_t max_bulk_bytes_ = max_protocol_bulk_bytes;
+  std::string_view refusal_;
   std::string error_;
   bool is_over_limit_ = false;
 };

@@ -14,6 +14,9 @@ constexpr std::string_view too_stale_error =
 } // namespace
 
 void client_service::start_read(pending_request request, instant arrived_at) {
+  if (const auto client = paused_reads_.empty() ? std::nullopt : replication::client_of(request.from))
+    if (auto* const parked = park_queued_reads(*client))
+      return parked->push_back(std::move(request));
   const bool may_be_stale = replication::accepts_stale_reply(request.from);
   // Serve the read at once only if its client has none queued. A read that overtook an earlier one of its
   // client could see an older state than that one.
@@ -22,6 +25,27 @@ void client_service::start_read(pending_request request, instant arrived_at) {
     return;
   has_queued_stale_reads_ |= may_be_stale;
   reads_.add(std::move(request), arrived_at);
+}
+
+void client_service::pause_reads(const resp::pause_reads& request) {
+  if (request.is_paused) {
+    paused_reads_.try_emplace(request.client);
+    park_queued_reads(request.client);
+  } else if (auto parked = paused_reads_.extract(request.client)) {
+    for (auto& next : parked.mapped())
+      start(std::move(next));
+  }
+}
+
+/// Moves the queued reads of a paused client to its parked ones, and returns those. Returns null if the
+/// client is not paused, or has a pending write, before which its reads must be served.
+std::vector<replication::pending_request>* client_service::park_queued_reads(std::uint64_t client) {
+  const auto found = paused_reads_.find(client);
+  if (found == paused_reads_.end() ||
+      outbox_.last_write_of(replication::requesters::client{{client}}) != nullptr)
+    return nullptr;
+  std::ranges::move(reads_.take_for_client(client), std::back_inserter(found->second));
+  return &found->second;
 }
 
 bool client_service::can_read() const {

@@ -10,6 +10,7 @@
 #include "server/router/clients/publication_relay.hpp"
 #include "server/router/monitoring/disk_monitor.hpp"
 
+#include <map>
 #include <unordered_map>
 
 namespace troupe::router {
@@ -46,6 +47,7 @@ class client_service {
   /// Abandons the blocking commands with an attempt in the outbox whose clients have left.
   void abandon_departed();
   void cancel(cluster::request_key key);
+  void pause_reads(const resp::pause_reads& request);
 
   /// Serves the queued reads that may be served, and retries the blocked commands whose keys are ready. Call
   /// when a read index has arrived or entries have been applied.
@@ -108,6 +110,7 @@ class client_service {
   // ---- client_reads.cpp
 
   void start_read(pending_request request, instant arrived_at);
+  std::vector<pending_request>* park_queued_reads(std::uint64_t client);
   bool can_read() const;
   bool try_lease_read(const pending_request& request);
   void serve_reads();
@@ -139,6 +142,8 @@ class client_service {
   std::uint64_t last_handler_id_ = 0;
   cluster::shard_state_ptr shard_;  ///< as of `check_shard`
   bool has_replayed_users_ = false; ///< see `publish_users`
+
+  std::map<std::uint64_t, std::vector<pending_request>> paused_reads_; ///< for each paused client
 
   replication::staleness_bound staleness_{context_.setup.options.max_staleness};
   bool has_queued_stale_reads_ = false; ///< may remain true after they have left `reads_`

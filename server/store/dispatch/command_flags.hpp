@@ -55,19 +55,20 @@ enum class command_flag : std::uint64_t {
   beyond_node = 1ULL << 34,
 
   // Troupe's flags for how a connection treats a command.
-  runs_transaction = 1ULL << 40, ///< EXEC
-  allow_paused = 1ULL << 41,     ///< runs even during CLIENT PAUSE ALL
-  paused_as_write = 1ULL << 42,  ///< CLIENT PAUSE WRITE delays it, as in Redis, although it changes nothing
-  paused_as_read = 1ULL << 43,   ///< CLIENT PAUSE WRITE lets it run, as in Redis, although it is replicated
-  kills_script = 1ULL << 44,     ///< must overtake the client's earlier commands, which may be the script
-  uses_users = 1ULL << 45,       ///< checks a password; see also `uses_users_with`
-  takes_acl_rules = 1ULL << 46,  ///< the connection checks its rules, and hashes their passwords
-  keeps_caching = 1ULL << 47,    ///< does not use up a preceding CLIENT CACHING
-  sets_caching = 1ULL << 48,     ///< CLIENT CACHING
-  sets_tracking = 1ULL << 49,    ///< CLIENT TRACKING
-  shared_row = 1ULL << 50,       ///< HELP: one row stands for this subcommand of all containers
-  routed_by_node = 1ULL << 51,   ///< SSUBSCRIBE: in a shard, the connection checks the slot of its channels
-  lists_owners = 1ULL << 52,     ///< CLUSTER NODES: in a shard, it waits briefly for a read barrier
+  runs_transaction = 1ULL << 40,   ///< EXEC
+  allow_paused = 1ULL << 41,       ///< runs even during CLIENT PAUSE ALL
+  paused_as_write = 1ULL << 42,    ///< CLIENT PAUSE WRITE delays it, as in Redis, although it changes nothing
+  paused_as_read = 1ULL << 43,     ///< CLIENT PAUSE WRITE lets it run, as in Redis, although it is replicated
+  kills_script = 1ULL << 44,       ///< must overtake the client's earlier commands, which may be the script
+  uses_users = 1ULL << 45,         ///< checks a password; see also `uses_users_with`
+  takes_acl_rules = 1ULL << 46,    ///< the connection checks its rules, and hashes their passwords
+  keeps_caching = 1ULL << 47,      ///< does not use up a preceding CLIENT CACHING
+  sets_caching = 1ULL << 48,       ///< CLIENT CACHING
+  sets_tracking = 1ULL << 49,      ///< CLIENT TRACKING
+  shared_row = 1ULL << 50,         ///< HELP: one row stands for this subcommand of all containers
+  routed_by_node = 1ULL << 51,     ///< SSUBSCRIBE: in a shard, the connection checks the slot of its channels
+  lists_owners = 1ULL << 52,       ///< CLUSTER NODES: in a shard, it waits briefly for a read barrier
+  guards_transaction = 1ULL << 53, ///< WATCH
 };
 
 constexpr command_flag operator|(command_flag left, command_flag right) {

@@ -64,6 +64,13 @@ struct budget_fixture : node_fixture {
       transfer();
     }
   }
+  /// Makes the client stop reading, with its output full.
+  void fill_output(client id) {
+    stall(id);
+    send(third, "SETRANGE large 1100000 x");
+    receive(id, "GET large\r\n");
+    read_bytes(id);
+  }
   void kill(client id) { send(third, fmt::format("CLIENT KILL ID {}", id)); }
   std::size_t memory() { return server().clients().memory(); }
   std::uint64_t disconnections(client_limit limit) {
@@ -275,6 +282,105 @@ TEST_CASE_FIXTURE(budget_fixture, "one command cannot make the tracking table ou
   receive(first, wide_command({"EXISTS"}, 20'000));
   CHECK(read(first) == "0");
   CHECK(store::counted_heap::bytes() - before < 1 << 20);
+}
+
+// ---- clients that send before they read
+
+TEST_CASE_FIXTURE(budget_fixture, "a client may send its whole pipeline, and half-close, before it reads") {
+  fill_output(first);
+  upload(first, repeated(set_command(100'000) + "INCR n\r\n", 20));
+  transfer_for(5s);
+  REQUIRE(unsent[first].empty());
+  receive(first, "", true);
+  CHECK(memory() > 3'000'000);
+  CHECK(send(second, "EXISTS n") == "0");
+  resume_reading(first);
+  transfer_for(1s);
+  CHECK(read(first).ends_with("OK; 19; OK; 20"));
+  CHECK(is_closed(first));
+  CHECK(memory() == 0);
+}
+
+TEST_CASE_FIXTURE(budget_fixture, "a client that sends without end and never reads is disconnected") {
+  auto limit = client_limit::query_buffer;
+  SUBCASE("its own limit") { send(third, "CONFIG SET client-query-buffer-limit 2mb"); }
+  SUBCASE("that of all clients") {
+    send(third, "CONFIG SET maxmemory-clients 4mb");
+    limit = client_limit::client_memory;
+  }
+  SUBCASE("the budget") {
+    budget.room = 70 << 20;
+    limit = client_limit::node_memory;
+  }
+  fill_output(first);
+  upload(first, repeated("PING\r\n", 1'000'000));
+  transfer_for(3s);
+  CHECK(is_closed(first));
+  CHECK(disconnections(limit) == 1);
+  CHECK(peak < 4 << 20);
+}
+
+TEST_CASE_FIXTURE(budget_fixture, "clients that do not read give way to a large request") {
+  send(third, "CONFIG SET maxmemory-clients 16mb");
+  for (int n = 0; n < 8; ++n) {
+    const auto id = connect();
+    fill_output(id);
+    upload(id, repeated("PING\r\n", 300'000));
+  }
+  transfer_for(500ms);
+  REQUIRE(memory() > 13 << 20);
+  SUBCASE("under maxmemory-clients") {}
+  SUBCASE("under the budget") { budget.room = 28'000'000; }
+  upload(first, set_command(4'000'000));
+  transfer();
+  CHECK(read(first) == "OK");
+}
+
+TEST_CASE_FIXTURE(budget_fixture, "a closing connection lets its client finish sending") {
+  fill_output(first);
+  upload(first, repeated("INCR n\r\n", 100'000));
+  drain();
+  transfer();
+  CHECK(unsent[first].empty());
+  resume_reading(first);
+  CHECK(is_closed(first));
+  CHECK(apply_remote("EXISTS n") == "0");
+}
+
+TEST_CASE_FIXTURE(budget_fixture, "a command that is too large is skipped, and aborts only its transaction") {
+  for (const auto& oversized : {set_command(17 << 20), wide_command({"DEL"}, 1 << 20)}) {
+    upload(first, "SET n 1\r\n" + oversized + "MULTI\r\nINCR n\r\nEXEC\r\n");
+    upload(second, "MULTI\r\nINCR n\r\n" + oversized + "EXEC\r\n");
+    transfer();
+    CHECK(read(first).starts_with("OK; ERR The command "));
+    CHECK(read(second).ends_with("EXECABORT Transaction discarded because of previous errors."));
+    CHECK(send(first, "INCR n") == "3");
+  }
+  CHECK(peak < 100'000);
+}
+
+TEST_CASE_FIXTURE(budget_fixture, "after a WATCH that fails only in Troupe, EXEC returns nil") {
+  SUBCASE("no quorum") {
+    hold();
+    receive(first, "WATCH seat\r\n");
+    advance(2 * request_timeout);
+  }
+  SUBCASE("too many keys") { upload(first, wide_command({"WATCH"}, 600'000)); }
+  SUBCASE("too many arguments") { upload(first, wide_command({"WATCH"}, 1 << 20)); }
+  SUBCASE("no memory to run it") {
+    budget.room = 500'000;
+    receive(first, wide_command({"WATCH"}, 10'000));
+  }
+  SUBCASE("no memory to read it") {
+    budget.now = memory_level::low;
+    upload(first, wide_command({"WATCH"}, 50'000));
+  }
+  transfer_for(request_timeout + 100ms);
+  REQUIRE(read_bytes(first).starts_with('-'));
+  receive(first, "MULTI\r\nSET seat mine\r\nEXEC\r\n");
+  CHECK(read_bytes(first) == "+OK\r\n+QUEUED\r\n*-1\r\n");
+  receive(first, "WATCH\r\nMULTI\r\nPING\r\nEXEC\r\n"); // Redis refuses this WATCH too
+  CHECK(read_bytes(first).ends_with("*1\r\n+PONG\r\n"));
 }
 
 TEST_SUITE_END();

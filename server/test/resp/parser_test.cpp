@@ -17,7 +17,7 @@ std::string parsed(std::string_view text, bool is_authenticated = true) {
   while (const auto command = reader.next(is_authenticated)) {
     for (const auto arg : *command)
       (out += arg) += '|';
-    out += '\n';
+    (out += reader.take_refusal()) += '\n';
   }
   return out + reader.error();
 }
@@ -65,8 +65,11 @@ TEST_CASE("the arguments of a command are limited to 16 MB in total") {
   CHECK(parsed(header) == "");
   const std::string text(resp::max_command_bytes, 'x');
   CHECK(parsed(header + text + "\r\n$0\r\n\r\n").size() == text.size() + 3);
-  CHECK(parsed(header + text + "\r\n$1\r\n") == "invalid bulk length");
-  CHECK(parsed("*1\r\n$" + std::to_string(resp::max_command_bytes + 1) + "\r\n") == "invalid bulk length");
+  const auto skipped = parsed("*2\r\n$4\r\nECHO" + header.substr(2) + text + "\r\nPING\r\n");
+  CHECK(skipped.starts_with("ECHO|ERR The command is too long: the limit is 16 MB."));
+  CHECK(skipped.ends_with("\nPING|\n"));
+  CHECK(parsed("*1\r\n$536870912\r\n") == "");
+  CHECK(parsed("*1\r\n$536870913\r\n") == "invalid bulk length");
 }
 
 TEST_CASE("unauthenticated clients have stricter limits") {
@@ -106,13 +109,13 @@ TEST_CASE("a discarded command is skipped, wherever it was cut") {
     std::string commands;
     for (std::size_t at = 0; at < input.size(); ++at) {
       if (at == cut)
-        reader.discard_command();
+        reader.discard_command("refused ");
       reader.feed(std::string_view(input).substr(at, 1));
       while (const auto command = reader.next(true))
-        commands += command->front();
+        (commands += command->front()) += reader.take_refusal();
       reader.buffer_remaining();
     }
-    CHECK(commands == "PING");
+    CHECK(commands == (cut < input.find("$1") ? "refused PING" : "SETrefused PING"));
   }
 }
 
