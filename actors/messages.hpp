@@ -62,6 +62,7 @@ struct send_reply {
 /// The role, term or leader has changed. Also sent to the router.
 struct role_changed {
   raft::soft_state soft_state;
+  bool has_abandoned_backlog = false; ///< it has stepped down because it committed too slowly; not traced
   TROUPE_FIELDS("role_changed", soft_state);
 };
 

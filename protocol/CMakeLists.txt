@@ -6,6 +6,7 @@ troupe_library(troupe_protocol INSTALL
     host_port.cpp
     validation.cpp
     stable_hasher.cpp
+    raft/backlog_detector.cpp
     raft/core.cpp
     raft/election.cpp
     raft/failover.cpp

@@ -190,6 +190,8 @@ void core::restart_election_timer(int scale) {
     scale = std::max(scale, stalled_scale);
   election_deadline_ =
       now_ + scale * random_between(options_.election_timeout_min, options_.election_timeout_max, rng_state_);
+  if (scale == 1 && campaigns_late()) // after the first attempt of all others
+    election_deadline_ = election_deadline_ + options_.election_timeout_max / 2;
 }
 
 replica_id core::known_leader() const {

@@ -4,7 +4,7 @@
 // storage only to catch up a lagging follower, through `entry_source` and `snapshot_data`.
 //
 //   election.cpp    elections and PreVote (sections 5.2 and 5.4.1, thesis 9.6)
-//   failover.cpp    early elections after a closed connection, slow links, and stalled leaders
+//   failover.cpp    early elections after a closed connection, slow links, and stalled or unfit leaders
 //   follower.cpp    receiving AppendEntries (section 5.3)
 //   leader.cpp      replication, commit and CheckQuorum (sections 5.3 and 5.4.2, thesis 6.2)
 //   read_index.cpp  ReadIndex and lease reads (section 8, thesis 6.4)
@@ -16,6 +16,7 @@
 //
 // "Section" refers to the extended Raft paper, "thesis" to Ongaro's dissertation.
 
+#include "protocol/raft/backlog_detector.hpp"
 #include "protocol/raft/log.hpp"
 #include "protocol/raft/options.hpp"
 #include "protocol/raft/progress.hpp"
@@ -110,6 +111,8 @@ struct leader {
   /// The stored index has had this value since `stalled_since`, although writes are pending.
   log_index stalled_index;
   instant stalled_since = never;
+  bool is_stopgap = false;  ///< it was unfit when it won, and still is
+  instant next_handover_at; ///< the earliest time for another attempt to hand over
 };
 
 /// A partially received snapshot. All its chunks come from the leader of one term.
@@ -170,6 +173,7 @@ class core {
   instant next_deadline() const;
   /// How long a leader waits for a follower: the longest election timeout, stretched while latency is high.
   duration response_timeout() const { return options_.election_timeout_max * backoff_.replication_scale(); }
+  const leader_fitness& fitness() const { return fitness_; }
   /// Why a configuration change would be rejected now, or null if one is allowed.
   const char* reconfigure_error() const;
 
@@ -231,6 +235,11 @@ class core {
   instant storage_deadline() const;
   instant stall_deadline() const;
   void step_down_for_stall();
+  bool campaigns_late() const { return fitness_.is_unfit || backlog_.has_failed_recently(now_); }
+  bool should_abandon_backlog();
+  bool is_backlog_mostly_one_entry() const;
+  bool have_followers_a_quorum() const;
+  void hand_over_if_unfit();
 
   // follower.cpp
   void on_message(replica_id from, append_request& message);
@@ -311,6 +320,8 @@ class core {
   std::uint64_t rng_state_;
   timeout_backoff backoff_{options_.election_timeout_min, options_.max_timeout_scale};
   stall_detector stalls_;
+  backlog_detector backlog_{options_.max_commit_delay};
+  leader_fitness fitness_;
   connection_state connections_;
   std::vector<replica_id> confirming_; ///< see apply_progress::confirming
 

@@ -179,7 +179,10 @@ void core::become_leader() {
   leader state;
   state.term_start = log_.last_index() + 1;
   state.policy = make_replication_policy(options_.replication);
+  const bool is_transfer = std::get<candidate>(role_).transfer;
+  state.is_stopgap = fitness_.is_unfit && !is_transfer;
   role_ = std::move(state);
+  backlog_.on_elected(is_transfer, now_);
   backoff_.on_elected(now_);
   stalls_.on_elected(now_);
   connections_.is_leader_lost = false;

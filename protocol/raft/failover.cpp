@@ -2,6 +2,7 @@
 // never, and keeps one whose links are merely slow. See docs/design/raft.md and links.md.
 
 #include "protocol/raft/core.hpp"
+#include "protocol/raft/membership_planner.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -22,8 +23,11 @@ void core::handle(connection_closed& in) {
   if (record_leader_disconnect() || !may_campaign() || stalls_.should_defer_campaign(now_))
     return;
   // The followers see a crash at the same moment, and would split the vote.
-  const auto rank = std::ranges::count_if(
-      active_configuration().voters, [&](replica_id voter) { return voter < self_ && voter != in.peer; });
+  constexpr int late_ranks = 20;
+  const auto rank = (campaigns_late() ? late_ranks : 0) +
+                    std::ranges::count_if(active_configuration().voters, [&](replica_id voter) {
+                      return voter < self_ && voter != in.peer;
+                    });
   const auto first_pre_vote_at = std::max(now_, promised_until_);
   election_deadline_ = std::min(election_deadline_, first_pre_vote_at + rank * options_.failover_stagger);
   if (now_ >= election_deadline_)
@@ -47,7 +51,8 @@ void core::yield_to_pre_candidate(replica_id from, const pre_vote_request& reque
   if (!connections_.is_leader_lost || now_ >= leader_lease_until_ || role() == role_kind::candidate)
     return;
   const bool has_same_log = request.last_index == log_.last_index() && request.last_term == log_.last_term();
-  if (!active_configuration().is_voter(from) || (has_same_log && self_ < from))
+  const bool waits_for_others = campaigns_late() && role() == role_kind::follower;
+  if (!active_configuration().is_voter(from) || (has_same_log && self_ < from && !waits_for_others))
     return;
   if (role() == role_kind::pre_candidate)
     role_ = follower{};
@@ -72,11 +77,62 @@ void core::handle(link_progress& in) {
   restart_election_timer();
 }
 
+/// Whether this leader should step down because its entries do not get through, as behind a slow uplink. That
+/// also completes a transfer that the backlog has held up.
+bool core::should_abandon_backlog() {
+  backlog_.track(stored_, commit_, now_);
+  if (backlog_.deadline() == never)
+    return false;
+  const auto& state = leader_state();
+  bool is_overdue = state.transfer && now_ >= state.transfer->deadline;
+  if (now_ >= backlog_.deadline()) {
+    is_overdue |= backlog_.is_lasting(state.uncommitted_bytes) && !is_backlog_mostly_one_entry();
+    backlog_.restart(stored_, now_);
+  }
+  return is_overdue && state.uncommitted_bytes >= backlog_detector::min_bytes && have_followers_a_quorum();
+}
+
+bool core::is_backlog_mostly_one_entry() const {
+  for (auto index = commit_ + 1; index <= log_.last_index(); ++index)
+    if (2 * log_.bytes_at(index) > as_leader()->uncommitted_bytes)
+      return true;
+  return false;
+}
+
+/// Whether the voters that respond could elect a leader, and commit, without this replica.
+bool core::have_followers_a_quorum() const {
+  std::set<replica_id> responsive;
+  for (const auto& peer : as_leader()->followers)
+    if (!connections_.closed.contains(peer.id) &&
+        now_ < peer.last_contact() + 2 * options_.election_timeout_max)
+      responsive.insert(peer.id);
+  return is_quorum(responsive);
+}
+
+// ---- fitness
+
+/// An unfit replica may have won because it had the only complete log. It leads until a fit one has that too.
+void core::hand_over_if_unfit() {
+  auto& state = leader_state();
+  state.is_stopgap &= fitness_.is_unfit;
+  if (!(state.is_stopgap || fitness_.is_loading) || state.transfer || commit_ < state.term_start ||
+      now_ < state.next_handover_at)
+    return;
+  transfer_leadership handover{pick_transferee(*this, now_)};
+  if (std::ranges::count(fitness_.successors, handover.to) == 0 ||
+      find_progress(handover.to)->match < commit_)
+    return;
+  constexpr int timeouts_between_attempts = 10; // each attempt holds up the writes
+  state.next_handover_at = now_ + timeouts_between_attempts * response_timeout();
+  handle(handover);
+}
+
 // ---- stalls
 
 void core::handle(apply_progress& in) {
   stalls_.on_report(in, commit_, now_);
   confirming_ = std::move(in.confirming);
+  fitness_ = std::move(in.fitness);
 }
 
 void core::track_storage_stall() {

@@ -137,6 +137,12 @@ void core::leader_step() {
   advance_commit();
   if (role() != role_kind::leader)
     return;
+  if (should_abandon_backlog()) {
+    effects_.stall = stall_kind::replication;
+    backlog_.on_step_down(now_);
+    return become_follower(hard_state_.term, no_replica);
+  }
+  hand_over_if_unfit();
   advance_leadership_transfer();
   serve_reads();
   replicate();
@@ -173,8 +179,10 @@ void core::learn_commit(log_index index) {
 
 void core::release_uncommitted_bytes(log_index up_to) {
   auto& state = leader_state();
+  const auto bytes_before = state.uncommitted_bytes;
   for (auto i = commit_ + 1; i <= up_to; ++i)
     state.uncommitted_bytes -= std::min(state.uncommitted_bytes, log_.bytes_at(i));
+  backlog_.on_committed(bytes_before - state.uncommitted_bytes);
 }
 
 // ---- sending
@@ -328,7 +336,8 @@ instant core::last_quorum_contact() const {
 
 instant core::leader_deadline() const {
   const auto& state = std::get<leader>(role_);
-  auto deadline = std::min(last_quorum_contact() + response_timeout(), stall_deadline());
+  auto deadline =
+      std::min({last_quorum_contact() + response_timeout(), stall_deadline(), backlog_.deadline()});
   if (state.transfer)
     deadline = std::min(deadline, state.transfer->deadline);
   if (state.read_round)

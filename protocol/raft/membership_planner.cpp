@@ -3,6 +3,7 @@
 #include "protocol/raft/quorum.hpp"
 
 #include <algorithm>
+#include <tuple>
 
 namespace troupe::raft {
 
@@ -16,14 +17,20 @@ bool responded_recently(const progress& peer, const core& leader, instant now) {
   return peer.acked_sequence.value > 0 && now < peer.acked_sent_at + leader.response_timeout();
 }
 
-/// The most up-to-date of the responsive voters that `is_eligible` accepts.
+/// The best of the responsive voters that `is_eligible` accepts; see `pick_transferee`.
 template <class Filter>
 replica_id best_voter(const core& leader, instant now, Filter is_eligible) {
+  const auto rank = [&, &fitness = leader.fitness()](const progress& peer) {
+    // Fitness can be seconds old, so it does not count for a voter that may have hung since.
+    const bool is_current = peer.match >= leader.commit_index() || !peer.is_late(now, leader.settings());
+    return std::tuple(is_current, std::ranges::count(fitness.successors, peer.id),
+                      peer.id == fitness.preferred, peer.match);
+  };
   const progress* best = nullptr;
   if (const auto* const state = leader.as_leader())
     for (const auto& peer : state->followers)
       if (leader.active_configuration().is_voter(peer.id) && responded_recently(peer, leader, now) &&
-          is_eligible(peer.id) && (best == nullptr || peer.match > best->match))
+          is_eligible(peer.id) && (best == nullptr || rank(peer) > rank(*best)))
         best = &peer;
   return best == nullptr ? no_replica : best->id;
 }

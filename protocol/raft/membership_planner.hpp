@@ -21,8 +21,8 @@ namespace troupe::raft {
 std::optional<input> next_membership_change(const std::vector<replica_id>& desired, const core& leader,
                                             instant now, log_index desired_since = {});
 
-/// The reachable voter with the highest match index. Returns `no_replica` if there is none, or if this node
-/// is not the leader.
+/// Chooses a reachable voter: if possible a fit one, then the preferred one, and then by the match index.
+/// Returns `no_replica` if there is none, or if this node is not the leader.
 replica_id pick_transferee(const core& leader, instant now);
 
 } // namespace troupe::raft

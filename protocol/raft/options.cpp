@@ -35,7 +35,7 @@ std::optional<std::string> validate_options(const options& opts) {
     return fmt::format("the shortest retry ({}) must be positive and at most the heartbeat interval ({})",
                        in_ms(opts.retry_min), in_ms(opts.heartbeat_interval));
   if (opts.startup_delay < 0ms || opts.commit_notice_delay < 0ms || opts.failover_stagger < 0ms ||
-      opts.stall_margin < 0ms)
+      opts.stall_margin < 0ms || opts.max_commit_delay < 0ms)
     return "a delay cannot be negative";
   if (opts.max_timeout_scale < 1)
     return fmt::format("the largest timeout scale ({}) must be at least 1", opts.max_timeout_scale);

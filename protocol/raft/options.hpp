@@ -51,6 +51,9 @@ struct options {
   /// A leader steps down if its storage or its state machine makes no progress for this much longer than
   /// apply_progress::max_pause. 0: only the storage is watched, with the timeout of CheckQuorum.
   duration stall_margin{0};
+  /// A leader steps down if a backlog keeps an entry from committing for this long, and the other voters are
+  /// a majority. See `backlog_detector`. 0: it never does.
+  duration max_commit_delay{0};
 
   // ---- replication
 

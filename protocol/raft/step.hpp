@@ -164,15 +164,28 @@ struct link_progress {
   TROUPE_FIELDS("link_progress", peer, kind);
 };
 
+/// Who should lead, in the opinion of the replica's host. It never affects safety.
+struct leader_fitness {
+  /// This replica campaigns late. If it wins all the same, it hands over to a successor.
+  bool is_unfit = false;
+  /// It can serve no request, so it hands over even if it was asked to lead.
+  bool is_loading = false;
+  std::vector<replica_id> successors = {}; ///< the other replicas that are fit
+  replica_id preferred = no_replica;       ///< the first choice among those
+  bool operator==(const leader_fitness&) const = default;
+  TROUPE_FIELDS("leader_fitness", is_unfit, is_loading, successors, preferred);
+};
+
 /// A sign of life from the state machine. With options::stall_margin, it must arrive several times per
-/// margin, and whenever `max_pause` changes.
+/// margin, and whenever `max_pause` or `fitness` changes.
 struct apply_progress {
   log_index applied;
   duration max_pause{0}; ///< how long one request may keep the state machine busy, such as the script timeout
   /// The replicas that are known to understand `confirm_request`; sorted. While a voter is missing, ReadIndex
   /// rounds use appends, whose responses wait for the followers' disks.
   std::vector<replica_id> confirming = {};
-  TROUPE_FIELDS("apply_progress", applied, max_pause, confirming);
+  leader_fitness fitness = {};
+  TROUPE_FIELDS("apply_progress", applied, max_pause, confirming, fitness);
 };
 
 using input =
@@ -268,7 +281,7 @@ struct lost_entries {
   log_index match; ///< the highest index that it acknowledged
 };
 
-enum class stall_kind { storage, state_machine };
+enum class stall_kind { storage, state_machine, replication };
 
 /// The output of a step, like etcd's Ready. The caller must apply the effects in field order.
 struct effects {
@@ -302,7 +315,7 @@ struct effects {
   std::optional<std::string> input_error;
   /// Set on the leader for every rejection that proves a loss.
   std::optional<raft::lost_entries> lost_entries;
-  /// Set if the leader has stepped down because of a stall, and options::stall_margin is set.
+  /// Set if the leader has stepped down because of a stall; see options::stall_margin and max_commit_delay.
   std::optional<stall_kind> stall;
   /// When the next `deadline_passed` is due.
   instant next_deadline = never;

@@ -89,6 +89,8 @@ class cluster_link : public peer_link {
   /// Replaces the member list, which includes this node. A former member that connects must be sent a
   /// `removed_notice`, or `id_superseded` if it has a successor; see `find_successor`.
   virtual void set_peers(const std::vector<peer_info>& peers) = 0;
+  /// Replaces the connections on which this node sends to the members, and discards what they still hold.
+  virtual void reset_connections() = 0;
   virtual std::map<replica_id, traffic_stats> traffic() const = 0;
 };
 

@@ -80,6 +80,12 @@ class tcp_transport::outbound_connection final : public framed_connection<outbou
     const auto line =
         fmt::format("replacing the connection to {}: it is open, but no echo comes back", describe_peer());
     transport_.log_rarely(line, line);
+    replace();
+  }
+  /// Discards what has not been sent, and connects again.
+  void replace() {
+    if (!is_open_)
+      return;
     reset_socket();
     disconnect(); // the pending read fails, and reconnects
   }

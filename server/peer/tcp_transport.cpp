@@ -310,6 +310,11 @@ void tcp_transport::send(replica_id to, cluster::message message) {
     outbound->send(router_frame{std::move(message)});
 }
 
+void tcp_transport::reset_connections() {
+  for (const auto& [id, outbound] : outbound_)
+    outbound->replace();
+}
+
 void tcp_transport::broadcast(const cluster::status_report& status, const state_checksum& checksum) {
   for (const auto& [id, outbound] : outbound_) {
     outbound->send(status);

@@ -96,6 +96,7 @@ class tcp_transport : public cluster::cluster_link {
   void respond_to_rejoin(replica_id requester, const cluster::rejoin_response& response) override;
   void respond_to_bootstrap(const cluster::bootstrap_response& response) override;
   void set_peers(const std::vector<cluster::peer_info>& members) override;
+  void reset_connections() override;
   std::map<replica_id, cluster::traffic_stats> traffic() const override;
   /// Sets the addresses at which to dial the members with these names; see `addresses_of`. They also serve as
   /// seeds while this node has not learned of its own join. Call before the peers are known.

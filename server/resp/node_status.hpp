@@ -97,6 +97,7 @@ struct cluster_status {
     cluster::status_report last_report;
     cluster::traffic_stats traffic;
     cluster::disk_level disk = cluster::disk_level::ok;
+    bool is_fit_to_lead = false;
   };
   std::string name; ///< the unique cluster name
   std::string id;   ///< this node's id

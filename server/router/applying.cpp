@@ -232,8 +232,8 @@ duration core::max_pause() const {
 
 void core::report_progress() {
   reported_max_pause_ = max_pause();
-  effects_.progress =
-      raft::apply_progress{state_.applied(), reported_max_pause_, state_.cluster().confirming_members()};
+  effects_.progress = raft::apply_progress{state_.applied(), reported_max_pause_,
+                                           state_.cluster().confirming_members(), reported_fitness_};
 }
 
 } // namespace troupe::router

@@ -76,6 +76,8 @@ void core::handle(response_credit) {
 
 void core::handle(const client_stats& stats) {
   monitor_.update(stats);
+  if ((stats.is_draining || stats.is_shutting_down) && !reported_fitness_.is_unfit)
+    responses_.request_status();
   if (stats.is_shutting_down)
     preference_.on_shutdown();
 }
@@ -83,6 +85,8 @@ void core::handle(const client_stats& stats) {
 // ---- from the raft actor
 
 void core::handle(const actors::role_changed& change) {
+  if (change.has_abandoned_backlog)
+    monitor_.set_slow_term(change.soft_state.term);
   clients_.abandon_departed(); // before their attempts are sent to a new leader
   if (!replication_.on_role_changed(change.soft_state))
     return;
@@ -191,6 +195,11 @@ void core::handle(const cluster::notice_received& received) {
       [&](const auto& trace_notice) { tracer_.on_notice(received.from, trace_notice); },
   };
   std::visit(dispatch, received.notice);
+}
+
+void core::handle(cluster::peer_disconnected event) {
+  monitor_.mark_unreachable(event.peer);
+  responses_.request_status(); // the peer is no successor any more
 }
 
 void core::handle(raft::link_progress event) {
@@ -325,8 +334,14 @@ std::shared_ptr<const resp::node_status> core::make_status() {
   status->stats.disk_reserve = disk_.reserve();
   status->cluster.disk = disk_.cluster_level();
   status->cluster.is_out_of_memory = store::exceeds_maxmemory(state_.keyspace().state());
-  for (auto& member : status->cluster.members)
+  for (auto& member : status->cluster.members) {
     member.disk = disk_.level_of(parse_replica_id(member.id).value());
+    member.is_fit_to_lead = preference_.is_fit(member, status->cluster);
+  }
+  if (auto fitness = preference_.fitness(*status); fitness != reported_fitness_) {
+    reported_fitness_ = std::move(fitness);
+    report_progress();
+  }
   status->cluster.leader_not_preferred_reason =
       preference_.explain(status->cluster, replication_.time.log_time());
   // Subtract the idle time from the average TTLs, because the store's time stands still while nothing is

@@ -60,7 +60,7 @@ class core {
   // from the peer network actor
   void handle(cluster::from_peer& received);
   void handle(const cluster::notice_received& received);
-  void handle(cluster::peer_disconnected event) { monitor_.mark_unreachable(event.peer); }
+  void handle(cluster::peer_disconnected event);
   void handle(raft::link_progress event);
   void handle(const cluster::rejoin_requested& request) { replication_.members.on_request(request); }
   void handle(const cluster::bootstrap_requested& request);
@@ -82,6 +82,7 @@ class core {
   void check_memory();
   /// Gives the front end the node's status now, instead of with the periodic update.
   void on_status_changed();
+  /// Also tells Raft if that changes who is fit to lead.
   std::shared_ptr<const resp::node_status> make_status();
   /// Stops the node after a short delay, in which clients get their replies, and peers the last report.
   void stop_soon(std::string reason);
@@ -145,8 +146,9 @@ class core {
   /// (docs/design/actors.md).
   std::deque<raft::entry_ptr> backlog_;
   unsigned owed_credits_ = 0;
-  histogram apply_latency_;        ///< per batch of committed entries
-  duration reported_max_pause_{0}; ///< known to the raft actor
+  histogram apply_latency_;               ///< per batch of committed entries
+  duration reported_max_pause_{0};        ///< known to the raft actor
+  raft::leader_fitness reported_fitness_; ///< likewise
   bool are_members_unsaved_ = false;
 
   bool has_unserved_reads_ = false; ///< some may be ready, but the last step has not served them

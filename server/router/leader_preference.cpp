@@ -35,6 +35,8 @@ std::vector<std::string_view> names_before_leader(const context& node) {
 } // namespace
 
 void leader_preference::check(const resp::cluster_status& status, wall_time log_time) {
+  for (const auto& node : status.members)
+    update_penalty(node);
   std::map<std::string, instant> healthy;
   for (const auto& node : status.members)
     if (health_problem(node, status).empty())
@@ -53,6 +55,47 @@ void leader_preference::check(const resp::cluster_status& status, wall_time log_
   }
   std::shift_left(recently_applied_.begin(), recently_applied_.end(), 1);
   recently_applied_.back() = context_.state.applied();
+}
+
+void leader_preference::update_penalty(const member& node) {
+  constexpr duration shortest = std::chrono::minutes(2), longest = std::chrono::hours(24);
+  const auto term = node.last_report.slow_term.value;
+  if (term == term_number{} || term <= penalties_[node.name].term)
+    return;
+  auto& last = penalties_[node.name];
+  const auto length =
+      context_.now() > last.end + longest ? shortest : std::clamp(2 * last.length, shortest, longest);
+  last = {term, length, context_.now() + length};
+}
+
+duration leader_preference::remaining_penalty(const member& node) const {
+  const auto found = penalties_.find(node.name);
+  return found == penalties_.end() ? duration::zero()
+                                   : std::max(found->second.end - context_.now(), duration::zero());
+}
+
+bool leader_preference::is_fit(const member& node, const resp::cluster_status& status) const {
+  return health_problem(node, status).empty() && remaining_penalty(node) == duration::zero();
+}
+
+raft::leader_fitness leader_preference::fitness(const resp::node_status& status) const {
+  const auto& members = status.cluster.members;
+  raft::leader_fitness result{.is_unfit = status.loading.has_value(),
+                              .is_loading = status.loading.has_value()};
+  for (const auto& node : status.cluster.endpoints) {
+    const auto known = std::ranges::find(members, node.id, &member::id); // none is, until the data is loaded
+    if (node.id == status.cluster.id) // Raft has its own backoff in place of the penalty
+      result.is_unfit |= known != members.end() && !health_problem(*known, status.cluster).empty();
+    else if (known == members.end() ? node.is_online && !node.is_loading : known->is_fit_to_lead)
+      result.successors.push_back(parse_replica_id(node.id).value());
+  }
+  for (const auto preference = preference_in(context_.state); const auto name : preference.names())
+    if (const auto* const node = context_.state.cluster().find(name);
+        node && std::ranges::count(result.successors, node->id) > 0) {
+      result.preferred = node->id;
+      break;
+    }
+  return result;
 }
 
 std::string leader_preference::explain(const resp::cluster_status& status, wall_time log_time) const {
@@ -115,6 +158,9 @@ std::string leader_preference::obstacle(std::string_view name, const resp::clust
     return "is not a member";
   if (auto problem = health_problem(*node, status); !problem.empty())
     return problem;
+  if (const auto wait = remaining_penalty(*node); wait > wait.zero())
+    return fmt::format("must wait {} s, because it has committed too slowly as the leader",
+                       ceil<seconds>(wait).count());
   const auto preference = preference_in(context_.state);
   if (const auto end = std::max(preference.pause_end(), preference.backoff_end(name)); log_time < end)
     return fmt::format("must wait {} s, because {}",

@@ -10,8 +10,9 @@
 
 namespace troupe::router {
 
-/// Hands leadership to the first node in `preferred-leaders` that has been healthy for a while
-/// (docs/design/raft.md#a-preferred-leader). Followers watch the nodes too, so that they can explain a delay.
+/// Decides which nodes are fit to lead, for every choice of a leader. Hands leadership to the first node in
+/// `preferred-leaders` that has been healthy for a while (docs/design/raft.md#a-preferred-leader). Followers
+/// watch the nodes too, so that they can explain a delay.
 class leader_preference {
  public:
   leader_preference(const context& node, replication::write_forwarder& writes)
@@ -20,6 +21,10 @@ class leader_preference {
   /// Records which nodes are healthy, and on the leader proposes a transfer if one is due. Call once per
   /// second.
   void check(const resp::cluster_status& status, wall_time log_time);
+  /// Whether a node should be chosen as the next leader.
+  bool is_fit(const resp::cluster_status::member& node, const resp::cluster_status& status) const;
+  /// Summarizes that for Raft. Precondition: `is_fit_to_lead` is set in the status.
+  raft::leader_fitness fitness(const resp::node_status& status) const;
   /// Says why the leader is not the preferred one. Empty if it is, or if there is no leader or no preference.
   std::string explain(const resp::cluster_status& status, wall_time log_time) const;
   /// Makes all nodes prove their health again: the last leader may have stepped down because it has stalled.
@@ -33,6 +38,16 @@ class leader_preference {
  private:
   using member = resp::cluster_status::member;
 
+  /// How long a node is passed over, because it has led and committed too slowly. As a follower it sends
+  /// little, and looks healthy.
+  struct penalty {
+    term_number term; ///< of the last time
+    duration length{0};
+    instant end;
+  };
+
+  void update_penalty(const member& node);
+  duration remaining_penalty(const member& node) const;
   std::string session_of(const member& node) const;
   std::string health_problem(const member& node, const resp::cluster_status& status) const;
   std::string obstacle(std::string_view name, const resp::cluster_status& status, wall_time log_time) const;
@@ -45,6 +60,7 @@ class leader_preference {
   /// This node's applied index at the last checks, oldest first. A peer has caught up if it has reached the
   /// oldest, because the stored index in its report can be two seconds old.
   std::array<log_index, 3> recently_applied_{};
+  std::map<std::string, penalty> penalties_; ///< by name, so that they outlast a restart of that node
   bool is_shutting_down_ = false;
 };
 

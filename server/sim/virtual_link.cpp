@@ -406,6 +406,12 @@ void virtual_link::reset_connection(replica_id to) {
   disconnect(to);
 }
 
+void virtual_link::reset_connections() {
+  for (const auto& [node, ends] : ends_)
+    if (ends.outbound && cluster_.is_alive(node_))
+      reset_connection(node);
+}
+
 void virtual_link::silence_connection(replica_id to) {
   connection(node_, to).data.is_silent = ends_with(to).outbound.has_value();
 }

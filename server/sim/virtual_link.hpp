@@ -77,6 +77,7 @@ class virtual_link final : public cluster::cluster_link {
   void respond_to_rejoin(replica_id requester, const cluster::rejoin_response& response) override;
   void respond_to_bootstrap(const cluster::bootstrap_response& response) override;
   void set_peers(const std::vector<cluster::peer_info>& peers) override;
+  void reset_connections() override;
   std::map<replica_id, cluster::traffic_stats> traffic() const override { return {}; }
 
   /// Asks every other node to replace this member.

@@ -66,6 +66,7 @@ void check_raft_options(const raft::options& options) {
                                     {"promise_time", options.promise_time},
                                     {"failover_stagger", options.failover_stagger},
                                     {"stall_margin", options.stall_margin},
+                                    {"max_commit_delay", options.max_commit_delay},
                                     {"commit_notice_delay", options.commit_notice_delay}})
     check_duration(name, value, {}, max_delay, option);
   check_range("max_timeout_scale", options.max_timeout_scale, 1, 64, option);

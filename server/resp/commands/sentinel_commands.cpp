@@ -171,7 +171,7 @@ void check_quorum(local_context& ctx) {
                               usable));
 }
 
-/// Transfers leadership to the follower with the least lag.
+/// Transfers leadership to the follower with the least lag, among the fit ones if there are any.
 void failover(local_context& ctx) {
   if (!check_master_name(ctx))
     return;
@@ -181,7 +181,8 @@ void failover(local_context& ctx) {
   });
   if (followers.empty() || ctx.server.settings().topology == topology::standalone)
     return ctx.reply.error("NOGOODSLAVE No suitable replica to promote");
-  transfer_leadership(ctx, std::ranges::min(followers, {}, &cluster_status::member::lag).name);
+  const auto rank = [](const auto& member) { return std::pair(!member.is_fit_to_lead, member.lag); };
+  transfer_leadership(ctx, std::ranges::min(followers, {}, rank).name);
 }
 
 using enum store::command_flag;

@@ -261,6 +261,11 @@ void cluster_monitor::introduce_to(replica_id peer) {
   context_.out.notices.push_back({peer, current_report()});
 }
 
+void cluster_monitor::set_loading(bool is_loading) {
+  local_report_.is_loading = is_loading;
+  report_now();
+}
+
 void cluster_monitor::set_snapshotting(bool is_active) {
   if (std::exchange(local_report_.is_snapshotting, is_active) != is_active)
     report_now();
@@ -346,12 +351,16 @@ void cluster_monitor::detect_stalls() {
 bool cluster_monitor::on_report(replica_id from, const std::string& address,
                                 const cluster::status_report& report) {
   const bool is_new = !is_reachable(from);
+  const auto conditions = [](const cluster::status_report& status) {
+    return std::tuple(status.is_loading, status.is_draining.value, status.is_memory_exhausted.value);
+  };
+  const bool has_changed = is_new || conditions(report) != conditions(peers_.at(from).report);
   const auto entries_ahead = static_cast<std::int64_t>(report.applied.value - context_.state.applied().value);
   peers_.insert_or_assign(from, peer_status{address, report, context_.now() + reachability_timeout,
                                             entries_ahead, context_.now()});
   if (is_new) // the reply also tells the peer that it is heard
     introduce_to(from);
-  return is_new;
+  return has_changed;
 }
 
 bool cluster_monitor::is_reachable(replica_id id) const {

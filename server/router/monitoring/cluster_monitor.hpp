@@ -28,7 +28,8 @@ class cluster_monitor {
   /// Tells the reachable peers of a change that cannot wait for the periodic report.
   void report_now();
 
-  /// Returns whether the peer has become reachable.
+  /// Returns whether the peer has become reachable, or has begun or ceased to load, to drain or to lack
+  /// memory.
   /// @param address  the sender's peer address
   bool on_report(replica_id from, const std::string& address, const cluster::status_report& report);
   void on_checksum(replica_id from, const state_checksum& checksum) { checksums_[from] = checksum; }
@@ -61,7 +62,9 @@ class cluster_monitor {
   /// Call when a snapshot of this node has been stored, or has failed.
   void on_snapshot_ended(bool is_stored);
   const resp::save_stats& saves() const { return saves_; }
-  void set_loading(bool is_loading) { local_report_.is_loading = is_loading; }
+  void set_loading(bool is_loading);
+  /// See `status_report::slow_term`.
+  void set_slow_term(term_number term) { local_report_.slow_term.value = term; }
   void set_heard_shards(std::vector<std::string> names) {
     local_report_.heard_shards.value = std::move(names);
   }

@@ -16,7 +16,7 @@ class Relay:
 
     def __init__(self, cluster, nodes):
         self.nodes = nodes
-        self.rates, self.silent_until = {}, {}  # by link
+        self.rates, self.silent_until = {}, {}  # by sender and receiver, and by link
         self.carried_bytes, self.last_carried_at = collections.Counter(), {}  # by sender and receiver
         self.sockets, self.has_ended = [], threading.Event()
         cluster.callback(self.close)
@@ -30,7 +30,11 @@ class Relay:
 
     def slow(self, one, other, bits_per_second):
         """Limits each connection of the link, in each direction."""
-        self.rates[frozenset([one, other])] = bits_per_second / 8
+        self.rates[one, other] = self.rates[other, one] = bits_per_second / 8
+
+    def slow_uplink(self, sender, bits_per_second):
+        """Limits only what this node sends. Each peer gets an equal share."""
+        self.rates.update({(sender, peer): bits_per_second / 8 / (len(self.nodes) - 1) for peer in self.nodes})
 
     def silence(self, one, other):
         """The link's connections stay open, but discard everything, even a close. So do new ones, until `heal`."""
@@ -79,10 +83,10 @@ class Relay:
             return opened_at < self.silent_until.get(link, 0)
         with contextlib.suppress(OSError):
             target.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            while data := source.recv(min(CHUNK_BYTES, 1 + int(self.rates.get(link, 1e9) * BURST_SECONDS))):
+            while data := source.recv(min(CHUNK_BYTES, 1 + int(self.rates.get(direction, 1e9) * BURST_SECONDS))):
                 if is_silent():
                     continue
-                if rate := self.rates.get(link):
+                if rate := self.rates.get(direction):
                     self.has_ended.wait(len(data) / rate)
                 target.sendall(data)
                 self.carried_bytes[direction] += len(data)

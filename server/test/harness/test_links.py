@@ -82,6 +82,38 @@ def test_a_large_write_causes_no_election(cluster, origin, megabytes, mbits):
     assert len(value) < max(relay.carried_bytes.values()) < 1.1 * len(value), "the value crosses each link once"
 
 
+def write_from_sixty_clients(cluster, nodes, seconds, pause=0):
+    """Returns the start and the end of each SET of 100 KB that has succeeded, in seconds since the first."""
+    value, began, writes = cluster.random.randbytes(100_000), time.monotonic(), []
+
+    def write(node):
+        with node.connect() as client:
+            while (start := time.monotonic() - began) < seconds:
+                with contextlib.suppress(Refusal):
+                    client.call("SET", "medium", value)
+                    writes.append((start, time.monotonic() - began))
+                time.sleep(pause)
+    for writer in [cluster.in_background(write, nodes[n % len(nodes)]) for n in range(60)]:
+        writer.join()
+    return writes
+
+
+@pytest.mark.parametrize("is_mixed", [False, pytest.param(True, marks=pytest.mark.old_release)], ids=["same release", "old followers"])
+def test_a_leader_with_a_slow_uplink_is_replaced(cluster, request, is_mixed):
+    relay, (leader, *followers) = start_behind_relay(cluster, dict.fromkeys([1, 2], request.getfixturevalue("old_release")) if is_mixed else {})
+    relay.slow_uplink(leader, 10 * MBIT)
+    writes = write_from_sixty_clients(cluster, followers, seconds=20, pause=0.5)
+    cluster.say(f"the last slow write ended after {max(end for start, end in writes if end - start > 2):.1f} s")
+    assert followers[0].info("raft_leader") != leader.name
+    assert sum(start > 15 and end - start < 5 for start, end in writes) >= 60
+
+
+def test_a_saturating_load_on_fast_links_causes_no_election(cluster):
+    group = cluster.start(cluster.add_group("a", "--retention=0"))
+    with without_election(group):
+        assert write_from_sixty_clients(cluster, group, seconds=12)
+
+
 def test_a_leader_that_is_paused_within_a_frame_is_replaced(cluster):
     relay, (leader, *followers) = start_behind_relay(cluster)
     with in_large_frame(cluster, relay, leader):

@@ -79,12 +79,112 @@ struct slow_fixture : server_fixture {
       CHECK(call(node, "SET k new") == ok);
   }
 
+  /// Keeps sixty writes in flight through `first` and `second`, which need twelve seconds at `rate`. Returns
+  /// how many have succeeded.
+  std::size_t run_under_load(duration time) {
+    const auto request = "SET medium " + std::string(rate / 5, 'x');
+    for (; writers.size() < 60; run_for(2ms))
+      writers.push_back(submit(writers.size() % 2 == 0 ? first : second, request));
+    std::size_t succeeded = 0;
+    for (const auto end = now() + time; now() < end; run_for(1s))
+      for (const auto client : writers)
+        if (const auto reply = read(client); !reply.empty()) {
+          succeeded += reply == ok ? 1 : 0;
+          send(client, request + "\r\n");
+        }
+    return succeeded;
+  }
+
+  std::vector<client_id> writers;
   replica_id head, first, second;
   term_number term;
   std::map<std::pair<replica_id, replica_id>, std::size_t> queued_bytes; ///< by sender and receiver
 };
 
 } // namespace
+
+// ---- a leader that commits too slowly
+
+TEST_CASE_FIXTURE(slow_fixture,
+                  "slow links: a leader with a slow uplink is replaced, and the load is served") {
+  limit_leader();
+  run_under_load(12s);
+  CHECK_FALSE(leads(head));
+  CHECK(run_under_load(5s) == 5 * writers.size());
+  CHECK(warnings.find("stepped down: writes take too long") != std::string::npos);
+}
+
+TEST_CASE_FIXTURE(slow_fixture, "slow links: a slow leader stays if the others are no majority") {
+  crash(second);
+  limit_leader(rate / 2);
+  CHECK(run_under_load(60s) > 100);
+  CHECK(has_kept_leader());
+}
+
+TEST_CASE_FIXTURE(slow_fixture, "slow links: if all links are overloaded, leadership settles") {
+  limit_all();
+  run_under_load(3min);
+  head = elect();
+  term = core(head).term();
+  CHECK(run_under_load(15min) > 3'000);
+  CHECK(has_kept_leader());
+}
+
+TEST_CASE_FIXTURE(slow_fixture,
+                  "slow links: a preferred leader with a slow uplink is tried ever more rarely") {
+  REQUIRE(call(head, "CONFIG SET preferred-leaders " + name_of(head)) == ok);
+  limit_leader();
+  for (const auto penalty : {2min, 4min, 8min}) {
+    run_under_load(12s);
+    REQUIRE_FALSE(leads(head));
+    crash(head);
+    start(head);
+    CHECK_FALSE(run_until([this] { return leads(head); }, now() + penalty - 15s));
+    CHECK(call(first, "INFO raft").find("it has committed too slowly as the leader") != std::string::npos);
+    REQUIRE(run_until([this] { return leads(head); }, now() + 1min));
+  }
+}
+
+// ---- fitness
+
+TEST_CASE_FIXTURE(slow_fixture, "fitness: a draining follower does not succeed the leader") {
+  REQUIRE(call(first, "CONFIG SET draining yes") == ok);
+  run_for(2s);
+  SUBCASE("a crash") { crash(head); }
+  SUBCASE("a pause") { pause(head); }
+  SUBCASE("its removal") { submit(second, "TROUPE REMOVE " + name_of(head)); }
+  REQUIRE(elects_successor_within(2s));
+  CHECK(leads(second));
+}
+
+TEST_CASE_FIXTURE(slow_fixture, "fitness: an unfit node with the only complete log wins, and hands over") {
+  REQUIRE(call(first, "CONFIG SET draining yes") == ok);
+  run_for(2s);
+  network().cut_one_way(head, second);
+  REQUIRE(call(head, "SET k new") == ok);
+  crash(head);
+  REQUIRE(elects_successor_within(2s));
+  CHECK(leads(first));
+  CHECK(run_until([this] { return leads(second); }, now() + 100ms));
+  CHECK(get("k") == "new");
+}
+
+TEST_CASE_FIXTURE(slow_fixture, "fitness: an unfit node leads if all are unfit, or if an operator says so") {
+  REQUIRE(call(first, "CONFIG SET draining yes") == ok);
+  SUBCASE("all") {
+    REQUIRE(call(second, "CONFIG SET draining yes") == ok);
+    run_for(2s);
+    crash(head);
+    REQUIRE(elects_successor_within(200ms));
+  }
+  SUBCASE("an operator") {
+    run_for(2s);
+    REQUIRE(call(head, "TROUPE TRANSFER-LEADER " + name_of(first)) == ok);
+  }
+  run_for(1min);
+  CHECK(leads(first));
+  CHECK(core(first).term() == term + 1);
+}
 
 // ---- elections
 
