@@ -8,7 +8,7 @@ namespace troupe::cluster {
 
 /// The latest cluster version. Release 0.4.0 has version 4, and 0.5.0 has 5. Increment it for the first
 /// change after a release that adds a command or a peer message, or changes what a write does.
-inline constexpr std::uint32_t latest_cluster_version = 5;
+inline constexpr std::uint32_t latest_cluster_version = 6;
 
 /// `request_checksum` is accepted. Older nodes cannot decode checksum messages.
 inline constexpr std::uint32_t checksum_request_version = 3;
@@ -35,12 +35,14 @@ inline constexpr std::uint32_t script_touch_version = 5;
 inline constexpr std::uint32_t getex_deletion_version = 5;
 /// The target of a slot move accepts a string that BITFIELD has extended beyond 512 MB.
 inline constexpr std::uint32_t longest_string_version = 5;
+/// RESTORE accepts a type that is newer than the RDB version in its payload's footer.
+inline constexpr std::uint32_t restore_any_footer_version = 6;
 
 /// Returns the label of the checksums of a node that supports this version. Nodes compare only checksums with
-/// equal labels. Those that support 3 to 5 serialize the state alike at any cluster version that they share,
+/// equal labels. Those that support 3 to 6 serialize the state alike at any cluster version that they share,
 /// so the comparison continues during an upgrade.
 constexpr std::uint32_t checksum_version(std::uint32_t supported_version) {
-  return supported_version == 4 || supported_version == 5 ? 3 : supported_version;
+  return supported_version >= 3 && supported_version <= 6 ? 3 : supported_version;
 }
 
 } // namespace troupe::cluster

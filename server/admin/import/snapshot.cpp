@@ -196,6 +196,9 @@ snapshot_summary snapshot::read(std::string_view activity,
       throw store::rdb::format_error(
           fmt::format("this is the base file of an append-only directory, and lacks the later writes: {}",
                       append_only_advice));
+    if (fields.contains("keydb-subexpire-key"))
+      omissions.push_back(
+          {"the TTL of each member", "KeyDB's EXPIREMEMBER is not supported, so those members never expire"});
     return {std::strtoull(fields["repl-stream-db"].c_str(), nullptr, 10), reader.skipped_modules(),
             std::move(omissions), fields.contains("slot-info")};
   } catch (const store::rdb::format_error& error) {

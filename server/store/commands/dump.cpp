@@ -55,7 +55,8 @@ restore_options parse_restore_options(const command_context& ctx) {
 value decode_restored(const command_context& ctx, std::string_view payload) {
   check_payload_footer(payload);
   try {
-    return rdb::decode_payload(payload, ctx.meter(), ctx.offset());
+    return rdb::decode_payload(payload, ctx.meter(), ctx.offset(),
+                               ctx.state().version < cluster::restore_any_footer_version);
   } catch (const rdb::format_error& error) {
     throw command_error{"ERR Bad data format for key " + rdb::quote_key(ctx[1]) + ": " + error.what()};
   }

@@ -126,16 +126,7 @@ void set_held_expiry(command_context& ctx, std::string_view key, wall_time expir
   if (pops.empty() || ctx.state().version < cluster::held_expiry_version)
     return;
   const auto type = type_name(existing(ctx.db().find(key)).value);
-  for (const auto id : pops.of_key(ctx.db_index(), key)) {
-    ctx.meter().poll();
-    const auto& old = *existing(pops.all().find(id)).value;
-    if (old.expires_at <= ctx.now() || old.expires_at == expires_at || type_name(old.elements) != type)
-      continue;
-    auto changed = *pops.take(id);
-    changed.expires_at = expires_at;
-    if (expires_at > ctx.now())
-      pops.add(id, std::move(changed));
-  }
+  pops.set_expiry({ctx.db_index(), key, type}, expires_at, ctx.now(), [&] { ctx.meter().poll(); });
 }
 
 void settle(keyspace_data& state, const cluster::settle_pops& op) {
@@ -166,8 +157,11 @@ provisional_return::provisional_return(keyspace_data& state) {
     return;
   before_.emplace(state);
   const auto held = std::exchange(state.pops, {});
-  for (auto rank = held.all().size(); rank > 0; --rank)
-    redelivery::return_elements(state, *held.all().at(rank - 1).value);
+  for (auto rank = held.all().size(); rank > 0; --rank) {
+    auto pop = *held.all().at(rank - 1).value;
+    pop.expires_at = held.expiry_of(pop);
+    redelivery::return_elements(state, pop);
+  }
 }
 
 } // namespace troupe::store

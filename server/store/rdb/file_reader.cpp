@@ -149,8 +149,8 @@ class file_reader::parser {
   void read_aux_field() {
     auto name = in.string();
     auto text = in.string();
-    if (aux_fields.size() < max_kept && name.size() + text.size() < max_kept)
-      aux_fields[std::move(name)] = std::move(text);
+    if (aux_fields.size() < max_kept && name.size() < max_kept) // the presence of a long field counts too
+      aux_fields[std::move(name)] = text.size() < max_kept ? std::move(text) : "";
   }
 
   /// A module writes tagged values, so they can be skipped without it.

@@ -60,7 +60,7 @@ std::uint64_t max_snapshot_bytes(const keyspace_state& state) {
 snapshot_serializer::snapshot_serializer(const keyspace_data& state, std::unique_ptr<keyspace_view> keys)
     : now_(state.shared.now), last_version_(state.shared.last_version), shard_(state.shard),
       users_(state.users), keys_(keys ? std::move(keys) : std::make_unique<keyspace_view>(state.databases)),
-      pops_(state.pops.all()), scripts_(state.scripts.all()), libraries_(state.libraries.all()),
+      pops_(state.pops), scripts_(state.scripts.all()), libraries_(state.libraries.all()),
       markers_(state.shared.watches.markers()), settings_(state.settings) {
   for (const auto& database : state.databases)
     touched_versions_.push_back(database.touched_version());
@@ -93,7 +93,7 @@ bool snapshot_serializer::write_chunk(std::string& out, std::size_t bytes) {
       // All nodes reclaim a hash with field TTLs at the same entry, so it is included even if it has expired.
       if (entry->value->expires_at > now_ || has_field_expiries(*entry->value))
         begin_item(*entry, out);
-    } else if (next_pop_ < pops_.size()) {
+    } else if (next_pop_ < pops_.all().size()) {
       begin_held_pop(out);
     } else if (next_script_ < scripts_.size()) {
       const auto& [sha1, script] = scripts_.at(next_script_++);
@@ -117,13 +117,13 @@ bool snapshot_serializer::write_chunk(std::string& out, std::size_t bytes) {
 }
 
 void snapshot_serializer::begin_held_pop(std::string& out) {
-  const auto& [id, pop] = pops_.at(next_pop_++);
+  const auto& [id, pop] = pops_.all().at(next_pop_++);
   write_text(out, "pop");
   write_number(out, id);
   write_text(out, pop->session);
   write_number(out, pop->database);
   write_text(out, pop->key);
-  write_expiry(out, pop->expires_at);
+  write_expiry(out, pops_.expiry_of(*pop));
   write_number(out, pop->end == pop_end::back ? 1 : 0);
   write_text(out, type_name(pop->elements));
   value_.emplace(pop->elements);

@@ -37,7 +37,7 @@ class snapshot_serializer final : public snapshot_writer {
   cluster::shard_state_ptr shard_;
   user_table_ptr users_;
   std::unique_ptr<keyspace_view> keys_;
-  held_pops::pop_tree pops_;
+  held_pops pops_;
   tree<hashed_key, cached_script> scripts_;
   function_libraries::library_tree libraries_;
   watch_table::marker_tree markers_;

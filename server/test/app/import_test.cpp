@@ -168,6 +168,15 @@ TEST_CASE("import: a file that is known to be only a part of a store gets a warn
   check_import(result, 0, "the append-only files beside");
 }
 
+TEST_CASE("import: the TTLs of KeyDB's members are reported as lost") {
+  if (!has_redis())
+    return;
+  import_fixture fixture;
+  const auto dump = fixture.write_file("\xFA\x13keydb-subexpire-key\x01m\xFA\x14keydb-subexpire-when\x01"
+                                       "9");
+  check_import(fixture.run(dump), 1, "KeyDB's EXPIREMEMBER is not supported");
+}
+
 TEST_CASE("import: --replace keeps the target's keys unless the source can take their place") {
   if (!has_redis())
     return;

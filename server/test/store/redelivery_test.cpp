@@ -1,5 +1,6 @@
 // What the store does with the pops of keys that match `redeliver-pops`.
 
+#include "protocol/random_source.hpp"
 #include "server/store/snapshots/snapshot_loader.hpp"
 #include "server/test/store/keyspace_fixture.hpp"
 #include "test/support/snapshot_chunks.hpp"
@@ -192,6 +193,44 @@ TEST_CASE("held pops: they expire with their key, once the cluster version allow
       CHECK(node.run("LLEN jobs") + " " + node.run("TTL jobs") ==
             (is_old ? next.in_version_4 : next.length_and_ttl));
     }
+}
+
+TEST_CASE("held pops: a change of the TTL visits a pop only once, and acts as if it visited all") {
+  random_source rng(1, 0);
+  store::held_pops pops;
+  std::map<cluster::pop_id, store::held_pop> model;
+  std::size_t visits = 0, allowed_visits = 0;
+  for (wall_time now{1}; now.ms < 5'000; ++now.ms) {
+    const store::held_pop next{"",
+                               rng.below(2),
+                               std::to_string(rng.below(2)),
+                               {now.ms + static_cast<std::int64_t>(rng.below(80))},
+                               {},
+                               store::make_value(rng.bernoulli(0.5) ? "list" : "zset").value()};
+    const auto source_of = [](const store::held_pop& pop) {
+      return store::held_pops::source{pop.database, pop.key, store::type_name(pop.elements)};
+    };
+    if (const auto id = static_cast<cluster::pop_id>(now.ms); rng.bernoulli(0.3)) {
+      pops.add(id, model[id] = next);
+      ++allowed_visits;
+    } else {
+      pops.set_expiry(source_of(next), next.expires_at, now, [&] { ++visits; });
+      const auto is_affected = [&](const auto& entry) {
+        return source_of(entry.second) == source_of(next) && entry.second.expires_at > now;
+      };
+      allowed_visits += next.expires_at == now ? std::erase_if(model, is_affected) : 0;
+      for (auto& entry : model)
+        entry.second.expires_at = is_affected(entry) ? next.expires_at : entry.second.expires_at;
+    }
+    if (model.size() > 50) {
+      const auto taken = model.extract(std::next(model.begin(), static_cast<std::ptrdiff_t>(rng.below(50))));
+      REQUIRE(pops.take(taken.key())->expires_at == taken.mapped().expires_at);
+    }
+    REQUIRE(pops.all().size() == model.size());
+    for (const auto& [id, pop] : pops.all())
+      REQUIRE(pops.expiry_of(*pop) == model.at(id).expires_at);
+  }
+  CHECK(visits <= allowed_visits);
 }
 
 TEST_CASE_FIXTURE(held_fixture, "held pops: a member that was added again keeps its newer score") {
