@@ -26,14 +26,14 @@ void replicated_state::record_applied(const raft::entry& entry, std::size_t allo
     hashing_->due_offset += due_bytes;
 }
 
-void replicated_state::set_last_snapshot(log_index index, const raft::snapshot_data& data,
+void replicated_state::set_last_snapshot(log_index index, const raft::snapshot_data_ptr& data,
                                          std::uint64_t later_bytes) {
-  last_snapshot_ = {index, data.stored_size(), later_bytes};
+  last_snapshot_ = {index, data->stored_size(), later_bytes, data};
   retry_after_bytes_ = 0;
   verification_error_.reset();
   abandoned_in_a_row_ = 0;
   interval_bytes_ =
-      std::max<std::uint64_t>({options_.snapshot_after_bytes, data.stored_size(), data.size() / 2});
+      std::max<std::uint64_t>({options_.snapshot_after_bytes, data->stored_size(), data->size() / 2});
 }
 
 // ---- loading
@@ -72,7 +72,7 @@ void replicated_state::finish_load() {
   applied_ = snapshot.last_index;
   applied_term_ = snapshot.last_term;
   applied_time_ = snapshot.time;
-  set_last_snapshot(snapshot.last_index, *snapshot.data, 0);
+  set_last_snapshot(snapshot.last_index, snapshot.data, 0);
 }
 
 std::optional<std::string> replicated_state::load_snapshot(const install_snapshot& message) {
@@ -178,7 +178,7 @@ std::optional<snapshot_taken> replicated_state::on_part_written(const snapshot_w
     return std::nullopt;
   }
   finished.result.data = data;
-  set_last_snapshot(last_index, *data, last_snapshot_.later_bytes - finished.covered_bytes);
+  set_last_snapshot(last_index, data, last_snapshot_.later_bytes - finished.covered_bytes);
   return std::move(finished.result);
 }
 

@@ -33,6 +33,7 @@ class replicated_state {
   /// Index and term of the last applied entry.
   log_index applied() const { return applied_; }
   term_number applied_term() const { return applied_term_; }
+  wall_time applied_time() const { return applied_time_; }
 
   /// Called after each entry has been applied to the state.
   /// @param allocated_bytes  what applying it has allocated, if that can be much more than its size
@@ -72,7 +73,8 @@ class replicated_state {
   struct snapshot_summary {
     log_index index;
     std::uint64_t stored_bytes = 0;
-    std::uint64_t later_bytes = 0; ///< of the entries that have been applied since
+    std::uint64_t later_bytes = 0;             ///< of the entries that have been applied since
+    raft::snapshot_data_ptr::weak_type data{}; ///< Raft keeps it, until it has a newer one
   };
   const snapshot_summary& last_snapshot() const { return last_snapshot_; }
 
@@ -151,7 +153,7 @@ class replicated_state {
   };
 
   void finish_load();
-  void set_last_snapshot(log_index index, const raft::snapshot_data& data, std::uint64_t later_bytes);
+  void set_last_snapshot(log_index index, const raft::snapshot_data_ptr& data, std::uint64_t later_bytes);
 
   snapshottable& state_;
   snapshot_options options_;

@@ -9,6 +9,7 @@ troupe_library(troupe_router INSTALL
     leader_preference.cpp
     long_work.cpp
     memory_admission.cpp
+    memory_guard.cpp
     script_watchdog.cpp
     snapshot_scheduler.cpp
     state_machine.cpp

@@ -29,7 +29,8 @@ bool core::can_apply() const {
 /// Whether entries must wait for background work. A node that catches up first frees its deleted data,
 /// because a replay lacks the idle time in which the original run did that.
 bool core::is_applying_paused() const {
-  return snapshots_.pauses_applying() || (context_.is_catching_up && state_.has_deleted_data());
+  return context_.pause != memory_pause::none || snapshots_.pauses_applying() ||
+         (context_.is_catching_up && state_.has_deleted_data());
 }
 
 /// Applies entries for a short while, and then serves the requests that have waited for them. The others
@@ -40,6 +41,10 @@ void core::apply_committed() {
   const auto applied_before = state_.applied();
   std::size_t bytes = 0;
   for (; can_apply() && context_.now() < started_at + max_time; backlog_.pop_front()) {
+    if (!guard_.admit(*backlog_.front())) {
+      on_pause_changed();
+      break;
+    }
     apply_entry(*backlog_.front());
     context_.update_time();
     bytes += raft::encoded_bytes(backlog_.front()->payload);
@@ -62,6 +67,12 @@ void core::apply_committed() {
     on_state_changed();
   }
   clients_.serve_waiting();
+}
+
+void core::on_pause_changed() {
+  check_memory();
+  update_loading();
+  on_status_changed();
 }
 
 void core::apply_entry(const raft::entry& entry) {
@@ -127,6 +138,7 @@ void core::fail_on_unsupported_version() {
 
 void core::handle(const actors::install_snapshot& message) {
   backlog_.clear();
+  context_.pause = memory_pause::none;
   context_.commit = message.snapshot->last_index;
   owed_credits_ += message.returns_credit ? 1 : 0;
   if (message.is_from_leader)
@@ -154,6 +166,7 @@ void core::load_snapshot_chunk() {
   replication_.time.observe(state_.cluster().time());
   snapshots_.on_loaded();
   shards_.on_applied();
+  context_.pause = memory_pause::none;
   clients_.after_snapshot_load();
   on_state_changed();
 }

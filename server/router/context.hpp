@@ -53,6 +53,15 @@ struct busy_meter {
   instant last_delay;
 };
 
+/// Why entries wait for memory; see `memory_guard`.
+enum class memory_pause : unsigned char {
+  none,
+  preparing, ///< for a reload: other work on the old state ends first
+  saving,    ///< the snapshot for a reload is being written
+  loading,
+  halted, ///< the data does not fit, and no reload helps
+};
+
 /// Extends `replication::context` with the setup, the responses and read access to the state machine. The
 /// parts that change `state` are given a reference of their own.
 struct context : replication::context {
@@ -81,6 +90,7 @@ struct context : replication::context {
   response_builder& responses;
   effects& out;
   busy_meter busy;
+  memory_pause pause = memory_pause::none;
 };
 
 } // namespace troupe::router

@@ -277,6 +277,8 @@ void core::do_housekeeping() {
   if (replication_.leader.is_ready())
     upkeep_.propose_node_memory();
   state_.limit_views();
+  if (!backlog_.empty())
+    guard_.retry(*backlog_.front());
   check_memory();
   snapshots_.update();
   update_loading();
@@ -297,7 +299,8 @@ void core::check_memory() {
   memory_.measure();
   monitor_.set_memory_exhausted(memory_.is_exhausted());
   replication_.leader.on_space_changed();
-  if (!memory_.is_exhausted() || context_.now() < next_memory_snapshot_)
+  if (!memory_.is_exhausted() || context_.pause != memory_pause::none ||
+      context_.now() < next_memory_snapshot_)
     return;
   next_memory_snapshot_ = context_.now() + 5min;
   context_.host.log(

@@ -6,6 +6,7 @@
 #include "server/router/disk_admission.hpp"
 #include "server/router/leader_preference.hpp"
 #include "server/router/memory_admission.hpp"
+#include "server/router/memory_guard.hpp"
 #include "server/router/monitoring/loading_monitor.hpp"
 #include "server/router/monitoring/trace_coordinator.hpp"
 #include "server/router/script_watchdog.hpp"
@@ -94,6 +95,7 @@ class core {
   bool can_apply() const;
   bool is_applying_paused() const;
   void apply_committed();
+  void on_pause_changed();
   void apply_entry(const raft::entry& entry);
   /// @param payload  null if the entry has no write
   void apply_write(const raft::entry& entry, const cluster::log_payload* payload, batch_position position);
@@ -139,6 +141,7 @@ class core {
   client_service clients_{context_, state_, replication_, disk_, monitor_};
   script_watchdog scripts_{context_, monitor_};
   snapshot_scheduler snapshots_{context_, state_, replication_.writes, monitor_, disk_};
+  memory_guard guard_{context_, state_, snapshots_, clients_};
   shard_coordinator shards_{context_, state_, monitor_, disk_, replication_.time, clients_};
 
   /// Committed entries wait here while a snapshot loads, the front end has no room for their events, or a

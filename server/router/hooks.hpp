@@ -31,6 +31,9 @@ struct hooks {
   std::function<void(duration length, std::map<replica_id, std::string> member_names,
                      recording_callback on_done)>
       record_trace = nullptr;
+  /// Whether to reload the data before this entry, although there is enough memory. Only the simulator sets
+  /// it.
+  std::function<bool(log_index)> forces_reload = nullptr;
   /// Reports a violated invariant at the end of a step. Only the simulator sets it; if null, none is checked.
   std::function<void(const char* invariant, const char* detail)> on_violation = nullptr;
 };

@@ -14,6 +14,8 @@ void core::check_invariants() const {
   check(base + backlog_.size() == context_.commit, "the backlog does not end at the commit index");
   check(owed_credits_ == 0 || !context_.is_up_to_date(), "all is applied, but Raft lacks its credit");
   check(context_.is_leader() || !replication_.leader.is_ready(), "a follower is ready to propose");
+  check(!state_.loading() || !replication_.leader.is_ready(),
+        "a leader without its keys is ready to propose");
   check(!responses_.is_due(), "responses were not sent");
   if (const auto& error = state_.snapshots().verification_error();
       error && !context_.setup.options.snapshots.make_verifier) // a test's own verifier may fail on purpose
@@ -38,6 +40,7 @@ void core::check_work_is_scheduled() const {
   const auto now = context_.now();
   step_by(now, can_apply(), "applying entries");
   step_by(now, state_.loading() != nullptr, "loading a snapshot");
+  step_by(now, guard_.has_work(), "a reload");
   step_by(now, replication_.leader.is_trial_due(), "a trial");
   step_by(now, has_unserved_reads_, "serving reads");
   step_by(now, clients_.exports().has_work(), "an export");

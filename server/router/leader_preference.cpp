@@ -80,8 +80,9 @@ bool leader_preference::is_fit(const member& node, const resp::cluster_status& s
 
 raft::leader_fitness leader_preference::fitness(const resp::node_status& status) const {
   const auto& members = status.cluster.members;
-  raft::leader_fitness result{.is_unfit = status.loading.has_value(),
-                              .is_loading = status.loading.has_value()};
+  const bool is_loading = status.loading || context_.pause == memory_pause::halted;
+  raft::leader_fitness result{.is_unfit = is_loading || context_.pause != memory_pause::none,
+                              .is_loading = is_loading};
   for (const auto& node : status.cluster.endpoints) {
     const auto known = std::ranges::find(members, node.id, &member::id); // none is, until the data is loaded
     if (node.id == status.cluster.id) // Raft has its own backoff in place of the penalty

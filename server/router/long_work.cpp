@@ -7,7 +7,8 @@
 namespace troupe::router {
 
 instant core::next_piece_at() const {
-  if (has_unserved_reads_ || can_apply() || state_.loading() || clients_.exports().has_work())
+  if (has_unserved_reads_ || can_apply() || state_.loading() || clients_.exports().has_work() ||
+      guard_.has_work())
     return context_.now();
   const bool has_background_work =
       state_.snapshots().can_write_part() || state_.is_hashing() || state_.has_deleted_data();
@@ -23,6 +24,7 @@ void core::handle(const next_step&) {
     return run_trials();
   has_unserved_reads_ = false;
   clients_.exports().step();
+  guard_.advance();
   if (state_.loading())
     load_snapshot_chunk();
   else

@@ -91,6 +91,11 @@ void snapshot_scheduler::begin_if_due() {
       writes_.add_own(cluster::by_node(cluster::change_settings{}));
     return;
   }
+  begin();
+}
+
+void snapshot_scheduler::begin() {
+  const bool is_low = disk_.level_of(context_.self()) != cluster::disk_level::ok;
   // Raft keeps a number of entries, whatever their size, so only keeping none is certain to free the log.
   const bool is_tight =
       is_low || !disk_.has_room_to_keep_log() || (context_.is_leader() && disk_.full_peer_index());

@@ -21,6 +21,10 @@ class snapshot_scheduler {
     update();
   }
 
+  /// Begins a snapshot at once, also during a replay. Precondition: none is in progress, and entries have
+  /// been applied since the last one.
+  void begin();
+
   /// Tells the disk monitor the size of the next snapshot. Call after applying entries.
   void update_estimate();
 

@@ -45,6 +45,17 @@ void state_machine::begin_load(const actors::install_snapshot& message) {
   is_load_from_leader_ = message.is_from_leader;
 }
 
+bool state_machine::begin_reload() {
+  auto data = progress_.last_snapshot().data.lock();
+  if (!data || progress_.last_snapshot().index != applied())
+    return false;
+  const raft::snapshot own{applied(), applied_term(), configuration_, std::move(data),
+                           progress_.applied_time()};
+  // As with a leader's snapshot, the last checksum stays the one that the peers have too.
+  begin_load({.snapshot = std::make_shared<raft::snapshot>(own), .is_from_leader = true});
+  return true;
+}
+
 std::optional<std::string> state_machine::load_step() {
   if (free_step())
     return std::nullopt;

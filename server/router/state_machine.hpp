@@ -73,6 +73,8 @@ class state_machine {
   /// Discards the keys first, so that the old and the new state do not need memory together. Until
   /// `loading()` is null again, no entry may be applied and no read executed.
   void begin_load(const actors::install_snapshot& message);
+  /// Like `begin_load`, with this node's own snapshot of the applied state. Returns false if it has none.
+  bool begin_reload();
   /// Frees some old keys, or parses one chunk.
   std::optional<std::string> load_step();
   const actors::replicated_state::load_progress* loading() const { return progress_.loading(); }

@@ -153,6 +153,7 @@ actors::server_hooks server_process::make_hooks() {
     if (entry != nullptr && node_.is_alive)
       check_no_view_before_session(*entry);
   };
+  hooks.router.forces_reload = std::bind_front(&virtual_budget::forces_reload, &budget_);
   hooks.router.on_violation = [this](const char* invariant, const char* detail) {
     if (node_.is_alive)
       cluster_.add_violation(fmt::format("{}: {}, on {}", invariant, detail, machine_.name));

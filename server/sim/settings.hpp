@@ -24,7 +24,8 @@ enum class cluster_origin {
   restore,  ///< the first node's directory is a backup without keys
 };
 
-/// From the start of the cluster, each node's memory budget takes a random level in each period.
+/// From the start of the cluster, each node's memory budget takes a random level in each period, and the node
+/// reloads its data now and then.
 struct memory_faults {
   duration length{0};
   duration period = std::chrono::seconds(1);

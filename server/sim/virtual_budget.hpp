@@ -17,6 +17,13 @@ class virtual_budget final : public store::memory_budget {
 
   store::memory_level level_after(std::uint64_t) override { return std::max(least_, random_level()); }
 
+  /// Whether the node reloads its data before this entry.
+  bool forces_reload(log_index index) const {
+    constexpr std::uint64_t entries_per_reload = 29;
+    return cluster_.now() - started_at_ < faults_.length &&
+           (faults_.seed + index.value * (7 + 6U * node_.value)) % entries_per_reload == 0;
+  }
+
  private:
   /// A function of the time, so that it does not depend on how often the node asks.
   store::memory_level random_level() const {

@@ -44,6 +44,19 @@ class measured_budget final : public store::memory_budget {
   /// Leaves the reserve, and half as much for what the process needs besides its data.
   std::uint64_t data_capacity() const override { return limit_ - reserve_ - reserve_ / 2; }
 
+  bool is_depleted() const override { return available_ < reserve_ / 8; }
+
+  bool is_fragmented() const override {
+    const auto read = [](const char* name) {
+      std::size_t bytes = 0, size = sizeof bytes;
+      ::mallctl(name, &bytes, &size, nullptr, 0);
+      return bytes;
+    };
+    std::uint64_t epoch = 1;
+    ::mallctl("epoch", nullptr, nullptr, &epoch, sizeof epoch); // refreshes the statistics
+    return read("stats.active") >= read("stats.allocated") + reserve_ / 2;
+  }
+
  private:
   /// A measurement takes about a microsecond, and is repeated when either is exceeded.
   static constexpr std::chrono::milliseconds max_age{2};
@@ -78,7 +91,7 @@ class measured_budget final : public store::memory_budget {
   }
 
   void measure(std::chrono::steady_clock::time_point now) {
-    // The threads that use the budget are those that allocate the data.
+    // Limit the mappings of this thread's heap, because a thread that uses the budget allocates the data.
     if (thread_local bool is_prepared = false; !std::exchange(is_prepared, true))
       limit_heap_mappings();
     const auto used = read_usage();

@@ -14,10 +14,14 @@ constexpr std::string_view cluster_down_error =
 constexpr std::string_view forming_error =
     "CLUSTERDOWN The nodes in --initial-cluster have not joined yet. This command has had no effect.";
 constexpr std::string_view loading_error = "LOADING Redis is loading the dataset in memory";
+constexpr std::string_view halted_error = "OOM The data does not fit into the memory of this node: use "
+                                          "another one. This command has had no effect.";
 constexpr duration timeout_check_interval = std::chrono::milliseconds(250);
 
 std::string_view no_effect_error(const context& node) {
-  if (node.state.loading())
+  if (node.pause == memory_pause::halted)
+    return halted_error;
+  if (node.state.loading() || node.pause != memory_pause::none)
     return loading_error;
   return node.is_forming() ? forming_error : cluster_down_error;
 }
@@ -64,7 +68,9 @@ void client_service::submit(cluster::store_request request) {
 }
 
 void client_service::start(pending_request request) {
-  if (!store::is_read_only(request.operation))
+  if (context_.pause == memory_pause::halted)
+    complete(request.from, store::result::error(halted_error));
+  else if (!store::is_read_only(request.operation))
     start_write(std::move(request));
   else if (auto* earlier = outbox_.last_write_of(request.from))
     earlier->reads.push_back(std::move(request));
@@ -182,10 +188,19 @@ bool client_service::configure(const resp::router_settings& settings) {
   blocked_.set_pause(settings.pause);
   if (!ends_pause || state_.loading())
     return false;
-  auto events = state_.reclaim_expired(output_options(false));
+  reclaim_expired();
+  return true;
+}
+
+bool client_service::reclaim_expired() {
+  const auto& expired_keys = state_.keyspace().state().shared.counters.expired_keys;
+  const auto count_before = expired_keys;
+  auto options = output_options(false);
+  options.holds_expiry = false;
+  auto events = state_.reclaim_expired(options);
   blocked_.on_events(events);
   responses_.add_events(events);
-  return true;
+  return expired_keys != count_before;
 }
 
 store::output_options client_service::output_options(bool needs_reply) const {

@@ -63,6 +63,9 @@ class client_service {
   /// Passes on the write's events, and completes the requests that waited for it. Takes `applied.result`.
   void after_apply(const cluster::write_id* own_id, applied_entry& applied);
   void on_batch_applied();
+  /// Removes some expired keys, despite CLIENT PAUSE, and passes on their events. Returns whether any were
+  /// due.
+  bool reclaim_expired();
   void before_snapshot_load();
   void after_snapshot_load();
   /// See `core::on_state_changed`.

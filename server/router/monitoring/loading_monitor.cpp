@@ -49,7 +49,25 @@ bool loading_monitor::is_replay_slow() {
   return replay_time_ >= slow_replay_time;
 }
 
+/// A reload counts from the start of its snapshot, and ends with the entry that has waited for it.
+void loading_monitor::follow_reload() {
+  const auto& state = context_.state;
+  if (!load_ && state.keyspace().used_bytes() >= long_load_bytes)
+    load_ = {0, {}, {}, context_.now(), context_.now()};
+  if (!load_)
+    return;
+  load_->last_index = std::max(load_->last_index, state.applied() + 1);
+  if (state.loading())
+    on_snapshot(*state.loading()->snapshot);
+}
+
 bool loading_monitor::update() {
+  if (context_.pause == memory_pause::halted) { // no wait will help its clients
+    load_.reset();
+    return std::exchange(was_loading_, false);
+  }
+  if (context_.pause != memory_pause::none)
+    follow_reload();
   const bool is_slow = is_replay_slow();
   const auto last_known = std::max(context_.commit, context_.setup.startup.commit);
   if (is_slow && !load_ && context_.state.applied() < last_known)

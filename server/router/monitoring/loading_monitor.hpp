@@ -31,6 +31,7 @@ class loading_monitor {
   };
 
   bool is_replay_slow();
+  void follow_reload();
   void log_progress() const;
 
   const context& context_;

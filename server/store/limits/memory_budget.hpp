@@ -32,6 +32,11 @@ class memory_budget {
   /// The most `used_memory` with which the process can serve, and start again. It is constant.
   virtual std::uint64_t data_capacity() const { return UINT64_MAX; }
 
+  /// Whether half of what `exhausted` leaves was gone too, when a level was last read.
+  virtual bool is_depleted() const { return false; }
+  /// Whether much of the heap is gaps between allocations, which loading the data anew would close. Slow.
+  virtual bool is_fragmented() const { return false; }
+
   /// A budget whose level is always `ok`.
   static memory_budget& unlimited();
 };

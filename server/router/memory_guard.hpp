@@ -1,0 +1,47 @@
+#pragma once
+
+// Delays the committed entries that would exhaust this node's memory. See docs/design/exhaustion.md.
+
+#include "server/router/clients/client_service.hpp"
+#include "server/router/snapshot_scheduler.hpp"
+
+namespace troupe::router {
+
+/// The last resort, for a node whose heap differs from what the leader has admitted the entries for, as
+/// during a replay. If the heap is fragmented, the node reloads: it writes a snapshot, frees its keys, and
+/// loads that snapshot. If the data does not fit, the node halts: it keeps storing and voting, but applies
+/// nothing.
+///
+/// A reload skips no entry, so clients, subscriptions and pending requests all stay. The phase is in
+/// `context::pause`.
+class memory_guard {
+ public:
+  memory_guard(context& node, state_machine& state, snapshot_scheduler& snapshots, client_service& clients)
+      : context_(node), state_(state), snapshots_(snapshots), clients_(clients) {}
+
+  /// Returns whether the next entry may be applied. If not, a pause has begun.
+  bool admit(const raft::entry& entry);
+  /// Whether `advance` has something to do.
+  bool has_work() const;
+  /// Does the next step of a reload, up to the point where the state begins to load.
+  void advance();
+  /// Lets a halted node try again. Call once per second, with the next entry.
+  void retry(const raft::entry& entry);
+
+ private:
+  memory_pause choose_pause(const raft::entry& entry);
+  bool should_reload();
+  void set_pause(memory_pause next);
+
+  context& context_;
+  state_machine& state_;
+  snapshot_scheduler& snapshots_;
+  client_service& clients_;
+  store::memory_budget& budget_ = *context_.setup.options.gauges.budget;
+  log_index reloaded_at_;      ///< the applied index at the last attempt
+  bool has_recovered_ = true;  ///< since that attempt, there was enough memory at some time
+  instant next_reload_at_;     ///< the earliest time to consider one
+  instant next_error_line_at_; ///< limits the log
+};
+
+} // namespace troupe::router

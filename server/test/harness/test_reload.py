@@ -1,0 +1,136 @@
+"""Nodes that run out of memory while they apply committed entries (docs/design/exhaustion.md)."""
+import time
+
+import pytest
+
+from client import Refusal, command
+from survival import limits
+
+MIB = 1 << 20
+RELOAD = "reloading the data"
+
+
+def limit(cluster, node, kind, size):
+    try:
+        node.wrapper = cluster.enter_context(getattr(limits, kind)(size, f"{node.port}-{size}"))
+    except OSError as error:
+        pytest.skip(f"cannot create a control group: {error}")
+
+
+def pipeline(node, commands):
+    with node.connect() as client:
+        for first in range(0, len(commands), 1000):
+            client.pipeline(commands[first:first + 1000])
+
+
+def fill(node, prefix, size, used_memory):
+    """Adds values, with a short log. Returns their number."""
+    count = 0
+    while node.number("used_memory") < used_memory:
+        pipeline(node, [command("SETRANGE", f"{prefix}{n}", size - 1, "x") for n in range(count, count + 1000)])
+        count += 1000
+    return count
+
+
+class Fragmenter:
+    """Deletes old keys after a snapshot. That frees whole pages, except on a node that has loaded the snapshot."""
+
+    def __init__(self, leader):
+        self.leader, self.target = leader, 0.98 * leader.number("maxmemory")
+        self.keys = fill(leader, "small", 1700, self.target)
+        for node in leader.group:
+            node.call("SAVE")
+
+    def replace_values(self):
+        deleted = self.keys * 87 // 100_000 * 1000
+        pipeline(self.leader, [command("DEL", *(f"small{n}" for n in range(first, first + 100))) for first in range(0, deleted, 100)])
+        self.keys += fill(self.leader, "large", 7000, self.target) - deleted
+
+
+def leave_fragmenting_log(cluster, kind, programs=None):
+    [node] = cluster.add_group("a", numbers=[1])
+    limit(cluster, node, kind, 2048 * MIB)
+    node.programs = programs or cluster.programs
+    cluster.start([node])
+    cluster.wait("the default of maxmemory", lambda: node.number("maxmemory"))
+    data = Fragmenter(node)
+    data.replace_values()
+    node.stop()
+    return node, data.keys
+
+
+@pytest.mark.parametrize("kind", ["ulimit", "cgroup"])
+def test_a_node_restarts_although_its_replay_fragments_the_heap(cluster, kind):
+    node, keys = leave_fragmenting_log(cluster, kind)
+    node.start()
+    assert cluster.wait("the data", lambda: node.call("DBSIZE")) == keys
+    assert node.output().count(RELOAD) == 1
+    node.call("SET", "key", "value")
+
+
+def test_a_node_starts_on_a_directory_that_exhausts_the_previous_release(cluster, old_release):
+    node, keys = leave_fragmenting_log(cluster, "ulimit", old_release)
+    assert node.start(may_exit=True).await_exit() != 0
+    node.programs = cluster.programs
+    node.start()
+    assert cluster.wait("the data", lambda: node.call("DBSIZE")) == keys
+
+
+def test_a_kill_during_a_reload_loses_nothing(cluster):
+    node, keys = leave_fragmenting_log(cluster, "ulimit")
+    for attempt, seconds in enumerate([0, cluster.random.uniform(0, 2)]):
+        node.start()
+        cluster.wait("a reload", lambda: node.output().count(RELOAD) > attempt)
+        time.sleep(seconds)
+        node.kill()
+    node.start()
+    assert cluster.wait("the data", lambda: node.call("DBSIZE")) == keys
+
+
+@pytest.mark.parametrize("kind", ["ulimit", "cgroup"])
+def test_a_paused_follower_catches_up_and_keeps_its_clients(cluster, kind):
+    leader, _, follower = group = cluster.add_group("a")
+    for node in group:
+        limit(cluster, node, kind, 2048 * MIB)
+    cluster.start(group)
+    cluster.make_leader(leader)
+    cluster.wait("the default of maxmemory", lambda: leader.number("maxmemory"))
+    data = Fragmenter(leader)
+    follower.stop()
+    follower.start()
+    cluster.wait("the follower", lambda: follower.call("SET", "seat", "free"))
+    with follower.connect() as subscriber, follower.connect() as worker, follower.connect() as watcher:
+        subscriber.call("SUBSCRIBE", "news")
+        worker.send([command("BLPOP", "jobs", 0)])
+        watcher.call("WATCH", "seat")
+        follower.await_info("blocked_clients", 1)
+        follower.pause()
+        data.replace_values()
+        leader.call("PUBLISH", "news", "hello")
+        leader.call("RPUSH", "jobs", "job")
+        follower.resume()
+        assert subscriber.link.read_response() == [b"message", b"news", b"hello"]
+        assert worker.link.read_response() == [b"jobs", b"job"]
+        assert watcher.pipeline([command("MULTI"), command("DEL", "seat"), command("EXEC")]) == [1]
+    assert follower.output().count(RELOAD) == 1
+    assert follower.call("DBSIZE") == data.keys
+    cluster.compare_checksums(leader)
+
+
+def test_a_node_whose_data_does_not_fit_keeps_voting_and_says_what_it_needs(cluster):
+    leader, other, small = cluster.start(cluster.add_group("a", "--maxmemory=1gb"))
+    small.stop()
+    cluster.make_leader(leader)
+    keys = fill(leader, "key", 7000, 450 * MIB)
+    limit(cluster, small, "ulimit", 400 * MIB)
+    small.start()
+    cluster.wait("the node to halt", lambda: "Restart it with more memory" in small.output())
+    with pytest.raises(Refusal, match="^OOM The data does not fit"):
+        small.call("GET", "key0")
+    leader.kill()
+    cluster.wait("a deletion", lambda: other.call("DEL", "key0") >= 0)
+    assert RELOAD not in small.output()
+    small.stop()
+    small.wrapper = []
+    small.start()
+    assert cluster.wait("the data", lambda: small.call("DBSIZE")) == keys - 1
