@@ -149,12 +149,21 @@ void core::handle(const actors::install_snapshot& message) {
                     state_.applied().value, context_.commit.value));
   clients_.before_snapshot_load();
   state_.begin_load(message);
-  loading_.on_snapshot(*message.snapshot);
+  on_load_begun();
+}
+
+void core::on_load_begun() {
+  if (const auto& load_time = context_.setup.hooks.load_time)
+    load_rest_until_ = context_.now() + load_time();
+  responses_.request_status(); // this node is unfit to lead
+  loading_.on_snapshot(*state_.loading()->snapshot);
   update_loading();
   snapshots_.update();
 }
 
 void core::load_snapshot_chunk() {
+  if (context_.now() < load_rest_until_)
+    return;
   const auto index = state_.loading()->snapshot->last_index;
   if (const auto error = state_.load_step())
     return context_.fail(fmt::format("cannot load snapshot at index {}: {}", index.value, *error));
@@ -167,6 +176,7 @@ void core::load_snapshot_chunk() {
   snapshots_.on_loaded();
   shards_.on_applied();
   context_.pause = memory_pause::none;
+  responses_.request_status();
   clients_.after_snapshot_load();
   on_state_changed();
 }

@@ -101,6 +101,7 @@ class core {
   void apply_write(const raft::entry& entry, const cluster::log_payload* payload, batch_position position);
   bool is_checksum_obsolete(log_index index) const;
   void act_as_leader(const applied_entry& applied);
+  void on_load_begun();
   void load_snapshot_chunk();
   void update_loading();
   void fail_on_unsupported_version();
@@ -158,6 +159,7 @@ class core {
   bool was_last_piece_trial_ = false;
   bool has_had_requests_ = false; ///< since the last piece of background work
   instant background_rest_until_;
+  instant load_rest_until_; ///< see `hooks::load_time`
 
   instant next_memory_snapshot_; ///< see `check_memory`
   instant next_housekeeping_ = never;

@@ -34,6 +34,8 @@ struct hooks {
   /// Whether to reload the data before this entry, although there is enough memory. Only the simulator sets
   /// it.
   std::function<bool(log_index)> forces_reload = nullptr;
+  /// How long loading a snapshot should take. Only the simulator sets it, where work takes no time.
+  std::function<duration()> load_time = nullptr;
   /// Reports a violated invariant at the end of a step. Only the simulator sets it; if null, none is checked.
   std::function<void(const char* invariant, const char* detail)> on_violation = nullptr;
 };

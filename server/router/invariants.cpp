@@ -39,14 +39,14 @@ void core::check_work_is_scheduled() const {
 
   const auto now = context_.now();
   step_by(now, can_apply(), "applying entries");
-  step_by(now, state_.loading() != nullptr, "loading a snapshot");
+  step_by(load_rest_until_, state_.loading() != nullptr, "loading a snapshot");
   step_by(now, guard_.has_work(), "a reload");
   step_by(now, replication_.leader.is_trial_due(), "a trial");
   step_by(now, has_unserved_reads_, "serving reads");
   step_by(now, clients_.exports().has_work(), "an export");
   step_by(background_rest_until_, state_.snapshots().can_write_part(), "writing a snapshot");
   step_by(background_rest_until_, state_.is_hashing(), "computing a checksum");
-  step_by(background_rest_until_, state_.has_deleted_data(), "freeing deleted data");
+  step_by(background_rest_until_, state_.has_deleted_data() && !state_.loading(), "freeing deleted data");
   step_by(shards_.next_run_at(), true, "the shard's tasks");
 
   const auto& writes = replication_.writes;

@@ -80,7 +80,8 @@ bool leader_preference::is_fit(const member& node, const resp::cluster_status& s
 
 raft::leader_fitness leader_preference::fitness(const resp::node_status& status) const {
   const auto& members = status.cluster.members;
-  const bool is_loading = status.loading || context_.pause == memory_pause::halted;
+  const bool is_loading =
+      status.loading || context_.state.loading() || context_.pause == memory_pause::halted;
   raft::leader_fitness result{.is_unfit = is_loading || context_.pause != memory_pause::none,
                               .is_loading = is_loading};
   for (const auto& node : status.cluster.endpoints) {

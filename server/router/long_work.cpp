@@ -7,9 +7,10 @@
 namespace troupe::router {
 
 instant core::next_piece_at() const {
-  if (has_unserved_reads_ || can_apply() || state_.loading() || clients_.exports().has_work() ||
-      guard_.has_work())
+  if (has_unserved_reads_ || can_apply() || clients_.exports().has_work() || guard_.has_work())
     return context_.now();
+  if (state_.loading())
+    return std::max(context_.now(), std::min(load_rest_until_, shards_.next_run_at()));
   const bool has_background_work =
       state_.snapshots().can_write_part() || state_.is_hashing() || state_.has_deleted_data();
   return std::min(has_background_work ? background_rest_until_ : never, shards_.next_run_at());
@@ -24,7 +25,8 @@ void core::handle(const next_step&) {
     return run_trials();
   has_unserved_reads_ = false;
   clients_.exports().step();
-  guard_.advance();
+  if (guard_.advance())
+    on_load_begun();
   if (state_.loading())
     load_snapshot_chunk();
   else

@@ -91,10 +91,10 @@ bool memory_guard::has_work() const {
          !state_.is_snapshotting() && !state_.is_hashing() && context_.responses.has_room();
 }
 
-void memory_guard::advance() {
+bool memory_guard::advance() {
   constexpr duration retry_interval = std::chrono::seconds(30);
   if (!has_work() || clients_.reclaim_expired()) // a snapshot omits those keys, so their events would be lost
-    return;
+    return false;
   if (state_.begin_reload()) {
     context_.pause = memory_pause::loading;
     clients_.exports().on_snapshot_load();
@@ -109,6 +109,7 @@ void memory_guard::advance() {
     context_.pause = memory_pause::none;
     next_reload_at_ = context_.now() + retry_interval;
   }
+  return context_.pause == memory_pause::loading;
 }
 
 } // namespace troupe::router

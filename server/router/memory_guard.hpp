@@ -23,8 +23,8 @@ class memory_guard {
   bool admit(const raft::entry& entry);
   /// Whether `advance` has something to do.
   bool has_work() const;
-  /// Does the next step of a reload, up to the point where the state begins to load.
-  void advance();
+  /// Does the next step of a reload. Returns whether the state has begun to load.
+  bool advance();
   /// Lets a halted node try again. Call once per second, with the next entry.
   void retry(const raft::entry& entry);
 

@@ -3,6 +3,7 @@
 #include "server/sim/forced_recovery.hpp"
 #include "server/sim/server_chaos.hpp"
 #include "server/sim/server_nodes.hpp"
+#include "server/sim/slow_uplink.hpp"
 #include "server/sim/small_disks.hpp"
 
 namespace troupe::testkit::chaos {
@@ -108,9 +109,12 @@ class server_driver final : public cluster_driver {
   std::vector<std::string> check_steady_state() override {
     if (auto violations = recovery_.restore(); !violations.empty())
       return violations;
-    // Only in some runs, because it takes as long as the rest.
+    // Only in some runs, because each takes as long as the rest.
     random_source rng(seed_, small_disk_rng_stream);
-    return rng.bernoulli(0.15) ? check_small_disks(cluster_, rng) : std::vector<std::string>();
+    if (rng.bernoulli(0.15))
+      return check_small_disks(cluster_, rng);
+    return cluster_.ids().size() >= 3 && rng.bernoulli(0.1) ? check_slow_uplink(cluster_, rng)
+                                                            : std::vector<std::string>();
   }
 
   void verify(run_result& result) override {

@@ -154,6 +154,7 @@ actors::server_hooks server_process::make_hooks() {
       check_no_view_before_session(*entry);
   };
   hooks.router.forces_reload = std::bind_front(&virtual_budget::forces_reload, &budget_);
+  hooks.router.load_time = std::bind_front(&virtual_budget::load_time, &budget_);
   hooks.router.on_violation = [this](const char* invariant, const char* detail) {
     if (node_.is_alive)
       cluster_.add_violation(fmt::format("{}: {}, on {}", invariant, detail, machine_.name));

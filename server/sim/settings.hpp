@@ -25,7 +25,7 @@ enum class cluster_origin {
 };
 
 /// From the start of the cluster, each node's memory budget takes a random level in each period, and the node
-/// reloads its data now and then.
+/// reloads its data now and then. Loading a snapshot takes one period.
 struct memory_faults {
   duration length{0};
   duration period = std::chrono::seconds(1);

@@ -24,6 +24,11 @@ class virtual_budget final : public store::memory_budget {
            (faults_.seed + index.value * (7 + 6U * node_.value)) % entries_per_reload == 0;
   }
 
+  /// How long the node takes to load a snapshot.
+  duration load_time() const {
+    return std::clamp(started_at_ + faults_.length - cluster_.now(), duration::zero(), faults_.period);
+  }
+
  private:
   /// A function of the time, so that it does not depend on how often the node asks.
   store::memory_level random_level() const {

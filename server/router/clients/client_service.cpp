@@ -195,9 +195,7 @@ bool client_service::configure(const resp::router_settings& settings) {
 bool client_service::reclaim_expired() {
   const auto& expired_keys = state_.keyspace().state().shared.counters.expired_keys;
   const auto count_before = expired_keys;
-  auto options = output_options(false);
-  options.holds_expiry = false;
-  auto events = state_.reclaim_expired(options);
+  auto events = state_.reclaim_expired(output_options(false));
   blocked_.on_events(events);
   responses_.add_events(events);
   return expired_keys != count_before;

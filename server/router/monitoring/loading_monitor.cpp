@@ -54,11 +54,8 @@ void loading_monitor::follow_reload() {
   const auto& state = context_.state;
   if (!load_ && state.keyspace().used_bytes() >= long_load_bytes)
     load_ = {0, {}, {}, context_.now(), context_.now()};
-  if (!load_)
-    return;
-  load_->last_index = std::max(load_->last_index, state.applied() + 1);
-  if (state.loading())
-    on_snapshot(*state.loading()->snapshot);
+  if (load_)
+    load_->last_index = std::max(load_->last_index, state.applied() + 1);
 }
 
 bool loading_monitor::update() {
