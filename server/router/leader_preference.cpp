@@ -32,6 +32,27 @@ std::vector<std::string_view> names_before_leader(const context& node) {
   return names;
 }
 
+/// The part of `health_problem` that a node can judge by itself. Lag and broken links are relative: on a slow
+/// network, each node would take itself for the one that is behind.
+std::string local_problem(const resp::cluster_status::member& node) {
+  const auto& report = node.last_report;
+  if (report.is_draining.value)
+    return "is draining or shutting down";
+  if (report.is_loading)
+    return "is loading its data";
+  if (node.disk != cluster::disk_level::ok)
+    return "is low on disk space";
+  if (report.is_memory_exhausted.value)
+    return "is out of memory";
+  if (!node.checksum_matches.value_or(true))
+    return "has a different checksum";
+  if (report.has_invalid_snapshot.value)
+    return "cannot shorten its log";
+  if (report.obstacle.value != cluster::restart_obstacle::none)
+    return fmt::format("has a problem with its {}", to_string(report.obstacle.value));
+  return {};
+}
+
 } // namespace
 
 void leader_preference::check(const resp::cluster_status& status, wall_time log_time) {
@@ -87,7 +108,7 @@ raft::leader_fitness leader_preference::fitness(const resp::node_status& status)
   for (const auto& node : status.cluster.endpoints) {
     const auto known = std::ranges::find(members, node.id, &member::id); // none is, until the data is loaded
     if (node.id == status.cluster.id) // Raft has its own backoff in place of the penalty
-      result.is_unfit |= known != members.end() && !health_problem(*known, status.cluster).empty();
+      result.is_unfit |= known != members.end() && !local_problem(*known).empty();
     else if (known == members.end() ? node.is_online && !node.is_loading : known->is_fit_to_lead)
       result.successors.push_back(parse_replica_id(node.id).value());
   }
@@ -127,20 +148,8 @@ std::string leader_preference::health_problem(const member& node, const resp::cl
     return "is unreachable";
   if (node.role != "voter")
     return "is not a voter yet";
-  if (report.is_draining.value)
-    return "is draining or shutting down";
-  if (report.is_loading)
-    return "is loading its data";
-  if (node.disk != cluster::disk_level::ok)
-    return "is low on disk space";
-  if (report.is_memory_exhausted.value)
-    return "is out of memory";
-  if (!node.checksum_matches.value_or(true))
-    return "has a different checksum";
-  if (report.has_invalid_snapshot.value)
-    return "cannot shorten its log";
-  if (report.obstacle.value != cluster::restart_obstacle::none)
-    return fmt::format("has a problem with its {}", to_string(report.obstacle.value));
+  if (auto problem = local_problem(node); !problem.empty())
+    return problem;
   if (node.is_stalled)
     return "is stalled";
   if (node.lag > resp::max_healthy_lag || std::min(report.applied, report.stored) < recently_applied_.front())

@@ -111,7 +111,7 @@ inline bool is_busy(std::string_view reply) { return reply.starts_with("-BUSY ")
 /// Whether the reply says nothing about the data.
 inline bool is_unavailable(std::string_view reply) {
   return is_indeterminate(reply) || reply.starts_with("-CLUSTERDOWN") || reply.starts_with("-NOSPACE") ||
-         reply.starts_with("-MASTERDOWN") || is_busy(reply);
+         reply.starts_with("-MASTERDOWN") || reply.starts_with("-LOADING") || is_busy(reply);
 }
 
 } // namespace troupe::testkit

@@ -317,7 +317,8 @@ std::string server_history::on_responses(const std::string& session, const resp:
     const bool has_given_up = as_blocking(request_of(op).operation) &&
                               (bytes == resp::block_timeout_reply || bytes.starts_with("-UNBLOCKED client"));
     op.has_no_effect = has_given_up || is_misdirected(reply->outcome) || bytes.starts_with("-CLUSTERDOWN") ||
-                       bytes.starts_with("-MASTERDOWN") || lacks_room(bytes) ||
+                       bytes.starts_with("-MASTERDOWN") || bytes.starts_with("-LOADING") ||
+                       lacks_room(bytes) ||
                        (bytes.starts_with("-ERR ") && bytes.ends_with("support it: upgrade them first\r\n"));
     if (op.has_no_effect || bytes.starts_with("-TIMEOUT"))
       continue;

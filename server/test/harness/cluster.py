@@ -139,7 +139,8 @@ class Cluster(contextlib.ExitStack):
 
     @staticmethod
     def meet(node, other):
-        return node.call("CLUSTER", "MEET", other.peer_address.split(":")[0], other.port)
+        host, peer_port = other.peer_address.split(":")  # the default peer port would bypass a relay
+        return node.call("CLUSTER", "MEET", host, other.port, peer_port)
 
     def start_redis(self, name, *arguments, program="redis-server"):
         server = Server(self, name, [program, "--bind", "127.0.0.1", "--save", "", "--dir", self.directory, *arguments])

@@ -88,7 +88,7 @@ TEST_SUITE_BEGIN("redis: shards");
 TEST_CASE_FIXTURE(new_shard, "a shard serves no key before its slots are enabled and all have an owner") {
   const auto check_refusals = [&] {
     for (const auto* const line :
-         {"SET b 1", "GET b", "WATCH b", "BLPOP b 0", "SSUBSCRIBE b", "MULTI;SET b 1;EXEC"})
+         {"SET b 1", "GET b", "WATCH b;UNWATCH", "BLPOP b 0", "SSUBSCRIBE b", "MULTI;SET b 1;EXEC"})
       CHECK_MESSAGE(has(send(first, line), "CLUSTERDOWN Hash slot not served"), std::string(line));
     CHECK(has(send(first, "CLUSTER INFO"), "cluster_state:fail"));
   };

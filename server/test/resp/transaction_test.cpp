@@ -110,9 +110,10 @@ TEST_CASE_FIXTURE(redis_fixture, "DISCARD and UNWATCH forget the watched keys") 
   }
 }
 
-TEST_CASE_FIXTURE(redis_fixture, "a WATCH that failed watches nothing") {
+TEST_CASE_FIXTURE(redis_fixture, "a WATCH that failed fails the next transaction, and only that") {
   send("WATCH a\r\n");
   CHECK(reply("-CLUSTERDOWN no leader\r\n") == "-CLUSTERDOWN no leader\r\n");
+  CHECK(send("MULTI\r\nEXEC\r\n") == "+OK\r\n*-1\r\n");
   CHECK(send("MULTI\r\nEXEC\r\n") == "+OK\r\n*0\r\n");
 }
 
