@@ -42,7 +42,7 @@ std::vector<value> server_requests(const value& batch) {
 /// Whether the router produced this reply in place of the keyspace's.
 bool is_router_error(std::string_view reply) {
   return reply.starts_with("-TIMEOUT ") || reply.starts_with("-CLUSTERDOWN ") ||
-         reply.starts_with("-MASTERDOWN ") ||
+         reply.starts_with("-MASTERDOWN ") || reply.starts_with("-LOADING ") ||
          reply.starts_with("-ERR This command was executed, but its reply was dropped");
 }
 

@@ -39,7 +39,9 @@ void backlog_detector::restart(log_index stored, instant now) {
 }
 
 void backlog_detector::on_step_down(instant now) {
-  next_threshold_ = std::min(backlog_backoff * threshold_, max_backlog_scale * base_threshold_);
+  next_threshold_ =
+      std::clamp(backlog_backoff * threshold_, has_failed_recently(now) ? next_threshold_ : base_threshold_,
+                 max_backlog_scale * base_threshold_);
   failed_until_ = now + failure_memory(next_threshold_);
 }
 

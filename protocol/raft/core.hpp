@@ -111,8 +111,7 @@ struct leader {
   /// The stored index has had this value since `stalled_since`, although writes are pending.
   log_index stalled_index;
   instant stalled_since = never;
-  bool is_stopgap = false;  ///< it was unfit when it won, and still is
-  instant next_handover_at; ///< the earliest time for another attempt to hand over
+  bool is_stopgap = false; ///< it was unfit when it won, and still is
 };
 
 /// A partially received snapshot. All its chunks come from the leader of one term.
@@ -322,6 +321,9 @@ class core {
   stall_detector stalls_;
   backlog_detector backlog_{options_.max_commit_delay};
   leader_fitness fitness_;
+  /// The earliest time for another handover. It outlasts the term, because two unfit replicas may each take
+  /// the other for fit.
+  instant next_handover_at_;
   connection_state connections_;
   std::vector<replica_id> confirming_; ///< see apply_progress::confirming
 

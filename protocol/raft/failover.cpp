@@ -24,7 +24,7 @@ void core::handle(connection_closed& in) {
     return;
   // The followers see a crash at the same moment, and would split the vote.
   constexpr int late_ranks = 20;
-  const auto rank = (campaigns_late() ? late_ranks : 0) +
+  const auto rank = (campaigns_late() ? late_ranks : 0) + (fitness_.is_loading ? late_ranks : 0) +
                     std::ranges::count_if(active_configuration().voters, [&](replica_id voter) {
                       return voter < self_ && voter != in.peer;
                     });
@@ -86,10 +86,11 @@ bool core::should_abandon_backlog() {
   const auto& state = leader_state();
   bool is_overdue = state.transfer && now_ >= state.transfer->deadline;
   if (now_ >= backlog_.deadline()) {
-    is_overdue |= backlog_.is_lasting(state.uncommitted_bytes) && !is_backlog_mostly_one_entry();
+    is_overdue |= backlog_.is_lasting(state.uncommitted_bytes);
     backlog_.restart(stored_, now_);
   }
-  return is_overdue && state.uncommitted_bytes >= backlog_detector::min_bytes && have_followers_a_quorum();
+  return is_overdue && state.uncommitted_bytes >= backlog_detector::min_bytes &&
+         !is_backlog_mostly_one_entry() && have_followers_a_quorum();
 }
 
 bool core::is_backlog_mostly_one_entry() const {
@@ -116,14 +117,14 @@ void core::hand_over_if_unfit() {
   auto& state = leader_state();
   state.is_stopgap &= fitness_.is_unfit;
   if (!(state.is_stopgap || fitness_.is_loading) || state.transfer || commit_ < state.term_start ||
-      now_ < state.next_handover_at)
+      now_ < next_handover_at_)
     return;
   transfer_leadership handover{pick_transferee(*this, now_)};
   if (std::ranges::count(fitness_.successors, handover.to) == 0 ||
       find_progress(handover.to)->match < commit_)
     return;
   constexpr int timeouts_between_attempts = 10; // each attempt holds up the writes
-  state.next_handover_at = now_ + timeouts_between_attempts * response_timeout();
+  next_handover_at_ = now_ + timeouts_between_attempts * response_timeout();
   handle(handover);
 }
 

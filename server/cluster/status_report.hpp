@@ -76,12 +76,13 @@ struct status_report {
   encoding::added<8, bool> is_draining = {}; ///< it has the parameter `draining`, or is shutting down
   encoding::added<9, bool> has_invalid_snapshot = {}; ///< its latest one has failed its verification
   encoding::added<10, restart_obstacle> obstacle = {};
-  encoding::added<11, term_number> slow_term = {}; ///< the last in which it led, and committed too slowly
+  encoding::added<11, term_number> slow_term = {}; ///< a recent one in which it led, and committed too slowly
+  encoding::added<12, bool> is_halted = {};        ///< it applies nothing until it gets more memory
   TROUPE_CODED_FIELDS("status_report", 5, client_port, sentinel_port, http_port, term, applied, clients,
                       memory, commands, latency_p50, latency_p99, stored, is_loading, client_host,
                       is_snapshotting, memory_limit, disk_available, topology, heard_peers, disk_capacity,
                       disk_index, is_memory_exhausted, heard_shards, data_capacity, is_draining,
-                      has_invalid_snapshot, obstacle, slow_term);
+                      has_invalid_snapshot, obstacle, slow_term, is_halted);
 };
 
 /// Asks a peer to record its part of a cluster-wide trace.

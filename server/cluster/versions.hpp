@@ -37,6 +37,9 @@ inline constexpr std::uint32_t getex_deletion_version = 5;
 inline constexpr std::uint32_t longest_string_version = 5;
 /// RESTORE accepts a type that is newer than the RDB version in its payload's footer.
 inline constexpr std::uint32_t restore_any_footer_version = 6;
+/// A change of a TTL need not visit the key's held pops. Before, a trial must take as long as the apply on an
+/// older node.
+inline constexpr std::uint32_t pop_cohort_version = 6;
 
 /// Returns the label of the checksums of a node that supports this version. Nodes compare only checksums with
 /// equal labels. Those that support 3 to 6 serialize the state alike at any cluster version that they share,

@@ -34,6 +34,21 @@ std::string address_of(asio::ip::tcp::socket& socket, bool is_local) {
   return error ? "?:0" : format_endpoint(endpoint);
 }
 
+/// The start of the kernel's `tcp_info`. That of glibc lacks these fields, and <linux/tcp.h> conflicts with
+/// it.
+struct tcp_counters {
+  char earlier_fields[120];
+  std::uint64_t bytes_acked;
+  std::uint64_t bytes_received;
+};
+
+tcp_counters read_tcp_counters(asio::ip::tcp::socket& socket) {
+  tcp_counters counters{};
+  socklen_t size = sizeof(counters);
+  ::getsockopt(socket.native_handle(), IPPROTO_TCP, TCP_INFO, &counters, &size);
+  return counters;
+}
+
 } // namespace
 
 /// Pending I/O handlers keep it alive.
@@ -176,15 +191,11 @@ bool tcp_sockets::has_peer_closed(resp::client_id client) {
 }
 
 std::uint64_t tcp_sockets::arrived_bytes(resp::client_id client) {
-  // The start of the kernel's `tcp_info`. That of glibc lacks this field, and <linux/tcp.h> conflicts with
-  // it.
-  struct {
-    char earlier_fields[128];
-    std::uint64_t bytes_received;
-  } info{};
-  socklen_t size = sizeof(info);
-  ::getsockopt(sockets_.at(client)->stream->socket().native_handle(), IPPROTO_TCP, TCP_INFO, &info, &size);
-  return info.bytes_received;
+  return read_tcp_counters(sockets_.at(client)->stream->socket()).bytes_received;
+}
+
+std::uint64_t tcp_sockets::delivered_bytes(resp::client_id client) {
+  return read_tcp_counters(sockets_.at(client)->stream->socket()).bytes_acked;
 }
 
 void tcp_sockets::half_close(resp::client_id client) {

@@ -41,6 +41,7 @@ class tcp_sockets : public resp::client_sockets {
   bool write(resp::client_id client, resp::output_chunk& chunk) override;
   bool has_peer_closed(resp::client_id client) override;
   std::uint64_t arrived_bytes(resp::client_id client) override;
+  std::uint64_t delivered_bytes(resp::client_id client) override;
   void half_close(resp::client_id client) override;
   void close(resp::client_id client) override;
   void set_max_clients(std::size_t count) override { max_clients_ = count; }

@@ -73,6 +73,8 @@ class client_sockets {
   /// Returns a count that grows whenever input arrives, even if that has not been read yet. It costs a system
   /// call, and stays 0 on a system that cannot tell.
   virtual std::uint64_t arrived_bytes(client_id client) = 0;
+  /// The same for the output that the client's host has acknowledged, also during a long write.
+  virtual std::uint64_t delivered_bytes(client_id /*client*/) { return 0; }
   /// Ends the output, and leaves the input open. Precondition: no write is in progress.
   virtual void half_close(client_id client) = 0;
   /// Must be called once for every opened socket. Discards a write in progress.

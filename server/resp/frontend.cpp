@@ -411,7 +411,7 @@ bool frontend::request_input(client& reader) {
     return false;
   }
   if (connection.is_open())
-    return connection.output.is_full() && reader.server.read_ahead().may_read(connection) &&
+    return connection.output.is_full() && reader.server.read_ahead().may_read(connection, sockets_) &&
            !reader.has_read_end;
   // The input of a closing connection is discarded. A client that could not send it might never read the
   // rest.

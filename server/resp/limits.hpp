@@ -47,6 +47,8 @@ inline constexpr std::size_t initial_reply_estimate = max_estimated_reply_bytes 
 /// earlier commands may still return stored data.
 inline constexpr std::size_t read_pause_bytes = 2 * max_estimated_reply_bytes;
 inline constexpr std::size_t max_data_replies_before_write = 256;
+/// After this many reads in a row, it is also the limit. Writes are then rare, so their waits cost little.
+inline constexpr std::size_t max_read_run_before_write = 32;
 /// The default hard limits of `client-output-buffer-limit`.
 inline constexpr std::size_t output_hard_limit = 256 * mebibyte;
 inline constexpr std::size_t pubsub_output_limit = 32 * mebibyte;

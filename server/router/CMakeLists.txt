@@ -10,6 +10,7 @@ troupe_library(troupe_router INSTALL
     long_work.cpp
     memory_admission.cpp
     memory_guard.cpp
+    urgent_transfer.cpp
     script_watchdog.cpp
     snapshot_scheduler.cpp
     state_machine.cpp

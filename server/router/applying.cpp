@@ -164,6 +164,10 @@ void core::on_load_begun() {
 void core::load_snapshot_chunk() {
   if (context_.now() < load_rest_until_)
     return;
+  if (!guard_.admit_chunk()) {
+    load_rest_until_ = context_.now() + std::chrono::seconds(1);
+    return on_pause_changed();
+  }
   const auto index = state_.loading()->snapshot->last_index;
   if (const auto error = state_.load_step())
     return context_.fail(fmt::format("cannot load snapshot at index {}: {}", index.value, *error));

@@ -50,7 +50,11 @@ void core::handle(resp::request_batch& batch) {
   if (clients_.configure(batch.settings))
     on_keys_changed();
   const overloaded dispatch{
-      [&](cluster::store_request& request) { clients_.submit(std::move(request)); },
+      [&](cluster::store_request& request) {
+        if (const auto* const transfer = std::get_if<cluster::request_transfer>(&request.operation))
+          urgent_transfer_.watch(request.key, *transfer);
+        clients_.submit(std::move(request));
+      },
       [&](const resp::status_request& request) { responses_.add_status_ready(request.client); },
       [&](const resp::read_barrier_request&) { clients_.start_barrier(); },
       [&](const resp::trace_request& request) { tracer_.start(request, monitor_.status().cluster); },
@@ -144,7 +148,10 @@ replication::verdict core::screen_write(replication::candidate& entry, replicati
 void core::handle(cluster::from_peer& received) {
   const auto from = received.from;
   const overloaded dispatch{
-      [&](cluster::forward_request& request) { replication_.on_forward_request(from, std::move(request)); },
+      [&](cluster::forward_request& request) {
+        if (!urgent_transfer_.intercept(request))
+          replication_.on_forward_request(from, std::move(request));
+      },
       [&](const cluster::forward_rejected& rejection) { replication_.writes.on_rejected(rejection.round); },
       [&](const cluster::read_index_request& request) {
         has_had_requests_ = true;
@@ -268,7 +275,7 @@ void core::do_housekeeping() {
   monitor_.check();
   if (auto mismatch = monitor_.find_checksum_mismatch())
     stop_soon(std::move(*mismatch));
-  disk_.check();
+  disk_.check(reported_fitness_.successors);
   // While writes wait for disk space, append an empty entry. It keeps them from timing out, and a node needs
   // a new entry for another snapshot.
   if (auto& leader = replication_.leader; leader.is_waiting_for_space() && leader.may_request_timestamp())
@@ -282,6 +289,7 @@ void core::do_housekeeping() {
   check_memory();
   snapshots_.update();
   update_loading();
+  urgent_transfer_.check();
   tracer_.check_timeout();
   scripts_.check_kill_timeouts();
   clients_.exports().check_timeouts();

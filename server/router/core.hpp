@@ -12,6 +12,7 @@
 #include "server/router/script_watchdog.hpp"
 #include "server/router/shards/shard_coordinator.hpp"
 #include "server/router/snapshot_scheduler.hpp"
+#include "server/router/urgent_transfer.hpp"
 
 #include <deque>
 
@@ -134,6 +135,7 @@ class core {
   cluster_monitor monitor_{context_};
   cluster_upkeep upkeep_{context_, monitor_, replication_.writes};
   leader_preference preference_{context_, replication_.writes};
+  urgent_transfer urgent_transfer_{context_, replication_.writes};
   disk_monitor disk_{context_, monitor_};
   disk_admission admission_{context_, disk_};
   memory_admission memory_{context_, monitor_};

@@ -112,6 +112,11 @@ raft::leader_fitness leader_preference::fitness(const resp::node_status& status)
     else if (known == members.end() ? node.is_online && !node.is_loading : known->is_fit_to_lead)
       result.successors.push_back(parse_replica_id(node.id).value());
   }
+  if (is_loading && result.successors.empty()) // a full or draining node at least serves reads
+    for (const auto& node : members)
+      if (node.id != status.cluster.id && node.is_reachable && !node.is_stalled &&
+          !node.last_report.is_loading && !node.last_report.is_halted.value)
+        result.successors.push_back(parse_replica_id(node.id).value());
   for (const auto preference = preference_in(context_.state); const auto name : preference.names())
     if (const auto* const node = context_.state.cluster().find(name);
         node && std::ranges::count(result.successors, node->id) > 0) {

@@ -10,9 +10,23 @@ namespace troupe::router {
 
 namespace {
 
-bool may_add_data(const raft::entry& entry) {
-  return std::ranges::any_of(cluster::decode_writes(entry),
-                             [](const auto& write) { return store::max_growth(write.operation) > 0; });
+/// What a node without memory may still add, so that a small write does not keep it from later deletions.
+constexpr std::uint64_t overdraft_limit = 1 << 20;
+
+/// Bounds what a cheap write adds, and estimates that for the effects of a script.
+std::uint64_t expected_growth(const cluster::operation& write) {
+  auto bytes = store::max_growth(write);
+  if (const auto* const transaction = std::get_if<cluster::run_transaction>(&write))
+    for (const auto& queued : transaction->commands)
+      bytes += queued.evaluated ? store::max_growth(*queued.evaluated) : 0;
+  return bytes;
+}
+
+std::uint64_t expected_growth(const raft::entry& entry) {
+  std::uint64_t bytes = 0;
+  for (const auto& write : cluster::decode_writes(entry))
+    bytes += expected_growth(write.operation);
+  return bytes;
 }
 
 } // namespace
@@ -27,8 +41,18 @@ bool memory_guard::admit(const raft::entry& entry) {
 }
 
 void memory_guard::retry(const raft::entry& entry) {
-  if (context_.pause == memory_pause::halted)
+  if (context_.pause == memory_pause::halted && !state_.loading())
     set_pause(choose_pause(entry));
+}
+
+bool memory_guard::admit_chunk() {
+  const auto& [snapshot, loaded_bytes] = *state_.loading();
+  const bool is_nearly_done = loaded_bytes >= snapshot->data->size() / 100 * 99; // the rest fits the reserve
+  if (loaded_bytes > 0 && !is_nearly_done && is_exhausted() && budget_.is_depleted())
+    set_pause(memory_pause::halted);
+  else if (context_.pause == memory_pause::halted)
+    set_pause(memory_pause::none);
+  return context_.pause != memory_pause::halted;
 }
 
 memory_pause memory_guard::choose_pause(const raft::entry& entry) {
@@ -36,12 +60,13 @@ memory_pause memory_guard::choose_pause(const raft::entry& entry) {
       is_forced && state_.applied() > reloaded_at_ && !state_.is_version_unsupported() &&
       is_forced(entry.index))
     return memory_pause::preparing;
-  const auto is_exhausted = [this] { return budget_.level() == store::memory_level::exhausted; };
-  if (!has_recovered_ && budget_.level() < store::memory_level::critical) {
-    has_recovered_ = true;
-    next_reload_at_ = {};
-  }
-  if (!is_exhausted() || !may_add_data(entry))
+  if (shortage_ && budget_.level() < store::memory_level::critical)
+    shortage_.reset();
+  if (!is_exhausted())
+    return memory_pause::none;
+  track_shortage();
+  const auto growth = expected_growth(entry);
+  if (growth == 0)
     return memory_pause::none;
   state_.limit_views();
   while (is_exhausted() && state_.free_step()) {
@@ -50,40 +75,68 @@ memory_pause memory_guard::choose_pause(const raft::entry& entry) {
   // the few that are on their way, and keeps serving.
   if (!is_exhausted() || !(budget_.is_depleted() || context_.is_catching_up))
     return memory_pause::none;
-  if (should_reload())
+  if (context_.setup.is_durable && !state_.is_version_unsupported() &&
+      context_.now() >= shortage_->next_reload_at && is_fragmented())
     return memory_pause::preparing;
+  if (!budget_.is_depleted() || shortage_->overdraft + growth <= overdraft_limit)
+    return memory_pause::none;
   // If clients hold the memory, only applying their writes frees it.
-  const bool is_data_to_blame = !has_recovered_ || state_.keyspace().used_bytes() > budget_.data_capacity();
-  return budget_.is_depleted() && is_data_to_blame ? memory_pause::halted : memory_pause::none;
+  const bool is_data_to_blame =
+      context_.is_catching_up || shortage_->used_bytes > budget_.data_capacity() || is_fragmented();
+  return is_data_to_blame ? memory_pause::halted : memory_pause::none;
 }
 
-bool memory_guard::should_reload() {
-  constexpr duration check_interval = std::chrono::milliseconds(5); // `is_fragmented` is slow
-  if (!context_.setup.is_durable || state_.is_version_unsupported() || context_.now() < next_reload_at_)
-    return false;
-  next_reload_at_ = context_.now() + check_interval;
-  return budget_.is_fragmented();
+void memory_guard::track_shortage() {
+  const std::uint64_t used = state_.keyspace().used_bytes();
+  if (!shortage_)
+    shortage_ = shortage{.used_bytes = used};
+  const auto added = used - std::min(used, std::exchange(shortage_->used_bytes, used));
+  shortage_->overdraft = budget_.is_depleted() ? shortage_->overdraft + added : 0;
+}
+
+/// Whether the gaps in the heap explain the shortage, and not the buffers of clients. A node that catches up
+/// has not served any yet.
+bool memory_guard::is_fragmented() {
+  constexpr duration check_interval = std::chrono::milliseconds(5); // `large_gap_bytes` is slow
+  if (context_.now() >= shortage_->next_check_at) {
+    shortage_->next_check_at = context_.now() + check_interval;
+    shortage_->gap_bytes = budget_.large_gap_bytes();
+  }
+  return shortage_->gap_bytes > 0 &&
+         (context_.is_catching_up ||
+          shortage_->used_bytes + shortage_->gap_bytes > budget_.data_capacity() / 8 * 7);
 }
 
 void memory_guard::set_pause(memory_pause next) {
   context_.pause = next;
   if (next == memory_pause::preparing) {
     reloaded_at_ = state_.applied();
-    has_recovered_ = false;
-    next_reload_at_ = never; // a reload that has not helped is not repeated
+    postpone_reload(never); // one that has not helped is not repeated
     context_.host.log(
         actors::log_level::warning,
         fmt::format("out of memory, because the heap is fragmented: reloading the data at index {}",
                     reloaded_at_.value));
   } else if (next == memory_pause::halted && context_.now() >= next_error_line_at_) {
     next_error_line_at_ = context_.now() + std::chrono::minutes(1);
-    const auto used_mb = state_.keyspace().used_bytes() >> 20;
     context_.host.log(
         actors::log_level::error,
         fmt::format("out of memory: this node applies no entry after index {}, but still stores them and "
-                    "votes. Restart it with more memory: its data so far is {} MB, which needs {} MB",
-                    state_.applied().value, used_mb, used_mb * 3 / 2 + 300));
+                    "votes. Restart it with more memory: {}",
+                    state_.applied().value, describe_need()));
   }
+}
+
+void memory_guard::postpone_reload(instant until) {
+  if (shortage_) // a simulation reloads without one
+    shortage_->next_reload_at = until;
+}
+
+std::string memory_guard::describe_need() const {
+  if (const auto* const load = state_.loading())
+    return fmt::format("{} % of its snapshot have filled it",
+                       100 * load->bytes / load->snapshot->data->size());
+  const auto used_mb = state_.keyspace().used_bytes() >> 20;
+  return fmt::format("its data so far is {} MB, which needs {} MB", used_mb, used_mb * 3 / 2 + 300);
 }
 
 bool memory_guard::has_work() const {
@@ -107,7 +160,7 @@ bool memory_guard::advance() {
         actors::log_level::warning,
         "cannot reload the data, because its snapshot has failed. If the disk is full, make room on it");
     context_.pause = memory_pause::none;
-    next_reload_at_ = context_.now() + retry_interval;
+    postpone_reload(context_.now() + retry_interval);
   }
   return context_.pause == memory_pause::loading;
 }

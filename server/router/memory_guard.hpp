@@ -21,6 +21,8 @@ class memory_guard {
 
   /// Returns whether the next entry may be applied. If not, a pause has begun.
   bool admit(const raft::entry& entry);
+  /// Returns whether the next chunk of the snapshot that is being loaded fits. If not, the node has halted.
+  bool admit_chunk();
   /// Whether `advance` has something to do.
   bool has_work() const;
   /// Does the next step of a reload. Returns whether the state has begun to load.
@@ -29,8 +31,21 @@ class memory_guard {
   void retry(const raft::entry& entry);
 
  private:
+  /// Lasts from when the budget is exhausted until half of its reserve is free again.
+  struct shortage {
+    std::uint64_t used_bytes = 0; ///< of the data, before the next entry
+    std::uint64_t overdraft = 0;  ///< what entries have added since the budget is depleted
+    std::uint64_t gap_bytes = 0;
+    instant next_check_at = {};  ///< of `gap_bytes`
+    instant next_reload_at = {}; ///< the earliest time for one
+  };
+
+  bool is_exhausted() const { return budget_.level() == store::memory_level::exhausted; }
   memory_pause choose_pause(const raft::entry& entry);
-  bool should_reload();
+  void track_shortage();
+  bool is_fragmented();
+  void postpone_reload(instant until);
+  std::string describe_need() const;
   void set_pause(memory_pause next);
 
   context& context_;
@@ -38,9 +53,8 @@ class memory_guard {
   snapshot_scheduler& snapshots_;
   client_service& clients_;
   store::memory_budget& budget_ = *context_.setup.options.gauges.budget;
-  log_index reloaded_at_;      ///< the applied index at the last attempt
-  bool has_recovered_ = true;  ///< since that attempt, there was enough memory at some time
-  instant next_reload_at_;     ///< the earliest time to consider one
+  log_index reloaded_at_; ///< the applied index at the last attempt
+  std::optional<shortage> shortage_;
   instant next_error_line_at_; ///< limits the log
 };
 

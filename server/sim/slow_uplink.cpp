@@ -21,7 +21,11 @@ std::vector<std::string> check_slow_uplink(server_cluster& cluster, random_sourc
     cluster.network().set_quality(slow, node, link_quality{.bandwidth = bandwidth});
 
   // A deletion is never refused. One round of them occupies the uplink for twelve seconds.
-  const auto request = wire::encode({"DEL", std::string(bandwidth / 2, 'x')});
+  constexpr std::size_t key_bytes = 500; // a trace would truncate longer ones
+  const std::string key(key_bytes, 'x');
+  std::vector<std::string_view> words(1 + bandwidth / 2 / key_bytes, key);
+  words.front() = "DEL";
+  const auto request = wire::encode(command(words));
   auto& sockets = cluster.sockets();
   std::vector<client_id> clients;
   while (clients.size() < client_count)

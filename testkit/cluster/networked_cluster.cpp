@@ -152,7 +152,9 @@ void networked_cluster::validate(const client_request& request, call_name call) 
   if (bytes > raft_options_.max_uncommitted_bytes)
     reject("max_uncommitted_bytes", raft_options_.max_uncommitted_bytes);
   if (raft_options_.max_entry_bytes > 0 && bytes > raft_options_.entry_size_limit())
-    reject("max_entry_bytes", raft_options_.max_entry_bytes);
+    reject(raft_options_.max_entry_bytes < raft_options_.max_append_bytes ? "max_append_bytes"
+                                                                          : "max_entry_bytes",
+           raft_options_.entry_size_limit());
   if (!checks_datagrams_)
     return;
   check_usage(std::ranges::all_of(cmd.args(), is_utf8), "wire_format::course_json carries only UTF-8", call);

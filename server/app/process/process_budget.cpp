@@ -46,7 +46,7 @@ class measured_budget final : public store::memory_budget {
 
   bool is_depleted() const override { return available_ < reserve_ / 8; }
 
-  bool is_fragmented() const override {
+  std::uint64_t large_gap_bytes() const override {
     const auto read = [](const char* name) {
       std::size_t bytes = 0, size = sizeof bytes;
       ::mallctl(name, &bytes, &size, nullptr, 0);
@@ -54,7 +54,8 @@ class measured_budget final : public store::memory_budget {
     };
     std::uint64_t epoch = 1;
     ::mallctl("epoch", nullptr, nullptr, &epoch, sizeof epoch); // refreshes the statistics
-    return read("stats.active") >= read("stats.allocated") + reserve_ / 2;
+    const auto active = read("stats.active"), allocated = read("stats.allocated");
+    return active >= allocated + reserve_ / 2 ? active - allocated : 0;
   }
 
  private:

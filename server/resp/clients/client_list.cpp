@@ -310,8 +310,8 @@ void client_list::evict_for_budget() {
 void client_list::check_timeouts() {
   const std::chrono::seconds timeout(settings_.idle_timeout_s);
   for (const auto& [id, client] : connections_) {
-    const bool is_idle =
-        client->output.replies.is_empty() && !client->input.is_postponed() && !client->is_listener();
+    const bool waits_for_node = !client->output.replies.is_empty() || client->input.is_postponed();
+    const bool is_idle = (!waits_for_node || client->requests.are_reads_paused) && !client->is_listener();
     if (is_idle && timeout.count() > 0 && node_.now() - client->usage.last_used_at > timeout)
       disconnect(*client, client_limit::idle_time);
     check_soft_limit(*client);

@@ -20,14 +20,15 @@ void sort_by_backlog(std::vector<connection*>& clients) {
 
 } // namespace
 
-bool read_ahead::may_read(const connection& client) {
+bool read_ahead::may_read(const connection& client, client_sockets& sockets) {
   if (!client.has_large_backlog())
     return true;
   if (watched_.empty())
     next_tick_at_ = node_.now() + reader_tick_interval;
   auto& progress = watched_[client.id()];
-  if (progress.output_bytes != client.usage.output_bytes)
-    progress = {client.usage.output_bytes};
+  if (const auto mark = client.usage.output_bytes + sockets.delivered_bytes(client.id());
+      mark != progress.mark)
+    progress = {mark};
   return progress.idle_ticks >= ticks_until_read_ahead && !exceeded_limit(client);
 }
 

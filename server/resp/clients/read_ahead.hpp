@@ -18,7 +18,7 @@ class read_ahead {
       : settings_(config), node_(node), clients_(clients) {}
 
   /// Whether to read the socket of a client whose output is full. If not, the client is woken later.
-  bool may_read(const connection& client);
+  bool may_read(const connection& client, client_sockets& sockets);
   /// Disconnects clients with a backlog, if that lets the budget afford a request. Returns whether it does.
   /// @param bytes  what the request will allocate
   bool make_room(std::size_t bytes);
@@ -31,8 +31,8 @@ class read_ahead {
 
  private:
   struct reader_progress {
-    std::uint64_t output_bytes = 0; ///< when the client was last seen to read
-    int idle_ticks = 0;             ///< since then
+    std::uint64_t mark = 0; ///< grows whenever the client is seen to read
+    int idle_ticks = 0;     ///< since then
   };
 
   std::optional<client_limit> exceeded_limit(const connection& client) const;

@@ -85,6 +85,7 @@ struct client_requests {
   /// For MONITOR: what the scripts of the command that is being completed have called, by position.
   std::vector<store::command_executed> script_calls;
   bool has_timed_out_write = false; ///< the last write got -TIMEOUT, so it may not be stored anywhere
+  std::uint32_t reads_in_a_row = 0; ///< the latest data commands that only read
   bool are_reads_paused = false;    ///< see `pause_reads`
 
   /// Whether the next command must wait for the last request.

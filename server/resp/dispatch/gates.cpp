@@ -121,7 +121,10 @@ verdict room_in_flight(command_attempt& attempt) {
 
 /// Only plain reads can be paused if the replies turn out to be large; see `read_pause_bytes`.
 verdict room_for_replies(command_attempt& attempt) {
-  const bool may_run = attempt.client.output.replies.data_replies() < max_data_replies_before_write ||
+  const auto limit = attempt.client.requests.reads_in_a_row < max_read_run_before_write
+                         ? max_data_replies_before_write
+                         : max_read_run_before_write;
+  const bool may_run = attempt.client.output.replies.data_replies() < limit ||
                        (attempt.has(command_flag::readonly) && !attempt.has(command_flag::blocking));
   return may_run ? verdict::run : attempt.wait_for(wait_reason::retry);
 }

@@ -108,6 +108,8 @@ void submit_command(server_state& server, connection& client, registered_command
   auto& pending =
       server.clients().add_pending(client, &command, run.command, can_block ? blocking_memory(args) : 0);
   pending.tracks_reads = client.session.tracking.tracks_next_command();
+  auto& reads = client.requests.reads_in_a_row;
+  reads = info.has(store::command_flag::readonly) ? reads + 1 : 0;
   if (may_return_data(info, args))
     client.output.replies.expect_data(pending);
   pending.may_be_stale = run.phase == cluster::blocking_phase::non_blocking &&
@@ -124,6 +126,7 @@ void submit(local_context& ctx, cluster::operation operation, reply_hook hook, b
                                                    troupe::command(ctx.args), operation_memory(operation));
   pending.tracks_reads = client.session.tracking.tracks_next_command();
   pending.hook = std::move(hook);
+  client.requests.reads_in_a_row = 0;
   client.output.replies.expect_data(pending);
   send_to_store(ctx.server.node(), client, pending, std::move(operation), needs_status);
 }

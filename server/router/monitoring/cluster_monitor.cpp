@@ -242,6 +242,8 @@ void cluster_monitor::check() {
   std::erase_if(peers_, [&](const auto& peer) { return context_.state.cluster().was_removed(peer.first); });
   local_report_.applied = context_.state.applied();
   local_report_.memory = context_.state.keyspace().used_bytes();
+  if (context_.now() >= slow_term_ends_at_)
+    local_report_.slow_term = {};
   if (const auto& find_obstacle = context_.setup.hooks.find_restart_obstacle)
     local_report_.obstacle.value = find_obstacle();
   detect_stalls();
@@ -282,14 +284,23 @@ void cluster_monitor::on_snapshot_ended(bool is_stored) {
 }
 
 void cluster_monitor::set_memory_exhausted(bool is_exhausted) {
-  if (std::exchange(local_report_.is_memory_exhausted.value, is_exhausted) != is_exhausted)
+  const auto current = std::tuple(is_exhausted, context_.pause == memory_pause::halted);
+  if (auto reported = std::tie(local_report_.is_memory_exhausted.value, local_report_.is_halted.value);
+      reported != current) {
+    reported = current;
     report_now();
+  }
+}
+
+void cluster_monitor::set_slow_term(term_number term) {
+  local_report_.slow_term.value = term;
+  slow_term_ends_at_ = context_.now() + std::chrono::minutes(2); // a peer that restarts takes it for news
 }
 
 std::optional<std::string> cluster_monitor::exhausted_memory_error() const {
   auto exhausted = local_report_.is_memory_exhausted.value ? context_.self() : no_replica;
   for (const auto& [id, peer] : peers_)
-    if (peer.report.is_memory_exhausted.value && is_reachable(peer))
+    if (peer.report.is_memory_exhausted.value && !peer.report.is_halted.value && is_reachable(peer))
       exhausted = id;
   return exhausted == no_replica ? std::nullopt : memory_error_of(exhausted);
 }
@@ -297,9 +308,9 @@ std::optional<std::string> cluster_monitor::exhausted_memory_error() const {
 cluster_monitor::member_capacity cluster_monitor::smallest_capacity() const {
   member_capacity smallest{context_.self(), context_.setup.options.gauges.budget->data_capacity()};
   for (const auto& [id, peer] : peers_)
-    if (const auto bytes = peer.report.data_capacity.value; bytes > 0 && bytes < smallest.bytes &&
-                                                            is_reachable(peer) &&
-                                                            context_.state.cluster().find(id) != nullptr)
+    if (const auto bytes = peer.report.data_capacity.value;
+        bytes > 0 && bytes < smallest.bytes && !peer.report.is_halted.value && is_reachable(peer) &&
+        context_.state.cluster().find(id) != nullptr)
       smallest = {id, bytes};
   return smallest;
 }
@@ -352,7 +363,8 @@ bool cluster_monitor::on_report(replica_id from, const std::string& address,
                                 const cluster::status_report& report) {
   const bool is_new = !is_reachable(from);
   const auto conditions = [](const cluster::status_report& status) {
-    return std::tuple(status.is_loading, status.is_draining.value, status.is_memory_exhausted.value);
+    return std::tuple(status.is_loading, status.is_draining.value, status.is_memory_exhausted.value,
+                      status.is_halted.value);
   };
   const bool has_changed = is_new || conditions(report) != conditions(peers_.at(from).report);
   const auto entries_ahead = static_cast<std::int64_t>(report.applied.value - context_.state.applied().value);

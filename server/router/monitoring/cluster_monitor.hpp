@@ -47,7 +47,8 @@ class cluster_monitor {
   bool may_be_running(replica_id id) const;
   bool is_peer_snapshotting() const;
   void on_leader_changed();
-  /// The error for a write that adds data, if a reachable member has no memory for that.
+  /// The error for a write that adds data, if a reachable member has no memory for that. One that has halted
+  /// does not count, here or for the capacity: no deletion would reach it.
   std::optional<std::string> exhausted_memory_error() const;
   /// The error that names this node as out of memory, if it is a member.
   std::optional<std::string> memory_error_of(replica_id id) const;
@@ -64,7 +65,7 @@ class cluster_monitor {
   const resp::save_stats& saves() const { return saves_; }
   void set_loading(bool is_loading);
   /// See `status_report::slow_term`.
-  void set_slow_term(term_number term) { local_report_.slow_term.value = term; }
+  void set_slow_term(term_number term);
   void set_heard_shards(std::vector<std::string> names) {
     local_report_.heard_shards.value = std::move(names);
   }
@@ -112,6 +113,7 @@ class cluster_monitor {
   cluster::link_monitor links_;
   bool has_been_ready_ = false;
   cluster::status_report local_report_;
+  instant slow_term_ends_at_;
   replica_id last_leader_ = no_replica; ///< the current leader, or else the previous one
   histogram sync_latency_;
   std::uint64_t peak_memory_ = 0;

@@ -107,22 +107,23 @@ void disk_monitor::measure() {
                                          checks_without_leader_ < max_checks_without_leader};
 }
 
-void disk_monitor::check() {
+void disk_monitor::check(const std::vector<replica_id>& fit) {
   checks_without_leader_ = context_.has_leader() ? 0 : checks_without_leader_ + 1;
   for (const auto& [id, known] : measurements_)
     short_checks_[id] = keeps_room(id) ? 0 : short_checks_[id] + 1;
-  hand_over_if_short();
+  hand_over_if_short(fit);
   applied_at_check_ = context_.state.applied();
   measure();
 }
 
 /// Transfers leadership if this leader has no room for its snapshot. The transferee must have room and must
 /// not lag, because a transfer blocks writes until it has caught up.
-void disk_monitor::hand_over_if_short() {
+void disk_monitor::hand_over_if_short(const std::vector<replica_id>& fit) {
   if (!context_.is_leader() || !has_lost_room(context_.self()))
     return;
   for (const auto id : substitutes())
-    if (keeps_room(id) && measurements_.at(id).is_current)
+    if (keeps_room(id) && measurements_.at(id).is_current &&
+        (!context_.out.transfer || std::ranges::count(fit, id) > 0))
       context_.out.transfer = {id};
 }
 

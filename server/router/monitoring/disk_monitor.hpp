@@ -61,7 +61,8 @@ class disk_monitor {
   void set_next_snapshot_bytes(std::uint64_t bytes);
 
   /// Measures the disk again, and hands over leadership if its snapshot does not fit. Call once per second.
-  void check();
+  /// @param fit  the nodes to prefer for that
+  void check(const std::vector<replica_id>& fit);
 
   /// 0 until the log store has reported a disk.
   std::uint64_t segment_bytes() const { return segment_bytes_; }
@@ -119,7 +120,7 @@ class disk_monitor {
 
   void record(replica_id node, measurement measured);
   void measure();
-  void hand_over_if_short();
+  void hand_over_if_short(const std::vector<replica_id>& fit);
   void warn_if_worse_than(cluster::disk_level before);
   bool is_short(std::uint64_t available) const;
   disk_room reported_room(const measurement& known) const;

@@ -59,7 +59,7 @@ void loading_monitor::follow_reload() {
 }
 
 bool loading_monitor::update() {
-  if (context_.pause == memory_pause::halted) { // no wait will help its clients
+  if (context_.pause == memory_pause::halted && !context_.state.loading()) { // no wait will help its clients
     load_.reset();
     return std::exchange(was_loading_, false);
   }

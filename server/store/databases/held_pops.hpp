@@ -59,7 +59,9 @@ class held_pops {
   /// passed.
   /// @param now  must never decrease
   /// @param poll  called for each pop that it visits; may throw
-  void set_expiry(const source& from, wall_time expires_at, wall_time now, const std::function<void()>& poll);
+  /// @param forms_cohort  if not, the next call visits them again
+  void set_expiry(const source& from, wall_time expires_at, wall_time now, const std::function<void()>& poll,
+                  bool forms_cohort = true);
   void erase_if(const std::function<bool(const held_pop&)>& matches);
   /// SWAPDB: the elements belong to their key, and move with it.
   void swap_databases(std::size_t first, std::size_t second);

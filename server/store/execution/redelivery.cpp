@@ -126,7 +126,9 @@ void set_held_expiry(command_context& ctx, std::string_view key, wall_time expir
   if (pops.empty() || ctx.state().version < cluster::held_expiry_version)
     return;
   const auto type = type_name(existing(ctx.db().find(key)).value);
-  pops.set_expiry({ctx.db_index(), key, type}, expires_at, ctx.now(), [&] { ctx.meter().poll(); });
+  const auto poll = [&] { ctx.meter().poll(); };
+  pops.set_expiry({ctx.db_index(), key, type}, expires_at, ctx.now(), poll,
+                  ctx.state().version >= cluster::pop_cohort_version);
 }
 
 void settle(keyspace_data& state, const cluster::settle_pops& op) {

@@ -34,8 +34,9 @@ class memory_budget {
 
   /// Whether half of what `exhausted` leaves was gone too, when a level was last read.
   virtual bool is_depleted() const { return false; }
-  /// Whether much of the heap is gaps between allocations, which loading the data anew would close. Slow.
-  virtual bool is_fragmented() const { return false; }
+  /// The gaps between allocations, which loading the data anew would close; 0 if they are less than half of
+  /// the reserve. Slow.
+  virtual std::uint64_t large_gap_bytes() const { return 0; }
 
   /// A budget whose level is always `ok`.
   static memory_budget& unlimited();

@@ -94,6 +94,38 @@ def test_large_replies_may_follow_small_ones(follower, size, count, writes):
             assert not writes or client.link.read_response() == n + 1
 
 
+@pytest.mark.parametrize("last", [("SET", "key", "value"), ("WATCH", "key")], ids=lambda words: words[0])
+def test_one_write_may_follow_large_replies(follower, last):
+    follower.call("SET", "large", "x" * 2 * MB)
+    with follower.connect() as client:
+        client.pipeline([command("EXISTS", "absent")] * 2000)
+        client.send([command("GET", "large")] * 200 + [command(*last)])
+        time.sleep(3)
+        assert [len(client.link.read_response()) for _ in range(201)] == [2 * MB] * 200 + [len("OK")]
+
+
+def test_the_idle_timeout_closes_a_client_whose_reads_are_paused(cluster, follower):
+    follower.call("SET", "large", "x" * 200 * KB)
+    follower.call("CONFIG", "SET", "timeout", 2)
+    with follower.connect() as client:
+        client_id = client.call("CLIENT", "ID")
+        client.send([command("EXISTS", "absent")] * 2000 + [command("GET", "large")] * 500)
+        cluster.wait("the timeout", lambda: not follower.call("CLIENT", "LIST", "ID", client_id))
+
+
+def test_a_client_that_reads_one_reply_for_seconds_counts_as_reading(cluster, follower):
+    follower.call("SET", "large", "x" * 15 * MB)
+    follower.call("CONFIG", "SET", "client-query-buffer-limit", "1mb")
+    with socket.create_connection((follower.host, follower.port), 60) as link, link.makefile("rb") as replies:
+        link.sendall(command("GET", "large"))
+        replies.readline()
+        cluster.in_background(link.sendall, command("SET", "key", "x" * 100 * KB) * 100)
+        for _ in range(150):
+            assert len(replies.read(100 * KB)) == 100 * KB
+            time.sleep(0.04)
+        assert replies.read(502) == b"\r\n" + b"+OK\r\n" * 100
+
+
 def test_a_client_that_reads_while_it_sends_may_exceed_the_query_buffer_limit(cluster, follower):
     follower.call("CONFIG", "SET", "client-query-buffer-limit", "1mb")
     with socket.create_connection((follower.host, follower.port), 60) as link, link.makefile("rb") as replies:

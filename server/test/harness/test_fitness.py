@@ -27,6 +27,7 @@ def add_data_that_loads_slowly(group):
 
 
 @pytest.mark.parametrize("ending", ["stop", "kill"])
+@pytest.mark.large
 def test_a_loading_follower_does_not_succeed_the_leader(cluster, group, ending):
     leader, loading, ready = group
     add_data_that_loads_slowly(group)
@@ -43,6 +44,7 @@ def test_a_loading_follower_does_not_succeed_the_leader(cluster, group, ending):
     assert cluster.leader(group) is ready and has_led(loading) == terms
 
 
+@pytest.mark.large
 def test_nodes_that_are_all_loading_elect_a_leader(cluster, group):
     add_data_that_loads_slowly(group)
     for node in group:

@@ -108,12 +108,14 @@ def test_a_leader_with_a_slow_uplink_is_replaced(cluster, request, is_mixed):
     assert sum(start > 15 and end - start < 5 for start, end in writes) >= 60
 
 
+@pytest.mark.large
 def test_a_saturating_load_on_fast_links_causes_no_election(cluster):
     group = cluster.start(cluster.add_group("a", "--retention=0"))
     with without_election(group):
         assert write_from_sixty_clients(cluster, group, seconds=12)
 
 
+@pytest.mark.xdist_group("syncs")  # never beside the tests whose syncs would delay the votes
 def test_a_leader_that_is_paused_within_a_frame_is_replaced(cluster):
     relay, (leader, *followers) = start_behind_relay(cluster)
     with in_large_frame(cluster, relay, leader):

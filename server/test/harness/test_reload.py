@@ -48,24 +48,69 @@ class Fragmenter:
 
 
 def leave_fragmenting_log(cluster, kind, programs=None):
-    [node] = cluster.add_group("a", numbers=[1])
+    [node] = cluster.add_group("a", "--retention=0", numbers=[1])
     limit(cluster, node, kind, 2048 * MIB)
     node.programs = programs or cluster.programs
     cluster.start([node])
     cluster.wait("the default of maxmemory", lambda: node.number("maxmemory"))
+    for _ in range(3):  # so that a snapshot exceeds the disk space that a node holds in reserve
+        node.call("APPEND", "incompressible", cluster.random.randbytes(10 * MIB))
     data = Fragmenter(node)
     data.replace_values()
     node.stop()
-    return node, data.keys
+    return node, data.keys + 1
 
 
-@pytest.mark.parametrize("kind", ["ulimit", "cgroup"])
+@pytest.mark.parametrize("kind", ["ulimit", pytest.param("cgroup", marks=pytest.mark.large)])
+@pytest.mark.xdist_group("syncs")
 def test_a_node_restarts_although_its_replay_fragments_the_heap(cluster, kind):
     node, keys = leave_fragmenting_log(cluster, kind)
     node.start()
     assert cluster.wait("the data", lambda: node.call("DBSIZE")) == keys
     assert node.output().count(RELOAD) == 1
     node.call("SET", "key", "value")
+
+
+@pytest.mark.large
+def test_a_reload_waits_for_room_on_the_disk(cluster):
+    node, keys = leave_fragmenting_log(cluster, "ulimit")
+    original = node.data.rename(cluster.directory / "original")
+    volume, node.data = node.data, node.data / "store"
+    volume.mkdir()
+    if cluster.run("mount", "-t", "tmpfs", "-o", "size=1g", "troupe", volume, check=False).returncode != 0:
+        pytest.skip("cannot mount a volume")
+    try:
+        cluster.run("cp", "-a", original, node.data)
+        cluster.run("dd", "if=/dev/zero", f"of={volume}/filler", "bs=1M", check=False)
+        cluster.run("truncate", "--size=-1M", volume / "filler")
+        node.start()
+        cluster.wait("the node to halt", lambda: "Restart it with more memory" in node.output())
+        assert "cannot reload the data" in node.output()
+        (volume / "filler").unlink()
+        time.sleep(20)  # most of the time until the next attempt
+        assert cluster.wait("the data", lambda: node.call("DBSIZE")) == keys
+    finally:
+        cluster.run("umount", "--lazy", volume)
+
+
+@pytest.mark.large
+def test_a_node_reloads_without_a_leader(cluster):
+    leader, other, alone = group = cluster.add_group("a")
+    limit(cluster, alone, "ulimit", 2048 * MIB)
+    cluster.start(group)
+    cluster.make_leader(leader)
+    cluster.wait("the default of maxmemory", lambda: 0 < leader.number("maxmemory") < 2048 * MIB)
+    data = Fragmenter(leader)
+    data.replace_values()
+    assert alone.call("DBSIZE") == data.keys
+    alone.stop()
+    leader.pause()
+    other.kill()
+    alone.start()
+    cluster.wait("a reload", lambda: RELOAD in alone.output() and alone.info("loading") == "0")
+    leader.resume()
+    assert cluster.wait("the data", lambda: alone.call("DBSIZE")) == data.keys
+    assert alone.output().count(RELOAD) == 1
 
 
 def test_a_node_starts_on_a_directory_that_exhausts_the_previous_release(cluster, old_release):
@@ -76,6 +121,7 @@ def test_a_node_starts_on_a_directory_that_exhausts_the_previous_release(cluster
     assert cluster.wait("the data", lambda: node.call("DBSIZE")) == keys
 
 
+@pytest.mark.large
 def test_a_kill_during_a_reload_loses_nothing(cluster):
     node, keys = leave_fragmenting_log(cluster, "ulimit")
     for attempt, seconds in enumerate([0, cluster.random.uniform(0, 2)]):
@@ -88,6 +134,7 @@ def test_a_kill_during_a_reload_loses_nothing(cluster):
 
 
 @pytest.mark.parametrize("kind", ["ulimit", "cgroup"])
+@pytest.mark.large
 def test_a_paused_follower_catches_up_and_keeps_its_clients(cluster, kind):
     leader, _, follower = group = cluster.add_group("a")
     for node in group:
@@ -117,18 +164,23 @@ def test_a_paused_follower_catches_up_and_keeps_its_clients(cluster, kind):
     cluster.compare_checksums(leader)
 
 
-def test_a_node_whose_data_does_not_fit_keeps_voting_and_says_what_it_needs(cluster):
+@pytest.mark.parametrize("source, error", [("log", "OOM The data does not fit"), ("snapshot", "LOADING")])
+def test_a_node_whose_data_does_not_fit_keeps_voting_and_says_what_it_needs(cluster, source, error):
     leader, other, small = cluster.start(cluster.add_group("a", "--maxmemory=1gb"))
-    small.stop()
     cluster.make_leader(leader)
     keys = fill(leader, "key", 7000, 450 * MIB)
+    assert cluster.wait("the data", lambda: small.call("DBSIZE")) == keys
+    if source == "snapshot":
+        small.call("SAVE")
+    small.stop()
     limit(cluster, small, "ulimit", 400 * MIB)
     small.start()
     cluster.wait("the node to halt", lambda: "Restart it with more memory" in small.output())
-    with pytest.raises(Refusal, match="^OOM The data does not fit"):
+    with pytest.raises(Refusal, match=f"^{error}"):
         small.call("GET", "key0")
     leader.kill()
     cluster.wait("a deletion", lambda: other.call("DEL", "key0") >= 0)
+    cluster.wait("a write", lambda: other.call("APPEND", "key1", "more"))
     assert RELOAD not in small.output()
     small.stop()
     small.wrapper = []

@@ -71,6 +71,7 @@ def test_snapshots_and_compaction_are_not_taken_for_damage(cluster):
     assert WARNING not in node.output()
 
 
+@pytest.mark.xdist_group("syncs")
 def test_a_large_snapshot_is_read_slowly_and_delays_neither_a_warning_nor_a_shutdown(cluster):
     [node] = cluster.start(cluster.add_group("a", "--retention=0", numbers=[1]))
     node.call("SET", 0, os.urandom(10_000_000))
@@ -126,6 +127,7 @@ def test_status_reports_a_certificate_that_expires_while_it_is_in_use(cluster):
     await_warning(cluster, peer, node, "certificates")
 
 
+@pytest.mark.xdist_group("syncs")
 def test_the_longest_string_is_restarted_backed_up_imported_and_moved(cluster):
     a, b = (cluster.add_group(name, "--topology=sharded", "--maxmemory=2gb", numbers=[1]) for name in "ab")
     [source], [target], [imported] = a, b, cluster.add_group("c", "--maxmemory=2gb", numbers=[1])

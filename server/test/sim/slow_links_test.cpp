@@ -114,6 +114,18 @@ TEST_CASE_FIXTURE(slow_fixture,
   CHECK(warnings.find("stepped down: writes take too long") != std::string::npos);
 }
 
+TEST_CASE_FIXTURE(slow_fixture, "slow links: an operator's transfer does not wait behind the backlog") {
+  limit_leader();
+  run_under_load(0s);
+  auto origin = head;
+  SUBCASE("through the leader") {}
+  SUBCASE("through a follower") { origin = first; }
+  const auto client = submit(origin, "TROUPE TRANSFER-LEADER " + name_of(second));
+  CHECK(run_until([this] { return leads(second); }, now() + 4s)); // before the leader would step down
+  run_for(1s);
+  CHECK(read(client) == ok);
+}
+
 TEST_CASE_FIXTURE(slow_fixture, "slow links: a slow leader stays if the others are no majority") {
   crash(second);
   limit_leader(rate / 2);

@@ -214,7 +214,9 @@ TEST_CASE("held pops: a change of the TTL visits a pop only once, and acts as if
       pops.add(id, model[id] = next);
       ++allowed_visits;
     } else {
-      pops.set_expiry(source_of(next), next.expires_at, now, [&] { ++visits; });
+      const bool is_upgraded = now.ms > 1'000;
+      pops.set_expiry(
+          source_of(next), next.expires_at, now, [&] { visits += is_upgraded ? 1 : 0; }, is_upgraded);
       const auto is_affected = [&](const auto& entry) {
         return source_of(entry.second) == source_of(next) && entry.second.expires_at > now;
       };

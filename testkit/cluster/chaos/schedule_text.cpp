@@ -106,7 +106,11 @@ void add_ranges(std::string& text, char letter, const Items& items) {
 
 } // namespace
 
-std::string_view to_string(fault_kind kind) { return kind_names.at(static_cast<std::size_t>(kind)); }
+std::string_view to_string(fault_kind kind) {
+  if (kind == fault_kind::log_clock_step) // only `run_chaos` has it, so no option accepts its name
+    return "log-clock-step";
+  return kind_names.at(static_cast<std::size_t>(kind));
+}
 
 fault_kind parse_fault_kind(std::string_view name) {
   const auto found = std::find(kind_names.begin(), kind_names.end(), name);

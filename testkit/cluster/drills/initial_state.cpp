@@ -56,7 +56,8 @@ class log_builder {
   }
 
   raft::snapshot_ptr snapshot(const initial_log& log) const {
-    actors::exactly_once machine(actors::make_key_value_store, actors::for_course_protocol({}));
+    actors::exactly_once machine(actors::make_key_value_store,
+                                 actors::for_course_protocol({.reply_overflow_bytes = 0}));
     for (const auto& entry : entries(log, 1, log.snapshot))
       if (const auto request = decode_request(*entry))
         machine.apply(request->command, {entry->index, entry->term, entry->time, request->id});

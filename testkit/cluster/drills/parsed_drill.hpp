@@ -220,8 +220,8 @@ struct setup {
   std::size_t replicas = 0;
   std::uint64_t seed = 1;
   raft::options raft = default_raft_options();
-  actors::router_options router;
-  std::optional<std::vector<replica_id>> voters; ///< default: all replicas except the learners
+  actors::router_options router{.reply_overflow_bytes = 0}; ///< as in troupe-replica
+  std::optional<std::vector<replica_id>> voters;            ///< default: all replicas except the learners
   std::vector<replica_id> learners;
   std::vector<initial_log> logs; ///< one for each replica
   std::vector<initial_entry> entries;
