@@ -40,6 +40,9 @@ inline constexpr std::uint32_t restore_any_footer_version = 6;
 /// A change of a TTL need not visit the key's held pops. Before, a trial must take as long as the apply on an
 /// older node.
 inline constexpr std::uint32_t pop_cohort_version = 6;
+/// The target of a slot move keeps no empty hash while it waits for the next field. Before, snapshots skip
+/// it.
+inline constexpr std::uint32_t no_empty_staged_hash_version = 6;
 
 /// Returns the label of the checksums of a node that supports this version. Nodes compare only checksums with
 /// equal labels. Those that support 3 to 6 serialize the state alike at any cluster version that they share,

@@ -111,7 +111,9 @@ void record_reader::save(database& saved) {
     write_text(position, key_.value());
     write_expiry(position, data->expires_at);
     write_number(position, has_field_ttls_ ? 1 : 0);
-    saved.put(value_key, std::move(data->value));
+    const auto* const fields = data->value.as<hash>();
+    if (!fields || fields->size() > 0 || version_ < cluster::no_empty_staged_hash_version)
+      saved.put(value_key, std::move(data->value));
   }
   unparsed_.insert(0, position);
   saved.put(position_key, std::exchange(unparsed_, {}));

@@ -183,6 +183,23 @@ TEST_CASE_FIXTURE(two_shards, "slots: the fields of a half-built hash may expire
     CHECK(target.run("HPERSIST {b}h FIELDS 3 3 5 6") == "[-1 1 -2]");
 }
 
+TEST_CASE_FIXTURE(two_shards, "slots: a half-built hash may be empty while its next field spans chunks") {
+  SUBCASE("the latest version") {}
+  SUBCASE("that of 0.5.0") { target.state.use_version(5); }
+  add_members(source, {"HSETEX", "{b}h", "PX", "10", "FIELDS", "9"}, 9, [](const std::string& number) {
+    return std::vector<std::string>{number, std::string(100, 'v')};
+  });
+  source.run("HPERSIST {b}h FIELDS 1 3");
+  slot_move move(source, target, slot_b, 30);
+  while (!move.is_round_complete()) {
+    target.must(move.next_chunk());
+    target.wait(10);
+    target.restart();
+  }
+  move.finish();
+  CHECK(target.run("HLEN {b}h") == "1");
+}
+
 TEST_CASE("slots: a value that fills the target can be sent again, but none that exceeds it") {
   for (const auto& type : all_types) {
     CAPTURE(type);
