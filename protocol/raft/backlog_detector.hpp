@@ -25,6 +25,8 @@ class backlog_detector {
   void track(log_index stored, log_index commit, instant now);
   /// When the entry that is being timed is too old; `never` if there is none.
   instant deadline() const { return timed_since_ == never ? never : timed_since_ + threshold_; }
+  /// When that entry was stored, or its timing has restarted.
+  instant timed_since() const { return timed_since_; }
   /// Whether a backlog of this size would take as long again, unlike the rest of a burst.
   bool is_lasting(std::size_t backlog_bytes) const { return backlog_bytes >= committed_bytes_; }
   /// Begins to time the newest stored entry instead.

@@ -236,6 +236,8 @@ class core {
   void step_down_for_stall();
   bool campaigns_late() const { return fitness_.is_unfit || backlog_.has_failed_recently(now_); }
   bool should_abandon_backlog();
+  bool has_avoidable_backlog() const;
+  void abandon_backlog();
   bool is_backlog_mostly_one_entry() const;
   bool have_followers_a_quorum() const;
   void hand_over_if_unfit();

@@ -89,8 +89,18 @@ bool core::should_abandon_backlog() {
     is_overdue |= backlog_.is_lasting(state.uncommitted_bytes);
     backlog_.restart(stored_, now_);
   }
-  return is_overdue && state.uncommitted_bytes >= backlog_detector::min_bytes &&
+  return is_overdue && has_avoidable_backlog();
+}
+
+/// Whether this leader has a backlog that another one might not have.
+bool core::has_avoidable_backlog() const {
+  return backlog_.deadline() != never && as_leader()->uncommitted_bytes >= backlog_detector::min_bytes &&
          !is_backlog_mostly_one_entry() && have_followers_a_quorum();
+}
+
+void core::abandon_backlog() {
+  effects_.stall = stall_kind::replication;
+  backlog_.on_step_down(now_);
 }
 
 bool core::is_backlog_mostly_one_entry() const {
@@ -105,7 +115,7 @@ bool core::have_followers_a_quorum() const {
   std::set<replica_id> responsive;
   for (const auto& peer : as_leader()->followers)
     if (!connections_.closed.contains(peer.id) &&
-        now_ < peer.last_contact() + 2 * options_.election_timeout_max)
+        now_ < std::max(peer.last_contact(), peer.matched_at) + 2 * options_.election_timeout_max)
       responsive.insert(peer.id);
   return is_quorum(responsive);
 }

@@ -138,8 +138,7 @@ void core::leader_step() {
   if (role() != role_kind::leader)
     return;
   if (should_abandon_backlog()) {
-    effects_.stall = stall_kind::replication;
-    backlog_.on_step_down(now_);
+    abandon_backlog();
     return become_follower(hard_state_.term, no_replica);
   }
   hand_over_if_unfit();

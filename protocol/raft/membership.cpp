@@ -17,11 +17,8 @@ void core::handle(transfer_leadership& in) {
   if (find_progress(in.to)->is_unreachable(now_, response_timeout()))
     return reject(fmt::format("cannot transfer leadership to {}: unreachable", to_string(in.to)));
   // Behind a backlog, the timeout leads to a step-down, and must not grow with the latency that this causes.
-  const bool has_backlog = backlog_.deadline() != never &&
-                           state->uncommitted_bytes >= backlog_detector::min_bytes &&
-                           !is_backlog_mostly_one_entry() && have_followers_a_quorum();
   const auto timeout = options_.election_timeout_min *
-                       (has_backlog ? backoff_.election_scale() : backoff_.replication_scale());
+                       (has_avoidable_backlog() ? backoff_.election_scale() : backoff_.replication_scale());
   // A repeated request does not extend the deadline: writes wait for one election timeout at most.
   const auto deadline = state->transfer ? state->transfer->deadline : now_ + timeout;
   state->transfer = raft::pending_transfer{in.to, deadline};
