@@ -3,6 +3,7 @@
 #include "actors/disk/memory_storage.hpp"
 #include "actors/replica.hpp"
 
+#include <caf/actor_registry.hpp>
 #include <doctest/doctest.h>
 
 #include <array>
