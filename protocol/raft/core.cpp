@@ -172,12 +172,12 @@ bool core::observe_term(term_number term) {
 void core::become_follower(term_number term, replica_id leader) {
   require(term >= hard_state_.term, "term decreased from {} to {}", hard_state_.term.value, term.value);
   const bool was_leader = role() == role_kind::leader;
-  if (was_leader)
-    reject_reads(reject_reason::not_leader);
   // One follower has given up first. The rest of the backlog would keep the others from voting for it.
   if (was_leader && term > hard_state_.term && has_avoidable_backlog() &&
       now_ >= backlog_.timed_since() + options_.election_timeout_min)
     abandon_backlog();
+  if (was_leader)
+    reject_reads(reject_reason::not_leader);
   // Only a new term clears the vote; stepping down within a term does not.
   if (term > hard_state_.term)
     hard_state_ = {term, no_replica};
