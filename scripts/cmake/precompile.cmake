@@ -31,12 +31,15 @@ endfunction()
 # troupe_reuse_precompiled(<target> <headers>): uses the variant of the headers for the target's optimization level.
 function(troupe_reuse_precompiled target headers)
   get_target_property(options ${target} COMPILE_OPTIONS)
-  if(CMAKE_BUILD_TYPE MATCHES "^Rel")
+  # Generator expressions choose -O1 only for Release, and -O0 only for RelWithDebInfo.
+  if(CMAKE_BUILD_TYPE STREQUAL Release)
     if("-O0" IN_LIST options)
       string(APPEND headers -O0)
-    elseif(CMAKE_BUILD_TYPE STREQUAL Release AND options MATCHES "-O1") # possibly in a generator expression
+    elseif(options MATCHES "-O1")
       string(APPEND headers -O1)
     endif()
+  elseif(CMAKE_BUILD_TYPE STREQUAL RelWithDebInfo AND options MATCHES "-O0")
+    string(APPEND headers -O0)
   endif()
   target_precompile_headers(${target} REUSE_FROM ${headers})
 endfunction()
