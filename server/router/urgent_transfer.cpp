@@ -5,8 +5,8 @@
 namespace troupe::router {
 
 void urgent_transfer::check() {
-  constexpr duration patience = std::chrono::milliseconds(500);
-  if (!watched_ || context_.now() < watched_->arrived_at + patience)
+  constexpr duration max_wait = std::chrono::milliseconds(500);
+  if (!watched_ || context_.now() < watched_->arrived_at + max_wait)
     return;
   const auto [key, request, arrived_at] = *std::exchange(watched_, std::nullopt);
   const auto* const pending = writes_.outbox().last_write_of(replication::requesters::client{key});
