@@ -178,6 +178,10 @@ void add_show(CLI::App& app, exit_status& status) {
                     "Show only crashes, starts, pauses and Raft state changes other than lease extensions");
   command->add_flag("--whole", options->no_truncate, "Do not truncate long lines");
   command->add_flag("--follow", options->follow, "Keep printing as the file grows");
+  for (auto* option : command->get_options())
+    if (option->nonpositional()) // or a filter would take all but the last file as further values
+      option->allow_extra_args(false);
+  command->footer("Repeat a filter to give it several values.");
   command->callback([options, &status] { status = show(*options); });
 }
 

@@ -321,10 +321,11 @@ TEST_CASE("trace: the files of real replicas merge into one timeline") {
   CHECK(mixed.err ==
         "troupe-check: again.jsonl: is from a different run than t.jsonl: both are simulator traces\n");
   const auto key = member(line_with(file_contents(dir / "t.jsonl"), "\"type\":\"put\""), "key");
-  args = {TROUPE_TRACE, "show", "--key", key};
+  args = {TROUPE_TRACE, "show", "--whole", "--key", key};
   args.insert(args.end(), files.begin(), files.end());
   const auto filtered = run_process(dir, args).out;
   CHECK(filtered.find("command=[SET, " + key) != filtered.npos);
+  CHECK(filtered.find("sent put") != filtered.npos); // from the first file
   const auto mid = member(line_with(file_contents(dir / "t.jsonl"), "\"type\":\"ok\""), "MID");
   args = {TROUPE_TRACE, "explain", mid};
   args.insert(args.end(), files.begin(), files.end());
